@@ -575,6 +575,8 @@ Resources:
       Timeout: 900
       # This gives it a whole virtual CPU, because it hashes and compresses every byte.
       MemorySize: 1769
+      # Room for a copy of the database: all that Lambda has.
+      EphemeralStorage: {Size: 10240}
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref ExportLog}
       Environment:
         Variables:
@@ -633,6 +635,8 @@ Resources:
       Timeout: 900
       # This gives it a whole virtual CPU, because it reads every object.
       MemorySize: 1769
+      # Room for a copy of the database: all that Lambda has.
+      EphemeralStorage: {Size: 10240}
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref ObjectsLog}
       Environment:
         Variables:
@@ -823,7 +827,7 @@ Outputs:
     Description: Returns single objects of Kubernetes out of a snapshot; changes nothing
     Value: !Ref ObjectsFunction
   FirstBackup:
-    Description: Takes a first recovery point now. It worked if the answer begins with "outcome":"succeeded", and names each of your etcd clusters
+    Description: Takes a first recovery point now. It worked if the answer has "outcome":"succeeded", and names each of your etcd clusters
     Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${BackupFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{}' /dev/stdout"
   ListRecoveryPoints:
     Description: Shows what can be restored; changes nothing

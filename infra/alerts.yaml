@@ -133,8 +133,7 @@ Resources:
       AlarmDescription: !Sub >-
         The newest complete recovery point of an etcd cluster is older than three periods, or backup does not run at
         all. ${Dashboard} shows which one. Look there for errors, and check whether the schedule's rule is enabled. Then
-        send {} to backup. After the first deployment, this alarm stays on until the first recovery point is complete and
-        backup has run again.
+        send {} to backup. After the first deployment, this alarm may be on until backup has run once.
       Namespace: EtcdVolumeBackup
       MetricName: RecoveryPointAge
       Statistic: Maximum

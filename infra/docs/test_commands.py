@@ -36,7 +36,7 @@ OWN = {
 OTHERS = set(
     """
     basename cp crictl date etcd-manager-ctl etcdctl etcdutl findmnt gh grep head jq kops kubectl ls mount nsenter openssl pgrep
-    pip ps resize2fs rustup sha256sum tail tar terraform
+    pip ps resize2fs rustup sha256sum tail tar terraform xxd
     """.split()
 )
 

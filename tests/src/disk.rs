@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io::Read;
 use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
 
 use axum::body::Bytes;
 use serde_json::Value;
@@ -113,8 +114,11 @@ fn unpacked(packed: &[u8]) -> impl Read {
     ruzstd::decoding::StreamingDecoder::new(packed).expect("a zstd frame")
 }
 
+/// An image is unpacked once, because a gigabyte of zeros takes a second.
 fn image(name: &str) -> Written {
-    written(unpacked(&packed(name, "img.zst")))
+    static UNPACKED: Mutex<BTreeMap<String, Written>> = Mutex::new(BTreeMap::new());
+    let mut all = UNPACKED.lock().unwrap_or_else(PoisonError::into_inner);
+    all.entry(name.to_owned()).or_insert_with(|| written(unpacked(&packed(name, "img.zst")))).clone()
 }
 
 fn truth(name: &str) -> Value {

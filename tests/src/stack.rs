@@ -206,7 +206,8 @@ fn tool(arguments: &[&str]) -> Child {
     command.spawn().unwrap_or_else(|error| panic!("{}: {error}. {HINT}", python.display()))
 }
 
-pub(crate) fn python() -> PathBuf {
+/// The Python that has the tools of `infra/stack/requirements.in`.
+pub fn python() -> PathBuf {
     if let Some(python) = std::env::var_os("STACK_PYTHON") {
         return python.into();
     }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 use std::sync::Arc;
 
+use axum::body::Bytes;
 use axum::extract::{Path as InUrl, State};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -107,7 +108,23 @@ impl Terminal {
 
     /// Runs the program with these arguments, separated by spaces.
     pub async fn run(&self, arguments: &str) -> Ran {
-        let output = self.command(arguments).output().await.expect("the program starts");
+        self.interrupted(arguments, std::future::pending::<()>()).await
+    }
+
+    /// Runs the program, and presses Ctrl-C when `until` happens.
+    pub async fn interrupted(&self, arguments: &str, until: impl Future) -> Ran {
+        let mut command = self.command(arguments);
+        let process = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
+        let ctrl_c = format!("kill -INT {}", process.id().expect("it runs"));
+        let pressing = async {
+            until.await;
+            Command::new("sh").args(["-c", &ctrl_c]).status().await.expect("a shell starts");
+            std::future::pending().await
+        };
+        let output = tokio::select! {
+            output = process.wait_with_output() => output.expect("its output can be read"),
+            never = pressing => never,
+        };
         let Output { status, stdout, stderr } = output;
         let text = |bytes| String::from_utf8(bytes).expect("the program writes UTF-8");
         Ran { code: status.code().expect("no signal ends it"), out: text(stdout), err: text(stderr) }
@@ -121,7 +138,7 @@ impl Terminal {
     }
 }
 
-/// Lambda's own API, for the functions of a stack that is deployed beside the terminal.
+/// The APIs of Lambda and CloudWatch, for the functions of a stack that is deployed beside the terminal.
 #[derive(Debug)]
 pub struct Deployed {
     /// The endpoint.
@@ -137,6 +154,7 @@ impl Deployed {
         let router = Router::new()
             .route("/2015-03-31/functions/{name}/invocations", post(invoke))
             .route("/2015-03-31/functions/{name}/configuration", get(configuration))
+            .route("/service/{name}/operation/GetMetricStatistics", post(statistics))
             .with_state(Arc::new((functions, variables)));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
@@ -147,7 +165,8 @@ impl Deployed {
 
 async fn invoke(State(functions): State<Functions>, InUrl(name): InUrl<String>, event: String) -> Response {
     let event = serde_json::from_str(&event).expect("an event is JSON");
-    match functions.0[&name].invoke(event).await {
+    let Some(function) = functions.0.get(&name) else { return not_found() };
+    match function.invoke(event).await {
         Ok(answer) => Json(answer).into_response(),
         Err(error) => {
             let failed = json!({"errorType": error.error_type, "errorMessage": error.error_message});
@@ -160,7 +179,23 @@ async fn configuration(State(functions): State<Functions>, InUrl(name): InUrl<St
     if functions.0.contains_key(&name) {
         return Json(json!({"Environment": {"Variables": functions.1}})).into_response();
     }
+    not_found()
+}
+
+fn not_found() -> Response {
     (StatusCode::NOT_FOUND, [("X-Amzn-ErrorType", "ResourceNotFoundException")], Json(json!({}))).into_response()
+}
+
+/// Answers with a data point if a function has logged the metric that is asked for. CloudWatch speaks CBOR.
+async fn statistics(State(functions): State<Functions>, asked: Bytes) -> Response {
+    let asked = String::from_utf8_lossy(&asked);
+    let is_asked = |name: &Value| name.as_str().is_some_and(|name| asked.contains(name));
+    let is_logged = functions.0.values().flat_map(RunningFunction::metrics).any(|line| {
+        let logged = &line["_aws"]["CloudWatchMetrics"][0];
+        is_asked(&logged["Namespace"]) && is_asked(&logged["Metrics"][0]["Name"])
+    });
+    let answer: &[u8] = if is_logged { b"\xa1\x6aDatapoints\x81\xa0" } else { b"\xa0" };
+    ([("smithy-protocol", "rpc-v2-cbor"), ("content-type", "application/cbor")], answer).into_response()
 }
 
 /// Writes a file as an editor or a shell would.

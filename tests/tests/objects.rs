@@ -1,9 +1,12 @@
 //! Somebody has deleted a namespace. It comes back without a restore: no master stops, and nothing changes in AWS.
 
+use std::os::unix::fs::MetadataExt;
+
 use scenarios::disk::{file_of_objects, of_objects};
 use scenarios::terminal::Terminal;
 use scenarios::{Kops, LocalAws};
 use serde_json::Value;
+use tokio::process::Command;
 
 const CLUSTER: &str = "--cluster k8s.example.com";
 const BEFORE: &str = "2026-11-23T14:00:00Z";
@@ -32,6 +35,12 @@ async fn a_deleted_namespace_is_found_and_given_back() {
     let none = shell.run(&format!("objects find {CLUSTER} {wanted} --before {BEFORE}")).await;
     assert!(none.code == 1 && none.err.contains("has no recovery point before"), "{none:?}");
 
+    let latest = shell.answer(&format!("objects list {CLUSTER}")).await;
+    assert_eq!(latest["recovery_point"], AFTER);
+    assert!(latest["warnings"].to_string().contains("was skipped: 2026-11-23T16:00:00Z"), "{latest}");
+    let no_room = shell.clone().env("TMPDIR", "nowhere").run(&format!("objects list {CLUSTER}")).await;
+    assert!(no_room.code == 1 && no_room.err.contains("set TMPDIR"), "{no_room:?}");
+
     let changed = shell.answer(&format!("objects diff {CLUSTER} --recovery-point {BEFORE} --to {AFTER}")).await;
     assert_eq!(changed["changed"][0]["name"], "kept");
     assert!(changed["removed"].as_array().unwrap().iter().any(|one| one["kind"] == "Namespace"), "{changed}");
@@ -57,6 +66,28 @@ async fn a_snapshot_file_of_any_etcd_gives_the_same() {
     assert_eq!((&list["kind"], list["items"].as_array().unwrap().len()), (&"List".into(), 2));
     let same = shell.run(&format!("objects diff --db {file} --to-db {file}")).await;
     assert_eq!((same.code, same.out.as_str()), (0, "Nothing\n"));
+    let typo = shell.run(&format!("objects diff --db {file} --to-db {file} --namespace paymnets")).await;
+    assert!(typo.out.contains("no object was found"), "{typo:?}");
+    let zip = "import gzip, sys, zipfile as z; z.ZipFile(sys.argv[2], 'w', z.ZIP_DEFLATED).writestr('db', gzip.open(sys.argv[1]).read())";
+    Command::new("python3").args(["-c", zip, file]).arg(shell.file("db.zip")).status().await.unwrap();
+    assert_eq!(shell.run(&format!("objects diff --db {file} --to-db db.zip")).await.out, "Nothing\n");
+    let mut damaged = std::fs::read(shell.file("db.zip")).unwrap();
+    damaged[14] ^= 1;
+    std::fs::write(shell.file("db.zip"), damaged).unwrap();
+    assert!(shell.run("objects list --db db.zip").await.err.contains("its checksum is wrong"));
     let no_db = shell.run("objects list --db /proc/version").await;
     assert!(no_db.code == 2 && no_db.err.contains("is no database of etcd"), "{no_db:?}");
+}
+
+#[tokio::test]
+async fn others_read_the_yaml_as_the_same_objects_and_find_them_valid() {
+    let shell = Terminal::of(&LocalAws::account());
+    let got = shell.run(&format!("objects get --db {} --secrets --save all.json", file_of_objects().display())).await;
+    assert_eq!(shell.file("all.json").metadata().unwrap().mode() & 0o077, 0, "it has Secrets");
+    std::fs::write(shell.file("all.yaml"), got.out).unwrap();
+    let mut validate = Command::new(scenarios::stack::python());
+    validate.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../infra/objects/validate.py"));
+    let said = validate.args([shell.file("all.yaml"), shell.file("all.json")]).output().await.unwrap();
+    let (valid, why) = (String::from_utf8_lossy(&said.stdout), String::from_utf8_lossy(&said.stderr));
+    assert!(said.status.success() && valid.lines().count() >= 13, "{valid}{why}");
 }

@@ -17,7 +17,7 @@ async fn a_person_backs_up_restores_and_goes_back() {
     let seen = shell.run("backup --dry-run").await;
     assert_eq!((seen.code, seen.err.as_str()), (0, ""));
     assert!(seen.out.contains("Outcome: planned") && seen.out.contains("a planned, b planned, c planned"), "{seen:?}");
-    assert!(account.snapshots().await.is_empty());
+    assert!(account.snapshots().await.is_empty() && !seen.out.contains("partial"), "{seen:?}");
     assert_eq!(shell.answer("backup --keep").await["outcome"], "succeeded");
     assert_eq!(account.snapshots().await.len(), 3);
 
@@ -25,16 +25,19 @@ async fn a_person_backs_up_restores_and_goes_back() {
     let listed = shell.run(&format!("list {MAIN}")).await;
     assert!(listed.out.contains(POINT) && listed.out.contains("complete"), "{listed:?}");
     let before = account.volumes().await;
-    let plan = shell.run(&format!("plan {MAIN} --recovery-point {POINT} --replace --save plan.json")).await;
-    assert!(plan.code == 0 && plan.out.contains("To do it: `etcd-backup apply plan.json`"), "{plan:?}");
+    let without_region = shell.clone().without("AWS_REGION");
+    let plan = format!("plan {MAIN} --recovery-point {POINT} --replace --save plan.json --region eu-central-1");
+    let plan = without_region.run(&plan).await;
     assert_eq!(account.volumes().await, before);
 
-    let first = shell.run("apply plan.json --save applied.json").await;
-    assert!(first.code == 0 && first.out.contains("For the next stage: `etcd-backup apply applied.json`"), "{first:?}");
-    let early = shell.run("apply applied.json").await;
+    let (_, suggested) = plan.out.split_once("To do it: `etcd-backup ").unwrap_or_else(|| panic!("{plan:?}"));
+    let first = without_region.run(suggested.trim_end().trim_end_matches('`')).await;
+    assert!(first.code == 0 && first.out.contains("apply plan.applied.json`\nTo undo it"), "{first:?}");
+    assert!(first.out.contains("Acceptance: etcd-manager ok"), "{first:?}");
+    let early = shell.run("apply plan.applied.json").await;
     assert!(early.code == 1 && early.err.contains("not been attached"), "{early:?}");
-    assert_eq!(shell.answer("apply applied.json --allow-unattached").await["stage"], 2);
-    assert_eq!(shell.answer("undo applied.json").await["outcome"], "undone");
+    assert_eq!(shell.answer("apply plan.applied.json --allow-unattached").await["stage"], 2);
+    assert_eq!(shell.answer("undo plan.applied.json").await["outcome"], "undone");
     let after = account.volumes().await;
     assert!(before.iter().all(|old| after.contains(old)));
 }
@@ -67,11 +70,16 @@ async fn what_is_missing_or_wrong_is_said_in_one_sentence() {
     save(&shell.file("scheduled.json"), &events::scheduled(POINT).to_string(), |text| text.as_bytes().to_vec());
     save(&shell.file("latin.json"), "", |_| b"{\"cluster\": \"b\xfccher\"}".to_vec());
     let no_credentials = shell.clone().without("AWS_ACCESS").without("AWS_SECRET");
+    let profile = "[profile console]\nlogin_session = arn:aws:iam::111122223333:user/x\n";
+    save(&shell.file("config"), profile, |text| text.as_bytes().to_vec());
     for (shell, arguments, code, says) in [
+        (&shell.clone().env("AWS_CONFIG_FILE", "config"), "list --profile console", 1, "aws login"),
         (&no_credentials, "list", 1, "No AWS credentials were found"),
         (&shell.clone().without("AWS_REGION"), "list", 1, "No region is known"),
         (&no_credentials, "list --profile nobody", 1, "nobody"),
         (&shell, "plan --cluster K8s.example.com --etcd-cluster main", 1, "\"cluster\": \"k8s.example.com\""),
+        (&shell, "list --cluster k8s.exampel.com", 1, "k8s.exampel.com has no recovery points"),
+        (&shell, "backup --dry-run --cluster k8s.exampel.com", 1, "no etcd volumes of a cluster k8s.exampel.com"),
         (&shell, "plan --cluster k8s.example.com", 2, "etcd_cluster: is missing"),
         (&shell, "backup --clusters other.example.com --cluster k8s.example.com", 2, "is not one of CLUSTERS"),
         (&shell, "backup --retention forever", 2, "RETENTION: "),
@@ -82,6 +90,8 @@ async fn what_is_missing_or_wrong_is_said_in_one_sentence() {
         (&shell, "bakcup", 2, "'backup'"),
         (&shell, "list --limit few", 2, "--limit"),
         (&shell, "apply nothing.json", 2, "nothing.json: No such file"),
+        (&shell, "plan --cluster no.example.com --etcd-cluster main --save failed.json", 1, "no.example.com"),
+        (&shell, "apply failed.json", 2, "failed.json: is empty"),
         (&shell, "apply latin.json", 2, "latin.json: is neither UTF-8 nor UTF-16"),
     ] {
         let ran = shell.run(arguments).await;
@@ -118,6 +128,8 @@ async fn a_deployed_function_gives_the_same_answer_and_its_settings_apply() {
     assert_eq!(without_age(shell.answer("list --invoke").await), here);
     let refused = shell.run("plan --cluster no.example.com --etcd-cluster main --invoke").await;
     assert!(refused.code == 1 && refused.err.contains("no.example.com"), "{refused:?}");
+    let elsewhere = shell.run("list --invoke --name-prefix other").await;
+    assert!(elsewhere.code == 1 && elsewhere.err.contains("There is no function other-plan"), "{elsewhere:?}");
 
     let alone = shell.run(&format!("verify {MAIN}")).await;
     assert!(alone.code == 2 && alone.err.contains("add --invoke"), "its alarms would not learn of it: {alone:?}");
@@ -126,6 +138,7 @@ async fn a_deployed_function_gives_the_same_answer_and_its_settings_apply() {
     let pruned = |answer: Value| answer["pruned"].as_array().unwrap().len();
     assert_eq!(pruned(shell.answer("backup --dry-run --prune").await), 9, "the stack keeps one point");
     assert_eq!(pruned(shell.answer("backup --dry-run --prune --retention keep-last=3").await), 3);
+    assert_eq!(pruned(shell.clone().env("PRUNE", "off").answer("backup --dry-run --prune").await), 0);
     assert_eq!(pruned(shell.answer("backup --only-prune --invoke").await), 9);
 
     cluster.verified_point("main", "2026-11-23T03:00:00Z").await;

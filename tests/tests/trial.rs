@@ -4,13 +4,19 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use scenarios::events::{queued, snapshot_taken};
-use scenarios::terminal::{Deployed, Terminal};
+use futures::{StreamExt, stream};
+use jiff::{SignedDuration, Timestamp};
+use scenarios::disk::of_objects;
+use scenarios::events::{queued, scheduled, snapshot_taken};
+use scenarios::terminal::{Deployed, Ran, Terminal};
 use scenarios::{Account, Function, Kops, LocalAws, RunningFunction};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
 const TRY: &str = "try --yes --json";
+/// A tag that a policy requires.
+const TAG: &str = "CostCenter=42";
+const STORE: &str = "s3://backups/{cluster}/{etcd_cluster}";
 /// A minute takes six seconds.
 const SPEED: u32 = 10;
 
@@ -33,6 +39,11 @@ fn steps(report: &Value) -> Vec<(&str, &str)> {
     steps.map(|step| (step["step"].as_str().unwrap(), step["state"].as_str().unwrap())).collect()
 }
 
+fn last_steps(ran: &Ran) -> Vec<String> {
+    let report = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{ran:?}"));
+    steps(&report).iter().rev().take(2).rev().map(|(step, state)| format!("{step} {state}")).collect()
+}
+
 /// The account is as before, and no change named anything that was there.
 async fn is_untouched(account: &Account, before: &BTreeSet<String>) {
     assert_eq!(everything(account).await, *before);
@@ -45,6 +56,10 @@ async fn is_untouched(account: &Account, before: &BTreeSet<String>) {
 async fn without_a_stack_everything_is_tried_with_the_callers_rights() {
     let account = LocalAws::account();
     let (shell, before) = with_a_cluster(&account).await;
+    // The real EBS does this with new snapshots: awslabs/coldsnap#43 and #141.
+    for action in ["PutSnapshotBlock", "ListSnapshotBlocks"] {
+        account.on_next(action).times(2).with("ResourceNotFoundException", 404).await;
+    }
     let ran = shell.run(TRY).await;
     assert_eq!(ran.code, 0, "{ran:?}");
     let report: Value = serde_json::from_str(&ran.out).unwrap();
@@ -52,8 +67,15 @@ async fn without_a_stack_everything_is_tried_with_the_callers_rights() {
     assert!(steps.iter().all(|(_, state)| *state == "ok"), "{report:#}");
     assert_eq!(steps[steps.len() - 2..], [("objects", "ok"), ("clean-up", "ok")]);
     is_untouched(&account, &before).await;
+    assert_eq!(account.calls("StartSnapshot").await[0].params["Encrypted"], true);
+    let called: BTreeSet<String> = account.all_calls().await.into_iter().map(|call| call.action).collect();
+    assert_eq!(called, NEEDED_BY.map(|(action, _)| action.to_owned()).into());
+    let rights = include_str!("../../docs/reference/terminal.md");
+    for (action, _) in NEEDED_BY.iter().filter(|(_, step)| step.is_some()) {
+        assert!(rights.contains(&format!("`{action}`")), "the reference does not name {action}");
+    }
 
-    for flag in ["--with-export", "--with-mail"] {
+    for flag in ["--with-export", "--with-mail", "--invoke"] {
         let ran = shell.run(&format!("{TRY} {flag}")).await;
         assert!(ran.code == 2 && ran.err.contains("there is no function etcd-volume-backup-backup"), "{ran:?}");
     }
@@ -84,12 +106,15 @@ async fn a_stack_is_tried_with_its_notifications_an_export_and_a_mail() {
         ("etcd-volume-backup-verify", Function::named("verify")),
         ("etcd-volume-backup-console", Function::named("console")),
         ("etcd-volume-backup-objects", Function::named("objects")),
-        ("etcd-volume-backup-export", Function::named("export").env("STORE", "s3://backups/{cluster}/{etcd_cluster}")),
+        ("etcd-volume-backup-export", Function::named("export").env("STORE", STORE)),
     ] {
-        functions.push((name, function.account(&account).start().await));
+        functions.push((name, function.env("VOLUME_TAGS", TAG).account(&account).start().await));
     }
-    let stack = Deployed::serve(functions, json!({"VERIFY": "shallow"})).await;
-    let shell = shell.env("AWS_ENDPOINT_URL_LAMBDA", &stack.url);
+    for action in ["StartSnapshot", "CreateVolume"] {
+        account.on_next(action).without_text("CostCenter").always().with("UnauthorizedOperation", 403).await;
+    }
+    let stack = Deployed::serve(functions, json!({"VERIFY": "3h", "SNAPSHOT_TAGS": TAG, "VOLUME_TAGS": TAG})).await;
+    let shell = shell.env("AWS_ENDPOINT_URL_LAMBDA", &stack.url).env("AWS_ENDPOINT_URL_CLOUDWATCH", &stack.url);
     let notified = Function::named("verify").account(&account).start().await;
 
     let all = format!("{TRY} --with-export --with-mail");
@@ -102,48 +127,123 @@ async fn a_stack_is_tried_with_its_notifications_an_export_and_a_mail() {
     let report: Value = serde_json::from_str(&ran.out).unwrap();
     let steps = steps(&report);
     assert!(steps.iter().all(|(_, state)| *state == "ok"), "{report:#}");
-    assert_eq!(steps[3], ("notification of the snapshot", "ok"));
-    let last = ["dashboard", "export", "clean-up", "failing backup"].map(|step| (step, "ok"));
-    assert_eq!(steps[steps.len() - 4..], last);
+    assert_eq!(steps[4], ("notification of the snapshot", "ok"));
+    let last = ["dashboard", "metrics", "export", "clean-up", "failing backup"].map(|step| (step, "ok"));
+    assert_eq!(steps[steps.len() - 5..], last);
     is_untouched(&account, &before).await;
     let exported = bucket.keys().await;
     assert!(exported.iter().any(|key| key.ends_with("etcd.backup.gz")), "{exported:?}");
+
+    account.on_next("CreateSnapshot").always().with("UnauthorizedOperation", 403).await;
+    let ran = shell.run(&all).await;
+    assert_eq!(last_steps(&ran), ["backup failed", "clean-up ok"], "no second backup fails");
+    is_untouched(&account, &before).await;
 }
+
+/// Every action of a trial, and the first step that needs it. Without some, it works all the same.
+const NEEDED_BY: [(&str, Option<&str>); 19] = [
+    ("DescribeSnapshots", Some("rights to clean up")),
+    ("DescribeVolumes", Some("rights to clean up")),
+    ("DeleteSnapshot", Some("rights to clean up")),
+    ("DeleteVolume", Some("rights to clean up")),
+    ("CreateTags", Some("rights to clean up")),
+    ("StartSnapshot", Some("write a snapshot")),
+    ("PutSnapshotBlock", Some("write a snapshot")),
+    ("CompleteSnapshot", Some("write a snapshot")),
+    ("DescribeAvailabilityZones", Some("make the cluster's volume")),
+    ("CreateVolume", Some("make the cluster's volume")),
+    ("DeleteTags", Some("make the cluster's volume")),
+    ("CreateSnapshot", Some("backup")),
+    ("ListSnapshotBlocks", Some("verify")),
+    ("GetSnapshotBlock", Some("verify")),
+    ("DescribeInstances", None),
+    ("DescribeLockedSnapshots", None),
+    ("GetCallerIdentity", None),
+    ("GetEbsDefaultKmsKeyId", None),
+    ("GetEbsEncryptionByDefault", None),
+];
 
 #[tokio::test]
 async fn a_missing_permission_is_named_and_nothing_is_left() {
-    let account = LocalAws::account();
-    let (shell, before) = with_a_cluster(&account).await;
-    for (action, step) in [
-        ("StartSnapshot", "write a snapshot"),
-        ("PutSnapshotBlock", "write a snapshot"),
-        ("DescribeAvailabilityZones", "make the cluster's volume"),
-        ("CreateVolume", "make the cluster's volume"),
-        ("CreateSnapshot", "backup"),
-        ("ListSnapshotBlocks", "verify"),
-        ("GetSnapshotBlock", "verify"),
-        ("CreateTags", "write a snapshot"),
-        ("DeleteTags", "make the cluster's volume"),
-    ] {
+    let without = async |(action, step): (&str, Option<&str>)| {
+        let account = LocalAws::account();
+        let (shell, before) = with_a_cluster(&account).await;
         let words = "User: arn:aws:iam::111122223333:user/x is not authorized";
         account.on_next(action).always().saying("UnauthorizedOperation", words, 403).await;
         let ran = shell.run(TRY).await;
         let report: Value = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{action}: {ran:?}"));
-        let failed = report["steps"].as_array().unwrap().iter().find(|step| step["state"] == "failed");
-        let failed = failed.unwrap_or_else(|| panic!("{action}: {report:#}"));
-        let message = failed["message"].as_str().unwrap();
-        assert_eq!((ran.code, failed["step"].as_str()), (1, Some(step)), "{action}: {report:#}");
-        assert!(message.contains("not authorized") && !message.contains("111122223333"), "{action}: {message}");
+        let failed = steps(&report).into_iter().find(|(_, state)| *state == "failed").map(|(step, _)| step);
+        assert_eq!((ran.code, failed), (i32::from(step.is_some()), step), "{action}: {report:#}");
+        assert_eq!(ran.out.contains("::<account>:user/x is not authorized"), step.is_some(), "{action}: {report:#}");
         account.clear_faults().await;
-        assert_eq!(everything(&account).await, before, "{action}");
-    }
+        is_untouched(&account, &before).await;
+    };
+    stream::iter(NEEDED_BY).for_each_concurrent(3, without).await;
+}
+
+/// A locked bucket keeps what it gets.
+#[tokio::test]
+async fn a_stack_that_exports_every_point_exports_none_of_a_trial() {
+    let account = LocalAws::account();
+    let (name, point) = ("try-20261123t020000-00ff.etcd-backup.invalid", "2026-11-23T02:00:00Z");
+    let cluster = Kops::cluster(name).etcd(["main"]).single_master().create(&account).await;
+    account.put_disk(&cluster.past_point("main", point).await["a"], &of_objects("before")).await;
+    let bucket = account.bucket("backups").await;
+    let export = Function::named("export").env("STORE", STORE).env("EXPORT", "all").account(&account).start().await;
+    let verified = json!({"source": "etcd-volume-backup", "detail-type": "Etcd Snapshot Verified",
+        "detail": {"cluster": name, "etcd_cluster": "main", "recovery_point": point}});
+    assert_eq!(export.invoke(verified).await.unwrap()["outcome"], "nothing-to-do");
+    assert_eq!(export.invoke(scheduled(point)).await.unwrap()["stores"], json!([]), "no alarm about its store");
+    assert_eq!(bucket.keys().await, [""; 0]);
+}
+
+#[tokio::test]
+async fn another_backup_meanwhile_does_not_fail_it_and_is_deleted_too() {
+    let account = LocalAws::account();
+    let shell = Terminal::of(&account).faster(SPEED);
+    // The trial waits in its step `verify`, for less than a time-out.
+    account.on_next("ListSnapshotBlocks").always().with("ResourceNotFoundException", 404).await;
+    let hourly = Function::named("backup").account(&account).start().await;
+    let meanwhile = async {
+        account.until_called("ListSnapshotBlocks", 1).await;
+        account.snapshots_stay_pending().await;
+        account.clock(&(Timestamp::now() + SignedDuration::from_mins(5)).to_string()).await;
+        let taken = hourly.invoke(json!({})).await.unwrap();
+        account.clear_faults().await;
+        taken
+    };
+    let (ran, taken) = tokio::join!(shell.run(TRY), meanwhile);
+    assert_eq!(taken["recovery_points"][0]["state"], "pending");
+    assert_eq!((ran.code, everything(&account).await), (0, BTreeSet::new()), "{ran:?}");
+}
+
+#[tokio::test]
+async fn ctrl_c_leaves_nothing_or_says_so() {
+    let account = LocalAws::account();
+    let (shell, before) = with_a_cluster(&account).await;
+    // For the program, EC2 lists the volume after twenty seconds.
+    let late = Duration::from_secs(20) / SPEED;
+    account.on_next("CreateVolume").without_text("DryRun").seen_only_after(late).await;
+    let ran = shell.interrupted(TRY, account.until_made(1)).await;
+    assert_eq!(last_steps(&ran), ["make the cluster's volume stopped", "clean-up ok"]);
+    sleep(late).await;
+    is_untouched(&account, &before).await;
+
+    account.forget_calls().await;
+    let ran = shell.interrupted(TRY, account.until_called("DeleteVolume", 2)).await;
+    assert!(ran.code == 1 && ran.out.contains("Something may be left. `etcd-backup try --clean-up`"), "{ran:?}");
 }
 
 #[tokio::test]
 async fn what_cannot_be_deleted_is_named_and_a_later_clean_up_deletes_it() {
     let account = LocalAws::account();
     let (shell, before) = with_a_cluster(&account).await;
-    account.on_next("DeleteVolume").always().saying("UnauthorizedOperation", "not you", 403).await;
+    account
+        .on_next("DeleteVolume")
+        .without_text("DryRun")
+        .always()
+        .saying("UnauthorizedOperation", "not you", 403)
+        .await;
     let ran = shell.run(TRY).await;
     assert!(ran.code == 1 && ran.out.contains("Left: ") && ran.out.contains("not you"), "{ran:?}");
     account.clear_faults().await;
@@ -155,21 +255,15 @@ async fn what_cannot_be_deleted_is_named_and_a_later_clean_up_deletes_it() {
 }
 
 #[tokio::test]
-async fn whatever_change_it_dies_at_a_clean_up_leaves_the_account_as_it_was() {
+async fn whatever_call_it_dies_at_a_clean_up_leaves_the_account_as_it_was() {
     let account = LocalAws::account();
-    let (shell, before) = with_a_cluster(&account).await;
-    assert_eq!(shell.run(TRY).await.code, 0);
-    let writes = account.writes().await.len();
-    for nth in 1..=writes {
-        account.forget_calls().await;
-        shell
-            .killed(TRY, async {
-                while account.writes().await.len() < nth {
-                    sleep(Duration::from_millis(20)).await;
-                }
-            })
-            .await;
+    assert_eq!(with_a_cluster(&account).await.0.run(TRY).await.code, 0);
+    let dying_at = async |nth: usize| {
+        let account = LocalAws::account();
+        let (shell, before) = with_a_cluster(&account).await;
+        shell.killed(TRY, account.until_arrived(nth)).await;
         assert_eq!(shell.answer("try --clean-up").await["outcome"], "cleaned-up", "{nth}");
-        assert_eq!(everything(&account).await, before, "{nth}");
-    }
+        is_untouched(&account, &before).await;
+    };
+    stream::iter(1..=account.all_calls().await.len()).for_each_concurrent(6, dying_at).await;
 }

@@ -6,11 +6,12 @@ use jiff::tz::TimeZone;
 
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::objects::{Event, Mode};
-use crate::ec2::fields::{self, WhichPoint, parsed, recovery_point};
+pub use crate::ec2::fields::WhichPoint;
+use crate::ec2::fields::{self, parsed, recovery_point};
 use crate::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::ec2::scope::ClusterSet;
-use crate::export::{Candidate, Choice, ExportRequest, Observed, WhichSnapshot, choose};
-use crate::point::recovery_point::{RecoveryPoint, group};
+use crate::export::{Choice, ExportRequest, Observed, WhichSnapshot, choose};
+use crate::point::recovery_point::group;
 use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 
 /// An accepted event.
@@ -53,6 +54,9 @@ impl Request {
         if let Some(field) = event.present().find(|field| has_file && ["recovery_point", "snapshot"].contains(field)) {
             return Err(format!("{field}: the objects are already read from a file"));
         }
+        if let Some(field) = event.present().find(|field| has_other_file && ["to", "to_snapshot"].contains(field)) {
+            return Err(format!("{field}: the objects are already compared with a file"));
+        }
         let from =
             if has_file { None } else { Some(which(event, clusters, (&event.recovery_point, &event.snapshot))?) };
         let to = match (mode, &event.to, &event.to_snapshot) {
@@ -89,36 +93,40 @@ fn which(
     Ok(WhichSnapshot::Point { etcd_cluster, point: recovery_point(point.as_deref())?, member: None })
 }
 
-/// The snapshots to read, best first. Damage elsewhere in an etcd does not hide its objects.
-pub fn candidates(observed: &Observed, which: &WhichSnapshot, clusters: &ClusterSet) -> Result<Choice, Refusal> {
-    choose(observed, &ExportRequest { which: which.clone(), allow_degraded: true }, clusters)
-}
-
-/// The best snapshots of each recovery point before a time, newest first.
-#[must_use]
-pub fn backwards(observed: &Observed, etcd_cluster: &EtcdClusterId, before: Option<Timestamp>) -> Vec<Vec<Candidate>> {
-    let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
-    let points = group(snapshots.ours).remove(etcd_cluster).unwrap_or_default();
-    let of_point = |point: &RecoveryPoint| {
-        let point = WhichPoint::Slot(point.slot);
-        let which = WhichSnapshot::Point { etcd_cluster: etcd_cluster.clone(), point, member: None };
-        Some(candidates(observed, &which, &ClusterSet::All).ok()?.candidates)
+/// What can be read of the recovery points that are meant, newest first: `latest` means each one before this time. Of each,
+/// these are its snapshots, best first, or why it has none. Damage elsewhere in an etcd does not hide its objects.
+pub fn backwards<'a>(
+    observed: &'a Observed,
+    which: &WhichSnapshot,
+    before: Option<Timestamp>,
+    clusters: &'a ClusterSet,
+) -> impl Iterator<Item = Result<Choice, Refusal>> + use<'a> {
+    let meant = match which {
+        WhichSnapshot::Point { etcd_cluster, point: WhichPoint::Latest, .. } => {
+            let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
+            let points = group(snapshots.ours).remove(etcd_cluster).unwrap_or_default();
+            let slots = points.iter().map(|point| point.slot).filter(|slot| before.is_none_or(|end| slot.time() < end));
+            let one = |point| WhichSnapshot::Point { etcd_cluster: etcd_cluster.clone(), point, member: None };
+            slots.map(WhichPoint::Slot).map(one).collect()
+        }
+        named => vec![named.clone()],
     };
-    let is_meant = |point: &&RecoveryPoint| before.is_none_or(|before| point.slot.time() < before);
-    points.iter().filter(is_meant).filter_map(of_point).collect()
+    meant.into_iter().map(|which| choose(observed, &ExportRequest { which, allow_degraded: true }, clusters))
 }
 
-/// No recovery point has the object. `read`: how many could be read.
+/// No recovery point has what was looked for. `read`: how many could be read. `skipped`: why the others could not.
 #[must_use]
-pub fn not_found(etcd_cluster: &EtcdClusterId, read: usize, before: Option<Timestamp>) -> Refusal {
+pub fn not_found(etcd_cluster: &EtcdClusterId, before: Option<Timestamp>, read: usize, skipped: &[Refusal]) -> Refusal {
+    let others = skipped.first().map(|one| format!(". {} could not be read, such as {}", skipped.len(), one.message));
+    let others = others.unwrap_or_default();
     if read == 0 {
         let before = before.map(|before| format!(" before {before}")).unwrap_or_default();
-        let message = format!("{etcd_cluster} has no recovery point{before} that can be read");
+        let message = format!("{etcd_cluster} has no recovery point{before} that can be read{others}");
         return Refusal::new(RefusalKind::NoSuchRecoveryPoint, message);
     }
     let message = format!(
-        "none of the {read} recovery points of {etcd_cluster} that can be read has this object. Check its `kind`, `name` \
-         and `namespace`: the mode `list` shows what there is"
+        "none of the {read} recovery points of {etcd_cluster} that can be read has this object{others}. Check its `kind`, \
+         `name` and `namespace`: a `list` of the objects shows what there is"
     );
     Refusal::new(RefusalKind::NoSuchObject, message)
 }

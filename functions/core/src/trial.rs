@@ -27,6 +27,12 @@ pub fn cluster(now: Timestamp, random: u16) -> String {
     format!("{BEGIN}{}-{random:04x}{END}", now.strftime("%Y%m%dt%H%M%S"))
 }
 
+/// Whether a trial has made up this cluster. It has no etcd-manager, and is gone after some minutes.
+#[must_use]
+pub fn is_cluster(name: &str) -> bool {
+    name.starts_with(BEGIN) && name.ends_with(END)
+}
+
 /// What trials made, and what others made from that, such as the hourly backup. Only what EC2 itself records says so: the
 /// origin of each volume and snapshot, and descriptions. Tags alone do not.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -76,7 +82,7 @@ impl Belongings {
     }
 
     fn has(&self, cluster: &str) -> bool {
-        cluster.starts_with(BEGIN) && cluster.ends_with(END) && self.cluster.as_ref().is_none_or(|own| own == cluster)
+        is_cluster(cluster) && self.cluster.as_ref().is_none_or(|own| own == cluster)
     }
 
     /// Learns from a listing what else belongs to trials, and says what of it can be deleted next: that from which nothing

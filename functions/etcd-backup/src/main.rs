@@ -3,7 +3,6 @@
 
 use std::process::ExitCode;
 
-#[tokio::main(flavor = "current_thread")]
-async fn main() -> Result<ExitCode, etcd_backup_program::Error> {
-    etcd_backup_program::run().await
+fn main() -> Result<ExitCode, etcd_backup_program::Error> {
+    etcd_backup_program::run()
 }

@@ -1,9 +1,12 @@
-//! Reads etcd's database for a copy: completely, in the order of the file, and each byte once.
+//! Copies etcd's database out of a volume, in the order of the file and each byte once, and checks such a copy.
+
+use std::sync::Arc;
 
 use crate::bbolt::Db;
+use crate::blocks::Blocks;
 use crate::fault::{Fault, index};
-use crate::files::{File, Files};
-use crate::stream::{SoundDb, Stream};
+use crate::files::{File, Files, mount};
+use crate::{data_dir, store};
 
 /// How many bytes are read at once.
 const CHUNK: u64 = 1 << 20;
@@ -26,6 +29,14 @@ impl Database {
         let file = files.open(&format!("{data_dir}/member/snap/db"))?;
         let bytes = Db::open(file.as_ref())?.bytes();
         Ok(Self { file, bytes })
+    }
+
+    /// The database of a volume that has a single data directory, as is usual. Of several, only an examination can choose.
+    #[must_use]
+    pub fn sole(blocks: Arc<dyn Blocks>) -> Option<Self> {
+        let files = mount(blocks).ok()?;
+        let [data_dir]: [String; 1] = data_dir::find(files.as_ref()).ok()?.try_into().ok()?;
+        Self::open(files.as_ref(), &data_dir).ok()
     }
 
     /// Its length in bytes.
@@ -60,12 +71,6 @@ impl Database {
     }
 }
 
-/// Judges an etcd database while it arrives in the order of the file. It checks the form of every page, and at the end
-/// the tree from the newest valid meta. It needs memory for a few hundredths of a defragmented database, and for half of
-/// a fragmented one. The limits of what it keeps add up to some 1.2 GB.
-#[derive(Default)]
-pub struct DbStream(Stream);
-
 /// The facts in a sound database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DbFacts {
@@ -75,27 +80,18 @@ pub struct DbFacts {
     pub revision: i64,
     /// The last raft index that the database has applied.
     pub consistent_index: u64,
-    /// What is wrong with the other meta, if anything.
-    pub weakness: Option<String>,
 }
 
-impl DbStream {
-    /// Takes the next bytes.
-    pub fn feed(&mut self, bytes: &[u8]) -> Result<(), Fault> {
-        self.0.feed(bytes)
+/// Checks every page and every key of a database, as a deep look at its volume would.
+pub fn check_db(file: &dyn File) -> Result<DbFacts, Fault> {
+    let db = Db::open(file)?;
+    let store = store::read(&db)?;
+    if let Some(unknown) = store.unknown_version {
+        return Err(Fault::Unsupported(unknown));
     }
-
-    /// Judges the whole database, after everything has arrived.
-    pub fn finish(self) -> Result<DbFacts, Fault> {
-        let SoundDb { store, weakness } = self.0.finish()?;
-        if let Some(unknown) = store.unknown_version {
-            return Err(Fault::Unsupported(unknown));
-        }
-        Ok(DbFacts {
-            etcd_version: store.etcd_version,
-            revision: store.revision,
-            consistent_index: store.consistent_index,
-            weakness,
-        })
-    }
+    store::read_all(&db)?;
+    Ok(DbFacts { etcd_version: store.etcd_version, revision: store.revision, consistent_index: store.consistent_index })
 }
+
+#[cfg(test)]
+mod tests;

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 
 use crate::bbolt::Db;
 use crate::bbolt::testing::{DbFile, PAGE, value};
-use crate::database::DbStream;
+use crate::database::check_db;
 use crate::fault::Fault;
 use crate::files::File;
 use crate::files::InMemory;
@@ -72,8 +72,6 @@ fn changed(mut bytes: Vec<u8>, changes: &[Change]) -> Vec<u8> {
 }
 
 fn read_db(file: &Counted) {
-    let mut stream = DbStream::default();
-    let _ = stream.feed(&file.file.0).and_then(|()| stream.finish().map(drop));
     if let Ok(db) = Db::open(file) {
         let _ = store::read(&db);
         let _ = store::read_all(&db);
@@ -110,18 +108,10 @@ fn no_fault_quotes_what_the_cluster_keeps_in_its_db() {
         for number in (0..200_u32).chain([u32::MAX]) {
             let mut bytes = sound.clone();
             bytes[at..at + 4].copy_from_slice(&number.to_le_bytes());
-            let mut stream = DbStream::default();
-            let streamed = stream.feed(&bytes).and_then(|()| stream.finish().map(drop));
-            let file = Counted::new(bytes);
-            let walked = Db::open(&file).and_then(|db| {
-                let store = store::read(&db)?;
-                told.extend(store.unknown_version);
-                store::read_all(&db)
-            });
-            told.extend([streamed, walked].into_iter().filter_map(Result::err).map(|fault| fault.to_string()));
+            told.extend(check_db(&Counted::new(bytes)).err().map(|fault| fault.to_string()));
         }
     }
-    assert!(told.len() > 1000, "{}", told.len());
+    assert!(told.len() > 500, "{}", told.len());
     told.retain(|fault| fault.contains("unter"));
     assert_eq!(told, Vec::<String>::new());
 }

@@ -34,14 +34,13 @@ mod snap;
 mod start;
 mod state;
 mod store;
-mod stream;
 #[cfg(test)]
 mod tests;
 mod version;
 mod wal;
 
 pub use blocks::{Blocks, Unreadable};
-pub use database::{Database, DbFacts, DbStream};
+pub use database::{Database, DbFacts, check_db};
 pub use etcd_backup_core::contract::findings::{EtcdId, Findings};
 pub use etcd_backup_core::contract::point::Verdict;
 pub use examine::{examine, judge_volume, mount_and_examine};

@@ -51,14 +51,6 @@ pub(crate) enum Alarm {
 
 /// Reads these facts. It only reads the pages that lead to them.
 pub(crate) fn read(db: &Db<'_>) -> Result<Store, Fault> {
-    read_with(db, |keys| db.last_key(keys))
-}
-
-/// Reads these facts, if the last key is already known.
-pub(crate) fn read_with(
-    db: &Db<'_>,
-    last_key: impl FnOnce(&Bucket) -> Result<Option<Vec<u8>>, Fault>,
-) -> Result<Store, Fault> {
     let etcd_version = text(db, "cluster", "clusterVersion")?;
     let of_db = text(db, "meta", "storageVersion")?;
     let mut store = Store { etcd_version: etcd_version.as_deref().map(shorter), ..Store::default() };
@@ -74,7 +66,7 @@ pub(crate) fn read_with(
     let keys = bucket(db, "key")?;
     let meta = bucket(db, "meta")?;
     let number = |key| db.get(&meta, key)?.map(|value| number(key, &value)).transpose();
-    store.revision = last_key(&keys)?.map_or(Ok(0), |key| revision(&key))?.max(compacted(db, &meta)?);
+    store.revision = db.last_key(&keys)?.map_or(Ok(0), |key| revision(&key))?.max(compacted(db, &meta)?);
     store.consistent_index = number("consistent_index")?.unwrap_or_default();
     store.members = membership::members(db)?;
     store.removed = membership::removed(db)?;
@@ -96,18 +88,13 @@ pub(crate) fn read_all(db: &Db<'_>) -> Result<(), Fault> {
 }
 
 /// Checks whether etcd can read a value in the bucket `key`.
-pub(crate) fn check_key(key: &[u8], value: &[u8]) -> Result<(), Fault> {
+fn check_key(key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let revision = revision(key)?;
     let is_deletion = key.len() > SHORTEST_REVISION;
     if !is_deletion && !is_key_value(value) {
         return Err(broken(format!("revision {revision} in `key` holds no key and value")));
     }
     Ok(())
-}
-
-/// Whether a key has the form of those in the bucket `key`.
-pub(crate) fn is_revision(key: &[u8]) -> bool {
-    main(key).is_some()
 }
 
 /// `mvccpb.KeyValue`: key, three revisions, value and lease.

@@ -41,7 +41,18 @@ use crate::lambda::{Function, serve};
 pub use lambda_runtime::Error;
 
 /// Does what Lambda or the arguments say.
-pub async fn run() -> Result<ExitCode, Error> {
+// rustc compiles a future in the crate that polls it. If the binary did, it would compile all functions and the SDK's calls
+// at its own level, for speed instead of size.
+#[inline(never)]
+pub fn run() -> Result<ExitCode, Error> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let ended = runtime.block_on(serve_or_answer());
+    // After Ctrl-C, a thread may still be reading.
+    runtime.shutdown_background();
+    ended
+}
+
+async fn serve_or_answer() -> Result<ExitCode, Error> {
     if env::var_os("AWS_LAMBDA_RUNTIME_API").is_none() {
         return Ok(terminal::run().await);
     }

@@ -2,8 +2,8 @@
 
 use aws_sdk_ebs::primitives::ByteStream;
 use aws_sdk_ebs::types::ChecksumAlgorithm;
+use ring::digest::{SHA256, digest};
 use serde_json::json;
-use sha2::{Digest, Sha256};
 
 use super::{BLOCK, Written};
 use crate::Account;
@@ -37,7 +37,7 @@ impl Account {
     pub async fn put_block(&self, snapshot: &str, index: i32, bytes: &[u8]) {
         let mut block = bytes.to_vec();
         block.resize(BLOCK, 0);
-        let checksum = aws_smithy_types::base64::encode(Sha256::digest(&block));
+        let checksum = aws_smithy_types::base64::encode(digest(&SHA256, &block));
         let put = self.ebs().put_snapshot_block().snapshot_id(snapshot).block_index(index);
         put.data_length(i32::try_from(BLOCK).expect("it fits"))
             .checksum_algorithm(ChecksumAlgorithm::ChecksumAlgorithmSha256)

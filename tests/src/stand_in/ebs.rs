@@ -6,8 +6,8 @@ use axum::Json;
 use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use ring::digest::{SHA256, digest};
 use serde_json::json;
-use sha2::{Digest, Sha256};
 
 use crate::disk::{BLOCK, LargeDisk};
 
@@ -24,7 +24,7 @@ pub(super) struct Blocks {
 
 impl Blocks {
     pub(super) fn of(disk: &LargeDisk) -> Self {
-        let sent = |bytes: &Bytes| (bytes.clone(), aws_smithy_types::base64::encode(Sha256::digest(bytes)));
+        let sent = |bytes: &Bytes| (bytes.clone(), aws_smithy_types::base64::encode(digest(&SHA256, bytes)));
         let blocks = disk.blocks.iter().map(|(index, bytes)| (*index, sent(bytes))).collect();
         Self { volume_gib: disk.volume_gib, blocks }
     }

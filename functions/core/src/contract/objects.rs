@@ -21,7 +21,7 @@ event! {
         snapshot: String,
         /// Only objects of this namespace, and the namespace itself.
         namespace: String = "all",
-        /// Only objects of this kind, as kubectl takes it: `Deployment`, `deployments.apps` or `deploy`.
+        /// Only objects of these kinds: `Deployment`, `deployments.apps` or `deploy,svc`. Custom kinds have no short name.
         kind: String = "all",
         /// Only objects with this name.
         name: String = "all",
@@ -131,6 +131,9 @@ pub struct Differences {
     pub removed: Vec<Named>,
     /// In both, with another content.
     pub changed: Vec<Named>,
+    /// What the operator should know.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<Warning>,
 }
 
 /// The answer to `find`.

@@ -11,6 +11,7 @@ use crate::contract::export::{Maker, Outcome, WatchResult, WatchedStore};
 use crate::contract::warning::WarningType;
 use crate::ec2::ids::EtcdClusterId;
 use crate::ec2::printable;
+use crate::trial;
 
 /// In this hour of the day (UTC), the newest backup is read completely.
 const CONTENTS_AT: i64 = 3;
@@ -58,7 +59,7 @@ pub fn watch(
 ) -> WatchReport {
     let is_due = time.as_second().div_euclid(3600).rem_euclid(24) == CONTENTS_AT;
     let (mut watched, mut warnings, mut due, mut failed) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    for (etcd_cluster, (store, points)) in stores {
+    for (etcd_cluster, (store, points)) in stores.iter().filter(|(one, _)| !trial::is_cluster(one.cluster.as_str())) {
         if time.duration_since(*points.end()) >= MISSED_FOR {
             let message = format!(
                 "{etcd_cluster}: there is no recovery point since {}. It counts as deleted, so its store is not watched",

@@ -19,7 +19,7 @@ pub(super) type Visit<'v> = &'v mut dyn FnMut(&[u8], Content<'_>) -> Result<(), 
 pub(crate) type VisitKey<'v> = &'v mut dyn FnMut(&str, &[u8], &[u8]) -> Result<(), Fault>;
 
 /// The most top-level buckets. etcd has a dozen.
-pub(crate) const MOST_BUCKETS: usize = 64;
+const MOST_BUCKETS: usize = 64;
 /// The most memory, in bytes, for the lists of pages that are still to be visited. An entry takes some 40 bytes, so this is
 /// enough for two million pages, which is a database of 8 GB.
 const MOST_PENDING: usize = 96 << 20;
@@ -101,6 +101,8 @@ impl Db<'_> {
             let place = level.place(at);
             seen.mark(place.page)?;
             let node = self.page(place.page)?;
+            // If pages could share their overflow, a small file could take hours.
+            (1..node.bytes() / self.meta.page_size).try_for_each(|overflow| seen.mark(place.page + overflow))?;
             let within = |fault: Fault| fault.within(&format!("page {}", place.page));
             if !place.has(&node) {
                 return Err(within(broken("keys that belong elsewhere in the tree")));
@@ -162,7 +164,7 @@ fn leaf(leaf: &Node, visit: Visit<'_>) -> Result<(), Fault> {
 
 /// A bucket's name that is safe to show: one of etcd's (`schema/bucket.go`). On a damaged page the name may be any data
 /// of the cluster, even the hash of a password.
-pub(crate) fn bucket_name(name: &[u8]) -> &'static str {
+fn bucket_name(name: &[u8]) -> &'static str {
     const OF_ETCD: [&str; 11] = [
         "alarm",
         "auth",
@@ -181,11 +183,11 @@ pub(crate) fn bucket_name(name: &[u8]) -> &'static str {
 
 /// The pages that were met so far, with one bit for each.
 #[derive(Default)]
-pub(crate) struct Seen(Vec<u64>);
+struct Seen(Vec<u64>);
 
 impl Seen {
     /// Pages beyond the last one also arrive here. They are refused when they are read.
-    pub(crate) fn mark(&mut self, page: u64) -> Result<(), Fault> {
+    fn mark(&mut self, page: u64) -> Result<(), Fault> {
         if page > super::LARGEST / 1024 {
             return Err(broken(format!("page {page}: beyond the size of any db")));
         }

@@ -4,10 +4,10 @@
 //! little-endian. Only the two metas have a checksum, pages have none. So nobody can detect a changed byte inside a
 //! value.
 
-pub(crate) mod deep;
+mod deep;
 mod level;
-pub(crate) mod meta;
-pub(crate) mod node;
+mod meta;
+mod node;
 #[cfg(test)]
 pub(crate) mod testing;
 
@@ -19,13 +19,13 @@ pub(crate) use node::Bucket;
 use node::{Content, Node};
 
 /// The largest database that is read, in bytes. etcd itself suggests at most 8 GiB.
-pub(crate) const LARGEST: u64 = 256 << 30;
+const LARGEST: u64 = 256 << 30;
 /// The longest page with its overflow, in bytes. A value of etcd fits into one request, which is limited to 1.5 MiB by
 /// default (`--max-request-bytes`). etcd warns if the limit is above 10 MiB. The list of free pages may be longer, but
 /// it is not read.
-pub(crate) const LONGEST_PAGE: u64 = 32 << 20;
+const LONGEST_PAGE: u64 = 32 << 20;
 /// The deepest tree. Each level has dozens of times more pages than the one above it.
-pub(crate) const DEEPEST: usize = 32;
+const DEEPEST: usize = 32;
 /// The longest value that is read, in bytes. The values are numbers, a version, or one member each.
 const LONGEST_VALUE: usize = 64 << 10;
 /// The most bytes of a bucket that is read completely.
@@ -55,11 +55,6 @@ impl<'a> Db<'a> {
             return Err(broken(format!("{size} bytes, shorter than its {pages} pages of {}", meta.page_size)));
         }
         Ok(Self { file, meta, weakness })
-    }
-
-    /// Opens a database whose newest valid meta is already known.
-    pub(crate) fn of(file: &'a dyn File, meta: Meta) -> Self {
-        Self { file, meta, weakness: None }
     }
 
     /// The length of its pages in bytes, up to the last page that was ever used.

@@ -64,11 +64,6 @@ pub(crate) fn overflow(page: &[u8], id: u64) -> Result<u64, Fault> {
     Ok(u64::from(u32_at(page, 12)))
 }
 
-/// Whether the page with this header is a branch or a leaf.
-pub(crate) fn is_of_a_tree(page: &[u8]) -> bool {
-    matches!(u16::from_le_bytes([page[8], page[9]]), BRANCH | LEAF)
-}
-
 impl Node {
     /// Checks a page and takes it over. bbolt itself would trust everything in it.
     pub(crate) fn parse(bytes: Vec<u8>) -> Result<Self, Fault> {
@@ -103,8 +98,9 @@ impl Node {
         Ok(node)
     }
 
-    pub(crate) fn into_bytes(self) -> Vec<u8> {
-        self.bytes
+    /// Its length in bytes, with its overflow.
+    pub(super) fn bytes(&self) -> u64 {
+        self.bytes.len() as u64
     }
 
     pub(crate) fn len(&self) -> usize {

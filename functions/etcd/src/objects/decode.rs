@@ -205,3 +205,6 @@ fn empty(kind: Kind) -> Value {
 fn is_zero(value: &Value) -> bool {
     matches!(value, Value::Null | Value::Bool(false)) || *value == json!("") || *value == json!(0)
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,10 +1,10 @@
 //! Finds objects in a database. It is sorted by revision, not by name, so every page is read once.
 
-use std::collections::HashMap;
-use std::collections::hash_map::Entry;
+use indexmap::IndexMap;
+use indexmap::map::Entry;
 
 use super::head::Head;
-use super::object::{Identity, Kind};
+use super::object::{Identity, Kind, is_object};
 use crate::bbolt::Db;
 use crate::fault::{Fault, broken};
 use crate::protobuf::{self, fields};
@@ -15,17 +15,18 @@ use crate::store::SHORTEST_REVISION;
 pub struct Wanted {
     /// The namespace, and the object that is the namespace itself.
     pub namespace: Option<String>,
-    /// The kind as people write it: `Deployment`, `deployments.apps` or `deploy`.
+    /// Kinds as people write them, separated by commas: `Deployment`, `deployments.apps` or `deploy`.
     pub kind: Option<String>,
     /// The name.
     pub name: Option<String>,
 }
 
 /// kubectl's short names (`kubectl api-resources`).
-const SHORT: [(&str, &str); 24] = [
+const SHORT: [(&str, &str); 29] = [
     ("cj", "CronJob"),
     ("cm", "ConfigMap"),
     ("crd", "CustomResourceDefinition"),
+    ("crds", "CustomResourceDefinition"),
     ("csr", "CertificateSigningRequest"),
     ("deploy", "Deployment"),
     ("ds", "DaemonSet"),
@@ -33,6 +34,7 @@ const SHORT: [(&str, &str); 24] = [
     ("ev", "Event"),
     ("hpa", "HorizontalPodAutoscaler"),
     ("ing", "Ingress"),
+    ("ip", "IPAddress"),
     ("limits", "LimitRange"),
     ("netpol", "NetworkPolicy"),
     ("no", "Node"),
@@ -43,10 +45,13 @@ const SHORT: [(&str, &str); 24] = [
     ("pv", "PersistentVolume"),
     ("pvc", "PersistentVolumeClaim"),
     ("quota", "ResourceQuota"),
+    ("rc", "ReplicationController"),
     ("rs", "ReplicaSet"),
     ("sa", "ServiceAccount"),
+    ("sc", "StorageClass"),
     ("sts", "StatefulSet"),
     ("svc", "Service"),
+    ("vac", "VolumeAttributesClass"),
 ];
 
 impl Wanted {
@@ -55,11 +60,11 @@ impl Wanted {
     pub fn is(&self, object: &Identity) -> bool {
         let in_namespace = self.namespace.as_ref().is_none_or(|wanted| match &object.namespace {
             Some(namespace) => namespace == wanted,
-            None => object.kind.kind == "Namespace" && object.name == *wanted,
+            None => object.name == *wanted && is_called(&object.kind, "Namespace"),
         });
         in_namespace
             && self.name.as_ref().is_none_or(|name| *name == object.name)
-            && self.kind.as_ref().is_none_or(|kind| is_called(&object.kind, kind))
+            && self.kind.as_ref().is_none_or(|kinds| kinds.split(',').any(|kind| is_called(&object.kind, kind.trim())))
     }
 
     /// Whether a key can be that of such an object.
@@ -75,25 +80,38 @@ pub(super) fn name_in(key: &[u8]) -> &[u8] {
 }
 
 /// Whether people call this kind so: in any case, in the plural, with the group after a dot, or by kubectl's short name.
-fn is_called(Kind { api_version, kind }: &Kind, word: &str) -> bool {
-    let (word, group) = word.split_once('.').unwrap_or((word, ""));
-    let word = SHORT.iter().find(|(short, _)| short.eq_ignore_ascii_case(word)).map_or(word, |(_, kind)| kind);
-    let kind = kind.to_lowercase();
-    let plurals = [format!("{kind}s"), format!("{kind}es"), format!("{}ies", kind.strip_suffix('y').unwrap_or("-"))];
-    let word = word.to_lowercase();
-    (word == kind || plurals.contains(&word)) && api_version.split('/').next().is_some_and(|own| own.starts_with(group))
+fn is_called(kind: &Kind, word: &str) -> bool {
+    let (word, own) = (word.to_lowercase(), kind.kind.to_lowercase());
+    let (word, group) = word.split_once('.').unwrap_or((&word, ""));
+    let word = SHORT.iter().find(|(short, _)| *short == word).map_or(word, |(_, kind)| kind).to_lowercase();
+    if kind.api_version.is_empty() {
+        return is_form(&word, &own) || is_form(&own, &word);
+    }
+    // `deployments.v1.apps`.
+    let version = kind.api_version.rsplit('/').next().unwrap_or_default();
+    let group = group.strip_prefix(version).map_or(group, |group| group.trim_start_matches('.'));
+    is_form(&word, &own) && kind.group().starts_with(group)
 }
 
-/// What is found under a key, by its newest revision. `None` if that is a deletion.
-type Newest<T> = HashMap<Box<[u8]>, ([u8; SHORTEST_REVISION], Option<T>)>;
+/// Whether a word is this singular, or its plural.
+fn is_form(word: &str, singular: &str) -> bool {
+    matches!(word.strip_prefix(singular), Some("" | "s" | "es"))
+        || singular.strip_suffix('y').is_some_and(|stem| word.strip_prefix(stem) == Some("ies"))
+}
 
-/// Reads the newest value of each key. `take` keeps of it what is needed; `None` passes it over.
-pub(super) fn newest<T>(
+type Key = Box<[u8]>;
+/// What is found under a key, by its newest revision. `None` if that is a deletion, or not meant. A `HashMap` would
+/// need room for these entries three times while it grows.
+type Newest<T> = IndexMap<Key, ([u8; SHORTEST_REVISION], Option<T>)>;
+
+/// Reads the newest value of each key that is meant. `take` keeps of it what is needed. A value without a head is no
+/// object, and is meant only if everything is.
+pub(super) fn newest<T, F: FnMut(Option<Head>, &[u8]) -> Option<T>>(
     db: &Db<'_>,
     wanted: &Wanted,
-    mut take: impl FnMut(&[u8], &[u8]) -> Option<T>,
-) -> Result<HashMap<Box<[u8]>, T>, Fault> {
-    let mut found: Newest<T> = HashMap::new();
+    mut take: F,
+) -> Result<impl Iterator<Item = (Key, T)> + use<T, F>, Fault> {
+    let mut found: Newest<T> = IndexMap::new();
     let keys = db.bucket("key")?.ok_or_else(|| broken("no bucket `key`"))?;
     db.each(&keys, |at, value| {
         let Some(at_revision) = at.first_chunk().copied() else { return Err(broken("a key that is no revision")) };
@@ -106,16 +124,18 @@ pub(super) fn newest<T>(
         }
         let is_deletion = at.len() > SHORTEST_REVISION;
         let value = fields.find(|(number, _)| *number == 5).and_then(|(_, value)| protobuf::bytes(value).ok());
-        let kept = if is_deletion { None } else { take(key, value.unwrap_or_default()) };
-        if is_deletion || kept.is_some() {
-            entry.insert_entry((at_revision, kept));
-        }
+        let value = value.unwrap_or_default();
+        let head = match Head::read(value) {
+            // No other version of this key is meant either, so it needs no memory.
+            Some(head) if !wanted.is(&head.identity) => return Ok(()),
+            None if is_object(value) => {
+                Identity::of_key(key).map(|identity| Head { identity, is_owned: false, is_leaving: false })
+            }
+            head => head,
+        };
+        let is_meant = head.as_ref().map_or(*wanted == Wanted::default(), |head| wanted.is(&head.identity));
+        entry.insert_entry((at_revision, if is_meant && !is_deletion { take(head, value) } else { None }));
         Ok(())
     })?;
-    Ok(found.into_iter().filter_map(|(key, (_, kept))| Some((key, kept?))).collect())
-}
-
-/// Whether the value is that of an object that is meant. An encrypted one is known by its key alone.
-pub(super) fn is_meant(wanted: &Wanted, value: &[u8]) -> bool {
-    Head::read(value).map_or(wanted.kind.is_none(), |head| wanted.is(&head.identity))
+    Ok(found.into_iter().filter_map(|(key, (_, kept))| Some((key, kept?))))
 }

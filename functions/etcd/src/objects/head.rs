@@ -3,6 +3,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use serde::Deserialize;
+use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::names;
@@ -16,6 +17,8 @@ pub struct Head {
     pub identity: Identity,
     /// Whether a controller made it for another object, and makes it again.
     pub is_owned: bool,
+    /// Whether somebody has deleted it, and only a finalizer keeps it. Such a namespace has lost most of its objects.
+    pub is_leaving: bool,
 }
 
 /// The metadata of an object that is stored as JSON.
@@ -33,6 +36,7 @@ struct Metadata {
     name: String,
     namespace: Option<String>,
     owner_references: Vec<Owner>,
+    deletion_timestamp: Option<IgnoredAny>,
 }
 
 #[derive(Deserialize, Default)]
@@ -50,13 +54,14 @@ impl Head {
             let metadata = fields(raw).find_map(|field| field.ok().filter(|(number, _)| *number == 1));
             (kind, of_protobuf(protobuf::bytes(metadata?.1).ok()?).ok()?)
         } else {
+            value.first().filter(|byte| **byte == b'{')?;
             let Json { api_version, kind, metadata } = serde_json::from_slice(value).ok()?;
             (Kind { api_version, kind }, metadata)
         };
-        let Metadata { name, namespace, owner_references } = metadata;
+        let Metadata { name, namespace, owner_references, deletion_timestamp } = metadata;
         let is_owned = owner_references.iter().any(|owner| owner.controller == Some(true));
         let namespace = namespace.filter(|namespace| !namespace.is_empty());
-        Some(Self { identity: Identity { kind, namespace, name }, is_owned })
+        Some(Self { identity: Identity { kind, namespace, name }, is_owned, is_leaving: deletion_timestamp.is_some() })
     }
 }
 
@@ -68,6 +73,7 @@ fn of_protobuf(metadata: &[u8]) -> Result<Metadata, Malformed> {
         match field? {
             (1, name) => read.name = text(name)?,
             (3, namespace) => read.namespace = Some(text(namespace)?),
+            (9, _) => read.deletion_timestamp = Some(IgnoredAny),
             (13, owner) => {
                 let controller =
                     fields(protobuf::bytes(owner)?).find_map(|field| field.ok().filter(|(number, _)| *number == 6));
@@ -93,10 +99,10 @@ pub(super) fn fingerprint(value: &[u8]) -> u64 {
                 fields(raw).flatten().filter(|(number, _)| status.is_none_or(|it| it.number != *number))
             {
                 match value {
-                    // Only names, labels, annotations, owners and finalizers.
+                    // Only names, a deletion, labels, annotations, owners and finalizers.
                     protobuf::Value::Bytes(metadata) if number == 1 => {
                         let kept =
-                            fields(metadata).flatten().filter(|(number, _)| [1, 3, 11, 12, 13, 14].contains(number));
+                            fields(metadata).flatten().filter(|(number, _)| [1, 3, 9, 11, 12, 13, 14].contains(number));
                         kept.for_each(|field| field.hash(&mut hasher));
                     }
                     value => (number, value).hash(&mut hasher),
@@ -109,7 +115,15 @@ pub(super) fn fingerprint(value: &[u8]) -> u64 {
                     object.remove("status");
                 }
                 if let Some(metadata) = object["metadata"].as_object_mut() {
-                    let kept = ["name", "namespace", "labels", "annotations", "ownerReferences", "finalizers"];
+                    let kept = [
+                        "name",
+                        "namespace",
+                        "deletionTimestamp",
+                        "labels",
+                        "annotations",
+                        "ownerReferences",
+                        "finalizers",
+                    ];
                     metadata.retain(|name, _| kept.contains(&name.as_str()));
                 }
                 object.to_string().hash(&mut hasher);

@@ -2,8 +2,9 @@
 
 use serde_json::{Map, Value};
 
+use super::definition;
 use super::head::Head;
-use super::object::Identity;
+use super::object::{Identity, Kind};
 
 /// What an operator should know about an object before she applies it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,10 +22,12 @@ pub enum LeftOut {
     Owned,
     /// Every cluster makes it itself.
     MadeByCluster,
+    /// A Job or a Pod that has done its work, and would do it again.
+    Finished,
 }
 
 /// The kinds that a cluster writes by itself, all the time.
-const OF_CLUSTER: [&str; 4] = ["Event", "Endpoints", "EndpointSlice", "Lease"];
+const OF_CLUSTER: [&str; 6] = ["Event", "Endpoints", "EndpointSlice", "IPAddress", "Lease", "RangeAllocation"];
 
 /// What the API server and controllers write into the metadata.
 const METADATA: [&str; 9] = [
@@ -39,8 +42,10 @@ const METADATA: [&str; 9] = [
     "selfLink",
     "uid",
 ];
-const ANNOTATIONS: [&str; 6] = [
+const ANNOTATIONS: [&str; 7] = [
     "deployment.kubernetes.io/revision",
+    // Kubernetes deletes the token of a ServiceAccount that has another id now.
+    "kubernetes.io/service-account.uid",
     "pv.kubernetes.io/bind-completed",
     "pv.kubernetes.io/bound-by-controller",
     "volume.beta.kubernetes.io/storage-provisioner",
@@ -53,11 +58,14 @@ const FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
 const OF_JOB: [&str; 2] = ["batch.kubernetes.io/controller-uid", "controller-uid"];
 
 /// The kinds that others need, in the order in which they are applied. All others come after them.
-const FIRST: [&str; 14] = [
+const FIRST: [&str; 17] = [
     "Namespace",
     "CustomResourceDefinition",
     "StorageClass",
     "PriorityClass",
+    "RuntimeClass",
+    "LimitRange",
+    "NetworkPolicy",
     "ServiceAccount",
     "Secret",
     "ConfigMap",
@@ -69,33 +77,45 @@ const FIRST: [&str; 14] = [
     "RoleBinding",
     "Service",
 ];
+/// The kinds that make the API server refuse other objects, until a server or a controller has caught up.
+const LAST: [&str; 4] =
+    ["APIService", "MutatingWebhookConfiguration", "ResourceQuota", "ValidatingWebhookConfiguration"];
 
 /// The place of an object in the order in which `kubectl apply` must take them.
 #[must_use]
 pub fn order(object: &Identity) -> (usize, &Identity) {
-    let first = FIRST.iter().position(|kind| *kind == object.kind.kind);
-    (first.unwrap_or(FIRST.len()), object)
+    let kind = object.kind.built_in();
+    let first = FIRST.iter().position(|first| *first == kind);
+    (first.unwrap_or(FIRST.len() + usize::from(LAST.contains(&kind))), object)
 }
 
-/// Whether the cluster makes this object again without anybody's help.
+/// Why this object should not be applied, if it should not.
 #[must_use]
 pub fn left_out(head: &Head, value: &Map<String, Value>) -> Option<LeftOut> {
     let Identity { kind, name, .. } = &head.identity;
-    let is_of_cluster = match kind.kind.as_str() {
+    let is_of_cluster = match kind.built_in() {
         "ConfigMap" => name == "kube-root-ca.crt",
         "ServiceAccount" => name == "default",
-        "Secret" => value.get("type").is_some_and(|kind| kind == "kubernetes.io/service-account-token"),
+        "Secret" => is_token(value),
         kind => OF_CLUSTER.contains(&kind),
     };
     if is_of_cluster {
         return Some(LeftOut::MadeByCluster);
     }
-    head.is_owned.then_some(LeftOut::Owned)
+    let status = value.get("status").unwrap_or(&Value::Null);
+    let has_ended = |state: &Value| ["Complete", "Succeeded", "Failed"].iter().any(|end| state == end);
+    let mut conditions = status["conditions"].as_array().into_iter().flatten();
+    match kind.built_in() {
+        _ if head.is_owned => Some(LeftOut::Owned),
+        "Job" if conditions.any(|one| one["status"] == "True" && has_ended(&one["type"])) => Some(LeftOut::Finished),
+        "Pod" if has_ended(&status["phase"]) => Some(LeftOut::Finished),
+        _ => None,
+    }
 }
 
 /// The object as a person would have written it, and what does not come back with it.
 #[must_use]
-pub fn manifest(mut object: Map<String, Value>) -> (Map<String, Value>, Option<Loss>) {
+pub fn manifest(kind: &Kind, mut object: Map<String, Value>) -> (Map<String, Value>, Option<Loss>) {
     object.remove("status");
     if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
         metadata.retain(|name, _| !METADATA.contains(&name.as_str()));
@@ -105,9 +125,14 @@ pub fn manifest(mut object: Map<String, Value>) -> (Map<String, Value>, Option<L
         }
         metadata.retain(|_, value| !is_empty(value));
     }
-    let kind = object.get("kind").and_then(Value::as_str).unwrap_or_default().to_owned();
+    match kind.built_in() {
+        "CustomResourceDefinition" if kind.api_version == definition::STORED => definition::convert(&mut object),
+        // Kubernetes writes a new token into an empty Secret.
+        "Secret" if is_token(&object) => drop(object.remove("data")),
+        _ => {}
+    }
     let Some(Value::Object(spec)) = object.get_mut("spec") else { return (object, None) };
-    let loss = match kind.as_str() {
+    let loss = match kind.built_in() {
         "Service" => service(spec),
         "PersistentVolumeClaim" => {
             spec.remove("volumeName");
@@ -129,11 +154,17 @@ pub fn manifest(mut object: Map<String, Value>) -> (Map<String, Value>, Option<L
         }
         "Pod" => {
             spec.remove("nodeName");
+            // `kubectl debug` adds them, and no new Pod may have one.
+            spec.remove("ephemeralContainers");
             None
         }
         _ => None,
     };
     (object, loss)
+}
+
+fn is_token(secret: &Map<String, Value>) -> bool {
+    secret.get("type").is_some_and(|kind| kind == "kubernetes.io/service-account-token")
 }
 
 /// Another Service may have its addresses now.
@@ -146,7 +177,7 @@ fn service(spec: &mut Map<String, Value>) -> Option<Loss> {
     for port in spec.get_mut("ports").and_then(Value::as_array_mut).into_iter().flatten() {
         has_ports |= port.as_object_mut().is_some_and(|port| port.remove("nodePort").is_some());
     }
-    has_ports.then_some(Loss::Address)
+    (has_ports || spec.get("type").is_some_and(|kind| kind == "LoadBalancer")).then_some(Loss::Address)
 }
 
 /// Keeps these entries of an object in an object.

@@ -5,6 +5,7 @@
 
 mod answer;
 mod decode;
+mod definition;
 mod find;
 mod head;
 mod manifest;
@@ -15,7 +16,7 @@ mod tests;
 
 use std::collections::{BTreeMap, HashMap};
 
-pub use answer::{Form, counted, list_of, named};
+pub use answer::{Form, counted, list_of, named, nothing};
 pub use find::Wanted;
 pub use head::Head;
 pub use manifest::{LeftOut, Loss, left_out, manifest, order};
@@ -24,7 +25,7 @@ pub use object::{Identity, Kind, Stored};
 use crate::bbolt::Db;
 use crate::fault::Fault;
 use crate::files::File;
-use find::{is_meant, newest};
+use find::newest;
 use head::fingerprint;
 
 /// An object that was found.
@@ -32,23 +33,28 @@ use head::fingerprint;
 pub struct Found {
     /// Its key in etcd.
     pub key: String,
-    /// Its identity. `None` if it is encrypted.
-    pub head: Option<Head>,
+    /// Its identity.
+    pub head: Head,
     /// The object.
     pub stored: Stored,
 }
 
 /// The newest version of each object that is meant, by key.
 pub fn get(db: &dyn File, wanted: &Wanted) -> Result<Vec<Found>, Fault> {
-    let values = newest(&Db::open(db)?, wanted, |_, value| is_meant(wanted, value).then(|| value.to_vec()))?;
-    let found = values.into_iter().map(|(key, value)| Found {
-        key: String::from_utf8_lossy(&key).into_owned(),
-        head: Head::read(&value),
-        stored: Stored::read(&value),
+    let values = newest(&Db::open(db)?, wanted, |head, value| Some(Box::new((head?, value.to_vec()))))?;
+    let found = values.map(|(key, object)| {
+        let (head, value) = *object;
+        Found { key: String::from_utf8_lossy(&key).into_owned(), head, stored: Stored::read(&value) }
     });
     let mut found: Vec<Found> = found.filter(|one| one.stored != Stored::Other).collect();
     found.sort_unstable_by(|one, other| one.key.cmp(&other.key));
     Ok(found)
+}
+
+/// Whether a search can end here. What is being deleted is not what people look for.
+#[must_use]
+pub fn has_one(found: &[Found]) -> bool {
+    found.iter().any(|one| !one.head.is_leaving)
 }
 
 /// How many objects of a kind a namespace has.
@@ -80,22 +86,21 @@ impl Groups {
     }
 }
 
-/// Counts the objects of each kind and namespace. What is no object, or encrypted, has no kind.
+/// Counts the objects of each kind and namespace. What is no object has no kind.
 pub fn list(db: &dyn File, wanted: &Wanted) -> Result<BTreeMap<Group, Count>, Fault> {
     let mut groups = Groups::default();
-    let newest = newest(&Db::open(db)?, wanted, |_, value| {
-        let head = Head::read(value);
-        let is_meant = head.as_ref().map_or(wanted == &Wanted::default(), |head| wanted.is(&head.identity));
+    let newest = newest(&Db::open(db)?, wanted, |head, value| {
         let group = head.map(|head| (head.identity.kind, head.identity.namespace)).unwrap_or_default();
-        is_meant.then(|| (groups.number(group), value.len() as u64))
+        Some((groups.number(group), value.len() as u64))
     })?;
-    let groups = groups.by_number();
-    let mut counts = vec![Count::default(); groups.len()];
-    for (group, bytes) in newest.into_values() {
-        counts[group].objects += 1;
-        counts[group].bytes += bytes;
+    let mut counts = BTreeMap::<usize, Count>::new();
+    for (_, (group, bytes)) in newest {
+        let count = counts.entry(group).or_default();
+        count.objects += 1;
+        count.bytes += bytes;
     }
-    Ok(groups.into_iter().zip(counts).filter(|(_, count)| count.objects > 0).collect())
+    let groups = groups.by_number();
+    Ok(counts.into_iter().map(|(group, count)| (groups[group].clone(), count)).collect())
 }
 
 /// How the objects of two databases differ.
@@ -109,34 +114,49 @@ pub struct Differences {
     pub changed: Vec<Identity>,
 }
 
-/// Compares the objects that people make. Status, and what a cluster makes itself, is no difference.
-pub fn diff(from: &dyn File, to: &dyn File, wanted: &Wanted) -> Result<Differences, Fault> {
+/// The objects that people made in a database, each with a number for its content. Status is no part of that.
+pub struct Contents {
+    groups: Vec<Group>,
+    objects: HashMap<Box<[u8]>, (usize, u64)>,
+}
+
+impl Contents {
+    /// Whether no object was meant.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.objects.is_empty()
+    }
+}
+
+/// Reads what [`diff`] compares.
+pub fn contents(db: &dyn File, wanted: &Wanted) -> Result<Contents, Fault> {
     let mut groups = Groups::default();
-    let mut read = |db| {
-        newest(&Db::open(db)?, wanted, |_, value| {
-            let head = Head::read(value).filter(|head| wanted.is(&head.identity))?;
-            let is_made_by_people = left_out(&head, &serde_json::Map::new()).is_none();
-            let Identity { kind, namespace, .. } = head.identity;
-            is_made_by_people.then(|| (groups.number((kind, namespace)), fingerprint(value)))
-        })
-    };
-    let (old, mut new) = (read(from)?, read(to)?);
-    let groups = groups.by_number();
-    let identity = |key: &[u8], group: usize| {
-        let (kind, namespace) = groups[group].clone();
-        Identity { kind, namespace, name: String::from_utf8_lossy(find::name_in(key)).into_owned() }
+    let objects = newest(&Db::open(db)?, wanted, |head, value| {
+        let Identity { kind, namespace, .. } =
+            head.filter(|head| wanted.name.is_some() || left_out(head, &serde_json::Map::new()).is_none())?.identity;
+        Some((groups.number((kind, namespace)), fingerprint(value)))
+    })?;
+    Ok(Contents { objects: objects.collect(), groups: groups.by_number() })
+}
+
+/// Compares the objects of two databases. An encrypted one has changed if it was written again.
+#[must_use]
+pub fn diff(old: Contents, mut new: Contents) -> Differences {
+    let identity = |key: &[u8], (kind, namespace): &Group| {
+        let name = String::from_utf8_lossy(find::name_in(key)).into_owned();
+        Identity { kind: kind.clone(), namespace: namespace.clone(), name }
     };
     let mut differences = Differences::default();
-    for (key, (group, print)) in old {
-        match new.remove(&key) {
-            None => differences.removed.push(identity(&key, group)),
-            Some((_, now)) if now != print => differences.changed.push(identity(&key, group)),
+    for (key, (group, print)) in old.objects {
+        match new.objects.remove(&key) {
+            None => differences.removed.push(identity(&key, &old.groups[group])),
+            Some((_, now)) if now != print => differences.changed.push(identity(&key, &old.groups[group])),
             Some(_) => {}
         }
     }
-    differences.added.extend(new.into_iter().map(|(key, (group, _))| identity(&key, group)));
+    differences.added.extend(new.objects.into_iter().map(|(key, (group, _))| identity(&key, &new.groups[group])));
     for list in [&mut differences.added, &mut differences.removed, &mut differences.changed] {
         list.sort_unstable();
     }
-    Ok(differences)
+    differences
 }

@@ -47,6 +47,25 @@ pub struct Identity {
 /// What stands before an object in protobuf.
 const PROTOBUF: &[u8] = b"k8s\0";
 const ENCRYPTED: &[u8] = b"k8s:enc:";
+/// How objects begin in JSON, and in CBOR, which this version cannot read.
+const OTHER_FORMS: [&[u8]; 3] = [br#"{"apiVersion""#, br#"{"kind""#, b"\xd9\xd9\xf7"];
+
+/// Whether a value begins as the API server's objects do.
+pub(super) fn is_object(value: &[u8]) -> bool {
+    [PROTOBUF, ENCRYPTED].iter().chain(&OTHER_FORMS).any(|beginning| value.starts_with(beginning))
+}
+
+impl Kind {
+    /// Such as `apps`. It is empty for `v1`.
+    pub(super) fn group(&self) -> &str {
+        self.api_version.split_once('/').map_or("", |(group, _)| group)
+    }
+
+    /// Its name, if Kubernetes itself defines it. A custom resource can be called `Job` too.
+    pub(super) fn built_in(&self) -> &str {
+        if !self.group().contains('.') || self.group().ends_with(".k8s.io") { &self.kind } else { "" }
+    }
+}
 
 impl Stored {
     /// Reads a value.
@@ -63,6 +82,7 @@ impl Stored {
         }
         match serde_json::from_slice(value) {
             Ok(Value::Object(object)) if kind_of(&object).is_some() => Self::Object(object, BTreeSet::new()),
+            Err(_) if is_object(value) => Self::Malformed,
             _ => Self::Other,
         }
     }
@@ -108,12 +128,24 @@ fn kind_of(object: &Map<String, Value>) -> Option<Kind> {
 }
 
 impl Identity {
-    /// The identity of an object, by what it says itself. Its key can have another place.
-    #[must_use]
-    pub fn of(object: &Map<String, Value>) -> Option<Self> {
-        let metadata = object.get("metadata")?;
-        let text = |name: &str| metadata[name].as_str().filter(|text| !text.is_empty()).map(str::to_owned);
-        Some(Self { kind: kind_of(object)?, namespace: text("namespace"), name: text("name")? })
+    /// What the key says about an object that cannot be read: `/registry/[group/]resource/[namespace/]name`. Its kind is
+    /// the resource, such as `secrets`, and has no version.
+    pub(super) fn of_key(key: &[u8]) -> Option<Self> {
+        let key = String::from_utf8_lossy(key);
+        let parts: Vec<&str> = key.split('/').skip(2).collect();
+        // `SpecialDefaultResourcePrefixes` in Kubernetes' `pkg/kubeapiserver`.
+        let (resource, rest) = match parts.as_slice() {
+            ["services", "specs", rest @ ..] => ("services", rest),
+            ["services", "endpoints", rest @ ..] => ("endpoints", rest),
+            ["minions", rest @ ..] => ("nodes", rest),
+            ["controllers", rest @ ..] => ("replicationcontrollers", rest),
+            [group, resource, rest @ ..] if group.contains('.') => (*resource, rest),
+            [resource, rest @ ..] => (*resource, rest),
+            [] => return None,
+        };
+        let (name, namespace) = rest.split_last()?;
+        let kind = Kind { api_version: String::new(), kind: resource.to_owned() };
+        Some(Self { kind, namespace: namespace.last().map(ToString::to_string), name: (*name).to_owned() })
     }
 }
 

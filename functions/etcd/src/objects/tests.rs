@@ -1,14 +1,11 @@
-//! Small databases with odd objects, and random objects of every kind.
+//! Small databases with odd objects.
 
-use proptest::prelude::*;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use super::decode::Decoder;
-use super::names::{self, Field, Kind as Type, Shape};
 use super::*;
 use crate::bbolt::testing::{DbFile, Element, revision, value};
 use crate::files::InMemory;
-use crate::protobuf::testing::{bytes, number, varint};
+use crate::protobuf::testing::{bytes, number};
 
 /// A value as etcd's `mvcc` writes it.
 fn key_value(key: &str, value: &[u8]) -> Vec<u8> {
@@ -47,9 +44,13 @@ fn the_newest_version_counts_and_a_deletion_ends_an_object() {
         deleted(5, &key("gone")),
         deleted(6, &key("back")),
         put(7, &key("back"), &config_map("back")),
+        // A compaction removes the oldest revisions first (`scheduleCompaction`). It has not come to this one yet.
+        deleted(8, &key("compacted")),
+        put(9, &key("no-object"), &config_map("no-object")),
+        put(10, &key("no-object"), b"28"),
     ]);
     let found = get(&file, &Wanted::default()).expect("sound");
-    let names: Vec<_> = found.iter().map(|one| one.head.as_ref().expect("a head").identity.name.as_str()).collect();
+    let names: Vec<_> = found.iter().map(|one| one.head.identity.name.as_str()).collect();
     assert_eq!(names, ["back", "kept"]);
 }
 
@@ -68,6 +69,8 @@ fn what_cannot_be_read_is_told_and_never_guessed() {
         (stored("route.openshift.io/v1", "Route", b""), Stored::Unknown(route)),
         (b"k8s:enc:aescbc:v1:key7:\x00\xff".to_vec(), Stored::Encrypted("aescbc, key key7".to_owned())),
         (b"{\"a\": 1}".to_vec(), Stored::Other),
+        (br#"{"apiVersion":"a/v1","ki"#.to_vec(), Stored::Malformed),
+        (b"\xd9\xd9\xf7\xa0".to_vec(), Stored::Malformed),
         (b"28".to_vec(), Stored::Other),
         (Vec::new(), Stored::Other),
     ] {
@@ -102,6 +105,10 @@ fn a_kind_is_meant_by_every_word_that_kubectl_takes() {
         ("deployments.extensions", "apps/v1", "Deployment", false),
         ("ingresses", "networking.k8s.io/v1", "Ingress", true),
         ("networkpolicies", "networking.k8s.io/v1", "NetworkPolicy", true),
+        ("deployments.v1.apps", "apps/v1", "Deployment", true),
+        ("deploy, SVC", "v1", "Service", true),
+        ("netpol", "", "networkpolicies", true),
+        ("cm", "", "secrets", false),
         ("ep", "v1", "Endpoints", true),
         ("pod", "v1", "PodTemplate", false),
     ] {
@@ -110,101 +117,121 @@ fn a_kind_is_meant_by_every_word_that_kubectl_takes() {
     }
 }
 
-/// Makes random objects, in protobuf and as JSON. It writes the forms that `decode.rs` reads, from the same names.
-struct Writer(u64);
-
-impl Writer {
-    /// xorshift64.
-    fn below(&mut self, most: u64) -> u64 {
-        self.0 ^= self.0 << 13;
-        self.0 ^= self.0 >> 7;
-        self.0 ^= self.0 << 17;
-        self.0 % most
-    }
-
-    fn message(&mut self, name: &str, depth: usize) -> (Vec<u8>, Map<String, Value>) {
-        let (mut wire, mut json) = (Vec::new(), Map::new());
-        for field in names::message(name).expect("a message") {
-            if self.below(3) == 0 && (depth < 4 || !matches!(field.kind, Type::Message(_))) {
-                self.field(field, depth, &mut wire, &mut json);
-            }
-        }
-        (wire, json)
-    }
-
-    fn field(&mut self, field: &Field, depth: usize, wire: &mut Vec<u8>, json: &mut Map<String, Value>) {
-        let (value, shown) = self.value(field.kind, depth);
-        let tagged = |id: u64, value: &Wire| match value {
-            Wire::Number(one) => number(id, *one),
-            Wire::Bytes(all) => bytes(id, all),
-            Wire::Fixed(all) => [varint(id << 3 | 1), all.to_vec()].concat(),
-        };
-        match field.shape {
-            Shape::One if field.name == "^" => json.extend(shown.as_object().expect("a message").clone()),
-            Shape::One => drop(json.insert(field.name.to_owned(), shown)),
-            Shape::List => drop(json.insert(field.name.to_owned(), json!([shown]))),
-            Shape::Map => {
-                let entry = [bytes(1, b"key"), tagged(2, &value)].concat();
-                json.insert(field.name.to_owned(), json!({"key": shown}));
-                wire.extend(bytes(field.number, &entry));
-                return;
-            }
-        }
-        wire.extend(tagged(field.number, &value));
-    }
-
-    fn value(&mut self, kind: Type, depth: usize) -> (Wire, Value) {
-        let some = 1 + self.below(1 << 20);
-        let text = format!("text {some} \u{e4}");
-        match kind {
-            Type::Text => (Wire::Bytes(text.clone().into_bytes()), text.into()),
-            Type::Switch => (Wire::Number(1), true.into()),
-            Type::Number => (Wire::Number(some), some.into()),
-            Type::Float => (Wire::Fixed(2.5_f64.to_le_bytes()), 2.5.into()),
-            Type::Bytes => (Wire::Bytes(b"abcd".to_vec()), "YWJjZA==".into()),
-            Type::Texts => (Wire::Bytes([bytes(1, b"a"), bytes(1, b"b")].concat()), json!(["a", "b"])),
-            Type::Quantity => (Wire::Bytes(bytes(1, b"5Gi")), "5Gi".into()),
-            Type::NumberOrText if some.is_multiple_of(2) => {
-                (Wire::Bytes([number(1, 1), bytes(3, b"25%")].concat()), "25%".into())
-            }
-            Type::NumberOrText => (Wire::Bytes(number(2, some)), some.into()),
-            Type::Time => (Wire::Bytes(number(1, 1_700_000_000)), "2023-11-14T22:13:20Z".into()),
-            Type::MicroTime => {
-                let wire = [number(1, 1_700_000_000), number(2, 5000)].concat();
-                (Wire::Bytes(wire), "2023-11-14T22:13:20.000005Z".into())
-            }
-            Type::Json => (Wire::Bytes(bytes(1, br#"{"a":[1,"b"]}"#)), json!({"a": [1, "b"]})),
-            Type::SchemaOrSwitch => (Wire::Bytes(number(1, 1)), true.into()),
-            Type::SchemaOrTexts => (Wire::Bytes([bytes(2, b"a"), bytes(2, b"b")].concat()), json!(["a", "b"])),
-            Type::SchemaOrSchemas => {
-                let (wire, json) = self.message("apiextensions.v1.JSONSchemaProps", depth + 2);
-                (Wire::Bytes(bytes(1, &wire)), json.into())
-            }
-            Type::Message(name) => {
-                let (wire, json) = self.message(name, depth + 1);
-                (Wire::Bytes(wire), json.into())
-            }
-        }
+#[test]
+fn an_object_that_cannot_be_read_is_known_by_its_key_and_hides_its_older_versions() {
+    const KEY: &str = "/registry/configmaps/a/x";
+    let wanted = Wanted { kind: Some("cm".to_owned()), namespace: Some("a".to_owned()), name: None };
+    let plain = config_map("x");
+    for (newest, words) in [(&b"k8s:enc:aescbc:v1:key7:\xff"[..], "encrypted"), (&plain[..9], "cannot be read")] {
+        let history = [put(2, KEY, &plain), put(3, KEY, newest), deleted(4, KEY)];
+        let after = |writes: usize| db(history[..writes].to_vec());
+        let (got, warnings) = list_of(get(&after(2), &wanted).unwrap(), &wanted, Form::default());
+        assert!(got.items.is_empty() && warnings[0].message.starts_with(words), "{got:?} {warnings:?}");
+        let read = |writes| contents(&after(writes), &wanted).unwrap();
+        assert_eq!(diff(read(1), read(2)).changed[0].to_string(), "ConfigMap a/x");
+        assert_eq!(diff(read(2), read(3)).removed[0].to_string(), "configmaps a/x");
     }
 }
 
-enum Wire {
-    Number(u64),
-    Bytes(Vec<u8>),
-    Fixed([u8; 8]),
+/// What `kubectl apply` gets of objects with this version, kind, spec and status.
+fn applied(objects: &[(&str, &str, &Value, &Value)]) -> (Vec<Value>, String) {
+    let stored = objects.iter().zip(2..).map(|((version, kind, spec, status), at)| {
+        let object =
+            json!({"apiVersion": version, "kind": kind, "metadata": {"name": "x"}, "spec": spec, "status": status});
+        put(at, &format!("/registry/{at}/x"), object.to_string().as_bytes())
+    });
+    let all = Wanted::default();
+    let (list, warnings) = list_of(get(&db(stored.collect()), &all).unwrap(), &all, Form::default());
+    (list.items.into_iter().map(Value::from).collect(), format!("{warnings:?}"))
 }
 
-proptest! {
-    #[test]
-    fn what_is_written_is_read_back(seed in any::<u64>(), at in any::<prop::sample::Index>()) {
-        let kinds = ["core.v1.Pod", "apps.v1.Deployment", "core.v1.Service", "core.v1.PersistentVolume", "batch.v1.CronJob",
-            "apiextensions.v1.CustomResourceDefinition", "certificates.v1.CertificateSigningRequest", "coordination.v1.Lease",
-            "networking.v1.NetworkPolicy", "autoscaling.v2.HorizontalPodAutoscaler"];
-        let name = at.get(&kinds);
-        let (wire, json) = Writer(seed | 1).message(name, 0);
-        let mut decoder = Decoder::default();
-        let read = decoder.message(&wire, name, names::message(name).expect("a message"));
-        prop_assert_eq!(read, Ok(json));
-        prop_assert!(decoder.unknown.is_empty());
+/// `ValidatePodCreate` and `validateGeneratedSelector` in Kubernetes' `pkg/apis` refuse the first two as they were stored.
+#[test]
+fn what_ties_an_object_to_the_old_cluster_goes_but_not_from_a_custom_kind_of_that_name() {
+    let labelled = |labels: Value| json!({"metadata": {"labels": labels}});
+    let job = json!({"selector": {}, "template": labelled(json!({"controller-uid": "7", "app": "a"}))});
+    for (version, kind, spec, expected) in [
+        ("v1", "Pod", json!({"nodeName": "n", "ephemeralContainers": [], "containers": []}), json!({"containers": []})),
+        ("batch/v1", "Job", job, json!({"template": labelled(json!({"app": "a"}))})),
+        ("v1", "PersistentVolume", json!({"claimRef": {"uid": "7", "name": "c"}}), json!({"claimRef": {"name": "c"}})),
+    ] {
+        assert_eq!(applied(&[(version, kind, &spec, &Value::Null)]).0[0]["spec"], expected);
+        assert_eq!(applied(&[("example.com/v1", kind, &spec, &Value::Null)]).0[0]["spec"], spec);
     }
+}
+
+#[test]
+fn rules_come_before_pods_and_webhooks_after_them_and_no_finished_job_runs_again() {
+    let none = &Value::Null;
+    let (items, warnings) = applied(&[
+        ("admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", none, none),
+        ("apps/v1", "Deployment", none, none),
+        ("batch/v1", "Job", none, &json!({"conditions": [{"type": "Complete", "status": "True"}]})),
+        ("v1", "Pod", none, &json!({"phase": "Succeeded"})),
+        ("v1", "LimitRange", none, none),
+    ]);
+    let kinds: Vec<&Value> = items.iter().map(|item| &item["kind"]).collect();
+    assert_eq!(kinds, ["LimitRange", "Deployment", "ValidatingWebhookConfiguration"]);
+    assert!(warnings.contains("would run again") && warnings.contains("Job x"), "{warnings}");
+}
+
+/// As kube-apiserver 1.34 stores them, and returns them as `v1`.
+#[test]
+fn a_definition_comes_in_the_version_that_is_accepted() {
+    let (schema, status) = (json!({"openAPIV3Schema": {"type": "object"}}), json!({"status": {}}));
+    let stored = json!({
+        "version": "v1", "validation": schema, "subresources": status, "selectableFields": [{"jsonPath": ".a"}],
+        "versions": [{"name": "v1", "additionalPrinterColumns": [{"name": "A", "JSONPath": ".a"}]}, {"name": "v2"}],
+        "conversion": {"strategy": "Webhook", "webhookClientConfig": {"url": "u"}, "conversionReviewVersions": ["v1"]},
+    });
+    let version = |name| json!({"name": name, "schema": schema, "subresources": status, "selectableFields": [{"jsonPath": ".a"}]});
+    let mut expected = json!({
+        "versions": [version("v1"), version("v2")],
+        "conversion": {"strategy": "Webhook", "webhook": {"clientConfig": {"url": "u"}, "conversionReviewVersions": ["v1"]}},
+    });
+    expected["versions"][0]["additionalPrinterColumns"] = json!([{"name": "A", "jsonPath": ".a"}]);
+    let (items, warnings) = applied(&[(definition::STORED, "CustomResourceDefinition", &stored, &Value::Null)]);
+    assert_eq!((&items[0]["apiVersion"], &items[0]["spec"]), (&json!("apiextensions.k8s.io/v1"), &expected));
+    assert_eq!(warnings, "[]");
+}
+
+/// `TotalAnnotationSizeLimitB` in Kubernetes' `apimachinery/pkg/api/validation`.
+#[test]
+fn what_kubectl_may_refuse_is_told() {
+    let (none, large) = (&Value::Null, &json!("x".repeat(256 << 10)));
+    assert!(applied(&[("policy/v1beta1", "PodDisruptionBudget", none, none)]).1.contains("kubectl convert"));
+    assert_eq!(applied(&[("example.com/v1beta1", "Order", none, none)]).1, "[]");
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}, "data": {"a": large}});
+    let value = manifest.to_string().into_bytes();
+    let found = Found { key: String::new(), head: Head::read(&value).unwrap(), stored: Stored::read(&value) };
+    assert!(list_of(vec![found], &Wanted::default(), Form::default()).1[0].message.contains("--server-side"));
+}
+
+/// A finalizer can keep a deleted namespace for days, long after its objects are gone.
+#[test]
+fn a_namespace_that_is_being_deleted_is_not_what_people_look_for() {
+    let namespace = |more: &[u8]| stored("v1", "Namespace", &bytes(1, &[&bytes(1, b"a"), more].concat()));
+    let as_json = br#"{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"a","deletionTimestamp":"2026"}}"#;
+    let (all, with) = (Wanted::default(), |value: &[u8]| db(vec![put(2, "/registry/namespaces/a", value)]));
+    let whole = with(&namespace(b""));
+    assert!(has_one(&get(&whole, &all).unwrap()));
+    for leaving in [with(&namespace(&bytes(9, &number(1, 7)))), with(as_json)] {
+        let found = get(&leaving, &all).unwrap();
+        assert!(!has_one(&found));
+        assert!(list_of(found, &all, Form::default()).1[0].message.starts_with("already being deleted"));
+        assert_eq!(diff(contents(&whole, &all).unwrap(), contents(&leaving, &all).unwrap()).changed.len(), 1);
+    }
+}
+
+/// `syncSecret` of Kubernetes' token controller deletes a Secret whose service account has another id.
+#[test]
+fn a_token_that_is_asked_for_by_name_is_made_anew_and_compared() {
+    let token = json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/service-account-token", "data": {},
+        "metadata": {"name": "x", "annotations": {"kubernetes.io/service-account.uid": "7"}}});
+    let endpoints = stored("v1", "Endpoints", &bytes(1, &bytes(1, b"x")));
+    let file = db(vec![put(2, "/r/secrets/x", token.to_string().as_bytes()), put(3, "/r/endpoints/x", &endpoints)]);
+    let named = Wanted { name: Some("x".to_owned()), ..Wanted::default() };
+    let (list, _) = list_of(get(&file, &named).unwrap(), &named, Form { secrets: true, as_stored: false });
+    assert_eq!((&list.items[0]["metadata"], list.items[0].get("data")), (&json!({"name": "x"}), None));
+    assert_eq!(diff(contents(&file, &named).unwrap(), contents(&db(vec![]), &named).unwrap()).removed.len(), 2);
 }

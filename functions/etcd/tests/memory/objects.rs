@@ -8,14 +8,13 @@ use std::process::Command;
 
 use etcd_backup_etcd::files::{self, Fault};
 use etcd_backup_etcd::objects::{Stored, Wanted, get, list};
-use serde_json::json;
 
 use crate::db::{Element, NEXT, PAGE, branch, db, leaf, revision};
 use crate::{MOST, most_held};
 
 /// How many versions a page has. bbolt can count to 65,535.
 const IN_PAGE: u64 = 50_000;
-const PAGES: u64 = 20;
+const PAGES: u64 = 40;
 /// The API server accepts about as many bytes in one request (`--max-request-bytes` of etcd).
 const LARGE: usize = 1_500_000;
 
@@ -33,13 +32,14 @@ fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
 
 /// A version of an object, as the API server and etcd write it.
 fn version(at: u64, namespace: &str, name: &str, text: &str) -> Element {
-    let object = json!({"apiVersion": "example.com/v1", "kind": "Order", "text": text,
-                        "metadata": {"namespace": namespace, "name": name}});
+    let object = format!(
+        r#"{{"apiVersion":"example.com/v1","kind":"Order","metadata":{{"name":"{name}","namespace":"{namespace}"}},"text":"{text}"}}"#
+    );
     let key = format!("/registry/example.com/orders/{namespace}/{name}");
-    (0, revision(at, 0), [field(1, key.as_bytes()), field(5, object.to_string().as_bytes())].concat())
+    (0, revision(at, 0), [field(1, key.as_bytes()), field(5, object.as_bytes())].concat())
 }
 
-/// Half a million objects of one namespace, half a million versions of one object of another, and a large object.
+/// A million objects of one namespace, a million versions of one object of another, and a large object.
 fn many() -> Vec<u8> {
     let page = |number: u64| -> Vec<Element> {
         let versions = number * IN_PAGE..(number + 1) * IN_PAGE;

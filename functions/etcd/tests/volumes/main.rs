@@ -2,6 +2,7 @@
 
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
+mod copies;
 mod damage;
 mod deadline;
 mod fixtures;
@@ -11,5 +12,4 @@ mod journal;
 mod objects;
 mod rounds;
 mod sets;
-mod stream;
 mod versions;

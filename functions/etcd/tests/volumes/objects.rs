@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use etcd_backup_etcd::files::{self, File};
-use etcd_backup_etcd::objects::{Form, Found, Stored, Wanted, diff, get, list, list_of};
+use etcd_backup_etcd::objects::{Form, Found, Stored, Wanted, contents, diff, get, list, list_of};
 use etcd_backup_etcd::{Database, Depth, mount_and_examine};
 use serde_json::{Map, Value, json};
 
@@ -67,13 +67,13 @@ fn a_namespace_comes_with_all_that_was_in_it_and_nothing_else() {
 
 #[test]
 fn what_was_deleted_and_changed_is_told() {
-    let differences = diff(db("before.img.zst").as_ref(), db("after.img.zst").as_ref(), &Wanted::default());
-    let differences = differences.expect("sound");
+    let read = |image| contents(db(image).as_ref(), &Wanted::default()).expect("sound");
+    let differences = diff(read("before.img.zst"), read("after.img.zst"));
     let names = |list: &[_]| list.iter().map(ToString::to_string).collect::<Vec<String>>();
     assert_eq!(names(&differences.changed), ["ConfigMap catalog/kept"]);
     assert_eq!(names(&differences.added), [""; 0]);
-    // The ReplicaSet and its Pod belong to the Deployment.
-    assert_eq!(differences.removed.len(), expected(&["deleted"]).len() - 2, "{:?}", names(&differences.removed));
+    // The ReplicaSet and its Pod belong to the Deployment. The encrypted Secret is gone too.
+    assert_eq!(differences.removed.len(), expected(&["deleted"]).len() - 2 + 1, "{:?}", names(&differences.removed));
 }
 
 #[test]
@@ -99,30 +99,35 @@ fn what_kubectl_applies_has_no_trace_of_the_old_cluster() {
 fn kinds_and_namespaces_are_counted() {
     let counts = list(db("before.img.zst").as_ref(), &of_namespace("payments")).expect("sound");
     let objects: u64 = counts.values().map(|count| count.objects).sum();
-    assert_eq!(objects, expected(&["deleted"]).len() as u64);
+    assert_eq!(objects, expected(&["deleted"]).len() as u64 + 1, "with the encrypted Secret");
     assert!(counts.iter().all(|((kind, _), count)| !kind.kind.is_empty() && count.bytes > 0), "{counts:?}");
 }
 
-/// None of them has an object of Kubernetes, but each key and value can be read, also between a compaction's beginning
-/// and its end.
+/// None of them has an object of Kubernetes, though some values begin like one. Since 3.6, `etcdutl snapshot status`
+/// counts the keys that are not deleted.
 #[test]
 fn the_keys_of_every_etcd_are_read() {
     for fixture in fixtures().into_iter().filter(|fixture| fixture.truth["export"]["revision"].is_number()) {
         let (examined, files) = mount_and_examine(Arc::new(fixture.image()), Depth::Shallow).expect("it can be read");
         let db = Database::open(files.expect("ext4").as_ref(), &examined.data_dir.expect("a data directory"));
         let counts = list(db.expect("a db").into_file().as_ref(), &Wanted::default()).expect("sound");
-        assert_eq!(counts.keys().map(|(kind, _)| kind.kind.as_str()).collect::<Vec<_>>(), [""], "{}", fixture.name);
+        assert!(!counts.is_empty() && counts.keys().all(|(kind, _)| kind.api_version.is_empty()), "{}", fixture.name);
+        if fixture.text("etcd_version").expect("a version") >= "3.6" {
+            let keys = counts.values().map(|count| count.objects).sum();
+            assert_eq!(Some(keys), fixture.number("total_keys"), "{}", fixture.name);
+        }
     }
 }
 
 /// `OBJECTS` is a folder with public round-trip data of kubernetes/api: a `.json` of each object, and `kinds.db`, in which
 /// all are stored.
 #[test]
-fn where_public_objects_are_given_each_is_read_as_its_json() {
-    let Some(folder) = std::env::var_os("OBJECTS") else { return };
+#[ignore = "needs Kubernetes' own test data, which are not in the repository"]
+fn each_public_object_is_read_as_its_json() {
+    let folder = std::env::var_os("OBJECTS").expect("OBJECTS names the folder");
     let bytes = std::fs::read(Path::new(&folder).join("kinds.db")).expect("a db");
     let all = get(&Held(bytes), &Wanted::default()).expect("sound");
-    assert!(!all.is_empty());
+    assert!(all.len() >= 127, "{}", all.len());
     for found in all {
         let object = object(&found);
         let text = |name: &str| object[name].as_str().expect("text");

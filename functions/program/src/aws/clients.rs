@@ -68,7 +68,10 @@ pub async fn check(config: &SdkConfig, profile: Option<&str>) -> Result<String, 
     let Some(credentials) = config.credentials_provider() else { return Err(nothing()) };
     match credentials.provide_credentials().await {
         Err(CredentialsError::CredentialsNotLoaded(_)) => Err(nothing()),
-        Err(error) => Err(format!("The AWS credentials cannot be used: {}", causes(&error))),
+        Err(error) => Err(format!(
+            "The AWS credentials cannot be used: {}. If your session has ended, sign in again: `aws sso login` or `aws login`",
+            causes(&error)
+        )),
         Ok(_) => {
             let unknown = "No region is known: add --region, or set AWS_REGION or the profile's region";
             let region = config.region().ok_or(unknown)?;

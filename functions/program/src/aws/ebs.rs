@@ -9,20 +9,25 @@ use aws_sdk_ebs::config::http::HttpResponse;
 use aws_sdk_ebs::error::SdkError;
 use aws_sdk_ebs::operation::get_snapshot_block::GetSnapshotBlockError;
 use aws_sdk_ebs::primitives::ByteStream;
-use aws_sdk_ebs::types::{AccessDeniedExceptionReason, ChecksumAlgorithm, ValidationExceptionReason};
+use aws_sdk_ebs::types::{AccessDeniedExceptionReason, ChecksumAlgorithm, Tag, ValidationExceptionReason};
 use bytes::Bytes;
 use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::ec2::tags::Tags;
 use ring::digest::{SHA256, digest};
 use tokio::sync::Semaphore;
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::aws::clients::timeouts;
-use crate::aws::failure::Failure;
+use crate::aws::failure::{Failure, Meaning};
 
 /// A block usually arrives within a tenth of a second, but one of many hundreds may hang. It is requested again before
 /// the others have to wait for it.
 const ATTEMPT: Duration = Duration::from_secs(5);
 const CALL: Duration = Duration::from_secs(30);
+/// For how long EBS may say that a new snapshot does not exist: after it was started (awslabs/coldsnap#56), and after EC2
+/// calls it completed (awslabs/coldsnap#141). The second wait is short, because a deleted snapshot costs it too.
+const UNTIL_WRITABLE: Duration = Duration::from_mins(2);
+const UNTIL_READABLE: Duration = Duration::from_secs(15);
 
 /// The client for the EBS direct APIs.
 #[derive(Debug, Clone)]
@@ -58,26 +63,31 @@ impl Ebs {
         Self { client: Client::from_conf(config) }
     }
 
-    /// Writes a new snapshot with these blocks, all others being empty. If it ends early, EC2 shows a snapshot that never
-    /// completes, with this description.
+    /// Writes an encrypted snapshot with these blocks, all others being empty. If it ends early, EC2 shows a snapshot that
+    /// never completes, with this description.
     pub async fn write(
         &self,
         gib: i64,
         description: &str,
+        tags: &Tags,
         blocks: &BTreeMap<i32, Bytes>,
     ) -> Result<SnapshotId, Failure> {
         const START: &str = "StartSnapshot";
-        let call = self.client.start_snapshot().volume_size(gib).description(description);
+        let call = self.client.start_snapshot().volume_size(gib).description(description).encrypted(true);
+        let call = tags.iter().fold(call, |call, (key, value)| call.tags(Tag::builder().key(key).value(value).build()));
         let started = call.send().await.map_err(|error| Failure::of(START, &error))?;
         let id = started.snapshot_id().and_then(|id| SnapshotId::parse(id).ok());
         let id = id.ok_or_else(|| Failure::unreadable(START, "no snapshot id"))?;
         for (index, block) in blocks {
-            let call = self.client.put_snapshot_block().snapshot_id(id.as_str()).block_index(*index);
-            let call = call.data_length(i32::try_from(block.len()).unwrap_or(i32::MAX));
-            let call = call.checksum_algorithm(ChecksumAlgorithm::ChecksumAlgorithmSha256);
-            let call = call.checksum(aws_smithy_types::base64::encode(digest(&SHA256, block)));
-            let written = call.block_data(ByteStream::from(block.clone())).send().await;
-            written.map_err(|error| Failure::of("PutSnapshotBlock", &error))?;
+            let put = || async {
+                let call = self.client.put_snapshot_block().snapshot_id(id.as_str()).block_index(*index);
+                let call = call.data_length(i32::try_from(block.len()).unwrap_or(i32::MAX));
+                let call = call.checksum_algorithm(ChecksumAlgorithm::ChecksumAlgorithmSha256);
+                let call = call.checksum(aws_smithy_types::base64::encode(digest(&SHA256, block)));
+                let written = call.block_data(ByteStream::from(block.clone())).send().await;
+                written.map_err(|error| Failure::of("PutSnapshotBlock", &error))
+            };
+            once_found(UNTIL_WRITABLE, put).await?;
         }
         let count = i32::try_from(blocks.len()).unwrap_or(i32::MAX);
         let call = self.client.complete_snapshot().snapshot_id(id.as_str()).changed_blocks_count(count);
@@ -93,7 +103,9 @@ impl Ebs {
         let mut page = None;
         loop {
             let call = self.client.list_snapshot_blocks().snapshot_id(snapshot.as_str()).max_results(10_000);
-            let answer = call.set_next_token(page).send().await.map_err(|error| Failure::of(CALL, &error))?;
+            let call = call.set_next_token(page);
+            let send = || async { call.clone().send().await.map_err(|error| Failure::of(CALL, &error)) };
+            let answer = once_found(UNTIL_READABLE, send).await?;
             let missing = |what| Failure::unreadable(CALL, what);
             let size = answer.block_size().and_then(|size| usize::try_from(size).ok()).filter(|size| *size > 0);
             list.block_size = size.ok_or_else(|| missing("no block size"))?;
@@ -165,6 +177,22 @@ impl Ebs {
             Some(expected) => Err(unreadable(format!("its SHA-256 is {found}, not {expected}"))),
             None => Err(unreadable("no checksum".to_owned())),
         })
+    }
+}
+
+/// Repeats a call for this long, while EBS does not know the snapshot.
+async fn once_found<T, F>(within: Duration, call: impl Fn() -> F) -> Result<T, Failure>
+where
+    F: Future<Output = Result<T, Failure>>,
+{
+    let end = Instant::now() + within;
+    loop {
+        match Box::pin(call()).await {
+            Err(Failure { meaning: Meaning::NotFound, .. }) if Instant::now() < end => {
+                sleep(Duration::from_secs(3)).await;
+            }
+            answer => return answer,
+        }
     }
 }
 

@@ -8,11 +8,12 @@ use aws_config::retry::RetryConfig;
 use aws_sdk_lambda::Client;
 use aws_sdk_lambda::config::Builder;
 use aws_sdk_lambda::error::SdkError;
+use aws_sdk_lambda::operation::invoke::InvokeError;
 use aws_sdk_lambda::primitives::Blob;
 use serde_json::Value;
 
 use crate::aws::clients::timeouts;
-use crate::aws::failure::Failure;
+use crate::aws::failure::{Failure, Meaning};
 
 /// Lambda's longest invocation, and time for its answer.
 const INVOCATION: Duration = Duration::from_secs(930);
@@ -45,7 +46,15 @@ impl Functions {
     pub async fn invoke(&self, name: &str, event: &Value) -> Result<Result<Value, FunctionFailed>, String> {
         let call = self.0.invoke().function_name(name).payload(Blob::new(event.to_string()));
         let answer = call.send().await.map_err(|error| {
+            if error.as_service_error().is_some_and(InvokeError::is_resource_not_found_exception) {
+                return format!(
+                    "There is no function {name} in this account and region: check --region and --name-prefix"
+                );
+            }
             let failure = Failure::of("Invoke", &error);
+            if failure.meaning != Meaning::Unknown {
+                return failure.message;
+            }
             format!(
                 "{failure}. If the connection was lost, {name} has worked on: `etcd-backup list` warns of what it left"
             )

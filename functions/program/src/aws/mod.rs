@@ -8,5 +8,6 @@ pub mod ec2;
 pub mod events;
 pub mod failure;
 pub mod functions;
+pub mod metrics;
 pub mod s3;
 pub mod time;

@@ -1,7 +1,9 @@
 //! Reads a snapshot without a volume or an instance: its blocks as a disk.
 
 mod database;
+mod local;
 mod source;
 
-pub(crate) use database::examined_database;
-pub(crate) use source::{ReadLimits, SnapshotBlocks};
+pub(crate) use database::{blocking, downloaded_database, examined_database};
+pub(crate) use local::LocalFile;
+pub(crate) use source::{ReadLimits, SnapshotBlocks, bytes_fetched};

@@ -22,6 +22,13 @@ use crate::aws::failure::Failure;
 /// The most blocks of a snapshot: 128 GiB. etcd's volumes have 20 GiB.
 const MOST_BLOCKS: usize = 262_144;
 
+static BYTES_FETCHED: AtomicU64 = AtomicU64::new(0);
+
+/// How many bytes this process has fetched, of all snapshots.
+pub(crate) fn bytes_fetched() -> u64 {
+    BYTES_FETCHED.load(Ordering::Relaxed)
+}
+
 /// The limits of the reading.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReadLimits {
@@ -146,6 +153,7 @@ impl SnapshotBlocks {
         match fetched {
             Ok(block) => {
                 self.0.fetched.fetch_add(1, Ordering::Relaxed);
+                BYTES_FETCHED.fetch_add(self.0.block_size, Ordering::Relaxed);
                 state.blocks.put(index, block);
             }
             Err(Unreadable { why, is_passing }) => {

@@ -1,20 +1,19 @@
 //! Reads a backup completely, to see whether etcd-manager could restore it.
 
-use std::io::{self, BufRead, Read};
+use std::io::{self, BufRead, Read, Write};
 
 use aws_smithy_types::byte_stream::ByteStream;
 use etcd_backup_core::export::{Soundness, unrestorable};
 use etcd_backup_etcd::etcd_manager::{DbDigest, MOST_BYTES, Meta, Name, Place, ReadError};
-use etcd_backup_etcd::{DbFacts, DbStream};
+use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::{DbFacts, check_db};
 use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::{Instant, timeout_at};
 
 use crate::aws::failure::Failure;
+use crate::blocks::LocalFile;
 use crate::export::exporter::Exporter;
 use crate::export::store::object;
-
-/// The largest database that is read, in bytes. etcd itself suggests at most 8 GiB.
-const MOST: u64 = 32 << 30;
 
 impl Exporter {
     /// The contents of a backup; `None` if it does not exist or is incomplete.
@@ -56,7 +55,7 @@ fn judged(meta: &Meta, facts: &DbFacts, data: &DbDigest, bytes: &[u8]) -> Soundn
     }
 }
 
-/// Reads and judges the data while they arrive. The inner error means that the backup is damaged.
+/// Unpacks the data while they arrive, and judges them. The inner error means that the backup is damaged.
 async fn unpacked(mut body: ByteStream) -> Result<Result<(DbFacts, DbDigest), String>, Failure> {
     let (into, from) = mpsc::channel(4);
     let judging = tokio::task::spawn_blocking(move || judge(Pieces { from, piece: Vec::new(), at: 0 }));
@@ -68,18 +67,22 @@ async fn unpacked(mut body: ByteStream) -> Result<Result<(DbFacts, DbDigest), St
         }
     }
     drop(into);
-    judging.await.map_err(|panicked| Failure::late("GetObject", &panicked.to_string()))
+    let judged = judging.await.map_err(|panicked| Failure::late("GetObject", &panicked.to_string()))?;
+    judged.map_err(|error| Failure::too_large("GetObject", &error.to_string()))
 }
 
-fn judge(pieces: Pieces) -> Result<(DbFacts, DbDigest), String> {
-    let mut stream = DbStream::default();
-    let read = etcd_backup_etcd::etcd_manager::read(pieces, MOST, |piece| stream.feed(piece));
-    let read = read.map_err(|error| match error {
-        ReadError::Taken(fault) => format!("its db: {fault}"),
-        other => format!("its data: {other}"),
-    })?;
-    let facts = stream.finish().map_err(|fault| format!("its db: {fault}"))?;
-    Ok((facts, read))
+/// The outer error is this machine's, and says nothing about the backup.
+fn judge(pieces: Pieces) -> io::Result<Result<(DbFacts, DbDigest), String>> {
+    let mut local = LocalFile::temporary()?;
+    let read = match etcd_backup_etcd::etcd_manager::read(pieces, LocalFile::LARGEST, |piece| local.write_all(piece)) {
+        Ok(read) => read,
+        Err(ReadError::Taken(error)) => return Err(error),
+        Err(damage) => return Ok(Err(format!("its data: {damage}"))),
+    };
+    match check_db(&local) {
+        Err(Fault::Unreadable(unreadable)) => Err(io::Error::other(unreadable)),
+        checked => Ok(checked.map(|facts| (facts, read)).map_err(|fault| format!("its db: {fault}"))),
+    }
 }
 
 /// The arriving pieces as a reader.

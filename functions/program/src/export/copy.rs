@@ -1,10 +1,12 @@
-//! Copies a database into the store. Its blocks are read ahead. One thread judges, hashes and compresses them, and
-//! finished parts are sent meanwhile.
+//! Copies a database into the store. Its blocks are read ahead. One thread hashes and compresses them, and finished parts
+//! are sent meanwhile. A local copy is checked before the parts become an object.
+
+use std::io::Write;
 
 use etcd_backup_core::ec2::ids::SnapshotId;
 use etcd_backup_core::restore::{Refusal, RefusalKind};
 use etcd_backup_etcd::etcd_manager::{DbDigest, Writer};
-use etcd_backup_etcd::{Database, DbFacts, DbStream, files::Fault};
+use etcd_backup_etcd::{Database, DbFacts, check_db, files::Fault};
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::mpsc::{self, Receiver};
@@ -14,6 +16,7 @@ use tracing::warn;
 
 use crate::aws::failure::Failure;
 use crate::aws::s3::{Part, Place, S3, Upload};
+use crate::blocks::LocalFile;
 use crate::export::answer::ExportError;
 use crate::export::parts::{AT_ONCE, Parts};
 use crate::lambda::Deadline;
@@ -84,21 +87,18 @@ async fn send(s3: &S3, upload: &Upload, mut parts: Receiver<Vec<u8>>, packed: Pa
 
 /// Reads, judges and compresses the database. It ends early if the upload has stopped.
 fn pack(snapshot: &SnapshotId, db: &Database, parts: Parts) -> Result<(DbFacts, DbDigest), ExportError> {
-    let refused = |fault: Fault| match fault {
-        Fault::Unsupported(why) => {
-            Refusal::new(RefusalKind::UnsupportedSnapshot, format!("{snapshot} cannot be checked: its db: {why}"))
-        }
-        fault => Refusal::new(RefusalKind::CorruptSnapshot, format!("{snapshot} is corrupt: its db: {fault}")),
-    };
-    let (mut stream, mut writer) = (DbStream::default(), Writer::new(parts));
-    db.copy(|piece| {
-        stream.feed(piece).map_err(refused)?;
-        writer.write(piece)?;
-        Ok::<_, ExportError>(())
-    })?;
-    let facts = stream.finish().map_err(refused)?;
+    let (mut local, mut writer) = (LocalFile::temporary()?, Writer::new(parts));
+    db.copy(|piece| local.write_all(piece).and_then(|()| writer.write(piece)).map_err(ExportError::from))?;
     let (written, parts) = writer.finish()?;
     parts.finish()?;
+    let facts = check_db(&local).map_err(|fault| match fault {
+        Fault::Unreadable(unreadable) => ExportError::from(unreadable),
+        Fault::Unsupported(why) => {
+            Refusal::new(RefusalKind::UnsupportedSnapshot, format!("{snapshot} cannot be checked: its db: {why}"))
+                .into()
+        }
+        fault => Refusal::new(RefusalKind::CorruptSnapshot, format!("{snapshot} is corrupt: its db: {fault}")).into(),
+    })?;
     Ok((facts, written))
 }
 

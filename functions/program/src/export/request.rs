@@ -4,6 +4,7 @@ use etcd_backup_core::contract::notification::{DetailType, SOURCE};
 use etcd_backup_core::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 use etcd_backup_core::ec2::slot::Slot;
 use etcd_backup_core::export::{Event, Exports, Request, Settings};
+use etcd_backup_core::trial;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
@@ -47,7 +48,9 @@ fn verified(detail: Value, settings: &Settings) -> Result<Request, String> {
     let (Ok(etcd_cluster), Some(slot)) = (etcd_cluster, Slot::parse(&announced.recovery_point)) else {
         return Err("detail: names no recovery point".to_owned());
     };
-    Ok(if settings.clusters.contains(&etcd_cluster.cluster) {
+    Ok(if trial::is_cluster(&announced.cluster) {
+        Request::Other(format!("{} belongs to a trial, which leaves nothing in the store", etcd_cluster.cluster))
+    } else if settings.clusters.contains(&etcd_cluster.cluster) {
         Request::Verified(etcd_cluster, slot)
     } else {
         Request::Other(format!("{} is not one of CLUSTERS", etcd_cluster.cluster))

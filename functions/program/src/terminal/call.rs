@@ -6,18 +6,19 @@ use std::time::{Duration, SystemTime};
 
 use clap::ArgMatches;
 use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_core::contract::warning::WarningType;
 use etcd_backup_etcd::files::File;
 use serde_json::Value;
-use tokio::time::interval;
 
 use super::commands::Command;
+use super::progress::{spinner, timed};
 use super::said::said;
 use crate::aws::clients::{self, SdkConfig};
 use crate::aws::ec2::Ec2;
 use crate::aws::functions::Functions;
 use crate::aws::time;
 use crate::lambda::{Context, Deadline, FunctionError, LambdaEvent, once, ready};
-use crate::objects::{self, Databases, LocalFile, Objects};
+use crate::objects::{self, Databases, Objects, snapshot_file};
 
 /// How long a command may take: as much as reading a large volume deeply, over a slow line.
 const LONGEST: Duration = Duration::from_hours(2);
@@ -73,28 +74,6 @@ impl From<String> for Failed {
     }
 }
 
-/// Shows a person how long the work takes already. `None` if she stops it.
-pub(super) async fn timed<T>(name: &str, mut work: impl Future<Output = T> + Unpin) -> Option<T> {
-    let (mut ticks, mut seconds, mut out) = (interval(Duration::from_secs(1)), 0, io::stderr());
-    loop {
-        tokio::select! {
-            done = &mut work => {
-                if out.is_terminal() {
-                    drop(write!(out, "\r\x1b[K"));
-                }
-                return Some(done);
-            }
-            _ = tokio::signal::ctrl_c() => return None,
-            _ = ticks.tick() => {
-                if out.is_terminal() {
-                    drop(write!(out, "\r{name}: {seconds} s"));
-                }
-                seconds += 1;
-            }
-        }
-    }
-}
-
 /// The caller's connection to AWS. Tells her whose account it is.
 pub(super) async fn connected(matches: &ArgMatches) -> Result<SdkConfig, Failed> {
     let named = |name| matches.get_one::<String>(name).map(String::as_str);
@@ -125,30 +104,38 @@ impl Caller<'_> {
             return Err(Failed::wrong_call(why.to_owned()));
         }
         let have = self.databases()?;
+        if is_deployed && (have.from.is_some() || have.to.is_some()) {
+            return Err(Failed::wrong_call("--invoke: the deployed function cannot read your files".to_owned()));
+        }
         let has_all =
             have.from.is_some() && (have.to.is_some() || (event["to"].is_null() && event["to_snapshot"].is_null()));
         if has_all {
             let answer = timed(self.command.name, Box::pin(objects::answer(event, have, None))).await;
             return answer.map_or_else(|| Err("Stopped".to_owned().into()), |answer| answer.map_err(Failed::from));
         }
-        timed(self.command.name, Box::pin(self.ask(event, have, is_deployed))).await.unwrap_or_else(|| {
-            let why = "Stopped. What had begun may be half done: run the same command again, which continues it";
-            Err(why.to_owned().into())
-        })
+        let sdk = connected(self.matches).await?;
+        let names_cluster = event["cluster"].is_string();
+        let answer = timed(self.command.name, Box::pin(self.ask(sdk, event, have, is_deployed))).await;
+        let stopped = || "Stopped. What had begun may be half done: run the same command again".to_owned();
+        let answer = answer.ok_or_else(stopped)??;
+        match only_not_found(&answer).filter(|_| names_cluster).map(str::to_owned) {
+            Some(why) => Err(Failed { answer: self.matches.get_flag("json").then_some(answer), ..why.into() }),
+            None => Ok(answer),
+        }
     }
 
     /// The files that the flags name.
     fn databases(&self) -> Result<Databases, Failed> {
         let open = |name: &str| -> Result<Option<Box<dyn File>>, Failed> {
             let path = self.matches.try_get_one::<PathBuf>(name).ok().flatten();
-            let file = path.map(|path| LocalFile::open(path)).transpose().map_err(Failed::wrong_call)?;
+            let _shown = path.map(|_| spinner("unpacking"));
+            let file = path.map(|path| snapshot_file(path)).transpose().map_err(Failed::wrong_call)?;
             Ok(file.map(|file| Box::new(file) as Box<dyn File>))
         };
         Ok(Databases { from: open("db")?, to: open("to-db")? })
     }
 
-    async fn ask(&self, event: Value, have: Databases, is_deployed: bool) -> Result<Value, Failed> {
-        let sdk = connected(self.matches).await?;
+    async fn ask(&self, sdk: SdkConfig, event: Value, have: Databases, is_deployed: bool) -> Result<Value, Failed> {
         let prefix = self.matches.get_one::<String>("name-prefix").map(String::as_str).unwrap_or_default();
         let functions = Functions::new(&sdk);
         // An event of `export` that applies names the backup in the store.
@@ -171,7 +158,7 @@ impl Caller<'_> {
         let is_dry = event["dry_run"] == true;
         let setting = |name: &str| match name {
             // The stack's function deletes, and may send events.
-            "PRUNE" => Some(if is_dry { "on" } else { "off" }.to_owned()),
+            "PRUNE" if !is_dry => Some("off".to_owned()),
             "MODES" => None,
             "EVENT_BUS" => Some(self.given(name).unwrap_or_default()),
             _ => self.given(name).or_else(|| deployed.as_ref()?.get(name).cloned()),
@@ -187,6 +174,14 @@ impl Caller<'_> {
     fn given(&self, variable: &str) -> Option<String> {
         self.command.setting(self.matches, variable).or_else(|| std::env::var(variable).ok())
     }
+}
+
+/// The warning of an answer that has nothing else. A function only warns of a name that it does not find, but a script
+/// must not go on after a mistyped one.
+fn only_not_found(answer: &Value) -> Option<&str> {
+    let [warning] = answer["warnings"].as_array()?.as_slice() else { return None };
+    let is_all = answer["recovery_points"].as_array()?.is_empty() && warning["type"] == WarningType::NotFound.name();
+    warning["message"].as_str().filter(|_| is_all)
 }
 
 fn end() -> SystemTime {

@@ -2,6 +2,7 @@
 
 mod call;
 mod commands;
+mod progress;
 mod said;
 mod saved;
 mod trial;
@@ -9,6 +10,7 @@ mod view;
 
 use std::fs::OpenOptions;
 use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::{fs, io};
@@ -18,6 +20,7 @@ use serde_json::{Map, Value};
 
 use self::call::{Caller, Failed};
 use self::commands::{COMMANDS, Command};
+use self::said::in_same_place;
 use self::trial::TRY;
 
 /// The exit code for a call that cannot be meant, as of clap's own errors.
@@ -47,7 +50,7 @@ pub(crate) async fn run() -> ExitCode {
     let (shown, code) = match &answered {
         Ok(answer) => (Some(answer), ExitCode::SUCCESS),
         Err(failed) => {
-            drop(writeln!(io::stderr(), "{}", failed.sentence(command)));
+            drop(writeln!(io::stderr(), "{}", in_same_place(&failed.sentence(command), matches)));
             (failed.answer.as_ref(), ExitCode::from(if failed.is_wrong_call() { WRONG_CALL } else { 1 }))
         }
     };
@@ -62,8 +65,14 @@ pub(crate) async fn run() -> ExitCode {
         let json = serde_json::to_string_pretty(answer).unwrap_or_default();
         let saved = save.map_or(Ok(()), |path| fs::write(path, format!("{json}\n")));
         // If it could not be saved, it must at least be seen.
-        let text = if matches.get_flag("json") || saved.is_err() { json } else { view::of(answer, command, save) };
-        writeln!(io::stdout(), "{}", text.trim_end())?;
+        if matches.get_flag("json") || saved.is_err() {
+            writeln!(io::stdout(), "{json}")?;
+        } else if list.is_some() {
+            // Every character of YAML can belong to a value, also its last line ends.
+            write!(io::stdout(), "{}", view::of(answer, command, save))?;
+        } else {
+            writeln!(io::stdout(), "{}", in_same_place(view::of(answer, command, save).trim_end(), matches))?;
+        }
         saved
     });
     match written {
@@ -87,7 +96,8 @@ async fn answer(command: &Command, matches: &ArgMatches) -> Result<Value, Failed
     let event =
         saved.and_then(|saved: Map<String, Value>| command.event(matches, saved)).map_err(Failed::wrong_call)?;
     if let Some(path) = matches.get_one::<PathBuf>("save") {
-        let writable = OpenOptions::new().append(true).create(true).open(path);
+        // It may get Secrets.
+        let writable = OpenOptions::new().append(true).create(true).mode(0o600).open(path);
         writable.map_err(|error| Failed::wrong_call(format!("{}: {error}", path.display())))?;
     }
     Caller { command, matches }.answer(event).await

@@ -1,7 +1,9 @@
 //! The functions' sentences speak of events. A person in a terminal gets the commands that do the same.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
+use clap::ArgMatches;
+use clap::parser::ValueSource;
 use etcd_backup_core::contract::fields::{Field, Kind};
 use etcd_backup_core::export;
 use etcd_backup_core::restore;
@@ -22,11 +24,34 @@ pub(super) fn said(sentence: &str, current: &Command, saved: Option<&PathBuf>) -
     let step = STEPS.iter().find_map(|(event, command)| Some((command, sentence.strip_prefix(event)?)));
     // A plan speaks of an answer that does not exist yet.
     let saved = saved.filter(|_| current.name != "plan" || !sentence.starts_with(restore::SEND_THEN));
-    let file = saved.map_or(Path::new("FILE"), PathBuf::as_path).display();
+    let field = if sentence.starts_with(restore::SEND_THEN) { "then" } else { "apply" };
     match step {
-        Some((step, rest)) => format!("{step}: `etcd-backup apply {file}`{rest}"),
+        Some((step, rest)) => format!("{step}: {}{rest}", sending(field, saved)),
         None => with_commands(sentence, current),
     }
+}
+
+/// The command that sends the event in this field of a saved answer. The answer to a plan's event is saved too, because
+/// the next stage and the undo need it.
+pub(super) fn sending(field: &str, saved: Option<&PathBuf>) -> String {
+    let file = saved.cloned().unwrap_or_else(|| "FILE".into());
+    let [applied, file] = [file.with_extension("applied.json"), file].map(|path| quoted(&path.to_string_lossy()));
+    match field {
+        "apply" => format!("`etcd-backup apply {file} --save {applied}`"),
+        "then" => format!("`etcd-backup apply {file}`"),
+        _ => format!("`etcd-backup {field} {file}`"),
+    }
+}
+
+/// Gives each command in a text the flags by which the caller chose her account, her region and her stack.
+pub(super) fn in_same_place(text: &str, matches: &ArgMatches) -> String {
+    let is_given = |name: &&str| matches.value_source(name) == Some(ValueSource::CommandLine);
+    let flag = |name| match matches.try_get_one::<String>(name) {
+        Ok(Some(value)) => format!("--{name} {} ", quoted(value)),
+        _ => format!("--{name} "),
+    };
+    let flags: String = ["profile", "region", "name-prefix", "invoke"].into_iter().filter(is_given).map(flag).collect();
+    text.replace("`etcd-backup ", &format!("`etcd-backup {flags}"))
 }
 
 fn with_commands(sentence: &str, current: &Command) -> String {
@@ -37,12 +62,23 @@ fn with_commands(sentence: &str, current: &Command) -> String {
         let event = events.next().and_then(Result::ok);
         let length = if event.is_some() { events.byte_offset() } else { 1 };
         match event.and_then(|event| command(&said, &event, current)) {
-            Some(command) => said.extend(["`", &command, "`"]),
+            Some(command) => said = format!("{}`{command}`", running(&said)),
             None => said.push_str(&from[..length]),
         }
         rest = &from[length..];
     }
     said + rest
+}
+
+/// The text before a command, which is not sent to a function.
+fn running(before: &str) -> String {
+    let (rest, last) = before.split_at(before.rfind(". ").unwrap_or_default());
+    let to =
+        COMMANDS.iter().flat_map(|one| [format!("the `{}` function", one.function), format!("`{}`", one.function)]);
+    let last = to.fold(last.to_owned(), |last, to| {
+        last.replace(&format!("send this to {to}"), "run this").replace(&format!("Send this to {to}"), "Run this")
+    });
+    format!("{rest}{last}")
 }
 
 /// The command that does what the event does. The text before it may name the function. After `with`, the event is a part
@@ -122,7 +158,7 @@ mod tests {
             (r#"undo it: {"mode": "undo", "id": "x"}"#, r#"etcd-backup undo '{"id":"x","mode":"undo"}'"#),
         ] {
             let said = in_terminal(event);
-            assert!(said.ends_with(&format!("`{command}`")), "{said}");
+            assert!(said.ends_with(&format!("`{command}`")) && !said.contains("send this to"), "{said}");
         }
     }
 
@@ -135,7 +171,10 @@ mod tests {
 
     #[test]
     fn a_step_that_sends_the_next_event_names_the_file() {
-        assert_eq!(in_terminal(restore::SEND_APPLY), "Apply the plan: `etcd-backup apply plan.json`");
+        assert_eq!(
+            in_terminal(restore::SEND_APPLY),
+            "Apply the plan: `etcd-backup apply plan.json --save plan.applied.json`"
+        );
         let then = in_terminal(&format!("{}: it tags the others", restore::SEND_THEN));
         assert!(then.ends_with("`etcd-backup apply plan.json`: it tags the others"), "{then}");
         let of_plan = said(restore::SEND_THEN, &COMMANDS[2], Some(&PathBuf::from("plan.json")));

@@ -23,6 +23,7 @@ pub(super) fn read(path: &Path) -> Result<Map<String, Value>, String> {
     match serde_json::from_str(text.trim_start_matches('\u{feff}')) {
         Ok(Value::Object(object)) => Ok(object),
         Ok(_) => Err(of_file(&"is not a JSON object")),
+        Err(_) if text.trim().is_empty() => Err(of_file(&"is empty: the command that was to write it has failed")),
         Err(error) => Err(of_file(&format!("is not JSON: {error}"))),
     }
 }

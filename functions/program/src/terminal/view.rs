@@ -1,13 +1,13 @@
 //! Shows an answer to people: tables, and then what to do.
 
 use std::fmt::Write;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use comfy_table::{Table, presets};
 use serde_json::{Map, Value};
 
 use super::commands::Command;
-use super::said::said;
+use super::said::{said, sending};
 
 /// The lists that are shown as tables, with their columns in order. A column that is empty in all rows is left out.
 const TABLES: [(&str, &[&str]); 11] = [
@@ -45,8 +45,9 @@ const OBJECT: &[&str] = &["apiVersion", "kind", "namespace", "name", "count", "b
 /// The view of the answer to a command. `saved` is the file with the answer.
 pub(super) fn of(answer: &Value, command: &Command, saved: Option<&PathBuf>) -> String {
     if let Some(Value::Array(items)) = answer.get("items") {
-        // Only texts and numbers, which YAML always takes.
-        let items: Vec<String> = items.iter().filter_map(|item| serde_saphyr::to_string(item).ok()).collect();
+        // JSON is YAML too.
+        let yaml = |item| serde_saphyr::to_string(item).unwrap_or_else(|_| format!("{item}\n"));
+        let items: Vec<String> = items.iter().map(yaml).collect();
         return items.iter().flat_map(|item| ["---\n", item.as_str()]).collect();
     }
     let nothing = Map::new();
@@ -57,21 +58,34 @@ pub(super) fn of(answer: &Value, command: &Command, saved: Option<&PathBuf>) -> 
     view.push_str(&paragraph(&facts.join("\n")));
     for (name, columns) in TABLES {
         if let Some(Value::Array(rows)) = answer.get(name).filter(|rows| **rows != Value::Array(Vec::new())) {
-            view.push_str(&paragraph(&format!("{}:\n{}", words(name), table(rows, columns))));
+            // A dry run takes no snapshot, so all its recovery points are partial.
+            let is_dry = name == "recovery_points" && answer.get("outcome").is_some_and(|it| it == "planned");
+            let columns: Vec<&str> = columns.iter().copied().filter(|column| !is_dry || *column != "state").collect();
+            view.push_str(&paragraph(&format!("{}:\n{}", words(name), table(rows, &columns))));
         }
     }
-    view.push_str(&paragraph(&warnings(&Value::from(answer.clone()), command, saved)));
     let say = |sentence: &Value| shown(&said(sentence.as_str().unwrap_or_default(), command, saved));
+    let mut errors = Vec::new();
+    for point in list(answer, "recovery_points") {
+        let failed = point["members"].as_array().into_iter().flatten().filter(|member| member["error"].is_string());
+        let name = format!("{}/{}", cell(&point["cluster"]), cell(&point["etcd_cluster"]));
+        errors.extend(failed.map(|member| format!("Failed in {name}: {}", say(&member["error"]))));
+    }
+    errors.dedup();
+    view.push_str(&paragraph(&errors.join("\n")));
+    if let Some(Value::Object(programs)) = answer.get("acceptance") {
+        let found = programs.iter().map(|(program, found)| format!("{} {}", program.replace('_', "-"), cell(found)));
+        view.push_str(&paragraph(&format!("Acceptance: {}", found.collect::<Vec<_>>().join(", "))));
+    }
+    view.push_str(&paragraph(&warnings(&Value::from(answer.clone()), command, saved)));
     let steps = list(answer, "next_steps").enumerate().map(|(at, step)| format!("{}. {}", at + 1, say(step)));
     view.push_str(&paragraph(&steps.collect::<Vec<_>>().join("\n")));
-    for (name, what, command) in
-        [("apply", "To do it", "apply"), ("then", "For the next stage", "apply"), ("undo", "To undo it", "undo")]
-    {
+    for (name, what) in [("apply", "To do it"), ("then", "For the next stage"), ("undo", "To undo it")] {
         if answer.get(name).is_some_and(Value::is_object) {
-            let file = saved.map_or_else(|| Path::new("FILE").display(), |path| path.display());
-            let first = if saved.is_some() { "" } else { "save this answer with --save FILE, then " };
+            let first =
+                if saved.is_some() { "" } else { "run this again with --save FILE, which does nothing twice, then " };
             // A text always takes it.
-            let _ = writeln!(view, "{what}: {first}`etcd-backup {command} {file}`");
+            let _ = writeln!(view, "{what}: {first}{}", sending(name, saved));
         }
     }
     if view.is_empty() { "Nothing\n".to_owned() } else { view }
@@ -121,7 +135,7 @@ fn cell(value: &Value) -> String {
         Value::Number(number) => number.to_string(),
         Value::Array(values) => values.iter().map(cell).collect::<Vec<_>>().join(", "),
         Value::Object(fields) => {
-            let named = ["member", "rule", "state", "action", "error"].iter().filter_map(|name| fields.get(*name));
+            let named = ["member", "rule", "state", "action"].iter().filter_map(|name| fields.get(*name));
             named.map(cell).filter(|text| !text.is_empty()).collect::<Vec<_>>().join(" ")
         }
     }
@@ -157,11 +171,19 @@ mod tests {
         let expected = "Outcome: planned\nRecovery point: 2026-11-23T02:00:00Z\n\n\
                         Members:\n Member  Snapshot  Zone\n a       snap-1    eu-central-1a\n\n\
                         Warning: a goes back in time\n\n1. Stop the masters.\n\n\
-                        To do it: `etcd-backup apply plan.json`\n";
+                        To do it: `etcd-backup apply plan.json --save plan.applied.json`\n";
         assert_eq!(of(&answer, plan, Some(&path)), expected);
         assert!(of(&answer, plan, None).contains("--save FILE"));
         let foreign = json!({"members": [{"member": "a", "etcd_version": "3.5.\u{1b}[2J\u{9b}1m\u{202e}"}]});
         assert!(of(&foreign, plan, None).contains("3.5.?[2J?1m?"));
+    }
+
+    #[test]
+    fn an_error_of_several_members_stands_once_below_the_table() {
+        let failed = |member| json!({"member": member, "action": "failed", "error": "it has no volumes"});
+        let point = json!({"cluster": "k8s", "etcd_cluster": "main", "members": [failed("a"), failed("b")]});
+        let view = of(&json!({"recovery_points": [point]}), &COMMANDS[0], None);
+        assert!(view.ends_with("a failed, b failed\n\nFailed in k8s/main: it has no volumes\n\n"), "{view}");
     }
 
     /// kubectl reads YAML 1.1, which has more words for other things than 1.2.

@@ -44,11 +44,11 @@ async fn demo() {
         cluster.lose("main", member).await;
     }
     run(&shell, "plan --cluster k8s.example.com --etcd-cluster main --save plan.json", &["Members", "To do it"]).await;
-    let first = run(&shell, "apply plan.json --save first.json", &["Members", "For the next stage"]).await;
+    let first = run(&shell, "apply plan.json --save plan.applied.json", &["Members", "For the next stage"]).await;
 
     println!("\nThe masters start with the first two volumes. When these members are healthy, the third one follows.");
     attach(&account, &first, &masters).await;
-    let second = run(&shell, "apply first.json --save second.json", &["To undo it"]).await;
+    let second = run(&shell, "apply plan.applied.json --save second.json", &["Acceptance"]).await;
     let accept = second["acceptance"].as_object().expect("it is checked");
     assert!(accept.values().all(|program| program == "ok"), "the new volumes are not accepted: {accept:?}");
     println!("\nkops, protokube and etcd-manager find the new volumes as if they were the old ones.");

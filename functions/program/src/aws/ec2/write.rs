@@ -134,6 +134,16 @@ impl Ec2 {
         self.would_tag(snapshot.as_str(), tags).await
     }
 
+    /// Asks EC2 whether it would delete a snapshot and a volume. Nothing changes.
+    pub async fn would_delete(&self, snapshot: &SnapshotId, volume: &VolumeId) -> [Result<(), Failure>; 2] {
+        let snapshot = self.client.delete_snapshot().snapshot_id(snapshot.as_str()).dry_run(true).send().await;
+        let volume = self.client.delete_volume().volume_id(volume.as_str()).dry_run(true).send().await;
+        [
+            would(snapshot.map_err(|error| Failure::of("DeleteSnapshot", &error))),
+            would(volume.map_err(|error| Failure::of("DeleteVolume", &error))),
+        ]
+    }
+
     async fn would_tag(&self, resource: &str, tags: &Tags) -> Result<(), Failure> {
         let written = self.client.create_tags().resources(resource).set_tags(Some(sdk_tags(tags))).dry_run(true);
         would(written.send().await.map_err(|error| Failure::of("CreateTags", &error)))

@@ -1,27 +1,16 @@
 //! The steps of a trial: each sends the event that a person or a schedule would send.
 
-use std::time::Duration;
-
-use etcd_backup_core::ec2::ids::SnapshotId;
-use etcd_backup_core::ec2::tags::{self, Tags};
-use etcd_backup_core::snapshot::SnapshotState;
 use etcd_backup_core::trial::Belongings;
 use serde::Serialize;
 use serde_json::{Value, json};
-use tokio::time::sleep;
 
-use super::super::call::{alone, timed};
-use super::clean_up::clean_up;
-use super::volume::{GIB, NAMESPACE, blocks};
-use crate::aws::clients::SdkConfig;
-use crate::aws::ebs::Ebs;
-use crate::aws::ec2::Ec2;
-use crate::aws::functions::Functions;
+use super::super::progress::timed;
+use super::account::{Account, Found, applicable, points};
+use super::clean_up::{AGAIN, clean_up};
+use super::volume::NAMESPACE;
 use crate::aws::time;
 
-/// How often, and how many times, a trial looks whether something has happened: for a quarter of an hour.
-const PAUSE: Duration = Duration::from_secs(5);
-const LOOKS: usize = 180;
+const CLEAN_UP: &str = "clean-up";
 
 /// A step, as it is reported.
 #[derive(Debug, Serialize)]
@@ -37,27 +26,24 @@ pub(super) struct Step {
 #[derive(Debug)]
 pub(super) struct Ended;
 
-/// What a step found, or why it did not work.
-type Found<T = ()> = Result<(T, String), String>;
-
 pub(super) struct Chain<'a> {
-    sdk: &'a SdkConfig,
-    /// How the names of the deployed functions begin, if these do the work.
-    stack: Option<&'a str>,
+    aws: &'a Account<'a>,
     cluster: &'a str,
-    ec2: Ec2,
     pub(super) steps: Vec<Step>,
 }
 
 impl<'a> Chain<'a> {
-    pub(super) fn new(sdk: &'a SdkConfig, stack: Option<&'a str>, cluster: &'a str) -> Self {
-        Self { sdk, stack, cluster, ec2: Ec2::new(sdk, 4), steps: Vec::new() }
+    pub(super) fn new(aws: &'a Account<'a>, cluster: &'a str) -> Self {
+        Self { aws, cluster, steps: Vec::new() }
+    }
+
+    /// Changes nothing.
+    pub(super) async fn prepare(&mut self) -> Result<(), Ended> {
+        self.step("rights to clean up", self.aws.rights(self.cluster)).await
     }
 
     pub(super) async fn run(&mut self, with_export: bool) -> Result<(), Ended> {
-        let aws = Aws { sdk: self.sdk, stack: self.stack, ec2: self.ec2.clone() };
-        let aws = &aws;
-        let cluster = self.cluster;
+        let (aws, cluster) = (self.aws, self.cluster);
         let main = |fields: Value| {
             let mut event = json!({"cluster": cluster, "etcd_cluster": "main"});
             event.as_object_mut().into_iter().zip(fields.as_object()).for_each(|(event, fields)| {
@@ -67,26 +53,29 @@ impl<'a> Chain<'a> {
         };
         let first = self.step("write a snapshot", aws.first(cluster)).await?;
         self.step("make the cluster's volume", aws.volume(main(json!({"snapshot": first})))).await?;
-        self.step("backup", aws.backup(json!({"cluster": cluster}))).await?;
-        if self.stack.is_some() {
+        let point = self.step("backup", aws.backup(json!({"cluster": cluster}))).await?;
+        if aws.stack.is_some() {
             self.step("notification of the snapshot", aws.notification(cluster)).await?;
         }
         self.step("verify", async {
-            let found = aws.ask("verify", main(json!({}))).await?;
+            let found = aws.ask("verify", main(json!({"recovery_point": point}))).await?;
             is(&found["members"][0]["verdict"], "ok", &found["members"][0]["reason"])
         })
         .await?;
         self.step("list", async {
             let listed = aws.ask("plan", json!({"mode": "list", "cluster": cluster})).await?;
-            is(&listed["recovery_points"][0]["state"], "complete", &listed["warnings"])
+            let own = points(&listed).find(|one| one["recovery_point"] == point).unwrap_or(&Value::Null);
+            is(&own["state"], "complete", &listed["warnings"])
         })
         .await?;
         let plan = self
             .step("plan", async {
-                let plan = aws.ask("plan", main(json!({"mode": "plan", "replace": true}))).await?;
+                let plan =
+                    aws.ask("plan", main(json!({"mode": "plan", "recovery_point": point, "replace": true}))).await?;
                 Ok((applicable(&plan)?, "nothing stands in the way".to_owned()))
             })
             .await?;
+        let before_restore = time::now();
         let undo = self
             .step("apply", async {
                 let applied = aws.ask("restore", plan).await?;
@@ -114,7 +103,7 @@ impl<'a> Chain<'a> {
             if count == 0 { Err("no object was found".to_owned()) } else { Ok(((), format!("{count} objects"))) }
         })
         .await?;
-        if self.stack.is_some() {
+        if aws.stack.is_some() {
             self.step("dashboard", async {
                 let view = aws.ask("console", main(json!({"widgetContext": {}}))).await?;
                 let shows = view.as_str().is_some_and(|view| view.contains(cluster));
@@ -125,6 +114,7 @@ impl<'a> Chain<'a> {
                 }
             })
             .await?;
+            self.step("metrics", aws.metrics(before_restore)).await?;
         }
         if with_export {
             self.step("export", async {
@@ -137,15 +127,14 @@ impl<'a> Chain<'a> {
     }
 
     /// Deletes everything, whatever happened before.
-    pub(super) async fn end(&mut self, with_mail: bool) -> Result<(), Ended> {
-        let (ec2, cluster) = (self.ec2.clone(), self.cluster);
+    pub(super) async fn end(&mut self, has_worked: bool, with_mail: bool) -> Result<(), Ended> {
+        let (aws, cluster) = (self.aws, self.cluster);
         let cleaned = async {
-            let deleted = clean_up(&ec2, Belongings::of(cluster)).await?;
+            let deleted = clean_up(&aws.ec2, Belongings::of(cluster), has_worked).await?;
             Ok(((), format!("{deleted} volumes and snapshots were deleted")))
         };
-        self.step("clean-up", cleaned).await?;
-        if with_mail {
-            let aws = Aws { sdk: self.sdk, stack: self.stack, ec2 };
+        self.step(CLEAN_UP, cleaned).await?;
+        if with_mail && has_worked {
             let failing = async {
                 match aws.ask("backup", json!({"cluster": cluster})).await {
                     Err(why) if why.starts_with("BackupIncomplete") => {
@@ -165,6 +154,7 @@ impl<'a> Chain<'a> {
         let (state, message, found) = match timed(name, Box::pin(work)).await {
             Some(Ok((found, message))) => ("ok", message, Ok(found)),
             Some(Err(why)) => ("failed", why, Err(Ended)),
+            None if name == CLEAN_UP => ("stopped", format!("Something may be left. {AGAIN}"), Err(Ended)),
             None => ("stopped", String::new(), Err(Ended)),
         };
         let seconds = time::now().duration_since(began).as_secs();
@@ -173,114 +163,8 @@ impl<'a> Chain<'a> {
     }
 }
 
-/// The functions, with the stack's rights or the caller's.
-struct Aws<'a> {
-    sdk: &'a SdkConfig,
-    stack: Option<&'a str>,
-    ec2: Ec2,
-}
-
-impl Aws<'_> {
-    /// Whether the stack has this function, which is optional.
-    async fn has(&self, function: &str) -> Result<bool, String> {
-        let Some(prefix) = self.stack else { return Ok(false) };
-        Ok(Functions::new(self.sdk).settings(&format!("{prefix}-{function}")).await?.is_some())
-    }
-
-    async fn ask(&self, function: &str, event: Value) -> Result<Value, String> {
-        let Some(prefix) = self.stack else { return self.here(function, event).await };
-        let answered = Functions::new(self.sdk).invoke(&format!("{prefix}-{function}"), &event).await?;
-        answered.map_err(|(kind, message)| format!("{kind}: {}", message.lines().next().unwrap_or_default()))
-    }
-
-    async fn here(&self, function: &str, event: Value) -> Result<Value, String> {
-        let setting = |name: &str| match name {
-            "PRUNE" => Some("off".to_owned()),
-            "EVENT_BUS" => Some(String::new()),
-            "FOREIGN_SNAPSHOTS" => Some("account".to_owned()),
-            _ => None,
-        };
-        let answered = Box::pin(alone(function, setting, self.sdk, event)).await;
-        answered.map_err(|error| format!("{}: {}", error.error_type, error.message.lines().next().unwrap_or_default()))
-    }
-
-    /// Writes the snapshot of the small volume, through the EBS direct APIs.
-    async fn first(&self, cluster: &str) -> Found<SnapshotId> {
-        let blocks = blocks().map_err(|error| error.to_string())?;
-        let description = Belongings::of(cluster).descriptions();
-        let first =
-            Ebs::new(self.sdk).write(GIB, &description, &blocks).await.map_err(|failure| failure.to_string())?;
-        self.completed(&first).await?;
-        let mark = Tags::from([(tags::RECOVERY_POINT.to_owned(), String::new())]);
-        let may = self.ec2.would_tag_snapshot(&first, &mark, &self.ec2.permit().await).await;
-        may.map_err(|failure| {
-            format!("your role may not write this tool's tags, so it could not delete the backups: {failure}")
-        })?;
-        Ok((first.clone(), first.to_string()))
-    }
-
-    /// Makes the volume as a restore of another tool's snapshot does.
-    async fn volume(&self, mut event: Value) -> Found {
-        event["mode"] = json!("plan");
-        event["member"] = json!("a/a");
-        event["zone"] = json!(self.ec2.zone().await.map_err(|failure| failure.to_string())?);
-        event["allow_foreign"] = json!(true);
-        let plan = self.here("restore", event).await?;
-        let applied = self.here("restore", applicable(&plan)?).await?;
-        Ok(((), text(&applied["members"][0]["new_volume"])))
-    }
-
-    async fn backup(&self, event: Value) -> Found {
-        let taken = self.ask("backup", event).await?;
-        let id = text(&taken["recovery_points"][0]["members"][0]["snapshot"]);
-        self.completed(&SnapshotId::parse(&id).map_err(|error| error.to_string())?).await?;
-        Ok(((), id))
-    }
-
-    /// Waits until EC2's notification has led to a verdict.
-    async fn notification(&self, cluster: &str) -> Found {
-        let settings = Functions::new(self.sdk).settings(&format!("{}-verify", self.stack.unwrap_or_default())).await?;
-        if settings.is_some_and(|settings| settings.get("VERIFY").is_some_and(|reads| reads == "off")) {
-            return Ok(((), "not tried, since the stack has Verify=off".to_owned()));
-        }
-        for _ in 0..LOOKS {
-            let listed = self.ask("plan", json!({"mode": "list", "cluster": cluster})).await?;
-            if listed["recovery_points"][0]["verified"].is_string() {
-                return Ok(((), "verify has read the snapshot by itself".to_owned()));
-            }
-            sleep(PAUSE).await;
-        }
-        Err("no verdict came within a quarter of an hour: look at the log of verify, and at its queue".to_owned())
-    }
-
-    async fn completed(&self, snapshot: &SnapshotId) -> Result<(), String> {
-        for _ in 0..LOOKS {
-            let (listed, _) =
-                self.ec2.account_snapshot(snapshot, &self.ec2.permit().await).await.map_err(|it| it.to_string())?;
-            match listed.first().map(|one| one.state) {
-                Some(SnapshotState::Completed) => return Ok(()),
-                Some(SnapshotState::Error) => return Err(format!("{snapshot} failed")),
-                _ => sleep(PAUSE).await,
-            }
-        }
-        Err(format!("{snapshot} was not completed within a quarter of an hour"))
-    }
-}
-
-/// The event that applies a plan, or what stands in its way.
-fn applicable(plan: &Value) -> Result<Value, String> {
-    match plan["refusals"].get(0) {
-        Some(refusal) => Err(text(&refusal["message"])),
-        None => Ok(plan["apply"].clone()),
-    }
-}
-
 fn is(found: &Value, expected: &str, why: &Value) -> Found {
     if found == expected { Ok(((), expected.to_owned())) } else { Err(format!("{found} instead of {expected}: {why}")) }
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// People paste the report into an issue.

@@ -10,13 +10,20 @@ use crate::aws::failure::Meaning;
 
 /// An hourly backup can take a snapshot of a volume at any moment, and EC2 lists it some seconds later.
 const PAUSE: Duration = Duration::from_secs(3);
-/// How many listings in a row must be empty, and how often AWS may deny a deletion.
+/// How many listings in a row must be empty, and how often AWS may deny a call.
 const ENOUGH: usize = 3;
 /// A new volume, or a snapshot that is being written, can take minutes until it can be deleted.
 const LISTINGS: usize = 200;
+/// How long EC2 may take to list a new volume. Only its snapshot leads to it, so that must stay until then.
+const UNTIL_LISTED: Duration = Duration::from_secs(30);
 
-/// Returns the number of deleted volumes and snapshots.
-pub(super) async fn clean_up(ec2: &Ec2, mut belongings: Belongings) -> Result<usize, String> {
+pub(super) const AGAIN: &str = "`etcd-backup try --clean-up` tries it again";
+
+/// Returns the number of deleted volumes and snapshots. `is_listed`: EC2 has already shown all that the trial made.
+pub(super) async fn clean_up(ec2: &Ec2, mut belongings: Belongings, is_listed: bool) -> Result<usize, String> {
+    if !is_listed {
+        sleep(UNTIL_LISTED).await;
+    }
     let (mut empty, mut denied, mut left, mut why) = (0, 0, Vec::new(), String::new());
     for _ in 0..LISTINGS {
         if denied == ENOUGH {
@@ -44,6 +51,7 @@ pub(super) async fn clean_up(ec2: &Ec2, mut belongings: Belongings) -> Result<us
             }
             Err(failure) => {
                 empty = 0;
+                denied += usize::from(failure.meaning == Meaning::Denied);
                 why = failure.to_string();
             }
         }
@@ -51,5 +59,5 @@ pub(super) async fn clean_up(ec2: &Ec2, mut belongings: Belongings) -> Result<us
     }
     let left =
         if left.is_empty() { "What is left is not known".to_owned() } else { format!("Left: {}", left.join(", ")) };
-    Err(format!("{left}. {why}. `etcd-backup try --clean-up` tries it again"))
+    Err(format!("{left}. {why}. {AGAIN}"))
 }

@@ -1,6 +1,7 @@
 //! `etcd-backup try`: proves the whole chain in this account, with a tiny cluster of its own that has no instances. It
 //! leaves nothing behind.
 
+mod account;
 mod chain;
 mod clean_up;
 mod volume;
@@ -11,11 +12,14 @@ use clap::{Arg, ArgAction, ArgMatches};
 use etcd_backup_core::trial::{self, Belongings};
 use serde_json::{Value, json};
 
+use self::account::Account;
 use self::chain::Chain;
 use self::clean_up::clean_up;
-use super::call::{Failed, connected, timed};
+use super::call::{Failed, connected};
 use super::commands::Command;
+use super::progress::timed;
 use crate::aws::ec2::Ec2;
+use crate::aws::failure::Meaning;
 use crate::aws::functions::Functions;
 use crate::aws::time;
 
@@ -28,7 +32,7 @@ pub(super) fn command() -> clap::Command {
         .about("Proves in your account that everything works, with a tiny cluster of its own, for less than a cent")
         .args([
             switch("yes", "Begins without asking"),
-            switch("clean-up", "Only deletes what was left by trials that could not end"),
+            switch("clean-up", "Only deletes what trials have left in this region, also of one that still runs"),
             switch("with-export", "Also copies the database into the stack's `Store`, where it stays"),
             switch("with-mail", "Also lets a backup fail at the end, so that the stack's mail comes"),
         ])
@@ -37,10 +41,15 @@ pub(super) fn command() -> clap::Command {
 /// Tries everything, and deletes what that made.
 pub(super) async fn answer(matches: &ArgMatches) -> Result<Value, Failed> {
     let sdk = connected(matches).await?;
-    let ec2 = Ec2::new(&sdk, 1);
-    time::set(ec2.ask_the_time().await.map_err(|failure| failure.to_string())?);
+    let ec2 = Ec2::new(&sdk, 4);
+    match ec2.ask_the_time().await {
+        Ok(now) => time::set(now),
+        // The first step is denied too, and reports it.
+        Err(failure) if failure.meaning == Meaning::Denied => {}
+        Err(failure) => return Err(failure.message.into()),
+    }
     if matches.get_flag("clean-up") {
-        let cleaned = timed("clean-up", Box::pin(clean_up(&ec2, Belongings::default()))).await;
+        let cleaned = timed("clean-up", Box::pin(clean_up(&ec2, Belongings::default(), false))).await;
         let deleted = cleaned.unwrap_or_else(|| Err("Stopped. Run it again".to_owned()))?;
         return Ok(json!({"outcome": "cleaned-up", "deleted": deleted}));
     }
@@ -58,37 +67,48 @@ pub(super) async fn answer(matches: &ArgMatches) -> Result<Value, Failed> {
         (Err(why), _) => (false, format!("with your own rights, since the stack cannot be asked: {why}")),
     };
     let [with_export, with_mail] = ["with-export", "with-mail"].map(|name| matches.get_flag(name));
-    if (with_export || with_mail) && !is_deployed {
-        let why = format!("--with-export and --with-mail need the stack. This trial would work {how}");
+    if (with_export || with_mail || matches.get_flag("invoke")) && !is_deployed {
+        let why = format!("--invoke, --with-export and --with-mail need the stack. This trial would work {how}");
         return Err(Failed::wrong_call(why));
     }
     if with_export && functions.settings(&format!("{prefix}-export")).await?.is_none() {
         return Err(Failed::wrong_call(format!("--with-export: {prefix} has no `Store`")));
     }
-    // Nobody has to read it.
-    drop(writeln!(
-        io::stderr(),
-        "This makes {cluster}, a cluster without instances, from a volume of 1 GiB. It is backed up, read, restored and \
-         deleted, {how}. That takes some minutes, and costs less than $0.01. If guard rails protect this tool's snapshots, you \
-         need a role that they trust: this is tried before anything is backed up."
-    ));
-    if !matches.get_flag("yes") {
-        confirm()?;
+    let required = async |function: &str, name: &str| {
+        let deployed = functions.settings(&format!("{prefix}-{function}")).await.ok().flatten();
+        std::env::var(name).ok().or_else(|| deployed?.remove(name)).unwrap_or_default()
+    };
+    let (snapshot_tags, volume_tags) =
+        (required("backup", "SNAPSHOT_TAGS").await, required("restore", "VOLUME_TAGS").await);
+    let account = Account { sdk: &sdk, stack: is_deployed.then_some(prefix), ec2, snapshot_tags, volume_tags };
+    let mut chain = Chain::new(&account, &cluster);
+    let mut worked = chain.prepare().await.is_ok();
+    if worked {
+        // Nobody has to read it.
+        drop(writeln!(
+            io::stderr(),
+            "This makes {cluster}, a cluster without instances, from a volume of 1 GiB. It is backed up, read, restored \
+             and deleted, {how}. That takes some minutes, and costs less than $0.01. In a dry run, no policy and no guard \
+             rail kept you from cleaning up."
+        ));
+        if !matches.get_flag("yes") {
+            confirm().await?;
+        }
+        worked = chain.run(with_export).await.is_ok();
+        worked &= chain.end(worked, with_mail).await.is_ok();
     }
-    let mut chain = Chain::new(&sdk, is_deployed.then_some(prefix), &cluster);
-    let tried = chain.run(with_export).await;
-    let cleaned = chain.end(with_mail && tried.is_ok()).await;
-    let worked = tried.and(cleaned).is_ok();
     let outcome = if worked { "succeeded" } else { "failed" };
     let answer = json!({"outcome": outcome, "cluster": cluster, "steps": chain.steps});
     if worked { Ok(answer) } else { Err(Failed::incomplete("Not everything worked", answer)) }
 }
 
 /// Asks the caller whether to go on. If nobody can answer, nobody agrees.
-fn confirm() -> Result<(), Failed> {
+async fn confirm() -> Result<(), Failed> {
     drop(write!(io::stderr(), "Go on? [y/N] "));
-    let mut said = String::new();
-    drop(io::stdin().read_line(&mut said));
+    let said = tokio::select! {
+        said = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok()) => said.ok().flatten().unwrap_or_default(),
+        _ = tokio::signal::ctrl_c() => String::new(),
+    };
     if ["y", "yes"].contains(&said.trim().to_lowercase().as_str()) {
         return Ok(());
     }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use etcd_backup_etcd::files;
-use etcd_backup_etcd::{Database, DbStream};
+use etcd_backup_etcd::{Database, check_db};
 use sha2::{Digest, Sha256};
 
 use crate::fixtures::hexadecimal;
@@ -17,14 +17,14 @@ fn every_copy_with_its_hash_is_the_file_that_etcdutl_has_taken() {
         let (name, export) = (&fixture.name, &fixture.truth["export"]);
         let files = files::mount(Arc::new(fixture.image())).expect(name);
         let db = Database::open(files.as_ref(), fixture.text("data_dir").expect("known")).expect(name);
-        let (mut stream, mut file) = (DbStream::default(), Vec::new());
+        let mut file = Vec::new();
         db.copy(|piece| {
             file.extend_from_slice(piece);
-            stream.feed(piece)
+            Ok::<_, files::Fault>(())
         })
         .expect(name);
         assert_eq!(file.len() as u64, db.bytes(), "{name}");
-        let (facts, hash) = (stream.finish().expect(name), Sha256::digest(&file));
+        let (facts, hash) = (check_db(db.into_file().as_ref()).expect(name), Sha256::digest(&file));
         file.extend_from_slice(&hash);
         assert_eq!(Some(file.len() as u64), export["bytes"].as_u64(), "{name}");
         assert_eq!(Some(&*hexadecimal(&Sha256::digest(&file))), export["sha256"].as_str(), "{name}");

@@ -1,0 +1,18 @@
+//! The metrics that CloudWatch has made from the functions' logs.
+
+use aws_config::SdkConfig;
+use aws_sdk_cloudwatch::Client;
+use aws_sdk_cloudwatch::types::Statistic;
+use aws_smithy_types::DateTime;
+use etcd_backup_core::contract::metric::{Metric, NAMESPACE};
+use jiff::Timestamp;
+
+use crate::aws::failure::Failure;
+
+/// Whether CloudWatch has a value of the metric in the hour that begins with this time's minute.
+pub async fn has_value(config: &SdkConfig, metric: Metric, since: Timestamp) -> Result<bool, Failure> {
+    let [start, end] = [0, 3600].map(|later| DateTime::from_secs(since.as_second() + later));
+    let call = Client::new(config).get_metric_statistics().namespace(NAMESPACE).metric_name(metric.name());
+    let found = call.start_time(start).end_time(end).period(60).statistics(Statistic::Sum).send().await;
+    Ok(!found.map_err(|error| Failure::of("GetMetricStatistics", &error))?.datapoints().is_empty())
+}

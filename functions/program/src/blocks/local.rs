@@ -1,0 +1,71 @@
+//! A database in a file of this machine.
+
+use std::fs::{File as OsFile, OpenOptions};
+use std::io::{self, Write};
+use std::ops::Range;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::{env, fs};
+
+use etcd_backup_etcd::Unreadable;
+use etcd_backup_etcd::files::{Fault, File};
+
+/// A file, for the readers of etcd's formats.
+pub(crate) struct LocalFile {
+    file: OsFile,
+    size: u64,
+}
+
+impl LocalFile {
+    /// The most bytes that are written. etcd itself suggests at most 8 GiB.
+    pub(crate) const LARGEST: u64 = 32 << 30;
+
+    pub(crate) fn of(file: OsFile) -> io::Result<Self> {
+        Ok(Self { size: file.metadata()?.len(), file })
+    }
+
+    /// An empty file without a name. So nobody else opens it, and it is gone however the program ends.
+    pub(crate) fn temporary() -> io::Result<Self> {
+        let path = env::temp_dir().join(format!("etcd-backup-{:016x}", fastrand::u64(..)));
+        let file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&path);
+        let file = file.map_err(|error| no_room(&error))?;
+        fs::remove_file(&path)?;
+        Self::of(file)
+    }
+}
+
+fn no_room(error: &io::Error) -> io::Error {
+    io::Error::other(format!(
+        "the database cannot be copied to {}: {error}. In a terminal, set TMPDIR to a folder that has room for it",
+        env::temp_dir().display()
+    ))
+}
+
+impl Write for LocalFile {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.size + bytes.len() as u64 > Self::LARGEST {
+            return Err(io::Error::other(format!("the database has more than {} bytes", Self::LARGEST)));
+        }
+        self.file.write_all(bytes).map_err(|error| no_room(&error))?;
+        self.size += bytes.len() as u64;
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl File for LocalFile {
+    fn size(&self) -> u64 {
+        self.size
+    }
+
+    fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+        self.file.read_exact_at(into, offset).map_err(|error| match error.kind() {
+            io::ErrorKind::UnexpectedEof => Fault::Broken(format!("the file ends after {} bytes", self.size)),
+            _ => Unreadable::for_good(error.to_string()).into(),
+        })
+    }
+
+    fn prefetch(&self, _: &[Range<u64>]) {}
+}
