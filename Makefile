@@ -18,7 +18,7 @@ environment = python3 -m venv --without-pip $(@D) && $(UV)/bin/uv pip sync --qui
 # The processors for which `make release` builds.
 ARCHITECTURES := arm64 x86_64
 
-.PHONY: help quick demo tour test check-without-cargo build-tests scenarios unit-tests executables test-long test-console soak pictures tables kubernetes-names check-docs check-links check-template release package audit bench fixtures record keep-rules prove compare-objects pins fmt check-tools \
+.PHONY: help quick demo tour test check-without-cargo build-tests scenarios unit-tests executables test-long test-console soak pictures tables kubernetes-names check-docs check-python check-links check-template release package audit bench fixtures record keep-rules prove compare-objects pins fmt check-tools \
 	local-aws stack-tools browser dashboard
 
 help: ## This list
@@ -56,11 +56,12 @@ build-%:
 # Most scenarios wait, for a function or for the local AWS.
 TEST_THREADS := 8
 
-# The tests that take longest: a function that dies at each of its calls, and the search through raft's elections. Of
-# the random inputs, `make test` tries a quarter, and of the random sequences only those that once broke a promise, and
-# a few more. Those of `verify` need a machine that does little else, because its deadlines decide what it reads.
+# The tests that take longest: a function that dies at each of its calls, a million objects, days of notifications, and
+# the search through raft's elections. Of the random inputs, `make test` tries a quarter, and of the random sequences only
+# those that once broke a promise, and a few more. Those of `verify` need a machine that does little else, because its
+# deadlines decide what it reads.
 ELECTIONS := raft::tests::model
-LONG := dies_at verify_model $(ELECTIONS)
+LONG := dies_at among_a_million one_point_of_each_period verify_model $(ELECTIONS)
 
 # The same random inputs each time, so that a change fails only for what it does. `make quick` and `make soak` try others.
 test test-long: export PROPTEST_RNG_SEED = 1
@@ -83,16 +84,17 @@ scenarios:
 unit-tests:
 	@$(call MOST_TESTS,19,--lib --test '[!s]*') > $(TARGET)/unit-tests.log 2>&1; ended=$$?; cat $(TARGET)/unit-tests.log; exit $$ended
 
-check-without-cargo: local-aws check-docs target/template.checked target/local-aws.checked
+check-without-cargo: local-aws check-docs check-python target/template.checked target/local-aws.checked
 
 build-tests:
 	cargo fmt --all --check
 	@$(EC2_FIRST) $(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
 
-test-long: check-tools local-aws ## What make test leaves out: functions that die at each call, more random inputs, raft's elections, links in comments
-	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at
+test-long: check-tools local-aws ## What make test leaves out: functions that die at each call, more random inputs, raft's elections, lints of the tools, links in comments
+	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at among_a_million
 	$(LINTED) RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
 	cargo --config profile.dev.package.etcd-backup-core.opt-level=1 test --package etcd-backup-core --lib --locked
+	$(LINTED) cargo build --workspace --locked --bins
 	RUSTDOCFLAGS="--deny warnings" cargo doc --workspace --no-deps --document-private-items --locked
 
 # `make test` repeats these checks only after a change of a file that they read.
@@ -123,6 +125,11 @@ pictures: dashboard ## The README's pictures of the dashboard
 
 check-docs: check-tools stack-tools ## Checks that the links, names and commands in the documents exist
 	@SAM_CLI_TELEMETRY=0 $(STACK_PYTHON) -m unittest discover --start-directory infra/docs
+
+check-python: stack-tools ## Lints the Python sources, and checks their types
+	@$(STACK)/bin/ruff check --no-cache infra
+	@$(STACK)/bin/mypy --cache-dir $(TARGET)/mypy --disallow-untyped-defs --ignore-missing-imports --no-site-packages \
+		--disable-error-code import-untyped --follow-imports silent $$($(STACK)/bin/ruff check --show-files infra | grep '\.py$$')
 
 check-links: check-tools stack-tools ## Checks that the documents' links to other sites work (needs the internet)
 	@cd infra/docs && $(STACK_PYTHON) -m unittest elsewhere
@@ -234,5 +241,5 @@ infra/%/node_modules/.package-lock.json: infra/%/package-lock.json $(STACK)/.rea
 
 # We do not optimise these tools, because they compile for minutes and run for seconds.
 $(TOOLS)/bin/cargo-%: infra/audit
-	MAKEFLAGS= nice cargo install --quiet --locked --debug --root $(TOOLS) cargo-$*@$(shell sed -n 's/^# cargo-$* //p' infra/audit)
+	MAKEFLAGS= nice -n 19 cargo install --quiet --locked --debug --root $(TOOLS) cargo-$*@$(shell sed -n 's/^# cargo-$* //p' infra/audit)
 	@touch $@

@@ -38,7 +38,7 @@ const SKEWS: [f64; 3] = [0.02, 2.0, 60.0];
 async fn main() -> ExitCode {
     // The harness reports errors by panicking. Viewers do not need the source location.
     panic::set_hook(Box::new(|why| eprintln!("\nThe proof failed: {}", why.payload_as_str().unwrap_or("a panic"))));
-    match prove().await {
+    match Box::pin(prove()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
             eprintln!("\nThe proof failed: {why}");
