@@ -91,7 +91,7 @@ build-tests:
 	@$(EC2_FIRST) $(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
 
 test-long: check-tools local-aws ## What make test leaves out: functions that die at each call, more random inputs, raft's elections, lints of the tools, links in comments
-	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at among_a_million
+	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at among_a_million hostile::
 	$(LINTED) RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
 	cargo --config profile.dev.package.etcd-backup-core.opt-level=1 test --package etcd-backup-core --lib --locked
 	$(LINTED) cargo build --workspace --locked --bins

@@ -4,7 +4,7 @@ use std::os::unix::fs::MetadataExt;
 
 use scenarios::disk::{file_of_objects, of_objects};
 use scenarios::terminal::Terminal;
-use scenarios::{Kops, LocalAws};
+use scenarios::{Disk, Kops, LocalAws};
 use serde_json::Value;
 use tokio::process::Command;
 
@@ -52,6 +52,14 @@ async fn a_deleted_namespace_is_found_and_given_back() {
     let with_secrets = shell.run(&format!("{get} --secrets")).await;
     assert!(with_secrets.out.contains("kind: Secret") && !with_secrets.err.contains("Y29ycmVjdCB"), "{with_secrets:?}");
     assert!(account.writes().await.is_empty());
+}
+
+#[tokio::test]
+async fn a_database_that_can_be_read_on_a_corrupt_volume_comes_with_a_warning() {
+    let account = LocalAws::account();
+    let snapshot = crate::etcds::one(&account, &Disk::fixture("3.7-sent-db-c").bytes).await;
+    let listed = Terminal::of(&account).answer(&format!("objects list --snapshot {snapshot}")).await;
+    assert!(listed["warnings"].to_string().contains("may be outdated, because it is corrupt"), "{listed}");
 }
 
 /// The same from a file, without AWS: that of `etcdctl snapshot save`, of k3s or of etcd-manager.

@@ -40,6 +40,8 @@ async fn a_person_backs_up_restores_and_goes_back() {
     assert_eq!(shell.answer("undo plan.applied.json").await["outcome"], "undone");
     let after = account.volumes().await;
     assert!(before.iter().all(|old| after.contains(old)));
+    let again = shell.run(&format!("plan {MAIN} --recovery-point {POINT} --replace --save plan.json")).await;
+    assert!(again.out.ends_with("--save plan.applied-2.json`\n"), "the first file has an undo: {again:?}");
 }
 
 /// `>` of `PowerShell` 5 writes UTF-16, and Notepad a byte-order mark and Windows line ends.

@@ -99,7 +99,9 @@ async fn where_the_copy_shows_that_a_member_is_corrupt_the_next_one_is_exported(
     let (_cluster, snapshots) = three(&account).await;
     let bucket = store(&account).await;
     account.put_disk(&snapshots["a"], &Disk::fixture("member-a").with_a_broken_leaf().bytes).await;
-    let answer = export(&account).await.invoke(main(json!({}))).await.unwrap();
+    // Also a database that is too large for a local copy is checked, and exported.
+    let without_room = function(&account).env("TMPDIR", "/nowhere").start().await;
+    let answer = without_room.invoke(main(json!({}))).await.unwrap();
     assert_eq!(answer["member"], "b", "{answer:#}");
     assert!(warns(&answer, "SnapshotNotOk", &["passed over", &snapshots["a"], "is corrupt: its db: "]), "{answer:#}");
     assert_eq!((of_backups(&bucket).await.len(), bucket.open_uploads().await), (2, 0));

@@ -8,7 +8,7 @@ use etcd_backup_core::ec2::printable;
 use serde_json::{Map, Value};
 
 use super::manifest::{LeftOut, Loss, left_out, manifest, order};
-use super::{Count, Found, Identity, Kind, Stored, Wanted};
+use super::{Count, Found, Identity, Kind, Stored, Wanted, names};
 
 /// What an operator gets of the objects that were found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -43,7 +43,7 @@ pub fn list_of(found: Vec<Found>, wanted: &Wanted, form: Form) -> (List, Vec<War
         for field in unknown {
             notes.add(Note::UnknownField(field), head.identity.to_string());
         }
-        if head.is_leaving {
+        if head.is_leaving && !head.is_owned {
             notes.add(Note::Leaving, head.identity.to_string());
         }
         if object["kind"] == "Secret" && !form.secrets {
@@ -84,7 +84,8 @@ fn obstacles(kind: &Kind, manifest: &Map<String, Value>) -> impl Iterator<Item =
     let version = manifest.get("apiVersion").and_then(Value::as_str).and_then(|it| it.rsplit('/').next());
     let is_early = version.is_some_and(|version| version.contains("alpha") || version.contains("beta"));
     let is_large = serde_json::to_vec(manifest).is_ok_and(|json| json.len() > LARGE);
-    let early = (is_early && !kind.built_in().is_empty()).then(|| Note::EarlyVersion(kind.api_version.clone()));
+    let early = (is_early && names::of_object(&kind.api_version, &kind.kind).is_some())
+        .then(|| Note::EarlyVersion(kind.api_version.clone()));
     early.into_iter().chain(is_large.then_some(Note::Large))
 }
 
@@ -131,7 +132,9 @@ impl Note {
             ),
             Self::EarlyVersion(version) => (
                 WarningType::ObjectsIncomplete,
-                format!("stored as {version}; if your API server no longer takes that, run `kubectl convert`: {which}"),
+                format!(
+                    "stored as {version}; if your API server no longer takes that, use the plugin `kubectl convert`: {which}"
+                ),
             ),
             Self::Large => (
                 WarningType::ObjectsIncomplete,

@@ -16,8 +16,16 @@ const OF_ALL: [(&str, &str); 4] = [
 const OF_WEBHOOK: [(&str, &str); 2] =
     [("conversionReviewVersions", "conversionReviewVersions"), ("webhookClientConfig", "clientConfig")];
 
-/// Converts a stored definition into the form that is accepted.
+/// The most bytes that are copied into the versions. The API server takes 3 MB.
+const LARGEST: usize = 16 << 20;
+
+/// Converts a stored definition into the form that is accepted, unless that is far too large to be accepted.
 pub(super) fn convert(definition: &mut Map<String, Value>) {
+    let spec = definition.get("spec").unwrap_or(&Value::Null);
+    let bytes: usize = OF_ALL.iter().map(|(name, _)| spec[name].to_string().len()).sum();
+    if bytes.saturating_mul(spec["versions"].as_array().map_or(1, Vec::len)) > LARGEST {
+        return;
+    }
     definition.insert("apiVersion".to_owned(), ACCEPTED.into());
     let Some(Value::Object(spec)) = definition.get_mut("spec") else { return };
     // Before Kubernetes 1.11, a definition had a single version.

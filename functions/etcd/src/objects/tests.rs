@@ -1,6 +1,6 @@
 //! Small databases with odd objects.
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::*;
 use crate::bbolt::testing::{DbFile, Element, revision, value};
@@ -193,6 +193,10 @@ fn a_definition_comes_in_the_version_that_is_accepted() {
     let (items, warnings) = applied(&[(definition::STORED, "CustomResourceDefinition", &stored, &Value::Null)]);
     assert_eq!((&items[0]["apiVersion"], &items[0]["spec"]), (&json!("apiextensions.k8s.io/v1"), &expected));
     assert_eq!(warnings, "[]");
+    let endless = json!({"validation": "x".repeat(1 << 20), "versions": vec![json!({}); 17]});
+    let mut endless = Map::from_iter([("spec".to_owned(), endless)]);
+    definition::convert(&mut endless);
+    assert!(endless["spec"]["validation"].is_string());
 }
 
 /// `TotalAnnotationSizeLimitB` in Kubernetes' `apimachinery/pkg/api/validation`.
@@ -200,7 +204,7 @@ fn a_definition_comes_in_the_version_that_is_accepted() {
 fn what_kubectl_may_refuse_is_told() {
     let (none, large) = (&Value::Null, &json!("x".repeat(256 << 10)));
     assert!(applied(&[("policy/v1beta1", "PodDisruptionBudget", none, none)]).1.contains("kubectl convert"));
-    assert_eq!(applied(&[("example.com/v1beta1", "Order", none, none)]).1, "[]");
+    assert_eq!(applied(&[("gateway.networking.k8s.io/v1beta1", "Gateway", none, none)]).1, "[]");
     let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "x"}, "data": {"a": large}});
     let value = manifest.to_string().into_bytes();
     let found = Found { key: String::new(), head: Head::read(&value).unwrap(), stored: Stored::read(&value) };

@@ -44,7 +44,7 @@ pub(crate) async fn copy(
     let until = deadline.stop_starting;
     // The first part is made while S3 begins the upload.
     let (into, parts) = mpsc::channel(1);
-    let packed = tokio::task::spawn_blocking(move || pack(&snapshot, &db, Parts::new(into)));
+    let packed = tokio::task::spawn_blocking(move || pack(&snapshot, db, Parts::new(into)));
     let upload = timeout_at(until, s3.begin(to)).await.map_err(late)??;
     let sent = timeout_at(until, send(s3, &upload, parts, packed)).await.map_err(late);
     let sent = sent.and_then(|sent| sent);
@@ -86,12 +86,17 @@ async fn send(s3: &S3, upload: &Upload, mut parts: Receiver<Vec<u8>>, packed: Pa
 }
 
 /// Reads, judges and compresses the database. It ends early if the upload has stopped.
-fn pack(snapshot: &SnapshotId, db: &Database, parts: Parts) -> Result<(DbFacts, DbDigest), ExportError> {
-    let (mut local, mut writer) = (LocalFile::temporary()?, Writer::new(parts));
-    db.copy(|piece| local.write_all(piece).and_then(|()| writer.write(piece)).map_err(ExportError::from))?;
+fn pack(snapshot: &SnapshotId, db: Database, parts: Parts) -> Result<(DbFacts, DbDigest), ExportError> {
+    let (mut local, mut writer) = (LocalFile::temporary().ok(), Writer::new(parts));
+    db.copy(|piece| {
+        local = local.take().and_then(|mut local| local.write_all(piece).is_ok().then_some(local));
+        writer.write(piece).map_err(ExportError::from)
+    })?;
     let (written, parts) = writer.finish()?;
     parts.finish()?;
-    let facts = check_db(&local).map_err(|fault| match fault {
+    // Without room for a local copy, the snapshot is read a second time.
+    let file = local.map_or_else(|| db.into_file(), |local| Box::new(local));
+    let facts = check_db(file.as_ref()).map_err(|fault| match fault {
         Fault::Unreadable(unreadable) => ExportError::from(unreadable),
         Fault::Unsupported(why) => {
             Refusal::new(RefusalKind::UnsupportedSnapshot, format!("{snapshot} cannot be checked: its db: {why}"))

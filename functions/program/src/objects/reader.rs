@@ -111,6 +111,8 @@ impl Reader<'_> {
         let limits = ReadLimits { concurrency: ec2.concurrency(), memory: MEMORY, deadline: deadline.stop_starting };
         let (findings, db) = downloaded_database(ebs, snapshot, limits).await?;
         let why = findings.reason.unwrap_or_else(|| "it has no database".to_owned());
+        let damaged = (!findings.verdict.is_restorable())
+            .then(|| format!("{snapshot}: its objects may be outdated, because it is {}: {why}", findings.verdict));
         let (db, wanted) = (db.ok_or(Refusal::new(RefusalKind::CorruptSnapshot, why))?, self.wanted.clone());
         let (found, db) = blocking(move || (ask(&db, &wanted), db)).await?;
         // Freeing a large file takes time, for which nobody has to wait.
@@ -118,16 +120,16 @@ impl Reader<'_> {
         let found = found?;
         let behind = findings.commit.zip(findings.consistent_index).filter(|(commit, applied)| commit > applied);
         let behind = behind.map(|(commit, applied)| {
-            let message = format!(
+            format!(
                 "{snapshot}: the member's log is ahead of its database by {} entries. What was written in the last \
                  seconds before the snapshot may be missing",
                 commit - applied
-            );
-            lineage.warning(WarningType::ObjectsIncomplete, message)
+            )
         });
+        let warnings = damaged.into_iter().chain(behind).map(|it| lineage.warning(WarningType::ObjectsIncomplete, it));
         let source =
             Source { recovery_point: slot.time(), snapshot: snapshot.to_string(), member: lineage.member.to_string() };
-        Ok(Read { found, source: Some(source), warnings: behind.into_iter().collect() })
+        Ok(Read { found, source: Some(source), warnings: warnings.collect() })
     }
 }
 

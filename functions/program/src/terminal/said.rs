@@ -1,6 +1,7 @@
 //! The functions' sentences speak of events. A person in a terminal gets the commands that do the same.
 
-use std::path::PathBuf;
+use std::iter;
+use std::path::{Path, PathBuf};
 
 use clap::ArgMatches;
 use clap::parser::ValueSource;
@@ -23,7 +24,9 @@ const STEPS: [(&str, &str); 4] = [
 pub(super) fn said(sentence: &str, current: &Command, saved: Option<&PathBuf>) -> String {
     let step = STEPS.iter().find_map(|(event, command)| Some((command, sentence.strip_prefix(event)?)));
     // A plan speaks of an answer that does not exist yet.
-    let saved = saved.filter(|_| current.name != "plan" || !sentence.starts_with(restore::SEND_THEN));
+    let later =
+        saved.filter(|_| current.name == "plan" && sentence.starts_with(restore::SEND_THEN)).map(|it| applied(it));
+    let saved = later.as_ref().or(saved);
     let field = if sentence.starts_with(restore::SEND_THEN) { "then" } else { "apply" };
     match step {
         Some((step, rest)) => format!("{step}: {}{rest}", sending(field, saved)),
@@ -35,12 +38,20 @@ pub(super) fn said(sentence: &str, current: &Command, saved: Option<&PathBuf>) -
 /// the next stage and the undo need it.
 pub(super) fn sending(field: &str, saved: Option<&PathBuf>) -> String {
     let file = saved.cloned().unwrap_or_else(|| "FILE".into());
-    let [applied, file] = [file.with_extension("applied.json"), file].map(|path| quoted(&path.to_string_lossy()));
+    let [applied, file] = [applied(&file), file].map(|path| quoted(&path.to_string_lossy()));
     match field {
         "apply" => format!("`etcd-backup apply {file} --save {applied}`"),
         "then" => format!("`etcd-backup apply {file}`"),
         _ => format!("`etcd-backup {field} {file}`"),
     }
+}
+
+/// A file for the answer to a plan's event. One that exists may have the undo of another restore.
+fn applied(plan: &Path) -> PathBuf {
+    let plan = plan.to_string_lossy();
+    let named = |more: &str| PathBuf::from(format!("{}.applied{more}.json", plan.trim_end_matches(".json")));
+    let mut files = iter::once(named("")).chain((2..u32::MAX).map(|nth| named(&format!("-{nth}"))));
+    files.find(|file| !file.exists()).unwrap_or_default()
 }
 
 /// Gives each command in a text the flags by which the caller chose her account, her region and her stack.
@@ -178,6 +189,6 @@ mod tests {
         let then = in_terminal(&format!("{}: it tags the others", restore::SEND_THEN));
         assert!(then.ends_with("`etcd-backup apply plan.json`: it tags the others"), "{then}");
         let of_plan = said(restore::SEND_THEN, &COMMANDS[2], Some(&PathBuf::from("plan.json")));
-        assert!(of_plan.ends_with("`etcd-backup apply FILE`"), "the plan's own file has not that event: {of_plan}");
+        assert!(of_plan.ends_with("apply plan.applied.json`"), "the plan's own file has not that event: {of_plan}");
     }
 }

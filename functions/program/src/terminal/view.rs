@@ -83,7 +83,7 @@ pub(super) fn of(answer: &Value, command: &Command, saved: Option<&PathBuf>) -> 
     for (name, what) in [("apply", "To do it"), ("then", "For the next stage"), ("undo", "To undo it")] {
         if answer.get(name).is_some_and(Value::is_object) {
             let first =
-                if saved.is_some() { "" } else { "run this again with --save FILE, which does nothing twice, then " };
+                if saved.is_some() { "" } else { "run this command again with --save FILE. That is safe. Then run " };
             // A text always takes it.
             let _ = writeln!(view, "{what}: {first}{}", sending(name, saved));
         }
