@@ -119,6 +119,11 @@ impl Function {
         self
     }
 
+    /// Lets the function begin at this earlier time.
+    pub fn back_at(self, time: jiff::Timestamp) -> Self {
+        fast_clock::back_to(time).iter().fold(self, |this, (name, value)| this.env(name, value))
+    }
+
     /// Starts the function, and waits until it polls for its first invocation.
     pub async fn start(self) -> RunningFunction {
         let binary = self.path.clone().unwrap_or_else(binary::built);

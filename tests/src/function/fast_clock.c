@@ -1,5 +1,5 @@
 /* Lets time pass FAST_CLOCK times as fast for one process, so that time-outs, pauses and deadlines of minutes end in
- * seconds. Loaded by LD_PRELOAD. Only the monotonic clock is changed: what day and time it is stays true. */
+ * seconds. Loaded by LD_PRELOAD. What day and time it is stays true, unless CLOCK_BEHIND sets it back, in seconds. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <linux/futex.h>
@@ -14,7 +14,7 @@
 static int (*real_clock_gettime)(clockid_t, struct timespec *);
 static int (*real_epoll_wait)(int, struct epoll_event *, int, int);
 static long (*real_syscall)(long, ...);
-static long long factor = 1, begin;
+static long long factor = 1, begin, behind;
 
 static long long nanoseconds(const struct timespec *time) { return time->tv_sec * SECOND + time->tv_nsec; }
 
@@ -32,12 +32,15 @@ __attribute__((constructor)) static void prepare(void) {
   real_clock_gettime(CLOCK_MONOTONIC, &now);
   begin = nanoseconds(&now);
   factor = given && atoll(given) > 0 ? atoll(given) : 1;
+  given = getenv("CLOCK_BEHIND");
+  behind = given ? atoll(given) : 0;
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
   prepare();
   int failed = real_clock_gettime(clock, now);
   if (!failed && clock == CLOCK_MONOTONIC) *now = timespec(begin + (nanoseconds(now) - begin) * factor);
+  if (!failed && clock == CLOCK_REALTIME) now->tv_sec -= behind;
   return failed;
 }
 

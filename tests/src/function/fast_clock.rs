@@ -1,8 +1,10 @@
-//! Makes time pass faster for a function's process: see `fast_clock.c`.
+//! Makes time pass faster for a function's process, or sets its clock back: see `fast_clock.c`.
 
 use std::path::PathBuf;
 use std::process::Command;
 use std::sync::OnceLock;
+
+use jiff::Timestamp;
 
 use super::binary::profile_folder;
 use crate::local_aws::repository;
@@ -13,6 +15,12 @@ pub(crate) fn environment(times: u32) -> Vec<(&'static str, String)> {
         return Vec::new();
     }
     vec![("LD_PRELOAD", library().display().to_string()), ("FAST_CLOCK", times.to_string())]
+}
+
+/// The same for a process that lives at an earlier time.
+pub(crate) fn back_to(time: Timestamp) -> [(&'static str, String); 2] {
+    let behind = Timestamp::now().duration_since(time).as_secs();
+    [("LD_PRELOAD", library().display().to_string()), ("CLOCK_BEHIND", behind.to_string())]
 }
 
 /// Compiles the library once per process, with the compiler that Rust uses for linking.

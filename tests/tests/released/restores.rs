@@ -1,5 +1,6 @@
 //! Restores that a version has begun or finished can be continued or undone after an update.
 
+use jiff::{SignedDuration, Timestamp};
 use scenarios::observed::Volume;
 
 use super::*;
@@ -31,13 +32,16 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
         let stopped = read(&version, "stopped.json");
         for (at, recorded) in stopped.as_array().unwrap().iter().enumerate() {
             let what = format!("{}, {at}", version.display());
+            // A plan holds for a day, and its id begins with its time.
+            let (planned, _) = recorded["apply"]["id"].as_str().unwrap().split_once('-').unwrap();
+            let updated_at = planned.parse::<Timestamp>().unwrap() + SignedDuration::from_hours(1);
             // The points of version 0.1 need not be taken over first.
             for (is_updated, continues) in [(true, true), (false, true), (false, false)] {
                 let account = left_with(&version, Some(&recorded["volumes"])).await;
                 if is_updated {
                     updated(&account).await;
                 }
-                let restore = restore(&account).await;
+                let restore = Function::named("restore").account(&account).back_at(updated_at).start().await;
                 let listed = restore.invoke(json!({"mode": "list"})).await.unwrap();
                 let warnings = listed["warnings"].as_array().unwrap();
                 let under_way = warnings.iter().find(|one| one["type"] == "RestoreUnderWay");
