@@ -93,9 +93,9 @@ build-tests:
 test-long: check-tools local-aws ## What make test leaves out: functions that die at each call, more random inputs, raft's elections, lints of the tools, links in comments
 	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at among_a_million hostile::
 	$(LINTED) RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
-	cargo --config profile.dev.package.etcd-backup-core.opt-level=1 test --package etcd-backup-core --lib --locked
+	$(LINTED) cargo test --workspace --locked --lib
 	$(LINTED) cargo build --workspace --locked --bins
-	RUSTDOCFLAGS="--deny warnings" cargo doc --workspace --no-deps --document-private-items --locked
+	$(LINTED) RUSTDOC=$(CURDIR)/infra/rustdoc cargo test --workspace --locked --doc
 
 # `make test` repeats these checks only after a change of a file that they read.
 target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
