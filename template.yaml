@@ -408,6 +408,7 @@ Resources:
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref RestoreLog}
       Environment:
         Variables:
+          SLOT: !Ref Slot
           MAX_SKEW: !Ref MaxSkew
           FOREIGN_SNAPSHOTS: !Ref ForeignSnapshots
           VOLUME_TAGS: !Ref VolumeTags
@@ -442,6 +443,7 @@ Resources:
       LoggingConfig: {LogFormat: JSON, LogGroup: !Ref PlanLog}
       Environment:
         Variables:
+          SLOT: !Ref Slot
           MAX_SKEW: !Ref MaxSkew
           FOREIGN_SNAPSHOTS: !Ref ForeignSnapshots
           VOLUME_TAGS: !Ref VolumeTags

@@ -2,7 +2,7 @@
 
 use etcd_backup_core::contract::notification::Notification;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::contract::{backup, export, objects, restore, verify};
+use etcd_backup_core::contract::{backup, export, objects, restore, status, verify};
 use etcd_backup_core::for_each_function;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -34,6 +34,7 @@ pub fn check_answer(function: &str, answer: &Value) {
         ($($name:ident)+) => {
             match function {
                 $(stringify!($name) => check::<$name::Answer>(answer),)+
+                "console" => check::<status::Status>(answer),
                 // The types are those of this version, not of the one that is recorded.
                 _ if function.ends_with(".recorded") => {}
                 _ => panic!("{function}: its answer is no JSON: {answer}"),

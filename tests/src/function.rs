@@ -53,7 +53,7 @@ impl RunningFunction {
     /// # Errors
     /// As [`invoke`](Self::invoke).
     pub async fn invoke_as(&self, request_id: &str, event: Value) -> Result<Value, FunctionError> {
-        self.deliver(request_id, DEADLINE, &event).await
+        self.deliver(request_id, DEADLINE, &event, None).await
     }
 
     /// Invokes the function with this timeout. The harness does not stop the function at its deadline: the function
@@ -62,13 +62,24 @@ impl RunningFunction {
     /// # Errors
     /// As [`invoke`](Self::invoke).
     pub async fn invoke_within(&self, time: Duration, event: Value) -> Result<Value, FunctionError> {
-        self.deliver(&request_id(), time, &event).await
+        self.deliver(&request_id(), time, &event, None).await
     }
 
-    async fn deliver(&self, id: &str, time: Duration, event: &Value) -> Result<Value, FunctionError> {
+    /// Invokes the function with a client context.
+    pub(crate) async fn invoke_for(&self, client: Option<String>, event: Value) -> Result<Value, FunctionError> {
+        self.deliver(&request_id(), DEADLINE, &event, client).await
+    }
+
+    async fn deliver(
+        &self,
+        id: &str,
+        time: Duration,
+        event: &Value,
+        client: Option<String>,
+    ) -> Result<Value, FunctionError> {
         tokio::select! {
             biased;
-            answer = self.api.deliver(id, time, event) => {
+            answer = self.api.deliver(id, time, event, client) => {
                 *self.run_time.lock().unwrap_or_else(PoisonError::into_inner) = answer.took * self.speed;
                 answer.result.inspect(|answer| contract::check_answer(&self.name, answer))
             }

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use axum::body::Bytes;
 use axum::extract::{Path as InUrl, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
 use axum::{Json, Router};
@@ -18,6 +18,23 @@ use tokio::process::Command;
 
 use crate::function::{Function, fast_clock};
 use crate::{Account, REGION, RunningFunction};
+
+impl Ran {
+    /// All that it wrote, as one line, whatever the width of a screen is.
+    #[must_use]
+    pub fn words(&self) -> String {
+        self.out.split_whitespace().chain(self.err.split_whitespace()).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The command with which its screen ends.
+    #[must_use]
+    pub fn next_command(&self) -> &str {
+        let screen = if self.out.is_empty() { &self.err } else { &self.out };
+        let last = screen.lines().last().unwrap_or_default().trim();
+        assert!(last.starts_with("etcd-backup "), "the screen does not end with a command: {self:?}");
+        last
+    }
+}
 
 /// A person's shell.
 #[derive(Clone, Debug)]
@@ -123,7 +140,8 @@ impl Terminal {
     pub async fn line(&self, line: &str) -> Ran {
         let program = self.program();
         let folder = program.parent().expect("a program is in a folder").display();
-        let path = format!("{folder}:{}", std::env::var("PATH").unwrap_or_default());
+        let path = self.env.get("PATH").cloned().or_else(|| std::env::var("PATH").ok());
+        let path = format!("{folder}:{}", path.unwrap_or_default());
         let mut shell = self.in_folder(Path::new("/bin/sh"));
         shell.env("PATH", path).args(["-c", line]).output().await.expect("a shell starts").into()
     }
@@ -186,6 +204,23 @@ impl Deployed {
             .route("/2015-03-31/functions/{name}/configuration", get(configuration))
             .route("/service/{name}/operation/GetMetricStatistics", post(statistics))
             .with_state(Arc::new((functions, variables)));
+        Self::listening(router).await
+    }
+
+    /// Serves functions that give these answers, in turn. One with an `errorType` is an error.
+    pub async fn answering(answers: Vec<Value>) -> Self {
+        let answers = Arc::new(Mutex::new(answers.into_iter()));
+        let next = async move || {
+            let answer = answers.lock().expect("nobody panics").next().expect("an answer is left");
+            (answer.get("errorType").map(|_| [("X-Amz-Function-Error", "Unhandled")]), Json(answer))
+        };
+        Self::listening(
+            Router::new().route("/2015-03-31/functions/{name}/invocations", post(next)).fallback(async || not_found()),
+        )
+        .await
+    }
+
+    async fn listening(router: Router) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
         tokio::spawn(async move { axum::serve(listener, router).await.expect("serving never fails") });
@@ -193,10 +228,20 @@ impl Deployed {
     }
 }
 
-async fn invoke(State(functions): State<Functions>, InUrl(name): InUrl<String>, event: String) -> Response {
+/// Lambda decodes the client context, and hands it to the runtime (`Invoke` and the runtime API in its developer guide).
+async fn invoke(
+    State(functions): State<Functions>,
+    InUrl(name): InUrl<String>,
+    headers: HeaderMap,
+    event: String,
+) -> Response {
+    let client = headers.get("X-Amz-Client-Context").map(|context| {
+        let decoded = aws_smithy_types::base64::decode(context.to_str().expect("ASCII")).expect("base64");
+        String::from_utf8(decoded).expect("JSON")
+    });
     let event = serde_json::from_str(&event).expect("an event is JSON");
     let Some(function) = functions.0.get(&name) else { return not_found() };
-    match function.invoke(event).await {
+    match function.invoke_for(client, event).await {
         Ok(answer) => Json(answer).into_response(),
         Err(error) => {
             let failed = json!({"errorType": error.error_type, "errorMessage": error.error_message});

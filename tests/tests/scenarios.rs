@@ -18,6 +18,7 @@ mod released;
 mod restore;
 mod restore_model;
 mod saving;
+mod screens;
 mod sequences;
 mod stack;
 mod stand_in;

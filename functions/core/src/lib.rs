@@ -37,5 +37,6 @@ pub mod point;
 pub mod raft;
 pub mod restore;
 pub mod snapshot;
+pub mod status;
 pub mod trial;
 pub mod verify;

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
+use crate::contract::advice::{Remedy, Step, Steps, Text, about, field};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::findings::Findings;
 use crate::contract::objects::{Event, Mode, Named, Source};
@@ -14,6 +15,7 @@ use crate::ec2::scope::ClusterSet;
 use crate::export::{Choice, ExportRequest, Observed, WhichSnapshot, choose};
 use crate::point::recovery_point::group;
 use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::text;
 
 /// An accepted event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,34 +49,37 @@ impl Request {
         event: &Event,
         clusters: &ClusterSet,
         (has_file, has_other_file): (bool, bool),
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Text> {
         let mode = event.mode.unwrap_or(Mode::List);
         if let Some(field) = event.present().find(|field| !accepts(mode, field)) {
-            return Err(format!("{field}: cannot be combined with the mode `{}`", mode.name()));
+            return Err(about(field, format!("cannot be combined with the mode `{}`", mode.name())));
         }
         if let Some(field) = event.present().find(|field| has_file && ["recovery_point", "snapshot"].contains(field)) {
-            return Err(format!("{field}: the objects are already read from a file"));
+            return Err(about(field, "the objects are already read from a file"));
         }
         if let Some(field) = event.present().find(|field| has_other_file && ["to", "to_snapshot"].contains(field)) {
-            return Err(format!("{field}: the objects are already compared with a file"));
+            return Err(about(field, "the objects are already compared with a file"));
         }
         let from =
             if has_file { None } else { Some(which(event, clusters, (&event.recovery_point, &event.snapshot))?) };
         let to = match (mode, &event.to, &event.to_snapshot) {
             (Mode::Diff, None, None) if !has_other_file => {
-                return Err("to: is missing; name the recovery point to compare with, or a `to_snapshot`".to_owned());
+                return Err(about(
+                    "to",
+                    text!["is missing; name the recovery point to compare with, or a ", field("to_snapshot"),],
+                ));
             }
             (Mode::Diff, to, snapshot) if !has_other_file => Some(which(event, clusters, (to, snapshot))?),
             _ => None,
         };
         if mode == Mode::Find && event.name.is_none() {
-            return Err("name: is missing; it is the name of the object to find".to_owned());
+            return Err(about("name", "is missing; it is the name of the object to find"));
         }
         let before = event.before.as_deref().map(|time| {
             // Without a zone it is UTC, as everywhere here.
             let in_utc = || time.parse::<DateTime>().ok()?.to_zoned(TimeZone::UTC).ok().map(|time| time.timestamp());
             let read = time.parse().ok().or_else(in_utc);
-            read.ok_or_else(|| format!("before: `{time}` is not a time such as `2026-11-23T14:20:00Z`"))
+            read.ok_or_else(|| about("before", format!("`{time}` is not a time such as `2026-11-23T14:20:00Z`")))
         });
         Ok(Self { mode, from, to, before: before.transpose()? })
     }
@@ -84,13 +89,13 @@ fn which(
     event: &Event,
     clusters: &ClusterSet,
     (point, snapshot): (&Option<String>, &Option<String>),
-) -> Result<WhichSnapshot, String> {
+) -> Result<WhichSnapshot, Text> {
     if let Some(id) = snapshot {
         return Ok(WhichSnapshot::Snapshot(parsed("snapshot", SnapshotId::parse(id))?));
     }
     let main = "main".to_owned();
     let named = (event.cluster.as_ref(), Some(event.etcd_cluster.as_ref().unwrap_or(&main)));
-    let etcd_cluster = fields::etcd_cluster(named, clusters, "name the kops cluster, or a `snapshot`")?;
+    let etcd_cluster = fields::etcd_cluster(named, clusters, "name the kops cluster, or a snapshot")?;
     Ok(WhichSnapshot::Point { etcd_cluster, point: recovery_point(point.as_deref())?, member: None })
 }
 
@@ -118,23 +123,34 @@ pub fn backwards<'a>(
 /// No recovery point has what was looked for. `read`: how many could be read. `skipped`: why the others could not.
 #[must_use]
 pub fn not_found(etcd_cluster: &EtcdClusterId, before: Option<Timestamp>, read: usize, skipped: &[Refusal]) -> Refusal {
-    let others = skipped.first().map(|one| format!(". {} could not be read, such as {}", skipped.len(), one.message));
+    let others =
+        skipped.first().map(|one| text![format!(". {} could not be read, such as ", skipped.len()), &one.message,]);
     let others = others.unwrap_or_default();
     if read == 0 {
         let before = before.map(|before| format!(" before {before}")).unwrap_or_default();
-        let message = format!("{etcd_cluster} has no recovery point{before} that can be read{others}");
+        let message = text!["{etcd_cluster} has no recovery point{before} that can be read", others,];
         return Refusal::new(RefusalKind::NoSuchRecoveryPoint, message);
     }
-    let message = format!(
-        "none of the {read} recovery points of {etcd_cluster} that can be read has this object{others}. Check its `kind`, \
-         `name` and `namespace`: a `list` of the objects shows what there is"
-    );
+    let (cluster, name) = (Some(etcd_cluster.cluster.to_string()), Some(etcd_cluster.name.to_string()));
+    let list = Event { mode: Some(Mode::List), cluster, etcd_cluster: name, ..Event::default() };
+    let message = text![
+        "none of the {read} recovery points of {etcd_cluster} that can be read has this object",
+        others,
+        ". Check its ",
+        field("kind"),
+        ", ",
+        field("name"),
+        " and ",
+        field("namespace"),
+        ". To see what there is, ",
+        Remedy::send(list),
+    ];
     Refusal::new(RefusalKind::NoSuchObject, message)
 }
 
 /// The steps that give back what `find` has found. Whoever misses a namespace or a definition misses their objects too.
 #[must_use]
-pub fn steps_to_get(find: &Event, source: &Source, found: &[Named]) -> Vec<String> {
+pub fn steps_to_get(find: &Event, source: &Source, found: &[Named]) -> Steps {
     let recovery_point = Some(source.recovery_point.to_string());
     let get = Event { mode: Some(Mode::Get), recovery_point, before: None, ..find.clone() };
     let all = Event { namespace: None, kind: None, name: None, ..get.clone() };
@@ -153,10 +169,7 @@ pub fn steps_to_get(find: &Event, source: &Source, found: &[Named]) -> Vec<Strin
     for definition in found.iter().filter(is_definition) {
         steps.push(("the objects of this definition", Event { kind: Some(definition.name.clone()), ..all.clone() }));
     }
-    steps
-        .into_iter()
-        .map(|(what, event)| format!("To get {what}, send this to the `objects` function: {event}"))
-        .collect()
+    steps.into_iter().map(|(what, event)| Step::new(text!["To get {what}, ", Remedy::send(event)])).collect()
 }
 
 /// What may be missing from a member's database, by what was found in its data directory.
@@ -170,7 +183,8 @@ pub fn doubts(findings: &Findings) -> Vec<String> {
     let behind = findings.wal_last_index.zip(findings.consistent_index).filter(|(last, applied)| last > applied);
     let behind = behind.map(|(last, applied)| {
         format!(
-            "the member's log is ahead of its database by {} entries. What was written in its last seconds may be missing",
+            "the member's log is ahead of its database by {} entries. What was written in its last seconds may be \
+             missing",
             last - applied
         )
     });

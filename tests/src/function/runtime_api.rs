@@ -31,6 +31,8 @@ struct Invocation {
     id: String,
     time: Duration,
     event: String,
+    /// As JSON.
+    client_context: Option<String>,
     answer: oneshot::Sender<Answer>,
 }
 
@@ -78,9 +80,15 @@ impl RuntimeApi {
     }
 
     /// Delivers an event at the next poll, and waits for the answer.
-    pub(super) async fn deliver(&self, id: &str, time: Duration, event: &Value) -> Answer {
+    pub(super) async fn deliver(
+        &self,
+        id: &str,
+        time: Duration,
+        event: &Value,
+        client_context: Option<String>,
+    ) -> Answer {
         let (answer, answered) = oneshot::channel();
-        let invocation = Invocation { id: id.to_owned(), time, event: event.to_string(), answer };
+        let invocation = Invocation { id: id.to_owned(), time, event: event.to_string(), client_context, answer };
         self.deliver.send(invocation).expect("the receiver lives in self");
         answered.await.expect("an invocation is answered or outlives its scenario")
     }
@@ -111,7 +119,7 @@ async fn next(exchange: &Exchange) -> Response {
         exchange.started.send_replace(Some(Ok(Instant::now())));
     }
     let invocation = exchange.waiting.lock().await.recv().await;
-    let Some(Invocation { id, time, event, answer }) = invocation else {
+    let Some(Invocation { id, time, event, client_context, answer }) = invocation else {
         return StatusCode::GONE.into_response();
     };
     let deadline = (SystemTime::now() + time).duration_since(SystemTime::UNIX_EPOCH).expect("after 1970");
@@ -127,7 +135,7 @@ async fn next(exchange: &Exchange) -> Response {
     ];
     let mut handed_out = exchange.handed_out.lock().unwrap_or_else(PoisonError::into_inner);
     handed_out.insert(id, (Instant::now(), answer));
-    (headers, event).into_response()
+    (headers, client_context.map(|context| [("Lambda-Runtime-Client-Context", context)]), event).into_response()
 }
 
 fn answer(exchange: &Exchange, id: &str, body: Result<Bytes, Bytes>) -> StatusCode {

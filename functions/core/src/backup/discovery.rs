@@ -11,6 +11,7 @@ use crate::ec2::printable;
 use crate::ec2::scope::Scope;
 use crate::ec2::tags::{self, Membership};
 use crate::ec2::volume::Volume;
+use crate::text;
 
 /// One member of an etcd cluster, with its volume. If several volumes claim it, each has an entry.
 #[derive(Debug)]
@@ -81,7 +82,7 @@ pub(super) fn discover<'a>(volumes: &'a [Volume], scope: &Scope) -> Discovery<'a
             Some(others) => others.push(claim),
             // Perhaps somebody put the volume aside.
             None => discovery.warnings.extend(claim.problem.map(|problem| {
-                etcd_cluster.warning(WarningType::VolumeTagsUnclear, format!("{etcd_cluster}: {problem}"))
+                etcd_cluster.warning(WarningType::VolumeTagsUnclear, text!["{etcd_cluster}: ", problem.message()])
             })),
         }
     }

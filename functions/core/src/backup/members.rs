@@ -10,6 +10,7 @@ use super::problem::MemberProblem;
 use super::request::{Request, Settings, Trigger};
 use super::slot_snapshots::SlotSnapshots;
 use super::snapshot_tags::snapshot_tags;
+use crate::contract::advice::Text;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
 use crate::ec2::slot::Slot;
@@ -18,6 +19,7 @@ use crate::point::lost::{Lost, has_data, with_data};
 use crate::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
 use crate::restore::UnderWay;
 use crate::snapshot::provenance::{asked_until, fits};
+use crate::text;
 
 /// What the plan of one etcd cluster depends on.
 pub(super) struct Context<'a> {
@@ -152,13 +154,13 @@ impl Context<'_> {
         let before = &point.chosen().get(member)?.volume.id;
         (*before != volume.id).then(|| {
             let lineage = Lineage { etcd_cluster: self.etcd_cluster.clone(), member: member.clone() };
-            let advice = lost.map(|lost| format!(". If its data is lost, {lost}")).unwrap_or_default();
+            let advice = lost.map(|lost| text!["If its data is lost, ", lost.advice(Some(&self.etcd_cluster.cluster))]);
             let message = format!(
                 "{lineage}: volume {before} was replaced by {}. kops makes a blank volume when it finds none, so check \
-                 that the new one has etcd's data. The recovery point {} is kept for 30 days{advice}",
+                 that the new one has etcd's data. The recovery point {} is kept for 30 days",
                 volume.id, point.slot
             );
-            lineage.warning(WarningType::VolumeReplaced, message)
+            lineage.warning(WarningType::VolumeReplaced, Text::from(message).and(advice))
         })
     }
 }

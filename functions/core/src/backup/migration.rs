@@ -12,7 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::backup::Observed;
-use crate::contract::backup::{MigrationAnswer, Outcome, TakenOver};
+use crate::contract::advice::{Remedy, Text};
+use crate::contract::backup::{Event, MigrationAnswer, Outcome, TakenOver};
 use crate::contract::point::PointState;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, VolumeId, Zone};
@@ -24,10 +25,18 @@ use crate::point::recovery_point::{Flaw, RecoveryPoint, group};
 use crate::snapshot::marks::{Description, Marks, Named, digest, etcd_cluster_digest, pack};
 use crate::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
 use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::text;
 
 /// What to do about such snapshots.
-pub(crate) const TAKE_OVER: &str = "Take them over: send {\"migrate\": true, \"dry_run\": true} to `backup`, read the \
-                                    answer, and send {\"migrate\": true} (docs/upgrade.md#from-01)";
+pub(crate) fn take_them_over() -> Text {
+    let migrate = Event { migrate: Some(true), ..Event::default() };
+    text![
+        "Take them over (docs/upgrade.md#from-01). To see first what that changes, ",
+        Remedy::send(Event { dry_run: Some(true), ..migrate.clone() }),
+        ". To do it, ",
+        Remedy::send(migrate),
+    ]
+}
 
 /// What a migration will do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +88,7 @@ pub fn plan(former: &[Snapshot], observed: &Observed, scope: &Scope) -> Migratio
             }
             Err(why) if is_meant(&doubtful) => {
                 let message = format!("{} is left out: {why}", snapshot.id);
-                warnings.push(Warning { message, ..doubtful.warning() });
+                warnings.push(Warning { message: message.into(), ..doubtful.warning() });
             }
             Err(_) => {}
         }
@@ -154,10 +163,10 @@ pub(crate) fn waiting(doubtful: &[Doubtful], is_meant: impl Fn(&EtcdClusterId) -
     }
     let warning = |(etcd_cluster, slots): (&EtcdClusterId, BTreeSet<Slot>)| {
         let newest = slots.last().map(|newest| format!(", the newest of {newest}")).unwrap_or_default();
-        let message = format!(
-            "{etcd_cluster}: recovery points of version 0.1 do not count yet: {}{newest}. {TAKE_OVER}",
-            slots.len()
-        );
+        let message = text![
+            format!("{etcd_cluster}: recovery points of version 0.1 do not count yet: {}{newest}. ", slots.len()),
+            take_them_over(),
+        ];
         etcd_cluster.warning(WarningType::MigrationNeeded, message)
     };
     slots.into_iter().map(warning).collect()

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 
 use super::plan::{EtcdClusterPlan, MemberPlan, NewSnapshot, Step, Taken};
 use super::problem::MemberProblem;
+use crate::contract::advice::Text;
 use crate::contract::warning::Warning;
 use crate::snapshot::{OurSnapshot, Snapshot};
 
@@ -17,7 +18,7 @@ pub enum MemberOutcome {
     /// This run took this snapshot.
     Created(Taken),
     /// Not taken, for this reason.
-    Failed(String),
+    Failed(Text),
 }
 
 impl MemberOutcome {
@@ -71,7 +72,7 @@ impl NewSnapshot {
     /// The member's outcome if, by EC2's clock, it is too late to ask for this snapshot.
     #[must_use]
     pub fn too_late(&self, now: Timestamp) -> Option<MemberOutcome> {
-        (now > self.until).then(|| MemberOutcome::Failed(MemberProblem::OtherTime.to_string()))
+        (now > self.until).then(|| MemberOutcome::Failed(MemberProblem::OtherTime.message()))
     }
 
     /// Finds this snapshot in a listing: a good one of ours, of the same volume, member and slot. The one that this

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 
 use super::problem::MemberProblem;
 use super::prune::PrunePlan;
+use crate::contract::advice::Text;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::slot::Slot;
@@ -112,7 +113,7 @@ pub struct EtcdClusterPlan {
     pub last_taken: Option<(Slot, Timestamp)>,
     /// If it has lost its volumes, and all that is left of the last days are snapshots that do not count: what they are,
     /// and what to do about them. This makes the run fail.
-    pub only_uncounted: Option<String>,
+    pub only_uncounted: Option<Text>,
 }
 
 impl EtcdClusterPlan {

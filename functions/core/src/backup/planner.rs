@@ -11,6 +11,7 @@ use super::problem::MemberProblem;
 use super::prune::{Protections, plan_prune};
 use super::request::{Request, Settings, Trigger};
 use super::slot_snapshots::{Seen, SlotSnapshots};
+use crate::contract::advice::Text;
 use crate::contract::point::PointState;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::EtcdClusterId;
@@ -128,8 +129,7 @@ fn not_found(found: &BTreeSet<EtcdClusterId>, existing: &Existing, request: &Req
             None => ("etcd volumes of a cluster", tags::CLUSTER.to_owned()),
         };
         let message = format!("there are no {what} {missing}. Give the name that the tag `{tag}` has");
-        let alike = existing.alike(&missing).map(|alike| format!(". {alike}")).unwrap_or_default();
-        missing.warning(WarningType::NotFound, message + &alike)
+        missing.warning(WarningType::NotFound, Text::from(message).and(existing.alike(&missing)))
     };
     request.scope.missing(&found.iter().collect()).into_iter().map(not_found).collect()
 }
@@ -156,8 +156,8 @@ impl Context<'_> {
         } else if self.touched {
             let message = format!(
                 "{}: nothing is pruned, because snapshots that do not count may be backups of this etcd cluster. Undo \
-                 the changes that the warnings name. If a migration stopped half-way, send its event again. Delete a \
-                 snapshot only if you know that it is no backup of yours",
+                 the changes that the warnings name. If a migration stopped half-way, repeat it. Delete a snapshot \
+                 only if you know that it is no backup of yours",
                 self.etcd_cluster
             );
             warnings.push(self.etcd_cluster.warning(WarningType::PruningPaused, message));
@@ -180,9 +180,9 @@ impl Context<'_> {
         if expected.is_empty() {
             let points =
                 if newest.is_some() { "any more; its recovery points are kept" } else { "and no recovery points" };
-            let mut message = format!("{} has no volumes {points}", self.etcd_cluster);
+            let mut message = Text::from(format!("{} has no volumes {points}", self.etcd_cluster));
             if let Some(Uncounted { told, newest }) = uncounted {
-                message = format!("{message}. {told}");
+                message = message.and(Some(told));
                 only_uncounted = is_missed(newest).then(|| message.clone());
             }
             warnings.push(self.etcd_cluster.warning(WarningType::NotFound, message));

@@ -1,28 +1,19 @@
 //! What can be wrong with a member.
 
+use crate::contract::advice::{Shell, Text, Tool, switch};
 use crate::ec2::ids::VolumeId;
 use crate::ec2::volume::VolumeState;
 use crate::ec2::{printable, tags};
+use crate::text;
 
 /// What is wrong with a member, or with a volume that claims one.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberProblem {
     /// Its volume is gone, or has lost its tags.
-    #[error("no volume has this member's tag")]
     NoVolume,
     /// No volume's tag lists it any more.
-    #[error(
-        "no volume's tag lists this member any more, but recent recovery points have it (MembersShrunk). If the tags \
-         were changed by mistake, correct them. If the member was removed on purpose, send `\"accept_members\": true` \
-         by hand; otherwise this error ends 7 days after the member's last recovery point"
-    )]
     MembersShrunk,
     /// An unfinished restore is making its volume.
-    #[error(
-        "restore {} is making volume {volume} for this member and has not finished. The warnings say how to continue \
-         or undo it",
-        printable::value(restore)
-    )]
     BeingRestored {
         /// The new volume.
         volume: VolumeId,
@@ -30,18 +21,8 @@ pub enum MemberProblem {
         restore: String,
     },
     /// All volumes of its etcd cluster are gone.
-    #[error(
-        "this etcd cluster has recovery points, but no volumes. Were their tags changed? Is this the right region? If \
-         you deleted the cluster, remove it from CLUSTERS. If you removed only this etcd cluster, delete its recovery \
-         points. If CLUSTERS is `*`, this error ends by itself 7 days after the last recovery point"
-    )]
     VolumesGone,
     /// Without kops' cluster tag, the functions' roles may neither snapshot nor retag the volume.
-    #[error(
-        "volume {volume} has kops' tags of this member, but lacks `{key}`, by which this tool finds volumes. Add it: `aws \
-         ec2 create-tags --resources {volume} --tags Key={key},Value={cluster}`",
-        key = tags::CLUSTER
-    )]
     LacksCluster {
         /// The volume.
         volume: VolumeId,
@@ -49,7 +30,6 @@ pub enum MemberProblem {
         cluster: String,
     },
     /// EC2 takes no snapshot of a volume in this state.
-    #[error("volume {volume} is `{state}`. Only volumes that are `available` or `in-use` can be snapshotted")]
     NotReady {
         /// The volume.
         volume: VolumeId,
@@ -57,30 +37,18 @@ pub enum MemberProblem {
         state: VolumeState,
     },
     /// A snapshot taken now would not belong to the slot.
-    #[error(
-        "it was too late for a snapshot of this slot, so none was taken. An event from the schedule is accepted for 6 \
-         hours, one sent by hand for 15 minutes. Do not send it again: the next run backs up the next slot"
-    )]
     OtherTime,
     /// The marks do not fit on the snapshot.
-    #[error(
-        "the snapshot cannot hold all required tags: kops' tags of the volume, this tool's own and those of \
-         `SNAPSHOT_TAGS` are {over} too many. Remove some from the stack's parameter SnapshotTags, or from the volume"
-    )]
     TooManyTags {
         /// How many tags do not fit.
         over: usize,
     },
     /// Several volumes claim the member.
-    #[error(
-        "volumes {volumes} all have this member's tag, so each gets a snapshot. Remove the etcd tags from all but one"
-    )]
     SharedLineage {
         /// Their ids.
         volumes: String,
     },
     /// The volume's tag cannot be read, so its member is not known.
-    #[error("volume {volume}: tag `{key}`: {why}; correct the tag")]
     Unreadable {
         /// The volume.
         volume: VolumeId,
@@ -90,8 +58,6 @@ pub enum MemberProblem {
         why: String,
     },
     /// The volume claims members of several etcd clusters.
-    #[error("volume {volume} has several etcd tags ({keys}), so it gets a snapshot for each. Remove all but one \
-             `{prefix}<name>`", prefix = tags::ETCD_PREFIX)]
     SeveralEtcdTags {
         /// The volume.
         volume: VolumeId,
@@ -101,6 +67,74 @@ pub enum MemberProblem {
 }
 
 impl MemberProblem {
+    /// What is wrong, and what to do.
+    #[must_use]
+    pub fn message(&self) -> Text {
+        match self {
+            Self::NoVolume => text!["no volume has this member's tag"],
+            Self::MembersShrunk => text![
+                "no volume's tag lists this member any more, but recent recovery points have it (MembersShrunk). If \
+                 the tags were changed by mistake, correct them. If the member was removed on purpose, back up by hand \
+                 with ",
+                switch("accept_members"),
+                "; otherwise this error ends 7 days after the member's last recovery point",
+            ],
+            Self::BeingRestored { volume, restore } => {
+                let restore = printable::value(restore);
+                text![
+                    "restore {restore} is making volume {volume} for this member and has not finished. The warnings \
+                       say how to continue or undo it"
+                ]
+            }
+            Self::VolumesGone => {
+                text![
+                    "this etcd cluster has recovery points, but no volumes. Were their tags changed? Is this the \
+                       right region? If you deleted the cluster, remove it from CLUSTERS. If you removed only this \
+                       etcd cluster, delete its recovery points. If CLUSTERS is `*`, this error ends by itself 7 days \
+                       after the last recovery point"
+                ]
+            }
+            Self::LacksCluster { volume, cluster } => {
+                let (key, tag) = (tags::CLUSTER, format!("Key={},Value={cluster}", tags::CLUSTER));
+                text![
+                    "volume {volume} has kops' tags of this member, but lacks `{key}`, by which this tool finds \
+                     volumes. Add it: ",
+                    Shell::new(Tool::Aws, ["ec2", "create-tags", "--resources", volume.as_str(), "--tags", &tag]),
+                ]
+            }
+            Self::NotReady { volume, state } => {
+                text!["volume {volume} is `{state}`. Only volumes that are `available` or `in-use` can be snapshotted"]
+            }
+            Self::OtherTime => {
+                text![
+                    "it was too late for a snapshot of this slot, so none was taken. A scheduled backup may be 6 \
+                       hours late, one by hand 15 minutes. Do not repeat it: the next run backs up the next slot"
+                ]
+            }
+            Self::TooManyTags { over } => {
+                text![
+                    "the snapshot cannot hold all required tags: kops' tags of the volume, this tool's own and those \
+                       of `SNAPSHOT_TAGS` are {over} too many. Remove some from the stack's parameter SnapshotTags, or \
+                       from the volume"
+                ]
+            }
+            Self::SharedLineage { volumes } => {
+                text![
+                    "volumes {volumes} all have this member's tag, so each gets a snapshot. Remove the etcd tags \
+                       from all but one"
+                ]
+            }
+            Self::Unreadable { volume, key, why } => text!["volume {volume}: tag `{key}`: {why}; correct the tag"],
+            Self::SeveralEtcdTags { volume, keys } => {
+                let prefix = tags::ETCD_PREFIX;
+                text![
+                    "volume {volume} has several etcd tags ({keys}), so it gets a snapshot for each. Remove all but \
+                       one `{prefix}<name>`"
+                ]
+            }
+        }
+    }
+
     /// The lowest rank is reported first: a lost member comes before problems that anybody can cause with one more tag.
     pub(super) fn rank(&self) -> u8 {
         match self {

@@ -9,14 +9,17 @@ use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
 use super::plan::{BackupPlan, EtcdClusterPlan, MemberPlan, Taken};
 use super::problem::MemberProblem;
 use super::prune::{Deletion, PruneReason};
+use crate::contract::advice::Text;
 use crate::contract::backup::{Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage};
 use crate::ec2::outcomes::with_outcomes;
 use crate::ec2::printable;
 use crate::ec2::slot::Slot;
+use crate::point::lost::Lost;
 use crate::point::recovery_point::{PointState, millis, skew};
 use crate::snapshot::SnapshotState;
+use crate::text;
 
 /// A run's report.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,7 +27,7 @@ pub struct Report {
     /// The answer.
     pub result: BackupResult,
     /// One sentence, with the counts and the first causes, if the run is incomplete.
-    pub failure: Option<String>,
+    pub failure: Option<Text>,
     /// The figures of each etcd cluster that is expected to have volumes.
     pub metrics: Vec<EtcdClusterMetrics>,
     /// The number of doubtful snapshots.
@@ -73,13 +76,13 @@ pub fn report(plan: &BackupPlan, outcomes: &[EtcdClusterOutcome], max_skew: Sign
 
 /// Reports a run that did nothing, because it could not list what exists.
 #[must_use]
-pub fn report_unobserved(slot: Slot, why: &str) -> Report {
-    Report::failed(slot, Vec::new(), Vec::new(), format!("slot {slot}: nothing was backed up: {why}"))
+pub fn report_unobserved(slot: Slot, why: Text) -> Report {
+    Report::failed(slot, Vec::new(), Vec::new(), text!["slot {slot}: nothing was backed up: ", why,])
 }
 
 impl Report {
     /// The report of a run, or of a snapshot, that failed before there were any figures.
-    pub(crate) fn failed(slot: Slot, points: Vec<PointReport>, warnings: Vec<Warning>, failure: String) -> Self {
+    pub(crate) fn failed(slot: Slot, points: Vec<PointReport>, warnings: Vec<Warning>, failure: Text) -> Self {
         let result = BackupResult {
             outcome: Outcome::Incomplete,
             slot: slot.time(),
@@ -116,7 +119,7 @@ fn point_report(planned: &EtcdClusterPlan, outcome: &EtcdClusterOutcome) -> Poin
 fn member_report(plan: &MemberPlan, outcome: &MemberOutcome) -> MemberReport {
     let (action, error) = match outcome {
         MemberOutcome::Failed(error) => (Action::Failed, Some(error.clone())),
-        _ if plan.problem.is_some() => (Action::Failed, plan.problem.as_ref().map(ToString::to_string)),
+        _ if plan.problem.is_some() => (Action::Failed, plan.problem.as_ref().map(MemberProblem::message)),
         MemberOutcome::Planned => (Action::Planned, None),
         MemberOutcome::Existing(_) => (Action::Existing, None),
         MemberOutcome::Created(_) => (Action::Created, None),
@@ -180,7 +183,7 @@ fn add_prune(result: &mut BackupResult, plan: &BackupPlan, planned: &EtcdCluster
 }
 
 /// One sentence: how many members failed, and the first causes. Causes that anybody can produce with a tag come last.
-fn failure(plan: &BackupPlan, result: &BackupResult) -> Option<String> {
+fn failure(plan: &BackupPlan, result: &BackupResult) -> Option<Text> {
     let reported: BTreeMap<_, _> = result
         .recovery_points
         .iter()
@@ -201,7 +204,7 @@ fn failure(plan: &BackupPlan, result: &BackupResult) -> Option<String> {
         }
     }
     failures.sort_by_key(Failure::rank);
-    let mut causes: Vec<String> = failures.iter().map(|failure| cause(failure.point, failure.member)).collect();
+    let mut causes: Vec<Text> = failures.iter().map(|failure| cause(failure.point, failure.member)).collect();
     // Volumes that claim the same member have the same cause.
     causes.dedup();
     causes.extend(plan.not_found.iter().map(|warning| warning.message.clone()));
@@ -218,23 +221,24 @@ fn failure(plan: &BackupPlan, result: &BackupResult) -> Option<String> {
     } else {
         format!("{} of {} members got no sound snapshot: ", failed.len(), expected.len())
     };
-    Some(format!("slot {}: {counts}{}{}", plan.slot, printable::first_of(&causes, 3, "; "), advice(plan)))
+    Some(text![format!("slot {}: {counts}", plan.slot), Text::first_of(&causes, 3, "; "), advice(plan)])
 }
 
 /// What to do about lost members. One zone can take a member from many etcd clusters, so the same advice is given once.
 /// Etcd clusters without a recovery point come last, because anybody can produce them with a tag.
-fn advice(plan: &BackupPlan) -> String {
+fn advice(plan: &BackupPlan) -> Text {
     let (known, unknown): (Vec<_>, Vec<_>) = plan.etcd_clusters.iter().partition(|one| one.newest_complete.is_some());
-    let mut advised: BTreeMap<(bool, String), Vec<String>> = BTreeMap::new();
+    let mut advised: BTreeMap<(bool, Text), (&Lost, Vec<&EtcdClusterId>)> = BTreeMap::new();
     for (lost, one) in known.into_iter().chain(unknown).filter_map(|one| Some((one.lost.as_ref()?, one))) {
-        let names = advised.entry((lost.leaves_quorum(), lost.to_string())).or_default();
-        names.push(one.etcd_cluster.to_string());
+        let (_, of) = advised.entry((lost.leaves_quorum(), lost.advice(None))).or_insert((lost, Vec::new()));
+        of.push(&one.etcd_cluster);
     }
-    let said = advised.into_iter().map(|((_, advice), names)| {
-        let names = printable::first_of(&names, 3, ", ");
-        format!(". If etcd's data is lost ({names}), {advice}")
+    let said = advised.into_values().map(|(lost, of)| {
+        let only = of.first().map(|one| &one.cluster).filter(|only| of.iter().all(|one| one.cluster == **only));
+        let names = printable::first_of(&of.iter().map(ToString::to_string).collect::<Vec<_>>(), 3, ", ");
+        text![". If etcd's data is lost ({names}), ", lost.advice(only)]
     });
-    said.collect()
+    Text::join(said, "")
 }
 
 /// A member that failed.
@@ -254,8 +258,7 @@ impl Failure<'_> {
 
 /// Why a member failed, for people.
 #[must_use]
-pub fn cause(point: &PointReport, member: &MemberReport) -> String {
-    let name = member.member.as_ref().map_or("(unreadable)", String::as_str);
-    let error = member.error.as_deref().unwrap_or_default();
-    format!("member {name} of {} of {}: {error}", point.etcd_cluster, point.cluster)
+pub fn cause(point: &PointReport, member: &MemberReport) -> Text {
+    let (name, PointReport { cluster, etcd_cluster, .. }) = (member.member.as_deref().unwrap_or("(unreadable)"), point);
+    text!["member {name} of {etcd_cluster} of {cluster}: ", member.error.clone().unwrap_or_default()]
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
+use crate::contract::advice::{Text, about, field};
 use crate::contract::backup::Event;
 use crate::ec2::ids::EtcdClusterId;
 use crate::ec2::scope::{ClusterSet, Scope};
@@ -12,6 +13,7 @@ use crate::ec2::tags::Tags;
 use crate::point::retention::Policy;
 use crate::snapshot::marks::{Description, digest, etcd_cluster_digest};
 use crate::snapshot::provenance::fits;
+use crate::text;
 
 /// What started a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -130,34 +132,37 @@ impl Request {
         clusters: &ClusterSet,
         settings: &Settings,
         now: Timestamp,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Text> {
         let slot = settings.period.slot(time);
         if slot.time() > now && !fits(slot, false, now) {
-            return Err(format!("{time} lies in the future"));
+            return Err(format!("{time} lies in the future").into());
         }
         let scope = Scope { clusters: clusters.clone(), etcd_cluster: None };
         Ok(Self { prune: true, ..Self::new(id, Trigger::Schedule(time), scope) })
     }
 
     /// Accepts an event with `migrate`, which names at most a scope.
-    pub fn accept_migration(event: &Event, clusters: &ClusterSet) -> Result<Scope, String> {
+    pub fn accept_migration(event: &Event, clusters: &ClusterSet) -> Result<Scope, Text> {
         let Event { keep, prune, only_prune, accept_members, .. } = *event;
         let others = [("keep", keep), ("prune", prune), ("only_prune", only_prune), ("accept_members", accept_members)];
-        if let Some((field, _)) = others.into_iter().find(|(_, given)| *given == Some(true)) {
-            return Err(format!("{field}: cannot be combined with `migrate`, which makes no backup"));
+        if let Some((wrong, _)) = others.into_iter().find(|(_, given)| *given == Some(true)) {
+            return Err(about(wrong, text!["cannot be combined with ", field("migrate"), ", which makes no backup",]));
         }
         clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
     }
 
     /// Accepts an event that was sent by hand.
-    pub fn accept(event: &Event, id: &str, clusters: &ClusterSet) -> Result<Self, String> {
+    pub fn accept(event: &Event, id: &str, clusters: &ClusterSet) -> Result<Self, Text> {
         let Event { keep, prune, only_prune, accept_members, dry_run, .. } = *event;
         let [keep, prune, only_prune, accept_members, dry_run] =
             [keep, prune, only_prune, accept_members, dry_run].map(Option::unwrap_or_default);
         let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
-        for (field, given) in [("keep", keep), ("accept_members", accept_members)] {
+        for (wrong, given) in [("keep", keep), ("accept_members", accept_members)] {
             if only_prune && given {
-                return Err(format!("{field}: cannot be combined with `only_prune`, which takes no snapshot"));
+                return Err(about(
+                    wrong,
+                    text!["cannot be combined with ", field("only_prune"), ", which takes no snapshot",],
+                ));
             }
         }
         let prune = prune || only_prune;
@@ -169,7 +174,7 @@ impl Request {
 mod tests {
     use super::*;
 
-    fn accepted(event: &Event) -> Result<Request, String> {
+    fn accepted(event: &Event) -> Result<Request, Text> {
         Request::accept(event, "id", &ClusterSet::All)
     }
 
@@ -177,12 +182,12 @@ mod tests {
     fn a_run_that_only_prunes_takes_nothing_else() {
         let only_prune = || Event { only_prune: Some(true), ..Event::default() };
         assert!(accepted(&only_prune()).is_ok_and(|request| request.prune && request.only_prune));
-        for (field, event) in [
+        for (wrong, event) in [
             ("keep", Event { keep: Some(true), ..only_prune() }),
             ("accept_members", Event { accept_members: Some(true), ..only_prune() }),
         ] {
-            let why = accepted(&event).expect_err(field);
-            assert!(why.starts_with(field), "{why}");
+            let why = accepted(&event).expect_err(wrong);
+            assert!(why.starts_with(wrong), "{why}");
         }
         assert!(accepted(&Event { cluster: Some("*".to_owned()), ..Event::default() }).is_err());
     }

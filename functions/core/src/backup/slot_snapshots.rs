@@ -133,7 +133,7 @@ impl Seen {
             let message = format!(
                 "{one}. CloudTrail shows who made or changed it: look for CreateSnapshot, CreateTags and DeleteTags"
             );
-            self.warnings.push(Warning { message, ..one.warning() });
+            self.warnings.push(Warning { message: message.into(), ..one.warning() });
         }
     }
 }

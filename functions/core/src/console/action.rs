@@ -5,12 +5,12 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::functions::Function;
-use super::survey::SurveyedPoint;
 use super::view::Viewer;
 use super::words::list;
 use crate::contract::console;
 use crate::contract::restore::{self, Event, Mode};
 use crate::ec2::ids::EtcdClusterId;
+use crate::status::SurveyedPoint;
 
 /// How a button looks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -210,7 +210,8 @@ pub(crate) fn applied(apply: &Event) -> String {
     }
     let retired = apply.retire.as_deref().filter(|retire| !retire.is_empty()).map_or("no volume".to_owned(), list);
     format!(
-        "This makes new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is deleted, and it can be undone."
+        "This makes new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is deleted, and it \
+             can be undone."
     )
 }
 
@@ -226,7 +227,8 @@ pub(crate) fn undone(undo: &Event) -> String {
     let given_back =
         old.map_or("gives no old volume back".to_owned(), |old| format!("gives {} all tags back", list(old)));
     format!(
-        "This retires {new}, and {given_back}. What etcd has written since the restore is lost. The masters must be down."
+        "This retires {new}, and {given_back}. What etcd has written since the restore is lost. The control-plane \
+             nodes must be down."
     )
 }
 

@@ -9,13 +9,13 @@ use super::functions::Function;
 use super::overview::{advice, doubtful_snapshots, in_words, warnings};
 use super::page::{page, table};
 use super::point::kept;
-use super::survey::{Need, Surveyed, SurveyedMember, SurveyedPoint, SurveyedRestore};
 use super::timeline::timeline;
 use super::view::Viewer;
 use super::words::{Mark, ago, at, count, foreign, list, prose};
 use crate::contract::restore::Event;
 use crate::contract::warning::Warning;
 use crate::restore::{Finished, NextEvents, RestoreId};
+use crate::status::{Need, Surveyed, SurveyedMember, SurveyedPoint, SurveyedRestore};
 
 /// The most recovery points in the list.
 const MOST_POINTS: usize = 150;
@@ -82,10 +82,11 @@ fn unfinished(viewer: &Viewer, one: &Surveyed, restore: &SurveyedRestore) -> Mar
                 @if let Some(point) = restore.point { "Of the point " (at(point.time())) ". " }
                 @if then.is_some() {
                     "The first stage is tagged; the volumes of " (waiting) " wait for the second. Continue when the \
-                     members of the first are healthy: " code { "etcdctl endpoint health --cluster" } " must report each as healthy."
+                                                                            members of the first are \
+                                                                            healthy: " code { "etcdctl endpoint health --cluster" } " must report each as healthy."
                 } @else {
                     "The volumes of " (waiting) " are made, but the members do not use them yet. If nothing is running \
-                     any more, the restore was interrupted: continue it, or undo it."
+                                                 any more, the restore was interrupted: continue it, or undo it."
                 }
             }
             p class="soft" { "Restore " (foreign(&restore.id)) }
@@ -110,10 +111,11 @@ fn finished(viewer: &Viewer, restore: &Finished) -> Markup {
         div class="box plain" {
             @if restore.is_undo_begun {
                 p { "An undo has begun and is not finished: the old volumes still exist, without their tags. Continue \
-                 it." }
+                     it." }
             } @else {
                 span class="state" { (Mark::Sound.shape(false)) span { "Restored " (ago(restore.at.time(), viewer.now)) } }
-                p { "The old volumes still exist. If the restore was a mistake, stop the masters, then undo it." }
+                p { "The old volumes still exist. If the restore was a mistake, stop the control-plane nodes, then \
+                     undo it." }
             }
             div class="actions" {
                 (viewer.call_once_confirmed(Function::Restore, &sent(&restore.undo), look, button, &undone(&restore.undo)))
@@ -170,7 +172,7 @@ fn doubtful(one: &Surveyed) -> Markup {
         @if !one.doubtful.is_empty() {
             h3 { "Doubtful snapshots" }
             p class="soft" { (Mark::Doubtful.meaning()) " As long as a changed snapshot exists, nothing of this etcd \
-             cluster is pruned." }
+                                                         cluster is pruned." }
             (doubtful_snapshots(&one.doubtful.iter().take(MOST_DOUBTFUL).collect::<Vec<_>>()))
             @if one.doubtful.len() > MOST_DOUBTFUL { p { (one.doubtful.len() - MOST_DOUBTFUL) " more not shown." } }
         }

@@ -16,7 +16,6 @@ mod overview;
 mod page;
 mod point;
 mod restore;
-pub mod survey;
 #[cfg(test)]
 mod tests;
 mod timeline;

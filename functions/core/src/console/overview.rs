@@ -5,12 +5,12 @@ use maud::{Markup, html};
 use super::action::{ButtonStyle, open_etcd_cluster, plan_latest};
 use super::functions::Function;
 use super::page::page;
-use super::survey::{DoubtfulSnapshot, Need, Survey, Surveyed, SurveyedMember};
 use super::timeline::last_day;
 use super::view::Viewer;
 use super::words::{Mark, age, at, count, foreign, list, prose};
 use crate::contract::warning::Warning;
 use crate::ec2::ids::EtcdClusterId;
+use crate::status::{DoubtfulSnapshot, Need, Survey, Surveyed, SurveyedMember};
 
 /// The most etcd clusters that are shown. Those without a problem come last.
 const MOST_ROWS: usize = 40;
@@ -118,23 +118,19 @@ fn chip(member: &SurveyedMember) -> Markup {
 
 /// Two or three words, with a shape.
 pub(crate) fn in_words(need: Need) -> Markup {
-    let (shape, tone, words) = match need {
-        Need::FinishRestore => (Mark::Pending, "bad", "Restore not finished"),
-        Need::Restore => (Mark::Corrupt, "bad", "Volumes lost"),
-        Need::Rejoin => (Mark::Partial, "bad", "Member lost"),
-        Need::Mend => (Mark::Doubtful, "warn", "Backup incomplete"),
-        Need::Backup => (Mark::Doubtful, "warn", "No recent point"),
-        Need::Verify => (Mark::Unread, "wait", "Not verified lately"),
-        Need::Migrate => (Mark::Doubtful, "warn", "Old points do not count"),
-        Need::Compare => (Mark::Doubtful, "warn", "Other data than before"),
-        Need::Recount => (Mark::Doubtful, "warn", "Snapshots do not count"),
-        Need::Nothing => (Mark::Sound, "good", "Backed up"),
-        Need::Deleted => (Mark::Flawed, "plain", "No volumes for a week"),
+    let (shape, tone) = match need {
+        Need::FinishRestore => (Mark::Pending, "bad"),
+        Need::Restore => (Mark::Corrupt, "bad"),
+        Need::Rejoin => (Mark::Partial, "bad"),
+        Need::Mend | Need::Backup | Need::Migrate | Need::Compare | Need::Recount => (Mark::Doubtful, "warn"),
+        Need::Verify => (Mark::Unread, "wait"),
+        Need::Nothing => (Mark::Sound, "good"),
+        Need::Deleted => (Mark::Flawed, "plain"),
     };
     html! {
         span class={ "state " (tone) } {
             svg class="mark" viewBox="0 0 16 16" aria-hidden="true" { (shape.drawn(false)) }
-            span { (words) }
+            span { (need.in_words()) }
         }
     }
 }
@@ -151,7 +147,7 @@ pub(crate) fn advice(one: &Surveyed) -> Markup {
         }
         Need::Restore | Need::Rejoin => html! {
             @if let Some(lost) = &one.lost {
-                "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(&lost.to_string())) "."
+                "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(&lost.advice(Some(&one.etcd_cluster.cluster)))) "."
             }
         },
         Need::Mend => {

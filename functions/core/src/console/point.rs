@@ -9,7 +9,6 @@ use super::action::{ButtonStyle, READ, open_etcd_cluster, open_point};
 use super::functions::Function;
 use super::overview::{doubtful_snapshots, warnings};
 use super::page::{page, table};
-use super::survey::{DoubtfulSnapshot, Surveyed, SurveyedPoint};
 use super::view::Viewer;
 use super::words::{Mark, ago, at, foreign, prose, set_order};
 use crate::ec2::ids::EtcdClusterId;
@@ -19,6 +18,7 @@ use crate::raft::verdict::{Verdict, Verified};
 use crate::restore::{ListedMember, ListedPoint};
 use crate::snapshot::Snapshot;
 use crate::snapshot::provenance::fits;
+use crate::status::{DoubtfulSnapshot, Surveyed, SurveyedPoint};
 use crate::verify::VerifyResult;
 
 /// Makes the view. It also covers a point that does not exist, or does not exist any more.

@@ -9,9 +9,9 @@ use super::overview::warnings;
 use super::page::{page, table};
 use super::view::Viewer;
 use super::words::{Mark, at, count, list, prose};
+use crate::contract::advice::{Part, Piece, Remedy, Step, Text};
 use crate::restore::{
-    ASK_RESTORE, Acceptance, Event, MemberReport, Outcome, Refusal, RefusalKind, RestoreResult, SEND_APPLY, SEND_THEN,
-    StepName, StepReport, StepState,
+    Acceptance, Event, MemberReport, Outcome, Refusal, RefusalKind, RestoreResult, StepName, StepReport, StepState,
 };
 
 /// Makes the view of an answer of `plan` or `restore`.
@@ -20,9 +20,10 @@ pub fn restore(viewer: &Viewer, result: &RestoreResult) -> String {
     shown(viewer, result, &html! {})
 }
 
-/// Makes the view of an interrupted restore. `continues`: the same event continues it.
+/// Makes the view of an interrupted restore.
 #[must_use]
-pub fn interrupted(viewer: &Viewer, (why, continues): (&str, bool), result: &RestoreResult) -> String {
+pub fn interrupted(viewer: &Viewer, why: &Text, result: &RestoreResult) -> String {
+    let continues = why.parts().any(|part| matches!(part, Part::Do(Remedy::Again(_))));
     let stopped = html! {
         div class="box bad" {
             span class="state" { (Mark::Partial.shape(false)) span { "It stopped before the end" } }
@@ -173,8 +174,11 @@ fn rights(viewer: &Viewer) -> Markup {
     html! {
         @if let Some(functions) = &viewer.functions {
             p class="soft" {
-                "Apply, Next stage and Undo call the function " code { (functions.name(Function::Restore)) } " with your own rights. \
-                 If CloudWatch says that you are not authorized, nothing was done: ask somebody who may call it."
+                "Apply, Next stage and Undo call the function " code { (functions.name(Function::Restore)) } " with \
+                                                                                                              your own \
+                                                                                                              rights. \
+                                                                                                              If \
+                                                                                                              CloudWatch says that you are not authorized, nothing was done: ask somebody who may call it."
             }
         }
     }
@@ -249,31 +253,47 @@ pub(crate) struct Buttons {
     pub(crate) then: Option<Markup>,
 }
 
-pub(crate) fn checklist(steps: &[String], buttons: &Buttons) -> Markup {
+pub(crate) fn checklist(steps: &[Step], buttons: &Buttons) -> Markup {
     html! {
         ol class="steps" {
             @for (n, step) in steps.iter().enumerate() {
                 li {
                     input type="checkbox" aria-label={ "Step " (n + 1) " is done" };
-                    div { (said(step, buttons)) }
+                    div { (with_buttons(step, buttons)) }
                 }
             }
         }
     }
 }
 
-fn said(step: &str, buttons: &Buttons) -> Markup {
-    match (step, buttons) {
-        (ASK_RESTORE, Buttons { ask: Some(button), .. }) => {
-            html! { div class="actions" { (button) } "It changes nothing. Its answer warns you if a policy would deny the restore" }
-        }
-        (SEND_APPLY, Buttons { apply: Some(button), .. }) => html! { div class="actions" { (button) } },
-        (SEND_APPLY, _) => html! { "Apply the plan" },
-        (_, Buttons { then, .. }) => match step.strip_prefix(SEND_THEN) {
-            Some(what) => {
-                html! { @if let Some(button) = then { div class="actions" { (button) } } "Next stage" (what) }
-            }
-            None => prose(step),
-        },
+fn with_buttons(step: &Step, buttons: &Buttons) -> Markup {
+    let button = |button: &Option<Markup>, otherwise: &str| {
+        html! { @match button { Some(button) => div class="actions" { (button) }, None => (otherwise) } }
+    };
+    let shown = |piece: &Piece| match piece {
+        Piece::Words(words) => prose(words),
+        Piece::Part(Part::Do(Remedy::AskRestore)) => button(&buttons.ask, "ask the restore function"),
+        Piece::Part(Part::Do(Remedy::Apply)) => button(&buttons.apply, "Apply the plan"),
+        Piece::Part(Part::Do(Remedy::NextStage)) => button(&buttons.then, "apply the next stage"),
+        Piece::Part(Part::Do(Remedy::Undo)) => html! { "press Undo" },
+        // The view has its own button to plan again. The dashboard can do none of the others.
+        Piece::Part(
+            part @ (Part::Do(Remedy::PlanAgain(_) | Remedy::Again(_) | Remedy::Send(_) | Remedy::WriteCommand)
+            | Part::About(_)
+            | Part::Field(_)
+            | Part::Fields(_)
+            | Part::Setting { .. }
+            | Part::Run(_)),
+        ) => prose(&part.to_string()),
+    };
+    let ends_in_button = step.what.parts().any(|part| match part {
+        Part::Do(Remedy::AskRestore) => buttons.ask.is_some(),
+        Part::Do(Remedy::NextStage) => buttons.then.is_some(),
+        _ => false,
+    });
+    html! {
+        @for piece in step.what.pieces() { (shown(&piece)) }
+        @if !step.details.is_empty() && !ends_in_button { ". " }
+        @for piece in step.details.pieces() { (shown(&piece)) }
     }
 }

@@ -10,10 +10,10 @@ use serde_json::Value;
 
 use super::action::open_point;
 use super::functions::Function;
-use super::survey::{Surveyed, SurveyedPoint};
 use super::view::Viewer;
 use super::words::{Mark, at, count};
 use crate::restore::ListedPoint;
+use crate::status::{Surveyed, SurveyedPoint};
 
 const HOUR: i64 = 3_600;
 const DAY: i64 = 24 * HOUR;

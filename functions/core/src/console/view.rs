@@ -4,10 +4,12 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 use super::functions::Functions;
+use crate::contract::advice::{Text, about, field};
 use crate::contract::console::Event;
 use crate::ec2::ids::EtcdClusterId;
 use crate::ec2::scope::{ClusterSet, Scope};
 use crate::ec2::slot::Slot;
+use crate::text;
 
 /// A view.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,7 +24,7 @@ pub enum View {
 
 impl View {
     /// Checks an event. The error names the wrong field.
-    pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, String> {
+    pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
         let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
         let etcd_cluster = match (&event.cluster, &scope.etcd_cluster) {
             (Some(name), Some(etcd_cluster)) => {
@@ -33,10 +35,14 @@ impl View {
         match (event.recovery_point.as_deref(), etcd_cluster) {
             (None, None) => Ok(Self::Overview(scope)),
             (None, Some(etcd_cluster)) => Ok(Self::EtcdCluster(etcd_cluster)),
-            (Some(time), Some(etcd_cluster)) => Slot::parse(time)
-                .map(|slot| Self::Point(etcd_cluster, slot))
-                .ok_or_else(|| format!("recovery_point: `{time}` is not a time such as `2026-11-23T02:00:00Z`")),
-            (Some(_), None) => Err("recovery_point: goes with `cluster` and `etcd_cluster`".to_owned()),
+            (Some(time), Some(etcd_cluster)) => {
+                Slot::parse(time).map(|slot| Self::Point(etcd_cluster, slot)).ok_or_else(|| {
+                    about("recovery_point", format!("`{time}` is not a time such as `2026-11-23T02:00:00Z`"))
+                })
+            }
+            (Some(_), None) => {
+                Err(about("recovery_point", text!["goes with ", field("cluster"), " and ", field("etcd_cluster"),]))
+            }
         }
     }
 
@@ -129,7 +135,7 @@ mod tests {
 
     use super::*;
 
-    fn view(event: Value) -> Result<View, String> {
+    fn view(event: Value) -> Result<View, Text> {
         View::accept(&serde_json::from_value(event).map_err(|error| error.to_string())?, &ClusterSet::All)
     }
 

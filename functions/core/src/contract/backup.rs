@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::contract::advice::{Text, as_error};
 use crate::contract::point::PointState;
 use crate::contract::warning::Warning;
 
@@ -141,8 +142,9 @@ pub struct MemberReport {
     /// What was done.
     pub action: Action,
     /// Why it failed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub error: Option<String>,
+    #[serde(flatten, with = "as_error")]
+    #[cfg_attr(test, schemars(with = "as_error::Error"))]
+    pub error: Option<Text>,
 }
 
 names! {

@@ -12,7 +12,7 @@ use crate::contract::fields::{Field, without_links};
 use crate::contract::metric::Metric;
 use crate::contract::variable::VARIABLES;
 use crate::contract::warning::WarningType;
-use crate::contract::{backup, console, export, notification, objects, restore, verify};
+use crate::contract::{backup, console, export, notification, objects, restore, status, verify};
 
 /// The schema of what a function reads.
 fn read<T: JsonSchema>() -> Schema {
@@ -56,8 +56,11 @@ macro_rules! fields {
 
 #[test]
 fn the_schemas_are_those_of_the_types() {
-    let others =
-        [("console-event", read::<console::Event>()), ("notifications", written::<notification::Notification>())];
+    let others = [
+        ("console-event", read::<console::Event>()),
+        ("status", written::<status::Status>()),
+        ("notifications", written::<notification::Notification>()),
+    ];
     for (name, mut schema) in for_each_function!(schemas).into_iter().chain(others) {
         schema.insert("title".to_owned(), name.into());
         let schema = serde_json::to_string_pretty(&schema).expect("JSON");

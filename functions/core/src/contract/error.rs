@@ -4,6 +4,9 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::contract::advice::Text;
+use crate::text;
+
 explained! {
     /// Why an invocation failed, except for refusals. If the name contains `Incomplete` or `Interrupted`, the message
     /// is one sentence, a newline, and the result as JSON.
@@ -132,38 +135,38 @@ pub struct Refusal {
     #[serde(rename = "type")]
     pub kind: RefusalKind,
     /// For people.
-    pub message: String,
+    #[serde(flatten)]
+    pub message: Text,
 }
 
 impl Refusal {
     /// Makes a refusal with a message for people.
-    pub fn new(kind: RefusalKind, message: impl Into<String>) -> Self {
+    pub fn new(kind: RefusalKind, message: impl Into<Text>) -> Self {
         Self { kind, message: message.into() }
     }
 
     /// A refusal of an invalid event. The message names the field and what is accepted.
-    pub fn invalid(message: impl Into<String>) -> Self {
+    pub fn invalid(message: impl Into<Text>) -> Self {
         Self::new(RefusalKind::InvalidRequest, message)
     }
 
     /// Adds another sentence to the message.
     #[must_use]
-    pub fn and(mut self, sentence: Option<String>) -> Self {
-        self.message.extend(sentence.map(|sentence| format!(". {sentence}")));
-        self
+    pub fn and(self, sentence: Option<Text>) -> Self {
+        Self { message: self.message.and(sentence), ..self }
     }
 
     /// Combines several refusals into the one with which an invocation ends. It has the first one's type.
     #[must_use]
     pub fn all(refusals: &[Self]) -> Option<Self> {
         let [first, rest @ ..] = refusals else { return None };
-        let rest: Vec<String> = rest.iter().map(|refusal| format!("; {refusal}")).collect();
-        Some(Self::new(first.kind, format!("{}{}", first.message, rest.concat())))
+        let rest = rest.iter().map(|Self { kind, message }| text!["{kind}: ", message]);
+        Some(Self::new(first.kind, Text::join([first.message.clone()].into_iter().chain(rest), "; ")))
     }
 }
 
 impl fmt::Display for Refusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.kind, self.message)
+        write!(f, "{}: {}", self.kind, self.message.as_str())
     }
 }

@@ -6,11 +6,15 @@ use std::{fmt, io};
 use serde::Serialize;
 use serde_json::ser::{Formatter, Serializer};
 
-/// Writes an event as JSON on one line, with a space after each colon and comma, for messages.
-pub(crate) fn write(event: &impl Serialize, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-    let mut json = Vec::new();
-    event.serialize(&mut Serializer::with_formatter(&mut json, OneLine)).map_err(|_| fmt::Error)?;
-    f.write_str(&String::from_utf8_lossy(&json))
+/// JSON on one line, with a space after each colon and comma, for messages.
+pub(crate) struct OnOneLine<T>(pub(crate) T);
+
+impl<T: Serialize> fmt::Display for OnOneLine<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut json = Vec::new();
+        self.0.serialize(&mut Serializer::with_formatter(&mut json, OneLine)).map_err(|_| fmt::Error)?;
+        f.write_str(&String::from_utf8_lossy(&json))
+    }
 }
 
 /// A field of an event, for programs that send it.
@@ -131,6 +135,12 @@ macro_rules! event {
                 kind: <$type as $crate::contract::fields::Typed>::KIND,
             },)+];
 
+            /// This event, with the other's fields where it has none.
+            #[must_use]
+            pub fn or(self, other: Self) -> Self {
+                Self { $($field: self.$field.or(other.$field),)+ }
+            }
+
             /// The names of the fields that are present.
             pub fn present(&self) -> impl Iterator<Item = &'static str> {
                 let fields = [$((stringify!($field), self.$field.is_some()),)+];
@@ -141,7 +151,7 @@ macro_rules! event {
         /// The event as JSON, as an operator sends it.
         impl std::fmt::Display for $event {
             fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                $crate::contract::fields::write(self, f)
+                $crate::contract::fields::OnOneLine(self).fmt(f)
             }
         }
     };

@@ -16,6 +16,7 @@ pub mod fields;
 #[macro_use]
 mod names;
 
+pub mod advice;
 pub mod alarm;
 pub mod backup;
 pub mod console;
@@ -31,6 +32,7 @@ pub mod notification;
 pub mod objects;
 pub mod point;
 pub mod restore;
+pub mod status;
 pub mod variable;
 pub mod verify;
 pub mod warning;

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use crate::contract::advice::Steps;
 use crate::contract::warning::Warning;
 
 event! {
@@ -148,7 +149,8 @@ pub struct FoundAt {
     /// The objects that were found there.
     pub objects: Vec<Named>,
     /// The events that return them.
-    pub next_steps: Vec<String>,
+    #[serde(flatten)]
+    pub next_steps: Steps,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
 }

@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::contract::advice::Text;
+
 explained! {
     /// What a warning is about.
     pub enum WarningType {
@@ -116,18 +118,19 @@ pub struct Warning {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub member: Option<String>,
     /// For people. It can be read alone.
-    pub message: String,
+    #[serde(flatten)]
+    pub message: Text,
 }
 
 impl Warning {
     /// A warning that is not about a certain cluster. `etcd-backup-core` makes the others from the cluster's name.
-    pub fn new(kind: WarningType, message: impl Into<String>) -> Self {
+    pub fn new(kind: WarningType, message: impl Into<Text>) -> Self {
         Self { kind, cluster: None, etcd_cluster: None, member: None, message: message.into() }
     }
 }
 
 impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.kind, self.message)
+        write!(f, "{}: {}", self.kind, self.message.as_str())
     }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use crate::contract::advice::{Text, about};
 use crate::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::ec2::scope::ClusterSet;
 use crate::ec2::slot::Slot;
@@ -16,11 +17,12 @@ pub enum WhichPoint {
 }
 
 /// Reads `recovery_point`.
-pub(crate) fn recovery_point(time: Option<&str>) -> Result<WhichPoint, String> {
+pub(crate) fn recovery_point(time: Option<&str>) -> Result<WhichPoint, Text> {
     match time {
-        None | Some("latest") => Ok(WhichPoint::Latest),
+        None => Ok(WhichPoint::Latest),
+        Some(word) if word.eq_ignore_ascii_case("latest") => Ok(WhichPoint::Latest),
         Some(time) => Slot::parse(time).map(WhichPoint::Slot).ok_or_else(|| {
-            format!("recovery_point: `{time}` is neither `latest` nor a time such as `2026-11-23T02:00:00Z`")
+            about("recovery_point", format!("`{time}` is neither `latest` nor a time such as `2026-11-23T02:00:00Z`"))
         }),
     }
 }
@@ -30,22 +32,22 @@ pub(crate) fn etcd_cluster(
     (cluster, etcd_cluster): (Option<&String>, Option<&String>),
     clusters: &ClusterSet,
     otherwise: &str,
-) -> Result<EtcdClusterId, String> {
-    let missing = |field: &str| format!("{field}: is missing; {otherwise}");
+) -> Result<EtcdClusterId, Text> {
+    let missing = |field: &str| about(field, format!("is missing; {otherwise}"));
     let cluster = clusters.named(cluster.ok_or_else(|| missing("cluster"))?)?;
     let etcd_cluster = etcd_cluster.ok_or_else(|| missing("etcd_cluster"))?;
     Ok(EtcdClusterId { cluster, name: parsed("etcd_cluster", EtcdCluster::parse(etcd_cluster))? })
 }
 
 /// Reads `limit`: how many entries of each etcd cluster a list may have.
-pub(crate) fn limit(limit: Option<u32>) -> Result<usize, String> {
+pub(crate) fn limit(limit: Option<u32>) -> Result<usize, Text> {
     match limit.unwrap_or(10) {
-        0 => Err("limit: 0 lists nothing; give a whole number from 1".to_owned()),
+        0 => Err(about("limit", "0 lists nothing; give a whole number from 1")),
         limit => Ok(limit as usize),
     }
 }
 
 /// Adds the field's name to an error.
-pub(crate) fn parsed<T, E: Display>(field: &str, parsed: Result<T, E>) -> Result<T, String> {
-    parsed.map_err(|error| format!("{field}: {error}"))
+pub(crate) fn parsed<T, E: Display>(field: &str, parsed: Result<T, E>) -> Result<T, Text> {
+    parsed.map_err(|error| about(field, error.to_string()))
 }

@@ -3,6 +3,7 @@
 pub mod digest;
 pub(crate) mod fields;
 pub mod ids;
+pub(crate) mod mistyped;
 pub(crate) mod outcomes;
 pub mod printable;
 pub mod recorded_volume;

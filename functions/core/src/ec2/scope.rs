@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use crate::contract::advice::{Text, about};
 use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 
 /// The kops clusters that the function looks after (`CLUSTERS`).
@@ -25,22 +26,22 @@ impl ClusterSet {
     }
 
     /// The cluster that an event names. An error if this is no name, or if the function does not look after the cluster.
-    pub fn named(&self, name: &str) -> Result<Cluster, String> {
-        let cluster = Cluster::parse(name).map_err(|error| format!("cluster: {error}"))?;
+    pub fn named(&self, name: &str) -> Result<Cluster, Text> {
+        let cluster = Cluster::parse(name).map_err(|error| about("cluster", error.to_string()))?;
         match self {
             Self::Named(names) if !names.contains(&cluster) => {
                 let names: Vec<&str> = names.iter().map(Cluster::as_str).collect();
-                Err(format!("cluster: `{cluster}` is not one of CLUSTERS ({})", names.join(", ")))
+                Err(about("cluster", format!("`{cluster}` is not one of CLUSTERS ({})", names.join(", "))))
             }
             Self::All | Self::Named(_) => Ok(cluster),
         }
     }
 
     /// The scope of an event that may name a cluster and an etcd cluster. An error as for [`Self::named`].
-    pub fn narrowed(&self, cluster: Option<&str>, etcd_cluster: Option<&str>) -> Result<Scope, String> {
+    pub fn narrowed(&self, cluster: Option<&str>, etcd_cluster: Option<&str>) -> Result<Scope, Text> {
         let cluster = cluster.map(|name| self.named(name)).transpose()?;
         let etcd_cluster =
-            etcd_cluster.map(|name| EtcdCluster::parse(name).map_err(|error| format!("etcd_cluster: {error}")));
+            etcd_cluster.map(|name| EtcdCluster::parse(name).map_err(|error| about("etcd_cluster", error.to_string())));
         let clusters = cluster.map_or_else(|| self.clone(), |cluster| Self::Named([cluster].into()));
         Ok(Scope { clusters, etcd_cluster: etcd_cluster.transpose()? })
     }

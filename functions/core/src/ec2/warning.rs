@@ -1,12 +1,14 @@
-//! Makes warnings about a cluster, an etcd cluster or a member.
+//! Makes warnings and events about a cluster, an etcd cluster or a member.
 
+use crate::contract::advice::Text;
+use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdClusterId, Lineage};
 use crate::ec2::scope::{ClusterSet, Scope};
 
 impl Scope {
     /// A warning about this scope. It names the cluster if there is only one.
-    pub fn warning(&self, kind: WarningType, message: impl Into<String>) -> Warning {
+    pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
         let only = match &self.clusters {
             ClusterSet::Named(names) if names.len() == 1 => names.first().map(ToString::to_string),
             ClusterSet::Named(_) | ClusterSet::All => None,
@@ -18,21 +20,28 @@ impl Scope {
 
 impl Cluster {
     /// A warning about this kops cluster.
-    pub fn warning(&self, kind: WarningType, message: impl Into<String>) -> Warning {
+    pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
         Warning { cluster: Some(self.to_string()), ..Warning::new(kind, message) }
     }
 }
 
 impl EtcdClusterId {
+    /// The event of `plan` or `restore` that is about this etcd cluster.
+    #[must_use]
+    pub fn event(&self, mode: Mode) -> Event {
+        let (cluster, etcd_cluster) = (Some(self.cluster.to_string()), Some(self.name.to_string()));
+        Event { mode: Some(mode), cluster, etcd_cluster, ..Event::default() }
+    }
+
     /// A warning about this etcd cluster.
-    pub fn warning(&self, kind: WarningType, message: impl Into<String>) -> Warning {
+    pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
         Warning { etcd_cluster: Some(self.name.to_string()), ..self.cluster.warning(kind, message) }
     }
 }
 
 impl Lineage {
     /// A warning about this member.
-    pub fn warning(&self, kind: WarningType, message: impl Into<String>) -> Warning {
+    pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
         Warning { member: Some(self.member.to_string()), ..self.etcd_cluster.warning(kind, message) }
     }
 }

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 
 use super::request::{ExportRequest, Exports, WhichSnapshot};
 use super::store::Store;
+use crate::contract::advice::{Text, about, field};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::Maker;
 use crate::contract::warning::Warning;
@@ -21,6 +22,7 @@ use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::snapshot::provenance::{Provenance, provenance};
 use crate::snapshot::uncounted::remedy;
 use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::text;
 
 /// What was listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -100,15 +102,15 @@ pub fn choose(observed: &Observed, request: &ExportRequest, clusters: &ClusterSe
 
 fn named(observed: &Observed, id: &SnapshotId, clusters: &ClusterSet) -> Result<Choice, Refusal> {
     let snapshot = observed.snapshots.iter().find(|snapshot| snapshot.id == *id).ok_or_else(|| {
-        let message = format!("snapshot: this account has no {id} in this region");
+        let message = about("snapshot", format!("this account has no {id} in this region"));
         Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
     })?;
-    let refused = |kind, message: String| Err(Refusal::new(kind, message).and(remedy(snapshot)));
+    let refused = |kind, message: Text| Err(Refusal::new(kind, message).and(remedy(snapshot)));
     let ours = match provenance(snapshot) {
         Provenance::Ours(ours) => ours,
-        Provenance::Doubtful(doubtful) => return refused(RefusalKind::Foreign, doubtful.to_string()),
+        Provenance::Doubtful(doubtful) => return refused(RefusalKind::Foreign, doubtful.to_string().into()),
         Provenance::Copy | Provenance::Foreign => {
-            let message = format!("snapshot: {id} is not one that `backup` took in this account");
+            let message = about("snapshot", format!("{id} is not one that `backup` took in this account"));
             return refused(RefusalKind::NotOurs, message);
         }
     };
@@ -137,7 +139,7 @@ fn of_point(
     if let Some(flaw) = point.flaw() {
         return Err(Refusal::new(
             RefusalKind::IncompleteRecoveryPoint,
-            format!("{}: {flaw}. Name a `snapshot` instead", point.slot),
+            text![format!("{}: {flaw}. Name a ", point.slot), field("snapshot"), " instead",],
         ));
     }
     let candidates = ranked(observed, point, member);

@@ -25,7 +25,7 @@ pub use choose::{Candidate, Choice, Observed, choose, has_due};
 pub use list::list;
 pub use report::{Exported, judge, needs, report, speaks_of_one_member};
 pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings, WhichSnapshot};
-pub use restore::{RestorePlan, SEND_APPLY, Soundness, pending, plan_restore};
+pub use restore::{RestorePlan, Soundness, pending, plan_restore};
 pub use store::{Backup, Control, Spec, Store};
 pub use versions::{label, unrestorable};
 pub use watch::{ContentsDue, WatchReport, watch};

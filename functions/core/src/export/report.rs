@@ -5,11 +5,13 @@ use std::time::Duration;
 use super::choose::Candidate;
 use super::request::RestoreRequest;
 use super::versions;
+use crate::contract::advice::{Remedy, Step, Steps, field};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::{Event, ExportResult, Mode, Outcome};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::EtcdClusterId;
 use crate::raft::verdict::Verdict;
+use crate::text;
 use crate::verify::Findings;
 
 /// Makes the answer.
@@ -71,12 +73,12 @@ pub fn judge(candidate: &Candidate, found: &Findings, allow_degraded: bool) -> R
     match found.verdict {
         Verdict::Ok => Ok(None),
         Verdict::Degraded if allow_degraded => {
-            let message = format!("allowed by `allow_degraded`: {snapshot} is degraded: {why}");
+            let message = text!["allowed by ", field("allow_degraded"), ": {snapshot} is degraded: {why}",];
             Ok(Some(lineage.warning(WarningType::RefusalOverridden, message)))
         }
         Verdict::Degraded => Err(Refusal::new(
             RefusalKind::DegradedSnapshot,
-            format!("{snapshot} is degraded: {why}. Take another member or point, or set `allow_degraded`"),
+            text!["{snapshot} is degraded: {why}. Take another member or point, or set ", field("allow_degraded"),],
         )),
         Verdict::Unsupported => Err(Refusal::new(
             RefusalKind::UnsupportedSnapshot,
@@ -108,7 +110,7 @@ pub(super) const LOSES: &str = "etcd-manager restores key by key into a new etcd
                                 after any roll-back";
 
 /// How to restore a backup that was just exported.
-pub(super) fn of_export(etcd_cluster: &EtcdClusterId, exported: &Exported, behind: Option<u64>) -> Vec<String> {
+pub(super) fn of_export(etcd_cluster: &EtcdClusterId, exported: &Exported, behind: Option<u64>) -> Steps {
     let Exported { backup, store, etcd_version, .. } = exported;
     let request = RestoreRequest {
         etcd_cluster: etcd_cluster.clone(),
@@ -117,28 +119,20 @@ pub(super) fn of_export(etcd_cluster: &EtcdClusterId, exported: &Exported, behin
     };
     // For the versions where it matters, the label is that of the etcd cluster's spec.
     let condition = versions::condition(etcd_version, etcd_version).map(|condition| condition.needs);
-    let mut steps: Vec<String> = condition.into_iter().collect();
-    steps.extend([
+    let behind = behind.filter(|behind| *behind > 0).map(|behind| {
         format!(
-            "To restore it, send this event to this function: {}. The answer shows the command that it would write, \
-             and has an `apply` event that writes it",
-            restore_event(&request)
-        ),
-        format!(
-            "Or run on a master (docs/restore.md#without-this-stack): etcd-manager-ctl --backup-store={store} \
-             restore-backup {backup}. That command checks nothing: if the backup has been damaged since, it destroys a \
-             healthy etcd cluster"
-        ),
-        when(etcd_cluster),
-        LOSES.to_owned(),
-    ]);
-    if let Some(behind) = behind.filter(|behind| *behind > 0) {
-        steps.push(format!(
             "The member's log is ahead of its database (entries: {behind}), and the backup lacks what is only in the log. A \
              restore of volumes has it"
+        )
+    });
+    let plan =
+        Step::new(text!["To plan its restore by etcd-manager, ", Remedy::send(restore_event(&request))]).with(format!(
+            "Or run on a control-plane node (docs/restore.md#without-this-stack): etcd-manager-ctl \
+                       --backup-store={store} restore-backup {backup}. That command checks nothing: if the backup has \
+                       been damaged since, it destroys a healthy etcd cluster"
         ));
-    }
-    steps
+    let before = condition.into_iter().chain(behind).map(Step::new);
+    before.chain([plan, when(etcd_cluster), Step::new(LOSES)]).collect()
 }
 
 /// The event that plans a restore of a backup.
@@ -154,11 +148,12 @@ pub(super) fn restore_event(request: &RestoreRequest) -> Event {
 }
 
 /// When etcd-manager reads a command (measured with v3.0.20260707).
-pub(super) fn when(etcd_cluster: &EtcdClusterId) -> String {
-    format!(
-        "etcd-manager reads a command when it starts, or while {} has no quorum. Restart etcd-manager on all masters \
-         at the same time (`crictl`, or reboot them). In trials with a small database the restore ended within a \
-         minute after that",
-        etcd_cluster.name
+pub(super) fn when(etcd_cluster: &EtcdClusterId) -> Step {
+    Step::new("Restart etcd-manager on all control-plane nodes at the same time (`crictl`, or reboot them)").with(
+        format!(
+            "It reads a command when it starts, or while {} has no quorum. With a small database, the restore ends \
+             within a minute after that",
+            etcd_cluster.name
+        ),
     )
 }

@@ -2,11 +2,13 @@
 
 use jiff::Timestamp;
 
+use crate::contract::advice::{Text, about, field, valued};
 use crate::contract::export::{Event, Mode};
 use crate::ec2::fields::{self, WhichPoint, parsed, recovery_point};
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::ec2::scope::{ClusterSet, Scope};
 use crate::ec2::slot::Slot;
+use crate::text;
 
 /// The settings of the function.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -100,21 +102,25 @@ impl Request {
 
 impl Request {
     /// Checks an event. The empty event `{}` lists. The error names the wrong field and what is accepted.
-    pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, String> {
+    pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
         let mode = event.mode.unwrap_or(if *event == Event::default() { Mode::List } else { Mode::Export });
-        if let Some(field) = event.present().find(|field| !takes(mode).contains(field)) {
-            let implied = if event.mode.is_none() { ", which an event without `mode` has" } else { "" };
-            return Err(format!("{field}: cannot be combined with the mode `{}`{implied}", mode.name()));
+        if let Some(wrong) = event.present().find(|field| !takes(mode).contains(field)) {
+            let implied = if event.mode.is_none() { ", which is the default" } else { "" };
+            return Err(about(wrong, text!["cannot be combined with ", valued("mode", mode), "{implied}",]));
         }
         match mode {
             Mode::Export => export(event, clusters).map(Self::Export),
             Mode::List => list(event, clusters),
             Mode::Restore => restore(event, clusters).map(Self::Restore),
             Mode::Apply => {
-                let plan = event
-                    .plan
-                    .clone()
-                    .ok_or("plan: is missing. Send the mode `restore` first, then the `apply` of its answer")?;
+                let plan = event.plan.clone().ok_or(about(
+                    "plan",
+                    text![
+                        "is missing. Plan first with ",
+                        valued("mode", Mode::Restore),
+                        ", and apply what that returns",
+                    ],
+                ))?;
                 Ok(Self::Apply(restore(event, clusters)?, plan))
             }
         }
@@ -131,13 +137,14 @@ fn takes(mode: Mode) -> &'static [&'static str] {
     }
 }
 
-fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, String> {
+fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
     let allow_degraded = event.allow_degraded.unwrap_or_default();
     if let Some(id) = &event.snapshot {
         let others = event.present().find(|field| !["mode", "snapshot", "allow_degraded"].contains(field));
-        if let Some(field) = others {
-            return Err(format!(
-                "{field}: cannot be combined with `snapshot`, because the snapshot's tags already say it"
+        if let Some(wrong) = others {
+            return Err(about(
+                wrong,
+                text!["cannot be combined with ", field("snapshot"), ", because the snapshot's tags already say it",],
             ));
         }
         return Ok(ExportRequest {
@@ -153,20 +160,23 @@ fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, String>
     })
 }
 
-fn list(event: &Event, clusters: &ClusterSet) -> Result<Request, String> {
+fn list(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
     let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
     Ok(Request::List(scope, fields::limit(event.limit)?))
 }
 
-fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, String> {
+fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, Text> {
     let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
     fields::etcd_cluster(named, clusters, "name the kops cluster and the etcd cluster, e.g. `main`")
 }
 
-fn restore(event: &Event, clusters: &ClusterSet) -> Result<RestoreRequest, String> {
+fn restore(event: &Event, clusters: &ClusterSet) -> Result<RestoreRequest, Text> {
     Ok(RestoreRequest {
         etcd_cluster: etcd_cluster(event, clusters)?,
-        backup: event.backup.clone().ok_or("backup: is missing; the mode `list` shows their names")?,
+        backup: event
+            .backup
+            .clone()
+            .ok_or(about("backup", text!["is missing; ", valued("mode", Mode::List), " shows their names",]))?,
         allow_unknown_etcd_manager: event.allow_unknown_etcd_manager.unwrap_or_default(),
     })
 }

@@ -8,16 +8,15 @@ use super::report::{LOSES, restore_event, when};
 use super::request::RestoreRequest;
 use super::store::{Spec, Store};
 use super::versions::{self, Condition};
+use crate::contract::advice::{Remedy, Shell, Step, Text, Tool, about, field};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::{Event, Mode, Outcome, RestoreAnswer};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::digest::Digest;
 use crate::ec2::ids::EtcdClusterId;
 use crate::ec2::printable;
+use crate::text;
 
-/// The step that applies a plan.
-pub const SEND_APPLY: &str =
-    "Send the event under `apply` of this answer to this function. It writes the command for etcd-manager";
 /// A plan can be applied for this long. The mark that it was applied stays longer: a lifecycle rule counts in days.
 const APPLICABLE: SignedDuration = SignedDuration::from_hours(1);
 
@@ -65,7 +64,9 @@ pub fn plan_restore(
 ) -> RestorePlan {
     let RestoreRequest { etcd_cluster, backup, .. } = request;
     let mut refusals: Vec<Refusal> = pending(store).into_iter().collect();
-    let mut refuse = |kind, message: String| refusals.push(Refusal::new(kind, message));
+    let mut refuse = |kind, message: Text| refusals.push(Refusal::new(kind, message));
+    let (cluster, name) = (Some(etcd_cluster.cluster.to_string()), Some(etcd_cluster.name.to_string()));
+    let list = Remedy::send(Event { mode: Some(Mode::List), cluster, etcd_cluster: name, ..Event::default() });
     let has_spec = matches!(spec, Ok(Some(_)));
     let no_spec = match &spec {
         Ok(Some(_)) => None,
@@ -77,20 +78,21 @@ pub fn plan_restore(
     if let Some(why) = no_spec {
         let needed = "Every restore command needs this file. `kops update cluster --yes` and a start of etcd-manager \
                       write it";
-        refuse(RefusalKind::StoreNotEtcdManagers, format!("{why} {needed}"));
+        refuse(RefusalKind::StoreNotEtcdManagers, text!["{why} {needed}",]);
     }
     let (mut warnings, mut facts, mut id) = (Vec::new(), None, None);
     match found {
         None => refuse(
             RefusalKind::NoSuchBackup,
-            format!("backup: the store has no complete backup `{backup}`; the mode `list` shows all backups"),
+            about("backup", text!["the store has no complete backup `{backup}`. To see all backups, ", list,]),
         ),
         Some(Soundness::Unsound(why)) => refuse(
             RefusalKind::UnsoundBackup,
-            format!(
-                "{backup}: {why}. If etcd-manager tried to restore it, it would move the live etcd cluster's data away \
-                 before it noticed. Take another backup; the mode `list` shows them"
-            ),
+            text![
+                "{backup}: {why}. If etcd-manager tried to restore it, it would move the live etcd cluster's data \
+                   away before it noticed. Take another backup. To see them, ",
+                list,
+            ],
         ),
         Some(Soundness::Sound { etcd_version, revision, db_bytes, fingerprint }) => {
             let message = format!("{etcd_cluster} goes back to revision {revision}: what was written since is lost");
@@ -98,7 +100,8 @@ pub fn plan_restore(
             let spec = spec.ok().flatten().unwrap_or_default();
             if let Some(condition) = versions::condition(&etcd_version, spec.etcd_version).filter(|_| has_spec) {
                 if request.allow_unknown_etcd_manager {
-                    let message = format!("allowed by `allow_unknown_etcd_manager`: {}", condition.needs);
+                    let message =
+                        text!["allowed by ", field("allow_unknown_etcd_manager"), format!(": {}", condition.needs),];
                     warnings.push(etcd_cluster.warning(WarningType::RefusalOverridden, message));
                 } else {
                     refuse(RefusalKind::EtcdManagerUnknown, unknown(request, &condition));
@@ -109,10 +112,10 @@ pub fn plan_restore(
             if shown.is_some_and(|shown| shown != found) {
                 refuse(
                     RefusalKind::PlanChanged,
-                    "the backup or the etcd cluster's spec has changed since the plan: plan again".to_owned(),
+                    text!["the backup or the etcd cluster's spec has changed since the plan: ", Remedy::plan_again(),],
                 );
             } else if now.duration_since(planned) > APPLICABLE {
-                refuse(RefusalKind::PlanChanged, "the plan is older than an hour: plan again".to_owned());
+                refuse(RefusalKind::PlanChanged, text!["the plan is older than an hour: ", Remedy::plan_again(),]);
             }
             (facts, id) = (Some((etcd_version, revision, db_bytes)), Some(found));
         }
@@ -121,22 +124,26 @@ pub fn plan_restore(
         warnings.push(etcd_cluster.warning(
             WarningType::EtcdManagerNeeds,
             "the store has no `control/etcd-cluster-created`, so etcd-manager assumes that the etcd cluster does not \
-             exist yet. Write the command before the masters start; otherwise they create a new, empty etcd cluster",
+             exist yet. Write the command before the control-plane nodes start; otherwise they create a new, empty \
+             etcd cluster",
         ));
     }
     RestorePlan { request: request.clone(), refusals, warnings, found: facts, id }
 }
 
 /// How to find out whether etcd-manager can restore a backup, and what to do then.
-fn unknown(request: &RestoreRequest, condition: &Condition) -> String {
+fn unknown(request: &RestoreRequest, condition: &Condition) -> Text {
     let EtcdClusterId { name, .. } = &request.etcd_cluster;
     let Condition { needs, shows } = condition;
     let event = restore_event(&RestoreRequest { allow_unknown_etcd_manager: true, ..request.clone() });
-    format!(
-        "{needs}. The store does not show which one you have. Run this on each master, as root: {}. If it prints {shows}, \
-         send {event}. If not, restore volumes instead: docs/restore.md#the-steps",
-        versions::look(name)
-    )
+    text![
+        format!(
+            "{needs}. The store does not show which one you have. Run this on each control-plane node, as root: {}. It \
+             must print {shows}. If it does not, restore volumes instead: docs/restore.md#the-steps. If it does, ",
+            versions::look(name)
+        ),
+        Remedy::send(event),
+    ]
 }
 
 /// The time of a plan.
@@ -148,10 +155,10 @@ fn time_of(plan: &str) -> Option<Timestamp> {
 #[must_use]
 pub fn pending(store: &Store) -> Option<Refusal> {
     let command = printable::sentence(store.control.commands.first()?);
-    let message = format!(
-        "etcd-manager has not executed the command {command} yet. Wait until it has, or delete the command; then plan \
-         again"
-    );
+    let message = text![
+        "etcd-manager has not executed the command {command} yet. Wait until it has, or delete the command; then ",
+        Remedy::plan_again(),
+    ];
     Some(Refusal::new(RefusalKind::CommandPending, message))
 }
 
@@ -170,14 +177,17 @@ impl RestorePlan {
         let EtcdClusterId { cluster, name: etcd_cluster } = &self.request.etcd_cluster;
         let is_commanded = command.is_some();
         let apply = Event { mode: Some(Mode::Apply), plan: self.id, ..restore_event(&self.request) };
-        let mut next_steps = match &command {
-            Some(command) => vec![
-                when(&self.request.etcd_cluster),
-                format!("To cancel the command before etcd-manager reads it: aws s3 rm {command}"),
-            ],
-            None => vec![SEND_APPLY.to_owned(), when(&self.request.etcd_cluster)],
+        let (when, loses) = (when(&self.request.etcd_cluster), Step::new(LOSES));
+        let next_steps = match &command {
+            _ if !self.refusals.is_empty() => Vec::new(),
+            Some(command) => {
+                let cancel = Shell::new(Tool::Aws, ["s3", "rm", command]);
+                vec![when, loses, Step::new(text!["To cancel the command before etcd-manager reads it: ", cancel])]
+            }
+            None => {
+                vec![loses, Step::new(text!["To write the command for etcd-manager, ", Remedy::WriteCommand]), when]
+            }
         };
-        next_steps.push(LOSES.to_owned());
         let (etcd_version, revision, db_bytes) = self
             .found
             .map_or((None, None, None), |(version, revision, bytes)| (Some(version), Some(revision), Some(bytes)));
@@ -190,7 +200,7 @@ impl RestorePlan {
             revision,
             db_bytes,
             command,
-            next_steps: if self.refusals.is_empty() { next_steps } else { Vec::new() },
+            next_steps: next_steps.into_iter().collect(),
             apply: (self.refusals.is_empty() && !is_commanded).then_some(apply),
             refusals: self.refusals,
             warnings: self.warnings,

@@ -4,15 +4,16 @@
 //! Volumes do not show whether etcd runs, so the advice begins with a look at etcd itself.
 
 use std::collections::BTreeSet;
-use std::fmt;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::ec2::ids::Member;
+use crate::contract::advice::{Shell, Text, field};
+use crate::ec2::ids::{Cluster, Member};
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::point::recovery_point::RecoveryPoint;
 use crate::raft::quorum;
 use crate::snapshot::OurSnapshot;
+use crate::text;
 
 const NOTHING: &str = "restore nothing, because the members that still have their volumes are a quorum, with newer data \
                        than any snapshot";
@@ -23,20 +24,19 @@ const LOOK: &str = "First check that these are healthy: `etcdctl endpoint health
 /// (`pkg/etcd/etcdprocess.go`), and replaces no member while two are empty.
 const REMOVE_ALL: &str = "Remove all lost members: run `etcdctl member list`, then `etcdctl member remove <id>` for each. \
                           While one of them is left, etcd lets none join";
-const MAKE_BLANK: &str = "Run `kops update cluster --yes`, which makes blank volumes";
-const START: &str = "Terminate masters that still run without their volume: new ones start on the blank volumes";
+const START: &str =
+    "Terminate control-plane nodes that still run without their volume: new ones start on the blank volumes";
 const JOINS: &str = "Wait two minutes: from v3.0.20260531 on (kops 1.35.2), etcd-manager lets one member join by itself. If \
                      it has not joined, because etcd-manager is older, or because another member does not run the etcd \
                      version of the cluster's spec, run `etcdctl member list`, and `etcdctl member remove <id>` for it: \
                      etcd-manager adds it again";
 const JOIN_IN_TURN: &str = "Wait: etcd-manager lets them join one after the other";
 const LEGACY: &str = "With legacy etcd, see docs/restore.md#one-of-three-members-is-lost";
-const RESTORE: &str = "restore the whole etcd cluster (docs/restore.md#the-steps), because too few members for a quorum still \
-                       have their volumes. First check that etcd is down: `etcdctl endpoint health --cluster` \
-                       (docs/restore.md#etcdctl-on-a-master). If enough members for a quorum are healthy, restore \
-                       nothing: the volumes may only lack their tags. Until the restore, run neither \
-                       `kops update cluster` nor `kops reconcile cluster`: they would make blank ones. If they already \
-                       have, plan with `replace`";
+const RESTORE: &str = "restore the whole etcd cluster (docs/restore.md#the-steps), because too few members for a quorum still have their \
+     volumes. First check that etcd is down: `etcdctl endpoint health --cluster` \
+     (docs/restore.md#etcdctl-on-a-master). If enough members for a quorum are healthy, restore nothing: the volumes \
+     may only lack their tags. Until the restore, run neither `kops update cluster` nor `kops reconcile cluster`: they \
+     would make blank ones. If they already have, plan with ";
 
 /// If `verify` has read nothing for so long, it does not tell whether a volume has data.
 const READ_WITHIN: SignedDuration = SignedDuration::from_hours(7 * 24);
@@ -67,29 +67,32 @@ impl Lost {
         self.of - self.members.len() >= quorum(self.of)
     }
 
-    /// What to do, in order. The first step goes on a sentence.
+    /// What to do, in order. The first step goes on a sentence. `cluster` is `None` if the advice is for several.
     #[must_use]
-    pub fn advice(&self) -> Vec<&'static str> {
+    pub fn steps(&self, cluster: Option<&Cluster>) -> Vec<Text> {
         if self.leaves_quorum() {
-            [vec![NOTHING, LOOK], join_empty(self.members.len())].concat()
+            [vec![NOTHING.into(), LOOK.into()], join_empty(self.members.len(), cluster)].concat()
         } else {
-            vec![RESTORE]
+            vec![text![RESTORE, field("replace")]]
         }
     }
-}
 
-impl fmt::Display for Lost {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.advice().join(". "))
+    /// The steps in one paragraph.
+    #[must_use]
+    pub fn advice(&self, cluster: Option<&Cluster>) -> Text {
+        Text::join(self.steps(cluster), ". ")
     }
 }
 
 /// How this many members join empty while the others are a healthy quorum.
-pub(crate) fn join_empty(members: usize) -> Vec<&'static str> {
+pub(crate) fn join_empty(members: usize, cluster: Option<&Cluster>) -> Vec<Text> {
+    let update = cluster.map(|cluster| Shell::kops("update", cluster, &["--yes"]).into());
+    let update: Text = update.unwrap_or_else(|| "`kops update cluster --name <cluster> --yes`".into());
+    let blank = text!["Make blank volumes: ", update];
     if members == 1 {
-        vec![MAKE_BLANK, START, JOINS, LEGACY]
+        vec![blank, START.into(), JOINS.into(), LEGACY.into()]
     } else {
-        vec![REMOVE_ALL, MAKE_BLANK, START, JOIN_IN_TURN, LEGACY]
+        vec![REMOVE_ALL.into(), blank, START.into(), JOIN_IN_TURN.into(), LEGACY.into()]
     }
 }
 
@@ -154,7 +157,7 @@ mod tests {
             (2, 1, "any", RESTORE),
             (1, 1, "any", RESTORE),
         ] {
-            let advice = lost(members, of).to_string();
+            let advice = lost(members, of).advice(None);
             assert!(advice.contains(said), "{members} of {of}, {runs_etcd}: {advice}");
             let restores = said == RESTORE;
             assert_eq!(advice.starts_with("restore nothing, "), !restores, "{members} of {of}: {advice}");
@@ -172,7 +175,12 @@ mod tests {
     fn the_runbook_says_the_same() {
         let runbook = include_str!("../../../../docs/restore.md").split_whitespace().collect::<Vec<_>>().join(" ");
         let runbook = runbook.replace("([how](", "(docs/restore.md").replace("))", ")");
-        for step in [lost(1, 3), lost(2, 5), lost(2, 3)].iter().flat_map(Lost::advice).filter(|step| *step != LEGACY) {
+        let cluster = Cluster::parse("k8s.example.com").expect("a name");
+        for step in [lost(1, 3), lost(2, 5), lost(2, 3)]
+            .iter()
+            .flat_map(|lost| lost.steps(Some(&cluster)))
+            .filter(|step| *step != LEGACY)
+        {
             // Its first letter may be large or small.
             assert!(runbook.contains(&step[1..]), "docs/restore.md does not say: {step}");
         }

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 
+use crate::contract::advice::{Remedy, Text};
 use crate::contract::notification::DataReplaced;
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
@@ -22,6 +23,7 @@ use crate::ec2::slot::Slot;
 use crate::point::recovery_point::RecoveryPoint;
 use crate::raft::{Position, quorum};
 use crate::snapshot::OurSnapshot;
+use crate::text;
 
 /// How long retention keeps the last point of a replaced volume, and the last one before data were replaced. kops makes
 /// a *blank* volume when it finds none (`EBSVolume.Find`, kops-volumes).
@@ -121,23 +123,17 @@ fn what(before: &Contents<'_>, after: &Contents<'_>) -> String {
 
 impl Replacement {
     /// What happened and what to do, in one paragraph.
-    fn message(&self, etcd_cluster: &EtcdClusterId) -> String {
+    fn message(&self, etcd_cluster: &EtcdClusterId) -> Text {
         let Self { before, after, what } = self;
-        let plan = Event {
-            mode: Some(Mode::Plan),
-            cluster: Some(etcd_cluster.cluster.to_string()),
-            etcd_cluster: Some(etcd_cluster.name.to_string()),
-            recovery_point: Some(before.to_string()),
-            replace: Some(true),
-            ..Event::default()
-        };
-        format!(
+        let plan =
+            Event { recovery_point: Some(before.to_string()), replace: Some(true), ..etcd_cluster.event(Mode::Plan) };
+        text![
             "{etcd_cluster} has other data since some time between {before} and {after}, although no restore made new \
-             volumes: {what}. If you made the cluster anew, or wanted etcd-manager to restore a backup, there is nothing to \
-             do. Otherwise data are lost: \
-             follow docs/restore.md#etcd-is-empty-or-has-old-data. To plan the restore of the last recovery point \
-             before, which stays for 30 days, send this to the `plan` function: {plan}"
-        )
+             volumes: {what}. If you made the cluster anew, or wanted etcd-manager to restore a backup, there is \
+             nothing to do. Otherwise data are lost: follow docs/restore.md#etcd-is-empty-or-has-old-data. To plan the \
+             restore of the last recovery point before, which stays for 30 days, ",
+            Remedy::send(plan),
+        ]
     }
 
     /// The warning for the operator.
@@ -154,7 +150,7 @@ impl Replacement {
             etcd_cluster: etcd_cluster.name.to_string(),
             recovery_point: self.after.time(),
             last_before: self.before.time(),
-            message: self.message(etcd_cluster),
+            message: self.message(etcd_cluster).as_str().to_owned(),
         }
     }
 }

@@ -8,11 +8,13 @@ use super::request::{
     Allow, Apply, Described, NamedSet, Overrides, Pins, Request, RestoreId, RestoreRequest, UndoRequest, WhichPoint,
     WhichSnapshots,
 };
+use crate::contract::advice::{Text, about, field, valued};
 use crate::contract::restore::{Event, Mode};
 use crate::ec2::fields::{self, parsed, recovery_point};
 use crate::ec2::ids::{EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::scope::ClusterSet;
 use crate::ec2::tags::Membership;
+use crate::text;
 
 /// The volume types that EC2 has.
 const VOLUME_TYPES: [&str; 7] = ["gp3", "gp2", "io1", "io2", "st1", "sc1", "standard"];
@@ -36,7 +38,7 @@ const OF_POINT: [&str; 10] = [
 ];
 
 /// How to get an apply event.
-pub(super) const PLAN_FIRST: &str = "plan first, and send the `apply` of its answer";
+pub(super) const PLAN_FIRST: &str = "plan first, and apply what the plan returns";
 
 /// How far apart the clocks of two Lambdas may be.
 const LAMBDAS_DIFFER: SignedDuration = SignedDuration::from_mins(5);
@@ -55,12 +57,12 @@ pub fn accepts(mode: Mode, field: &str) -> bool {
 impl Request {
     /// Checks an event. `fresh` is the id for a plan whose event names none. The error names the wrong field and what
     /// is accepted.
-    pub fn accept(event: Event, clusters: &ClusterSet, fresh: RestoreId) -> Result<Self, String> {
+    pub fn accept(event: Event, clusters: &ClusterSet, fresh: RestoreId) -> Result<Self, Text> {
         let mode = event.mode.unwrap_or(if event == Event::default() { Mode::List } else { Mode::Plan });
         let fits = |field: &&str| accepts(mode, field) || (mode == Mode::Plan && OF_APPLY.contains(field));
-        if let Some(field) = event.present().find(|field| !fits(field)) {
+        if let Some(wrong) = event.present().find(|field| !fits(field)) {
             let implied = if event.mode.is_none() { ", which an event without `mode` has" } else { "" };
-            return Err(format!("{field}: cannot be combined with the mode `{}`{implied}", mode.name()));
+            return Err(about(wrong, format!("cannot be combined with the mode `{}`{implied}", mode.name())));
         }
         match mode {
             Mode::List => list(&event, clusters),
@@ -71,25 +73,24 @@ impl Request {
     }
 }
 
-fn list(event: &Event, clusters: &ClusterSet) -> Result<Request, String> {
+fn list(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
     let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
     Ok(Request::List(scope, fields::limit(event.limit)?))
 }
 
-fn undo(event: &Event, clusters: &ClusterSet) -> Result<Request, String> {
+fn undo(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
     let etcd_cluster = etcd_cluster(event, clusters)?;
     let named = event.volumes.iter().flatten();
     let volumes: BTreeMap<Member, VolumeId> = named
         .map(|(member, volume)| {
             Ok((parsed("volumes", Member::parse(member))?, parsed("volumes", VolumeId::parse(volume))?))
         })
-        .collect::<Result<_, String>>()?;
+        .collect::<Result<_, Text>>()?;
     if volumes.is_empty() {
-        return Err(
-            "volumes: is missing; name the volumes that the restore made, {\"<member>\": \"vol-…\"}, or send the \
-             `undo` of its answer"
-                .to_owned(),
-        );
+        return Err(about(
+            "volumes",
+            "is missing; name the volumes that the restore made, or undo with what its apply returned",
+        ));
     }
     let old_volumes = event.old_volumes.as_deref().map(|ids| volume_ids("old_volumes", ids)).transpose()?;
     Ok(Request::Undo(UndoRequest { etcd_cluster, volumes, old_volumes }))
@@ -100,17 +101,17 @@ fn restore(
     clusters: &ClusterSet,
     now: Timestamp,
     fresh: Option<RestoreId>,
-) -> Result<RestoreRequest, String> {
+) -> Result<RestoreRequest, Text> {
     let id = match (&event.id, fresh) {
         (Some(id), _) => {
-            let id = RestoreId::parse(id).map_err(|error| format!("id: {error}; {PLAN_FIRST}"))?;
+            let id = RestoreId::parse(id).map_err(|error| about("id", format!("{error}; {PLAN_FIRST}")))?;
             if id.planned().duration_since(now) > LAMBDAS_DIFFER {
-                return Err(format!("id: `{id}` is of a plan made in the future; {PLAN_FIRST}"));
+                return Err(about("id", format!("`{id}` is of a plan made in the future; {PLAN_FIRST}")));
             }
             id
         }
         (None, Some(fresh)) => fresh,
-        (None, None) => return Err(format!("id: is missing; {PLAN_FIRST}")),
+        (None, None) => return Err(about("id", format!("is missing; {PLAN_FIRST}"))),
     };
     let is_apply = event.mode == Some(Mode::Apply);
     let which = match (&event.snapshot, &event.snapshots) {
@@ -120,28 +121,43 @@ fn restore(
     };
     let is_set = matches!(which, WhichSnapshots::Set(_));
     if event.zones.is_some() && !is_set {
-        return Err("zones: needs `snapshots` without a `recovery_point`; `zone` moves a single member".to_owned());
+        return Err(about(
+            "zones",
+            text![
+                "needs ",
+                field("snapshots"),
+                " without a ",
+                field("recovery_point"),
+                "; ",
+                field("zone"),
+                " moves a single member",
+            ],
+        ));
     }
     if is_apply && matches!(which, WhichSnapshots::Point { point: WhichPoint::Latest { .. }, .. }) {
-        return Err(format!("recovery_point: `latest` may have changed since the plan; {PLAN_FIRST}"));
+        return Err(about("recovery_point", format!("`latest` may have changed since the plan; {PLAN_FIRST}")));
     }
     let cut_over = event.cut_over.unwrap_or(true);
     let replace = event.replace.unwrap_or(false);
     let empty_others = empty_others(&event)?;
     let apply = is_apply.then(|| apply(&event)).transpose()?;
-    if let Some(field) =
+    if let Some(wrong) =
         event.present().find(|field| OF_APPLY.contains(field) && !is_apply && (*field != "snapshots" || !is_set))
     {
-        return Err(format!("{field}: is accepted only with the mode `apply`; a plan's answer contains it"));
+        return Err(about(wrong, "is accepted only in an apply, which gets it from its plan"));
     }
-    if let Some(field) = event.present().find(|field| OF_STAGES.contains(field) && !cut_over) {
-        return Err(format!("{field}: cannot be combined with `cut_over` false, which tags nothing"));
+    if let Some(wrong) = event.present().find(|field| OF_STAGES.contains(field) && !cut_over) {
+        return Err(about(
+            wrong,
+            text!["cannot be combined with ", valued("cut_over", false), ", which tags nothing",],
+        ));
     }
     let is_later = apply.as_ref().is_some_and(Apply::is_later);
-    for (field, present) in [("replace", replace), ("others", empty_others)] {
+    for (wrong, present) in [("replace", replace), ("others", empty_others)] {
         if present && (!cut_over || is_later) {
-            let where_none_is = if is_later { "`stage` 2" } else { "`cut_over` false" };
-            return Err(format!("{field}: cannot be combined with {where_none_is}, which retires nothing"));
+            let where_none_is =
+                if is_later { Text::from("the second stage") } else { valued("cut_over", false).into() };
+            return Err(about(wrong, text!["cannot be combined with ", where_none_is, ", which retires nothing",]));
         }
     }
     let allowed = [
@@ -167,39 +183,45 @@ fn restore(
     })
 }
 
-fn empty_others(event: &Event) -> Result<bool, String> {
+fn empty_others(event: &Event) -> Result<bool, Text> {
     match event.others.as_deref() {
         None => Ok(false),
         Some("empty") if event.members.is_some() || event.snapshots.is_some() => Ok(true),
-        Some("empty") => Err("others: needs `members`, which names the members to restore".to_owned()),
-        Some(other) => Err(format!(
-            "others: `{other}` is not accepted. The only value is `empty`: it retires the volumes of the members that \
-             `members` does not name"
+        Some("empty") => {
+            Err(about("others", text!["needs ", field("members"), ", which names the members to restore",]))
+        }
+        Some(other) => Err(about(
+            "others",
+            text![
+                "`{other}` is not accepted. The only value is `empty`: it retires the volumes of the members that ",
+                field("members"),
+                " does not name",
+            ],
         )),
     }
 }
 
 /// The stages that the event names, and the one to apply.
-fn apply(event: &Event) -> Result<Apply, String> {
+fn apply(event: &Event) -> Result<Apply, Text> {
     let stages = event.stages.iter().flatten().map(|stage| members("stages", stage));
     let stages: Vec<BTreeSet<Member>> = stages.collect::<Result<_, _>>()?;
     let (every, once) =
         (stages.iter().map(BTreeSet::len).sum::<usize>(), stages.iter().flatten().collect::<BTreeSet<_>>());
     if stages.len() > 2 || every != once.len() || stages.iter().any(BTreeSet::is_empty) {
-        return Err("stages: give one or two lists of members, and each member in only one of them".to_owned());
+        return Err(about("stages", "give one or two lists of members, and each member in only one of them"));
     }
     let stage = event.stage.map_or(1, |stage| stage as usize);
     if stage == 0 || stage > stages.len().max(1) {
-        return Err(format!("stage: {stage} does not exist; `stages` lists {}", stages.len().max(1)));
+        return Err(about("stage", format!("{stage} does not exist; `stages` lists {}", stages.len().max(1))));
     }
     Ok(Apply { stages, stage, pins: pins(event, stage)? })
 }
 
 /// What the plan showed. Without it, an apply could do something else.
-fn pins(event: &Event, stage: usize) -> Result<Pins, String> {
-    let missing = |field: &str| match stage {
-        1 => format!("{field}: is missing; {PLAN_FIRST}"),
-        _ => format!("{field}: is missing; send the `then` of the first stage's answer"),
+fn pins(event: &Event, stage: usize) -> Result<Pins, Text> {
+    let missing = |wrong: &str| match stage {
+        1 => about(wrong, format!("is missing; {PLAN_FIRST}")),
+        _ => about(wrong, "is missing; use the `then` that the first stage returned"),
     };
     if stage == 1 && event.snapshots.is_none() && event.retire.is_none() && event.plan.is_none() {
         return Ok(Pins { are_missing: true, ..Pins::default() });
@@ -212,33 +234,38 @@ fn pins(event: &Event, stage: usize) -> Result<Pins, String> {
         (1, digest) => digest.clone(),
         (_, None) => None,
         (_, Some(_)) => {
-            return Err("plan: cannot be combined with `stage` 2, which makes and retires nothing".to_owned());
+            return Err(about("plan", "cannot be combined with `stage` 2, which makes and retires nothing"));
         }
     };
     Ok(Pins { snapshots, retire, digest, are_missing: false })
 }
 
-fn volume_ids(field: &str, ids: &[String]) -> Result<BTreeSet<VolumeId>, String> {
+fn volume_ids(field: &str, ids: &[String]) -> Result<BTreeSet<VolumeId>, Text> {
     ids.iter().map(|id| parsed(field, VolumeId::parse(id))).collect()
 }
 
-fn members(field: &str, names: &[String]) -> Result<BTreeSet<Member>, String> {
+fn members(field: &str, names: &[String]) -> Result<BTreeSet<Member>, Text> {
     names.iter().map(|name| parsed(field, Member::parse(name))).collect()
 }
 
-fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, String> {
+fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
     if event.member.is_some() {
-        return Err(
-            "member: needs `snapshot`. To restore only some members of a recovery point, name them in `members`"
-                .to_owned(),
-        );
+        return Err(about(
+            "member",
+            text![
+                "needs ",
+                field("snapshot"),
+                ". To restore only some members of a recovery point, name them in ",
+                field("members"),
+            ],
+        ));
     }
     let etcd_cluster = etcd_cluster(event, clusters)?;
     let verified = event.verified.unwrap_or(false);
     let point = match recovery_point(event.recovery_point.as_deref())? {
         fields::WhichPoint::Latest => WhichPoint::Latest { verified },
         fields::WhichPoint::Slot(_) if verified => {
-            return Err("verified: is accepted only with `recovery_point` `latest`".to_owned());
+            return Err(about("verified", "is accepted only with the recovery point `latest`"));
         }
         fields::WhichPoint::Slot(slot) => WhichPoint::Slot(slot),
     };
@@ -246,45 +273,53 @@ fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, String>
     let later = event.stages.iter().flatten().flatten().filter(|_| event.stage.is_some_and(|stage| stage > 1));
     let later: Option<Vec<String>> = Some(later.cloned().collect()).filter(|members: &Vec<String>| !members.is_empty());
     let members = event.members.clone().or(later).map(|names| match members("members", &names)? {
-        members if members.is_empty() => Err("members: is empty; omit it to restore all members".to_owned()),
+        members if members.is_empty() => Err(about("members", "is empty; omit it to restore all members")),
         members => Ok(members),
     });
     Ok(WhichSnapshots::Point { etcd_cluster, point, members: members.transpose()? })
 }
 
 /// Snapshots that are named without a recovery point, because they are copies or those of other tools.
-fn set(event: &Event, named: &BTreeMap<String, String>, clusters: &ClusterSet) -> Result<WhichSnapshots, String> {
-    if let Some(field) = event.present().find(|field| ["members", "verified", "zone", "allow_partial"].contains(field))
+fn set(event: &Event, named: &BTreeMap<String, String>, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
+    if let Some(wrong) = event.present().find(|field| ["members", "verified", "zone", "allow_partial"].contains(field))
     {
-        return Err(format!("{field}: cannot be combined with `snapshots`, which names each member's snapshot"));
+        return Err(about(
+            wrong,
+            text![
+                "cannot be combined with ",
+                field("snapshots"),
+                ", which names each member's snapshot. Their zones go into ",
+                field("zones"),
+            ],
+        ));
     }
     if named.is_empty() {
-        return Err("snapshots: is empty; name a snapshot for each member, {\"<member>\": \"snap-…\"}".to_owned());
+        return Err(about("snapshots", "is empty; name a snapshot for each member"));
     }
     let zones = event.zones.iter().flatten().map(|(member, zone)| {
         let member = parsed("zones", Member::parse(member))?;
         if !named.contains_key(member.as_str()) {
-            return Err(format!("zones: `snapshots` has no member `{member}`"));
+            return Err(about("zones", text![field("snapshots"), " has no member `{member}`",]));
         }
         Ok((member, parsed("zones", Zone::parse(zone))?))
     });
     Ok(WhichSnapshots::Set(NamedSet {
         etcd_cluster: etcd_cluster(event, clusters)?,
         snapshots: snapshots(named)?,
-        zones: zones.collect::<Result<_, String>>()?,
+        zones: zones.collect::<Result<_, Text>>()?,
     }))
 }
 
-fn snapshots(named: &BTreeMap<String, String>) -> Result<BTreeMap<Member, SnapshotId>, String> {
+fn snapshots(named: &BTreeMap<String, String>) -> Result<BTreeMap<Member, SnapshotId>, Text> {
     let parsed = |(member, snapshot): (&String, &String)| {
         Ok((parsed("snapshots", Member::parse(member))?, parsed("snapshots", SnapshotId::parse(snapshot))?))
     };
     named.iter().map(parsed).collect()
 }
 
-fn snapshot(event: &Event, id: &str, clusters: &ClusterSet) -> Result<WhichSnapshots, String> {
-    if let Some(field) = event.present().find(|field| OF_POINT.contains(field)) {
-        return Err(format!("{field}: cannot be combined with `snapshot`, which restores one member"));
+fn snapshot(event: &Event, id: &str, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
+    if let Some(wrong) = event.present().find(|field| OF_POINT.contains(field)) {
+        return Err(about(wrong, text!["cannot be combined with ", field("snapshot"), ", which restores one member",]));
     }
     let snapshot = parsed("snapshot", SnapshotId::parse(id))?;
     let cluster = event.cluster.as_deref().map(|name| clusters.named(name)).transpose()?;
@@ -293,20 +328,20 @@ fn snapshot(event: &Event, id: &str, clusters: &ClusterSet) -> Result<WhichSnaps
     Ok(WhichSnapshots::Snapshot(snapshot, Described { cluster, etcd_cluster: etcd_cluster.transpose()?, membership }))
 }
 
-fn overrides(event: Event) -> Result<Overrides, String> {
+fn overrides(event: Event) -> Result<Overrides, Text> {
     if let Some(kind) = event.volume_type.as_deref().filter(|kind| !VOLUME_TYPES.contains(kind)) {
-        return Err(format!("volume_type: `{kind}` is not one of {}", VOLUME_TYPES.join(", ")));
+        return Err(about("volume_type", format!("`{kind}` is not one of {}", VOLUME_TYPES.join(", "))));
     }
-    for (field, value) in [("iops", event.iops), ("throughput", event.throughput)] {
+    for (wrong, value) in [("iops", event.iops), ("throughput", event.throughput)] {
         if value.is_some_and(|value| i32::try_from(value).is_err() || value == 0) {
-            return Err(format!("{field}: is not a whole number from 1"));
+            return Err(about(wrong, "is not a whole number from 1"));
         }
     }
     if event.initialization_rate.is_some_and(|rate| !(100..=300).contains(&rate)) {
-        return Err("initialization_rate: is not a whole number of MiB/s from 100 to 300".to_owned());
+        return Err(about("initialization_rate", "is not a whole number of MiB/s from 100 to 300"));
     }
     if event.kms_key.as_deref() == Some("") {
-        return Err("kms_key: is empty; omit it to use the snapshot's own key".to_owned());
+        return Err(about("kms_key", "is empty; omit it to use the snapshot's own key"));
     }
     Ok(Overrides {
         volume_type: event.volume_type,
@@ -318,7 +353,7 @@ fn overrides(event: Event) -> Result<Overrides, String> {
     })
 }
 
-fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, String> {
+fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, Text> {
     let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
-    fields::etcd_cluster(named, clusters, "the mode `list` shows what there is")
+    fields::etcd_cluster(named, clusters, "name the kops cluster and the etcd cluster, e.g. `main`")
 }

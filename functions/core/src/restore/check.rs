@@ -123,7 +123,7 @@ impl RestorePlan {
         let attached = |volume: &&Volume| volume.is_attached() && is_retired(&volume.id);
         let volume = volumes.iter().find(attached).filter(|_| !self.allow_attached && phase < ApplyPhase::Tagged)?;
         Some(format!(
-            "{}, which is retired, is attached ({}): detach it, or take its master down",
+            "{}, which is retired, is attached ({}): detach it, or take its control-plane node down",
             volume.id,
             join(&volume.attached_to)
         ))
@@ -230,7 +230,7 @@ fn still_shown(
 
 fn undone(member: &Member, id: &VolumeId) -> Clearance {
     Clearance::Over(format!(
-        "member {member}: somebody undid this restore while it ran (volume {id}): send the `undo` event again"
+        "member {member}: somebody undid this restore while it ran (volume {id}): undo it once more"
     ))
 }
 
@@ -302,7 +302,7 @@ impl RestorePlan {
     ) -> Result<TagChange, String> {
         if volume.is_attached() && !self.allow_attached {
             return Err(format!(
-                "{} has been attached since the plan: detach it, or plan again with `allow_attached`",
+                "{} has been attached since the plan: detach it, or make a new plan that allows attached volumes",
                 volume.id
             ));
         }

@@ -8,6 +8,8 @@ use super::events::{names, undo_of, volume_names};
 use super::kops::{claimants, claims};
 use super::parking::{is_retired, originals};
 use super::request::RestoreId;
+use super::source::join;
+use crate::contract::advice::{Remedy, Text};
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
@@ -17,6 +19,7 @@ use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::raft::quorum;
 use crate::snapshot::OurSnapshot;
+use crate::text;
 
 /// An unfinished restore. Its volumes wait for the next stage, or for somebody who continues it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,6 +42,22 @@ pub struct NextEvents {
     pub then: Option<Event>,
     /// The event that undoes it.
     pub undo: Event,
+}
+
+impl NextEvents {
+    /// How to continue or undo the restore. `waiting`: the members whose volumes wait.
+    pub(crate) fn advice<'m>(self, waiting: impl Iterator<Item = &'m Member>) -> Text {
+        let (waiting, undo) = (join(waiting), Remedy::send(self.undo));
+        let Some(then) = self.then else {
+            return text!["if it was interrupted, apply its plan again. Or, to undo it, ", undo];
+        };
+        text![
+            "its first stage is tagged, and {waiting} waits for the second. To undo it, ",
+            undo,
+            ". To go on, when the members of the first stage are healthy, ",
+            Remedy::send(then),
+        ]
+    }
 }
 
 /// The unfinished restores to which some of these volumes belong. Volumes for inspection do not count.
@@ -79,12 +98,10 @@ impl UnderWay {
     /// The warning about it, with the events that continue or undo it.
     #[must_use]
     pub fn warning(&self, volumes: &[Volume], ours: &[OurSnapshot]) -> Warning {
-        let message = format!(
-            "{}: the restore {} is not finished: {}",
-            self.etcd_cluster,
-            printable::value(&self.id),
-            self.how_to_finish(volumes, ours)
-        );
+        let message = text![
+            format!("{}: the restore {} is not finished: ", self.etcd_cluster, printable::value(&self.id)),
+            self.how_to_finish(volumes, ours),
+        ];
         self.etcd_cluster.warning(WarningType::RestoreUnderWay, message)
     }
 
@@ -94,16 +111,8 @@ impl UnderWay {
     }
 
     /// How to continue or undo it, for messages.
-    pub(super) fn how_to_finish(&self, volumes: &[Volume], ours: &[OurSnapshot]) -> String {
-        let NextEvents { then, undo } = self.next_events(volumes, ours);
-        match then {
-            Some(then) => format!(
-                "its first stage is tagged, and {} waits for the second. When the members of the first are healthy, \
-                 send: {then}. Or undo it: {undo}",
-                self.waiting.keys().map(Member::as_str).collect::<Vec<_>>().join(", ")
-            ),
-            None => format!("if it was interrupted, send its `apply` event again, or undo it: {undo}"),
-        }
+    pub(super) fn how_to_finish(&self, volumes: &[Volume], ours: &[OurSnapshot]) -> Text {
+        self.next_events(volumes, ours).advice(self.waiting.keys())
     }
 
     /// The events that continue or undo it.

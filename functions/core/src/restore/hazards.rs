@@ -10,12 +10,14 @@ use super::membership::{listed, live};
 use super::plan::{EmptiedPlan, MemberPlan, MemberState};
 use super::request::{Allow, RestoreRequest};
 use super::source::{Sources, join};
+use crate::contract::advice::{Remedy, Text, about, field, valued};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
 use crate::ec2::tags;
 use crate::ec2::volume::Volume;
 use crate::point::lost::{Lost, has_data, is_blank};
+use crate::text;
 
 /// The reason why the restored members must not meet the others, if there is one.
 pub(super) fn rollback(volumes: &[Volume], request: &RestoreRequest, sources: &Sources<'_>) -> Option<Refusal> {
@@ -23,35 +25,38 @@ pub(super) fn rollback(volumes: &[Volume], request: &RestoreRequest, sources: &S
         return None;
     }
     rollback_hazard(volumes, sources).map(|why| {
-        let message = format!("{why}. If you are sure that this is safe, set `allow_rollback`");
+        let message = text![why, ". If you are sure that this is safe, set ", field("allow_rollback"),];
         Refusal::new(RefusalKind::MemberRollback, message)
     })
 }
 
-fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<String> {
+fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
     let Sources { etcd_cluster, expected, members, .. } = sources;
     let restored: BTreeSet<&Member> = members.iter().map(|source| &source.membership.member).collect();
     if !sources.is_whole() {
-        return Some(format!(
-            "{etcd_cluster} has the members {}, and only {} would go back in time. A member that forgets what it acknowledged \
-             can break the etcd cluster. If the others are alive, restore nothing: \
-             docs/restore.md#one-of-three-members-is-lost. If the restored members are a quorum, \
-             `\"others\": \"empty\"` makes the others join empty",
-            join(expected),
-            join(restored)
-        ));
+        return Some(text![
+            format!(
+                "{etcd_cluster} has the members {}, and only {} would go back in time. A member that forgets what it \
+                 acknowledged can break the etcd cluster. If the others are alive, restore nothing: \
+                 docs/restore.md#one-of-three-members-is-lost. If the restored members are a quorum, ",
+                join(expected),
+                join(restored)
+            ),
+            valued("others", "empty"),
+            " makes the others join empty",
+        ]);
     }
     let lists = lists(volumes, etcd_cluster);
     let living: BTreeSet<Member> = lists.iter().flat_map(|(_, members)| members.iter().cloned()).collect();
     let other = lists.iter().find(|(_, members)| living != *expected && members != expected);
     other.map(|(volume, _)| {
-        format!(
-            "{etcd_cluster} had the members {} at this point, but the tags of its live volumes (for example {}) list {}. The \
-             restore would bring the former members back, and retire the volumes of all others",
+        Text::from(format!(
+            "{etcd_cluster} had the members {} at this point, but the tags of its live volumes (for example {}) list \
+             {}. The restore would bring the former members back, and retire the volumes of all others",
             join(expected),
             volume.id,
             join(&living)
-        )
+        ))
     })
 }
 
@@ -90,14 +95,17 @@ pub(super) fn attached(
     let attached = volumes.iter().filter(|volume| volume.is_attached());
     let told = |volume: &Volume| {
         let lineage = whose.get(&volume.id)?;
-        let message = format!(
-            "allowed by `allow_attached`: {} is `{}` ({}). An etcd that runs on it keeps running when its tags are \
-             removed. Stop it before a restored member starts; otherwise a member with newer data meets one that went \
-             back in time",
-            volume.id,
-            volume.state,
-            join(&volume.attached_to)
-        );
+        let message = text![
+            "allowed by ",
+            field("allow_attached"),
+            format!(
+                ": {} is `{}` ({}). An etcd that runs on it keeps running when its tags are removed. Stop it before a \
+                 restored member starts; otherwise a member with newer data meets one that went back in time",
+                volume.id,
+                volume.state,
+                join(&volume.attached_to)
+            ),
+        ];
         Some(lineage.warning(WarningType::RefusalOverridden, message))
     };
     attached.filter_map(told).collect()
@@ -107,7 +115,8 @@ pub(super) fn attached(
 pub(super) fn warnings(volumes: &[Volume], request: &RestoreRequest, sources: &Sources<'_>) -> Vec<Warning> {
     let mut warnings = Vec::new();
     if request.allows(Allow::Rollback) {
-        let message = rollback_hazard(volumes, sources).map(|why| format!("allowed by `allow_rollback`: {why}"));
+        let message =
+            rollback_hazard(volumes, sources).map(|why| text!["allowed by ", field("allow_rollback"), ": ", why,]);
         warnings.extend(message.map(|message| sources.etcd_cluster.warning(WarningType::RefusalOverridden, message)));
     }
     // In a living etcd cluster, a member on a blank volume has joined the others.
@@ -143,9 +152,17 @@ pub(super) fn not_yet(
         members.iter().filter(|member| member.stage <= apply.stage).partition(|member| member.stage < apply.stage);
     let mut refusals = Vec::new();
     for member in of_stage.iter().filter(|member| member.state < MemberState::Available) {
-        refusals.push(Refusal::invalid(format!(
-            "id: the restore {} has no volume waiting for {}. Undo it and plan again, or let the member join empty",
-            request.id, member.lineage
+        refusals.push(Refusal::invalid(about(
+            "id",
+            text![
+                format!(
+                    "the restore {} has no volume waiting for {}. Let the member join empty; or ",
+                    request.id, member.lineage
+                ),
+                Remedy::Undo,
+                ", and ",
+                Remedy::plan_again(),
+            ],
         )));
     }
     if of_stage.iter().all(|member| member.state == MemberState::Live) {
@@ -154,10 +171,7 @@ pub(super) fn not_yet(
     refusals.extend(gone_on(request, volumes));
     let why = |member: &&MemberPlan| {
         if member.state != MemberState::Live {
-            return Some(format!(
-                "{} has no volume of this restore yet: send the event of the first stage",
-                member.lineage
-            ));
+            return Some(format!("{} has no volume of this restore yet: apply the first stage", member.lineage));
         }
         let volume = volumes.iter().find(|volume| Some(&volume.id) == member.made.as_ref())?;
         let since = volume.attached_since.filter(|since| now.duration_since(*since) >= UP_FOR);
@@ -166,12 +180,16 @@ pub(super) fn not_yet(
     };
     let why: Vec<String> = before.iter().filter_map(why).collect();
     if !why.is_empty() {
-        let message = format!(
-            "the members of the first stage must run and be healthy before the others may join: {}. Start their \
-             masters, wait until `etcdctl endpoint health --cluster` reports each as healthy, and send this event \
-             again; or set `allow_unattached`",
-            why.join("; ")
-        );
+        let message = text![
+            format!(
+                "the members of the first stage must run and be healthy before the others may join: {}. Start their \
+                 control-plane nodes, wait until `etcdctl endpoint health --cluster` reports each as healthy, and ",
+                why.join("; ")
+            ),
+            Remedy::again(),
+            "; or set ",
+            field("allow_unattached"),
+        ];
         refusals.push(Refusal::new(RefusalKind::QuorumNotUp, message));
     }
     refusals
@@ -188,14 +206,20 @@ fn gone_on(request: &RestoreRequest, volumes: &[Volume]) -> Vec<Refusal> {
     };
     let attached = volumes.iter().filter(of_this).filter(|volume| volume.is_attached());
     let refusal = |volume: &Volume| {
-        let message = format!(
-            "this restore has retired {}, but it is still `{}` ({}). An etcd that runs on it has newer data than the \
-             recovery point, and must not meet the restored members. Set its master's Auto Scaling group to 0, or \
-             detach the volume, and send this event again; or set `allow_attached` if no etcd runs on it",
-            volume.id,
-            volume.state,
-            join(&volume.attached_to)
-        );
+        let message = text![
+            format!(
+                "this restore has retired {}, but it is still `{}` ({}). An etcd that runs on it has newer data than \
+                 the recovery point, and must not meet the restored members. Set its control-plane node's Auto Scaling \
+                 group to 0, or detach the volume, and ",
+                volume.id,
+                volume.state,
+                join(&volume.attached_to)
+            ),
+            Remedy::again(),
+            "; or set ",
+            field("allow_attached"),
+            " if no etcd runs on it",
+        ];
         Refusal::new(RefusalKind::VolumeAttached, message)
     };
     attached.map(refusal).collect()

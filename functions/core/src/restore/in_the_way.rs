@@ -5,15 +5,20 @@ use super::parking::{self, placeholder};
 use super::plan::{MemberPlan, MemberState};
 use super::planner::Planner;
 use super::request::Allow;
+use crate::contract::advice::{Remedy, about, field, switch};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::ec2::ids::{Lineage, VolumeId};
 use crate::ec2::volume::Volume;
 use crate::ec2::{printable, tags};
 use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::text;
 
 impl Planner<'_> {
     pub(super) fn over(&self, lineage: &Lineage, why: &str) -> Refusal {
-        Refusal::invalid(format!("id: the restore {} is over for {lineage}: {why}; plan again", self.request.id))
+        Refusal::invalid(about(
+            "id",
+            text![format!("the restore {} is over for {lineage}: {why}; ", self.request.id), Remedy::plan_again(),],
+        ))
     }
 
     /// A restore makes all volumes before the first member gets one. So if a member has its volume and another one's
@@ -24,20 +29,35 @@ impl Planner<'_> {
     pub(super) fn gone(members: &[MemberPlan]) -> Option<Refusal> {
         let live = members.iter().find(|member| member.state == MemberState::Live)?;
         let gone = members.iter().find(|member| member.state == MemberState::New && member.old.is_empty())?;
-        Some(Refusal::invalid(format!(
-            "id: member {} has a volume from its snapshot, but {} has none. If another restore from this recovery point \
-             was applied after this plan, plan again. If the volume of {} was lost, do not restore that member alone, \
-             because it would go back in time: let it join empty (docs/restore.md#one-of-three-members-is-lost), or undo \
-             the whole restore",
-            live.lineage.member, gone.lineage, gone.lineage.member
+        Some(Refusal::invalid(about(
+            "id",
+            text![
+                format!(
+                    "member {} has a volume from its snapshot, but {} has none. If another restore from this recovery \
+                     point was applied after this plan, ",
+                    live.lineage.member, gone.lineage
+                ),
+                Remedy::plan_again(),
+                format!(
+                    ". If the volume of {} was lost, do not restore that member alone, because it would go back in \
+                     time: let it join empty (docs/restore.md#one-of-three-members-is-lost), or undo the whole restore",
+                    gone.lineage.member
+                ),
+            ],
         )))
     }
 
     pub(super) fn unclear(&self, lineage: &Lineage, one: &Volume, other: &Volume) -> Refusal {
-        Refusal::invalid(format!(
-            "id: {} and {} both have the marks of the restore {}, which makes only one volume for {lineage}. Find in \
-             CloudTrail which of them its CreateVolume call made, delete the other, and send this event again",
-            one.id, other.id, self.request.id
+        Refusal::invalid(about(
+            "id",
+            text![
+                format!(
+                    "{} and {} both have the marks of the restore {}, which makes only one volume for {lineage}. Find \
+                     in CloudTrail which of them its CreateVolume call made, delete the other, and ",
+                    one.id, other.id, self.request.id
+                ),
+                Remedy::again(),
+            ],
         ))
     }
 
@@ -47,7 +67,8 @@ impl Planner<'_> {
             let whole = under_way.iter().find(|one| one.id == id && one.etcd_cluster == lineage.etcd_cluster)?;
             let sorted: OwnAndDoubtful = self.observed.snapshots.iter().collect();
             let told = whole.how_to_finish(self.volumes(), &sorted.ours);
-            let message = format!("restore {} is making {} for {lineage}: {told}", printable::value(id), volume.id);
+            let message =
+                text![format!("restore {} is making {} for {lineage}: ", printable::value(id), volume.id), told,];
             Some(Refusal::new(RefusalKind::RestoreInProgress, message))
         };
         self.rivals(lineage).filter_map(of_rival).collect()
@@ -62,35 +83,51 @@ impl Planner<'_> {
         let begun = self.has_begun(volume, made);
         if !self.request.replace && !begun {
             let what_then = if self.request.is_later_stage() {
-                "This stage retires no volume. Remove its etcd tag and its `Name`, and send this event again; or send \
-                 the restore's `undo`, and plan again"
+                text![
+                    "This stage retires no volume. Remove its etcd tag and its `Name`, and ",
+                    Remedy::again(),
+                    "; or ",
+                    Remedy::Undo,
+                    ", and ",
+                    Remedy::plan_again(),
+                ]
             } else if self.sources.lost.as_ref().is_some_and(|lost| !lost.leaves_quorum()) {
-                "Too few members for a quorum have their data. To restore them all, plan again with `replace`, which \
-                 retires this volume"
+                text![
+                    "Too few members for a quorum have their data. To restore them all, ",
+                    Remedy::PlanAgain(switch("replace")),
+                    ", which retires this volume",
+                ]
             } else {
-                "Restore nothing, unless etcd must go back in time, or too few members for a quorum have their data. Then \
-                 plan again with `replace`, which retires this volume"
+                text![
+                    "Restore nothing, unless etcd must go back in time, or too few members for a quorum have their \
+                     data. Then ",
+                    Remedy::PlanAgain(switch("replace")),
+                    ", which retires this volume",
+                ]
             };
-            let message = format!("{lineage} already has a volume, {} ({state}). {what_then}", volume.id);
+            let message = text![format!("{lineage} already has a volume, {} ({state}). ", volume.id), what_then,];
             refusals.push(Refusal::new(RefusalKind::MemberClaimed, message));
         }
         if volume.tags.get(tags::CLUSTER).is_none_or(|cluster| cluster != lineage.etcd_cluster.cluster.as_str())
             && !begun
         {
             let message = format!(
-                "etcd-manager would use {} for {lineage}, but the volume lacks the tag `{}`, without which this \
-                 function's role may not change it. Add that tag, or remove the volume's etcd tag",
+                "etcd-manager would use {} for {lineage}, but the volume lacks the tag `{}`, without which the stack's \
+                 role may not change it. Add that tag, or remove the volume's etcd tag",
                 volume.id,
                 tags::CLUSTER
             );
             refusals.push(Refusal::new(RefusalKind::MemberClaimed, message));
         }
         if volume.is_attached() && !self.request.allows(Allow::Attached) {
-            let message = format!(
-                "{} has the tags of {lineage} and is {state}: etcd may be running on it. Set its master's Auto Scaling \
-                 group to 0 and wait until the volume is `available`, or set `allow_attached`",
-                volume.id
-            );
+            let message = text![
+                format!(
+                    "{} has the tags of {lineage} and is {state}: etcd may be running on it. Set its control-plane \
+                     node's Auto Scaling group to 0 and wait until the volume is `available`, or set ",
+                    volume.id
+                ),
+                field("allow_attached"),
+            ];
             refusals.push(Refusal::new(RefusalKind::VolumeAttached, message));
         }
         refusals

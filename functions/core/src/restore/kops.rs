@@ -242,9 +242,10 @@ fn complaint(
     match found.as_slice() {
         [] => Some(format!("it does not find {}", expected.volume)),
         [volume] if volume.id == expected.volume && volume.zone == expected.zone => None,
-        [volume] if volume.id == expected.volume => {
-            Some(format!("it finds {} in {}, while its master is in {}", volume.id, volume.zone, expected.zone))
-        }
+        [volume] if volume.id == expected.volume => Some(format!(
+            "it finds {} in {}, while its control-plane node is in {}",
+            volume.id, volume.zone, expected.zone
+        )),
         [volume] => Some(format!("it finds {}, not {}", volume.id, expected.volume)),
         several => {
             let ids: Vec<&str> = several.iter().map(|volume| volume.id.as_str()).collect();

@@ -43,7 +43,7 @@ pub fn list(
     let listed = points.iter().flat_map(|(etcd_cluster, points)| {
         points.iter().take(limit).map(|point| listed(etcd_cluster, point, max_skew, now))
     });
-    ListResult { outcome: ListOutcome::Listed, recovery_points: listed.collect(), warnings }
+    ListResult { outcome: ListOutcome::Listed, recovery_points: listed.collect(), etcd_clusters: Vec::new(), warnings }
 }
 
 fn listed(
@@ -64,6 +64,7 @@ fn listed(
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: point.slot.time(),
+        taken: chosen.values().map(|snapshot| snapshot.started).max(),
         state: point.state(),
         flaw: point.flaw().map(|flaw| flaw.to_string()),
         age_seconds: now.duration_since(point.slot.time()).as_secs(),

@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 
 use super::observed::{Master, Observed};
 use super::source::join;
+use crate::contract::advice::{Shell, Step, Text, Tool};
 use crate::ec2::ids::{InstanceId, Zone};
 use crate::ec2::volume::Volume;
+use crate::text;
 
 /// The masters that a restore is about.
 pub(super) struct Masters<'a> {
@@ -26,54 +28,53 @@ impl<'a> Masters<'a> {
 
     /// All masters must be down before any of them starts: a member that goes back in time must not meet one that kept
     /// running.
-    pub(super) fn down(&self) -> Vec<String> {
+    pub(super) fn down(&self) -> Vec<Step> {
         let mut steps = Vec::new();
         let groups: Vec<_> = self.groups().into_iter().filter(|(_, instances)| !instances.is_empty()).collect();
         if !groups.is_empty() {
-            let groups = groups.into_iter().map(|(group, instances)| format!("{group} ({instances})"));
-            steps.push(format!(
-                "Note the sizes of these Auto Scaling groups, and set the minimum and desired capacity of each to 0: {}",
-                groups.collect::<Vec<_>>().join(", ")
-            ));
+            let named: Vec<String> = groups.iter().map(|(group, instances)| format!("{group} ({instances})")).collect();
+            let commands = Text::join(groups.iter().map(|(group, _)| resize(group, 0)), ", ");
+            let step = Step::new(text![
+                "Stop the control-plane nodes. Note the sizes of their Auto Scaling groups, and set them to 0: ",
+                commands
+            ]);
+            steps.push(step.with(format!("That terminates the instances of {}", named.join(", "))));
         }
         let single: Vec<&InstanceId> = self.single().collect();
         if !single.is_empty() {
-            steps.push(format!(
+            steps.push(Step::new(format!(
                 "Stop these instances, which belong to no Auto Scaling group, and detach their etcd volumes: {}",
                 join(single)
-            ));
+            )));
         }
         if !self.others.is_empty() {
-            steps.push(format!("Stop etcd on these instances, and detach their etcd volumes: {}", join(&self.others)));
+            let others = join(&self.others);
+            steps.push(Step::new(format!("Stop etcd on these instances, and detach their etcd volumes: {others}")));
         }
         if steps.is_empty() {
-            steps.push("Make sure that no master of these members runs. No master was found by its tags".to_owned());
+            steps.push(Step::new(
+                "Make sure that no control-plane node of these members runs. None was found by its tags",
+            ));
         }
         steps
     }
 
-    pub(super) fn up(&self, several: bool) -> String {
-        let mut what = Vec::new();
-        let groups: Vec<&str> = self.groups().into_iter().map(|(group, _)| group).collect();
-        if !groups.is_empty() {
-            what.push(format!("set these Auto Scaling groups back to their sizes: {}", groups.join(", ")));
-        }
-        let single: Vec<&InstanceId> = self.single().collect();
-        if !single.is_empty() {
-            what.push(format!("start {}", join(single)));
-        }
-        if what.is_empty() {
-            what.push("start the masters".to_owned());
-        }
-        let (together, unless) = if several {
-            (" on all masters together", " If one has run since you stopped it, stop it again first.")
+    /// Since 1.26, kops allows no other size than 1 (`pkg/apis/kops/validation/instancegroup.go`).
+    pub(super) fn up(&self, several: bool) -> Step {
+        let resized = self.groups().into_iter().map(|(group, _)| resize(group, 1));
+        let single: Vec<&str> = self.single().map(InstanceId::as_str).collect();
+        let start = ["ec2", "start-instances", "--instance-ids"].iter().chain(&single);
+        let commands: Vec<Shell> = resized.chain((!single.is_empty()).then(|| Shell::new(Tool::Aws, start))).collect();
+        let what = if several {
+            "Start all control-plane nodes together. If one has run since you stopped it, stop it again first"
         } else {
-            ("", "")
+            "Start the control-plane node"
         };
-        format!(
-            "Start etcd{together}: {}.{unless} If a master kept running with its old volume, replace the master: once \
-             etcd-manager has mounted a volume, it looks for no other",
-            what.join("; ")
+        let how = (!commands.is_empty())
+            .then(|| text!["Give each group the size that it had, which is usually 1: ", Text::join(commands, ", ")]);
+        Step::new(Text::from(what).and(how)).with(
+            "If a control-plane node kept running with its old volume, replace it: once etcd-manager has mounted \
+                   a volume, it looks for no other",
         )
     }
 
@@ -94,4 +95,10 @@ impl<'a> Masters<'a> {
             .filter(|master| master.group.is_none() && !master.is_terminated)
             .map(|master| &master.instance)
     }
+}
+
+fn resize(group: &str, size: u32) -> Shell {
+    let size = &size.to_string();
+    let call = ["autoscaling", "update-auto-scaling-group", "--auto-scaling-group-name", group];
+    Shell::new(Tool::Aws, call.into_iter().chain(["--min-size", size, "--desired-capacity", size]))
 }

@@ -8,12 +8,14 @@ use super::kops::members;
 use super::parking::originals;
 use super::request::RestoreId;
 use super::source::{Sources, join};
+use crate::contract::advice::{Shell, Step, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::ec2::printable;
 use crate::ec2::tags::{self, Membership, Tags};
 use crate::ec2::volume::Volume;
+use crate::text;
 
 /// The live volumes of an etcd cluster, each with the name of the member for which a master would use it.
 pub(super) fn live<'v>(
@@ -61,8 +63,8 @@ pub(super) fn left_live(volumes: &[Volume], sources: &Sources<'_>) -> Vec<Refusa
     let refusal = |(volume, name): (&Volume, &str)| {
         if Member::parse(name).is_err() {
             let message = format!(
-                "a master would use {} for {etcd_cluster}, but its etcd tag names no member: `{}`. Correct or remove \
-                 that tag",
+                "a control-plane node would use {} for {etcd_cluster}, but its etcd tag names no member: `{}`. Correct \
+                 or remove that tag",
                 volume.id,
                 printable::value(name)
             );
@@ -123,51 +125,51 @@ impl<'s> Changed<'s> {
     /// The step before the masters are stopped, if restored members would have no master. A master mounts the volume of
     /// its zone, whatever the member's name is. etcd-manager removes members while there are more than the spec says
     /// (`pkg/controller/controller.go`, `removeNodeFromCluster`).
-    pub(super) fn step_before(&self) -> Option<String> {
+    pub(super) fn step_before(&self) -> Option<Step> {
         let has_master = |zone: &Zone| self.unknown().any(|(_, other)| other.as_ref() == Some(zone));
         let restored = self.sources.members.iter().map(|source| (&source.membership.member, &source.zone));
         let is_in_spec = |member: &Member| self.lists.iter().all(|list| list.contains(member));
         let without = restored.filter(|(member, zone)| !is_in_spec(member) && !has_master(zone));
         let without: Vec<String> = without.map(|(member, zone)| format!("{member} in {zone}")).collect();
         (!without.is_empty()).then(|| {
-            format!(
-                "First give these members a master, if they have none: {}. Add them to the cluster's spec (`kops edit cluster`: \
-                 `etcdClusters`, `etcdMembers`), each with a control-plane instance group in its zone, run `kops update \
-                 cluster --yes`, and plan again. Otherwise nobody mounts their volumes, and etcd may have no quorum",
-                without.join(", ")
-            )
+            let (without, cluster) = (without.join(", "), &self.sources.etcd_cluster.cluster);
+            Step::new(text![
+                "First give these members a control-plane node, if they have none: {without}. Then make a new plan. \
+                 Add them to the cluster's spec (`etcdClusters`, `etcdMembers`), each with a control-plane instance \
+                 group in its zone: ",
+                Text::join([Shell::kops("edit", cluster, &[]), Shell::kops("update", cluster, &["--yes"])], ", "),
+            ])
+            .with("Otherwise nobody mounts their volumes, and etcd may have no quorum")
         })
     }
 
     /// The step before kops runs again.
-    pub(super) fn step_after(&self) -> String {
+    pub(super) fn step_after(&self) -> Step {
         let Sources { etcd_cluster, expected, .. } = self.sources;
         let unknown: Vec<&Member> = self.unknown().map(|(member, _)| member).collect();
-        let otherwise = if unknown.is_empty() {
-            String::new()
-        } else {
-            format!(
-                ". If you keep {} there, kops makes blank volumes for them, and etcd-manager adds them as new members",
-                join(unknown)
-            )
-        };
-        format!(
-            "Before kops runs again, the cluster's spec must list these members of `{}`: {} (`kops edit cluster`: \
-             `etcdClusters`, `etcdMembers`){otherwise}",
-            etcd_cluster.name,
-            join(expected)
-        )
+        let (name, expected) = (&etcd_cluster.name, join(expected));
+        let step = Step::new(text![
+            "Before kops runs again, the cluster's spec must list these members of `{name}`: {expected} \
+             (`etcdClusters`, `etcdMembers`): ",
+            Shell::kops("edit", &etcd_cluster.cluster, &[]),
+        ]);
+        if unknown.is_empty() {
+            return step;
+        }
+        step.with(format!(
+            "If you keep {} there, kops makes blank volumes for them, and etcd-manager adds them as new members",
+            join(unknown)
+        ))
     }
 
     pub(super) fn warning(&self) -> Warning {
         let Sources { etcd_cluster, expected, .. } = self.sources;
-        let steps: Vec<String> = self.step_before().into_iter().chain([self.step_after()]).collect();
+        let steps = self.step_before().into_iter().chain([self.step_after()]).map(|step| step.whole());
         let message = format!(
-            "{etcd_cluster} goes from the members {} to {}. {}",
+            "{etcd_cluster} goes from the members {} to {}",
             self.lists.iter().map(join).collect::<Vec<_>>().join(" or "),
-            join(expected),
-            steps.join(". ")
+            join(expected)
         );
-        etcd_cluster.warning(WarningType::MembersChanged, message)
+        etcd_cluster.warning(WarningType::MembersChanged, text!["{message}. ", Text::join(steps, ". ")])
     }
 }

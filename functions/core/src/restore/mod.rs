@@ -58,7 +58,6 @@ pub use earlier::{Finished, NextEvents, UnderWay, finished, under_way};
 pub use kops::{Expected, Generation, acceptance};
 pub use list::list;
 pub use new_volume::NewVolume;
-pub use next_steps::{ASK_RESTORE, PLAN_AGAIN, SEND_APPLY, SEND_THEN};
 pub use observed::{DefaultEncryption, Master, Observed, OldEncryption};
 pub use parking::TagChange;
 pub use plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};

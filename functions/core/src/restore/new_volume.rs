@@ -11,6 +11,7 @@ use super::parking::{TagsError, could_be_retired, fits};
 use super::request::{Overrides, RestoreId, RestoreRequest, Settings};
 use super::source::{Source, Sources};
 use super::stages::Mark;
+use crate::contract::advice::{Text, about, field};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::VolumeSettings;
 use crate::contract::warning::{Warning, WarningType};
@@ -21,6 +22,7 @@ use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::{Volume, iops_range, sizes, takes_iops, takes_throughput, throughput_range};
 use crate::raft::verdict::Verified;
 use crate::snapshot::Snapshot;
+use crate::text;
 
 /// A volume to make. It must be exactly the same whenever the same restore makes it for the same member; otherwise EC2
 /// refuses the client token.
@@ -115,13 +117,16 @@ impl NewVolume {
         (request, configured): (&RestoreRequest, &Settings),
         mark: Option<Mark>,
         default: Option<&DefaultEncryption>,
-    ) -> Result<Self, String> {
+    ) -> Result<Self, Text> {
         let lineage = Lineage { etcd_cluster: etcd_cluster.clone(), member: source.membership.member.clone() };
         let name = etcd_cluster.volume_name(lineage.member.as_str());
         if name.chars().count() > tags::MOST_VALUE {
-            return Err(format!(
-                "member: this name is too long for kops. The `Name` of its volume would be longer than {}: {name}",
-                tags::MOST_VALUE
+            return Err(about(
+                "member",
+                format!(
+                    "this name is too long for kops. The `Name` of its volume would be longer than {}: {name}",
+                    tags::MOST_VALUE
+                ),
             ));
         }
         let mut labels = full_tags(source, etcd_cluster);
@@ -192,7 +197,7 @@ pub(super) fn settings(
     snapshot: &Snapshot,
     overrides: &Overrides,
     default: Option<&DefaultEncryption>,
-) -> Result<VolumeSettings, String> {
+) -> Result<VolumeSettings, Text> {
     let (encrypted, kms_key) = observed::of_new_volume(snapshot, overrides.kms_key.as_ref(), default);
     let recorded_type = recorded.map_or(DEFAULT_TYPE, |recorded| recorded.volume_type.as_str());
     let volume_type = overrides.volume_type.as_deref().unwrap_or(recorded_type);
@@ -201,15 +206,15 @@ pub(super) fn settings(
     let is_gp3 = volume_type == "gp3";
     let takes_iops = takes_iops(volume_type);
     if overrides.iops.is_some() && !takes_iops {
-        return Err(format!("iops: a {volume_type} volume takes none; gp3, io1 and io2 do"));
+        return Err(about("iops", format!("a {volume_type} volume takes none; gp3, io1 and io2 do")));
     }
     let takes_throughput = takes_throughput(volume_type);
     if overrides.throughput.is_some() && !takes_throughput {
-        return Err(format!("throughput: a {volume_type} volume takes none; gp3 does"));
+        return Err(about("throughput", format!("a {volume_type} volume takes none; gp3 does")));
     }
     let iops = overrides.iops.or_else(|| recorded_if_same?.iops).or(is_gp3.then_some(GP3_IOPS));
     if takes_iops && iops.is_none() {
-        return Err(format!("iops: is missing, and a {volume_type} volume needs it"));
+        return Err(about("iops", format!("is missing, and a {volume_type} volume needs it")));
     }
     let throughput = overrides.throughput.or_else(|| recorded_if_same?.throughput).or(is_gp3.then_some(GP3_THROUGHPUT));
     let old_size = recorded.map_or(0, |recorded| recorded.size_gib).max(snapshot.size_gib);
@@ -217,10 +222,13 @@ pub(super) fn settings(
     let size_gib = overrides.size.unwrap_or(old_size);
     let is_asked_for = overrides.size.is_some() || volume_type != recorded_type;
     if is_asked_for && !(old_size.max(least)..=most).contains(&size_gib) {
-        return Err(format!(
-            "size: {size_gib} GiB is not accepted. A {volume_type} volume from {} can have {} to {most} GiB",
-            snapshot.id,
-            old_size.max(least)
+        return Err(about(
+            "size",
+            format!(
+                "{size_gib} GiB is not accepted. A {volume_type} volume from {} can have {} to {most} GiB",
+                snapshot.id,
+                old_size.max(least)
+            ),
         ));
     }
     let settings = VolumeSettings {
@@ -237,21 +245,25 @@ pub(super) fn settings(
 }
 
 /// Checks what the request asks for. EC2 has already accepted what was recorded, and may raise its limits.
-fn within_limits(settings: &VolumeSettings, asked: &Overrides) -> Result<(), String> {
+fn within_limits(settings: &VolumeSettings, asked: &Overrides) -> Result<(), Text> {
     let VolumeSettings { volume_type, size_gib, iops: Some(iops), throughput, .. } = settings else { return Ok(()) };
     let accepted = iops_range(volume_type, *size_gib);
     if asked.iops.is_some() && !accepted.contains(iops) {
         let (least, most) = accepted.into_inner();
-        return Err(format!(
-            "iops: {iops} is not accepted. A {volume_type} volume of {size_gib} GiB can have {least} to {most} IOPS"
+        return Err(about(
+            "iops",
+            format!("{iops} is not accepted. A {volume_type} volume of {size_gib} GiB can have {least} to {most} IOPS"),
         ));
     }
     let accepted = throughput_range(*iops);
     match throughput.filter(|_| asked.iops.is_some() || asked.throughput.is_some()) {
-        Some(throughput) if !accepted.contains(&throughput) => Err(format!(
-            "throughput: {throughput} MiB/s is not accepted. A {volume_type} volume with {iops} IOPS can have {} to {} MiB/s",
-            accepted.start(),
-            accepted.end()
+        Some(throughput) if !accepted.contains(&throughput) => Err(about(
+            "throughput",
+            format!(
+                "{throughput} MiB/s is not accepted. A {volume_type} volume with {iops} IOPS can have {} to {} MiB/s",
+                accepted.start(),
+                accepted.end()
+            ),
         )),
         _ => Ok(()),
     }
@@ -276,10 +288,11 @@ pub(super) fn propose<'r>(
         claimants(volumes, &lineage).map(|volume| volume.size_gib).max().unwrap_or_default()
     };
     let size = sources.members.iter().map(living).fold(old.saturating_mul(2), u32::max);
-    let message = format!(
-        "the volume of {full} was full, and etcd would not start from a new one of the same size. So the new volumes get {size} \
-         GiB instead of {old}. You can choose another `size`"
-    );
+    let message = text![
+        "the volume of {full} was full, and etcd would not start from a new one of the same size. So the new volumes \
+         get {size} GiB instead of {old}. You can choose another ",
+        field("size"),
+    ];
     let mut larger = request.clone();
     larger.overrides.size = Some(size);
     (Cow::Owned(larger), Some(sources.etcd_cluster.warning(WarningType::NewVolumeDiffers, message)))

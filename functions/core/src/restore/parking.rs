@@ -4,11 +4,12 @@
 //! `;`. Each tag follows as `<length of the key>:<length of the value>:<key><value>`, with lengths in characters. The
 //! text is cut into values of 256 characters. Because of the lengths, no character needs escaping.
 
-use std::fmt::Display;
 
 use jiff::Timestamp;
 
 use super::request::RestoreId;
+use crate::contract::advice::{Text};
+use crate::text;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::ec2::ids::VolumeId;
 use crate::ec2::slot::Slot;
@@ -45,12 +46,12 @@ pub(super) enum TagsError {
 
 impl TagsError {
     /// Makes a refusal from it.
-    pub(super) fn refusal(self, what: impl Display) -> Refusal {
+    pub(super) fn refusal(self, what: impl Into<Text>) -> Refusal {
         let kind = match self {
             Self::TooManyTags(_) => RefusalKind::TooManyTags,
             Self::Unreadable => RefusalKind::NotOurs,
         };
-        Refusal::new(kind, format!("{what}: {self}"))
+        Refusal::new(kind, text![what, ": {self}"])
     }
 }
 

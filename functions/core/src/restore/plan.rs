@@ -6,6 +6,7 @@ use jiff::SignedDuration;
 
 use super::kops::{Expected, Generation};
 use super::new_volume::NewVolume;
+use super::next_steps::Planned;
 use super::observed::OldEncryption;
 use super::request::RestoreId;
 use crate::contract::error::Refusal;
@@ -55,9 +56,9 @@ pub struct RestorePlan {
     /// What protokube, etcd-manager and kops would do after the restore.
     pub forecast: Acceptance,
     /// The operator's steps before the apply, in order.
-    pub steps_before: Vec<String>,
+    pub(super) steps_before: Vec<Planned>,
     /// The operator's steps after the apply, in order. In a plan, the steps after its last stage.
-    pub steps_after: Vec<String>,
+    pub(super) steps_after: Vec<Planned>,
     /// The event that applies it.
     pub apply: Event,
     /// The event of the next stage, if there is one.

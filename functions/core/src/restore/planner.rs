@@ -19,10 +19,12 @@ use super::stages::{self, Mark, Stages};
 use super::subject::sources;
 use super::warnings::{self, forecast, left_out, not_found};
 use super::{hazards, next_steps};
+use crate::contract::advice::{Remedy, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::Warning;
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
 use crate::ec2::volume::{Volume, VolumeState};
+use crate::text;
 
 /// How long a plan can be applied. An event that stayed in a console must not retire live volumes months later.
 const PLAN_HOLDS: SignedDuration = SignedDuration::from_hours(24);
@@ -62,7 +64,10 @@ pub fn plan(
         return Err(half_done(unpinned, &observed.volumes, request, &sources.etcd_cluster));
     }
     if is_new && !is_later && now.duration_since(request.id.planned()) > PLAN_HOLDS {
-        return Err(Refusal::invalid(format!("id: the plan {} is more than a day old; plan again", request.id)));
+        return Err(Refusal::invalid(about(
+            "id",
+            text![format!("the plan {} is more than a day old; ", request.id), Remedy::plan_again(),],
+        )));
     }
     if let Some(error) = refusals.iter().find(|refusal| refusal.kind == RefusalKind::NotOurs) {
         return Err(error.clone());
@@ -118,8 +123,22 @@ pub fn plan(
         steps_before,
         steps_after,
     };
+    hold_to_what_was_shown(&mut plan, request, sources.supplanted.as_ref(), &observed.volumes);
+    let shown = pins(&plan);
+    plan.apply = pin(plan.apply, &shown);
+    plan.then = then_event(&plan, &shown);
+    Ok(plan)
+}
+
+/// Refuses an apply that would do something else than its plan showed.
+fn hold_to_what_was_shown(
+    plan: &mut RestorePlan,
+    request: &RestoreRequest,
+    supplanted: Option<&String>,
+    volumes: &[Volume],
+) {
     let changed = request.apply.as_ref().filter(|_| plan.refusals.is_empty()).and_then(|apply| {
-        let why = changed(&plan, sources.supplanted.as_ref(), &apply.pins);
+        let why = changed(plan, supplanted, &apply.pins);
         if why.is_none() && apply.pins.digest.is_some() {
             // An undo gives back what the plan showed, not what is listed now.
             plan.retire.clone_from(&apply.pins.retire);
@@ -127,13 +146,9 @@ pub fn plan(
         why
     });
     plan.refusals.extend(changed.map(|why| {
-        let message = format!("something has changed since the plan: {why}; plan again");
-        half_done(Refusal::new(RefusalKind::PlanChanged, message), &observed.volumes, request, &plan.etcd_cluster)
+        let message = text!["something has changed since the plan: {why}; ", Remedy::plan_again(),];
+        half_done(Refusal::new(RefusalKind::PlanChanged, message), volumes, request, &plan.etcd_cluster)
     }));
-    let shown = pins(&plan);
-    plan.apply = pin(plan.apply, &shown);
-    plan.then = then_event(&plan, &shown);
-    Ok(plan)
 }
 
 /// Version 0.1 did not show what an apply would do. Such an apply may only continue a restore that has all its volumes:
@@ -142,7 +157,7 @@ fn unpinned(request: &RestoreRequest, volumes: &[Volume]) -> Result<Option<Refus
     if request.apply.as_ref().is_none_or(|apply| !apply.pins.are_missing) {
         return Ok(None);
     }
-    let refusal = Refusal::invalid(format!("snapshots: is missing; {PLAN_FIRST}"));
+    let refusal = Refusal::invalid(about("snapshots", format!("is missing; {PLAN_FIRST}")));
     match &request.which {
         WhichSnapshots::Point { etcd_cluster, .. }
             if volumes_of_restore(volumes, etcd_cluster, request.id.as_str()).is_empty() =>
@@ -167,8 +182,11 @@ fn half_done(refusal: Refusal, volumes: &[Volume], request: &RestoreRequest, etc
         // Version 0.1 did not show them. An undo without them finds those that EC2 confirms.
         undo.old_volumes = None;
     }
-    let message =
-        format!("{}. But the restore {} has already begun. To undo it, send: {undo}", refusal.message, request.id);
+    let message = text![
+        refusal.message,
+        format!(". But the restore {} has already begun. To undo it, ", request.id),
+        Remedy::send(undo),
+    ];
     Refusal::new(refusal.kind, message)
 }
 

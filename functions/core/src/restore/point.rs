@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use super::request::{Allow, RestoreRequest, WhichPoint};
 use super::source::{RollBack, Source, Sources, join, verify_event};
 use crate::backup::migration::waiting;
+use crate::contract::advice::{Remedy, Text, about, field, valued};
 use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::restore::Mode;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId};
-use crate::ec2::printable;
 use crate::ec2::slot::Slot;
 use crate::ec2::tags::{self, Membership};
 use crate::point::lost::with_data;
@@ -20,6 +21,7 @@ use crate::raft::verdict::{Verdict, Verified};
 use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::snapshot::uncounted::{Existing, Uncounted};
 use crate::snapshot::{OurSnapshot, Snapshot, SnapshotState};
+use crate::text;
 
 pub(super) fn of_point<'a>(
     request: &RestoreRequest,
@@ -69,7 +71,7 @@ pub(super) fn of_point<'a>(
         ));
     }
     if request.zone.is_some() && chosen.len() != 1 && wanted.len() != 1 {
-        let message = "zone: is accepted for one member only; name that member in `members`";
+        let message = about("zone", text!["is accepted for one member only; name that member in ", field("members"),]);
         return Err(Refusal::invalid(message));
     }
     let emptied = if request.empty_others { &expected - wanted } else { BTreeSet::new() };
@@ -98,7 +100,7 @@ pub(super) fn of_point<'a>(
 fn newer_uncounted(etcd_cluster: &EtcdClusterId, sorted: &OwnAndDoubtful, latest: &RecoveryPoint) -> Option<Warning> {
     let Uncounted { told, newest } = Existing::of(sorted).uncounted.remove(etcd_cluster)?;
     let is_newer = newest > latest.snapshots.iter().map(|one| one.started).max();
-    let message = || format!("`latest` is {}, but newer snapshots exist. {told}", latest.slot);
+    let message = || text![format!("`latest` is {}, but newer snapshots exist. ", latest.slot), told,];
     is_newer.then(|| etcd_cluster.warning(WarningType::NewerPointPassedOver, message()))
 }
 
@@ -110,12 +112,16 @@ fn wanted<'m>(
 ) -> Result<&'m BTreeSet<Member>, Refusal> {
     let Some(named) = named else { return Ok(expected) };
     if let Some(stranger) = named.iter().find(|member| !expected.contains(member)) {
-        let message = format!("members: the recovery point has no member `{stranger}`; it has {}", join(expected));
+        let message =
+            about("members", format!("the recovery point has no member `{stranger}`; it has {}", join(expected)));
         return Err(Refusal::invalid(message));
     }
     let quorum = quorum(expected.len());
     if request.empty_others && named.len() < quorum {
-        let message = format!("others: `empty` needs at least a quorum in `members`, {quorum} of {}", join(expected));
+        let message = about(
+            "others",
+            text!["`empty` needs at least a quorum in ", field("members"), format!(", {quorum} of {}", join(expected)),],
+        );
         return Err(Refusal::invalid(message));
     }
     Ok(named)
@@ -173,7 +179,10 @@ fn no_such_point(etcd_cluster: &EtcdClusterId, slot: Slot, points: &[RecoveryPoi
         (Some(newest), Some(oldest)) => format!("there are points from {} to {}", oldest.slot, newest.slot),
         _ => "there are none in this account and region".to_owned(),
     };
-    let message = format!("{etcd_cluster} has no recovery point {slot}; {there}. The mode `list` shows them");
+    let message = text![
+        "{etcd_cluster} has no recovery point {slot}; {there}. To see them, ",
+        Remedy::send(etcd_cluster.event(Mode::List)),
+    ];
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
 }
 
@@ -181,12 +190,15 @@ fn no_such_point(etcd_cluster: &EtcdClusterId, slot: Slot, points: &[RecoveryPoi
 fn contested(point: &RecoveryPoint, member: &Member) -> Refusal {
     let of_member = point.snapshots.iter().filter(|one| one.lineage.member == *member && one.state.is_good());
     let each: Vec<String> = of_member.map(|one| format!("{} of {}", one.id, one.volume.id)).collect();
-    let message = format!(
-        "{}: member {member} has snapshots of several volumes ({}): take another point, or restore the right one by its \
-         `snapshot`",
-        point.slot,
-        each.join(", ")
-    );
+    let message = text![
+        format!(
+            "{}: member {member} has snapshots of several volumes ({}): take another point, or restore the right one \
+             by its ",
+            point.slot,
+            each.join(", ")
+        ),
+        field("snapshot"),
+    ];
     Refusal::new(RefusalKind::IncompleteRecoveryPoint, message)
 }
 
@@ -197,17 +209,23 @@ fn missing(request: &RestoreRequest, point: &RecoveryPoint, member: &Member, is_
         return None;
     }
     let (kind, why) = if has(SnapshotState::Pending) {
-        (RefusalKind::SnapshotNotCompleted, "is still pending: wait, or take an older point")
+        (RefusalKind::SnapshotNotCompleted, text!["is still pending: wait, or take an older point",])
     } else if is_named {
-        (RefusalKind::IncompleteRecoveryPoint, "is missing: take another point")
+        (RefusalKind::IncompleteRecoveryPoint, text!["is missing: take another point",])
     } else {
         (
             RefusalKind::IncompleteRecoveryPoint,
-            "is missing. Take another point; or name the other members in `members`, at least a quorum, with \
-             `\"others\": \"empty\"`, and let this one join empty; or set `allow_partial`",
+            text![
+                "is missing. Take another point; or name the other members in ",
+                field("members"),
+                ", at least a quorum, with ",
+                valued("others", "empty"),
+                ", and let this one join empty; or set ",
+                field("allow_partial"),
+            ],
         )
     };
-    Some(Refusal::new(kind, format!("{}: member {member}'s snapshot {why}", point.slot)))
+    Some(Refusal::new(kind, text![format!("{}: member {member}'s snapshot ", point.slot), why,]))
 }
 
 /// How many of the skipped points are reported with their reasons.
@@ -234,19 +252,22 @@ pub(super) fn latest<'p>(
         match unfit(etcd_cluster, point, needs) {
             None => {
                 warnings.extend(first_few(&passed_over).map(|why| {
-                    let message = format!("`latest` is {}; newer points were skipped: {why}", point.slot);
+                    let message = text![format!("`latest` is {}; newer points were skipped: ", point.slot), why,];
                     etcd_cluster.warning(WarningType::NewerPointPassedOver, message)
                 }));
                 return Ok(point);
             }
-            Some(why) => passed_over.push(format!("{} ({why})", point.slot)),
+            Some(why) => passed_over.push(text![format!("{} (", point.slot), why, ")",]),
         }
     }
     let message = match first_few(&passed_over) {
-        None => format!("{etcd_cluster} has no recovery points in this account and region"),
-        Some(why) => format!(
-            "no recovery point of {etcd_cluster} can be `latest`: {why}. The mode `list` shows them all; name one by its time"
-        ),
+        None => text!["{etcd_cluster} has no recovery points in this account and region",],
+        Some(why) => text![
+            "no recovery point of {etcd_cluster} can be `latest`: ",
+            why,
+            ". You can name one by its time. To see them all, ",
+            Remedy::send(etcd_cluster.event(Mode::List)),
+        ],
     };
     Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
 }
@@ -261,30 +282,29 @@ pub(super) fn unread(points: &[RecoveryPoint], after: Slot) -> Option<Slot> {
 }
 
 /// Why `latest` skips a point.
-fn unfit(etcd_cluster: &EtcdClusterId, point: &RecoveryPoint, needs: Needs) -> Option<String> {
+fn unfit(etcd_cluster: &EtcdClusterId, point: &RecoveryPoint, needs: Needs) -> Option<Text> {
     if point.state() != PointState::Complete {
-        return Some(format!("it is {}", point.state()));
+        return Some(Text::from(format!("it is {}", point.state())));
     }
     if let Some(flaw) = point.flaw() {
-        return Some(flaw.to_string());
+        return Some(flaw.to_string().into());
     }
     if point.is_corrupt() {
-        return Some("it was found corrupt".to_owned());
+        return Some(text!["it was found corrupt",]);
     }
     let unordered = match point.set() {
         _ if !needs.order => None,
-        Set::Contradicts(contradiction) => Some(format!("its members contradict each other: {contradiction}")),
+        Set::Contradicts(contradiction) => Some(text!["its members contradict each other: {contradiction}",]),
         Set::Unknown { why, unread: true } => {
-            let event = verify_event(etcd_cluster, point.slot);
-            Some(format!("{why}; send this to the `verify` function: {event}"))
+            Some(text!["{why}; ", Remedy::send(verify_event(etcd_cluster, point.slot))])
         }
-        Set::Unknown { why, .. } => Some(why),
+        Set::Unknown { why, .. } => Some(why.into()),
         Set::Ordered(_) => None,
     };
     let is_ok = !needs.verified || point.verdict() == Some(Verdict::Ok);
-    unordered.or_else(|| (!is_ok).then(|| "not every member was found `ok`".to_owned()))
+    unordered.or_else(|| (!is_ok).then(|| text!["not every member was found `ok`",]))
 }
 
-fn first_few(passed_over: &[String]) -> Option<String> {
-    (!passed_over.is_empty()).then(|| printable::first_of(passed_over, TOLD, ", "))
+fn first_few(passed_over: &[Text]) -> Option<Text> {
+    (!passed_over.is_empty()).then(|| Text::first_of(passed_over, TOLD, ", "))
 }

@@ -5,8 +5,8 @@ use super::events::{names, undo_of};
 use super::kops::complaints;
 use super::parking::discovery;
 use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
-use super::spec;
 use super::undo_plan::{UndoMember, UndoPlan};
+use crate::contract::advice::Steps;
 use crate::contract::point::SetReport;
 use crate::contract::restore::{Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState};
 use crate::contract::warning::{Warning, WarningType};
@@ -50,20 +50,12 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
 #[must_use]
 pub fn report_applied(plan: &RestorePlan, done: &Done) -> RestoreResult {
     let mut result = report(plan, done, Outcome::Applied, plan.stage);
-    result.next_steps = plan.steps_after.iter().map(|step| with_volumes(step, &done.made)).collect();
+    result.next_steps = plan.steps_after(&done.made);
     let is_last = plan.members.iter().all(|member| member.stage <= plan.stage || member.state == MemberState::Live);
     result.then = plan.then.clone().filter(|_| !is_last);
     count_stages(plan, &mut result);
     result.warnings.extend(not_accepted(&plan.etcd_cluster, done));
     result
-}
-
-/// A step of a plan, with the ids of volumes that did not exist when the plan was made.
-fn with_volumes(step: &str, made: &NewVolumes) -> String {
-    let name = |step: String, (member, volume): (&Member, &VolumeId)| {
-        step.replace(&spec::placeholder(member), volume.as_str())
-    };
-    made.iter().fold(step.to_owned(), name)
 }
 
 pub(super) fn not_accepted(etcd_cluster: &EtcdClusterId, done: &Done) -> Option<Warning> {
@@ -121,7 +113,7 @@ fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, up_to: usize) -> Re
         steps: steps(plan, done, up_to),
         acceptance: done.acceptance.clone(),
         refusals: Vec::new(),
-        next_steps: Vec::new(),
+        next_steps: Steps::default(),
         warnings: plan.warnings.iter().chain(&done.warnings).cloned().collect(),
         apply: None,
         then: None,
@@ -180,7 +172,7 @@ pub fn report_undo(plan: &UndoPlan, done: &Done, interrupted: bool) -> RestoreRe
         steps,
         acceptance: done.acceptance.clone(),
         refusals: Vec::new(),
-        next_steps: if interrupted { Vec::new() } else { plan.steps_after.clone() },
+        next_steps: if interrupted { Steps::default() } else { plan.steps_after.clone() },
         warnings: plan.warnings.iter().cloned().chain(not_accepted(&plan.etcd_cluster, done)).collect(),
         apply: None,
         then: None,

@@ -7,6 +7,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
+use crate::contract::advice::Part;
 use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::scope::{ClusterSet, Scope};
 use crate::ec2::slot::{CLOCKS_DIFFER, Slot};
@@ -233,6 +234,11 @@ impl ForeignSnapshots {
             Self::Account => "account",
             Self::Any => "any",
         }
+    }
+
+    /// The advice to choose it.
+    pub(crate) fn setting(self) -> Part {
+        Part::Setting { name: "FOREIGN_SNAPSHOTS".to_owned(), value: self.word().to_owned() }
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 
+use crate::contract::advice::{Remedy, Text};
 use crate::contract::error::Refusal;
 use crate::contract::restore::{Event, Mode};
 use crate::contract::verify;
@@ -17,6 +18,7 @@ use crate::raft::Agreement;
 use crate::raft::set::{Contradiction, Set};
 use crate::snapshot::marks::unpack;
 use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::text;
 
 /// The source of one member.
 #[derive(Debug)]
@@ -95,36 +97,27 @@ pub(super) fn join<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>)
 }
 
 /// The end of a message. `replace`: the operator allows that live volumes are retired.
-pub(crate) fn ways_out(
-    etcd_cluster: &EtcdClusterId,
-    slot: Slot,
-    contradiction: &Contradiction,
-    replace: bool,
-) -> String {
+pub(crate) fn ways_out(etcd_cluster: &EtcdClusterId, slot: Slot, contradiction: &Contradiction, replace: bool) -> Text {
     let Contradiction { agreement: Agreement { best, quorum }, .. } = contradiction;
     let plan = |members: &[Member]| Event {
-        mode: Some(Mode::Plan),
-        cluster: Some(etcd_cluster.cluster.to_string()),
-        etcd_cluster: Some(etcd_cluster.name.to_string()),
         recovery_point: Some(slot.to_string()),
         members: Some(members.iter().map(ToString::to_string).collect()),
-        ..Event::default()
+        ..etcd_cluster.event(Mode::Plan)
     };
-    let mut ways = vec!["Take another point".to_owned()];
+    let mut ways = vec![Text::from("Take another point")];
     if !quorum.is_empty() {
         let event = Event { others: Some("empty".to_owned()), replace: replace.then_some(true), ..plan(quorum) };
-        ways.push(format!(
-            "or restore the members that agree and let the others join empty, with this event for the `restore` function: {event}"
-        ));
+        ways.push(text!["Or, to restore the members that agree and let the others join empty, ", Remedy::send(event),]);
     }
     if let Some(best) = best {
         let event = Event { cut_over: Some(false), ..plan(std::slice::from_ref(best)) };
-        ways.push(format!(
-            "or make an etcd from {best}'s snapshot alone (docs/restore.md#make-an-etcd-from-one-member), on the \
-             volume that the `restore` function makes with this event: {event}"
-        ));
+        ways.push(text![
+            "Or make an etcd from {best}'s snapshot alone (docs/restore.md#make-an-etcd-from-one-member). For its \
+             volume, ",
+            Remedy::send(event),
+        ]);
     }
-    ways.join("; ")
+    Text::join(ways, ". ")
 }
 
 pub(super) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::Event {

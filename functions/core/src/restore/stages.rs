@@ -5,10 +5,12 @@ use std::fmt;
 
 use super::request::{Allow, Apply, RestoreRequest};
 use super::source::{Sources, join, verify_event, ways_out};
+use crate::contract::advice::{Remedy, about, field};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::Member;
 use crate::raft::set::Set;
+use crate::text;
 
 /// The members of each stage, in the order in which they are tagged. Never empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,24 +66,29 @@ pub(super) fn decide(request: &RestoreRequest, sources: &Sources<'_>) -> Result<
     let Some(apply) = request.apply.as_ref().filter(|_| request.cut_over) else { return Ok(decided) };
     if apply.stages.is_empty() {
         if sources.members.len() > 1 {
-            decided.refusals.push(Refusal::invalid("stages: is missing; plan first"));
+            decided.refusals.push(Refusal::invalid(about("stages", "is missing; plan first")));
         }
         return Ok(decided);
     }
     let named: BTreeSet<&Member> = apply.stages.iter().flatten().collect();
     let restored: BTreeSet<&Member> = sources.members.iter().map(|source| &source.membership.member).collect();
     if named != restored && sources.refusals.is_empty() {
-        let message = format!(
-            "stages: the event names {}, but this restore has the members {}; plan again",
-            join(named),
-            join(restored)
+        let message = about(
+            "stages",
+            text![
+                format!("the plan names {}, but this restore has the members {}; ", join(named), join(restored)),
+                Remedy::plan_again(),
+            ],
         );
         return Err(Refusal::invalid(message));
     }
     if decided.refusals.is_empty() && !decided.stages.is_same(&apply.stages) {
         decided.refusals.push(Refusal::new(
             RefusalKind::PlanChanged,
-            "`verify` has read more since the plan, and the members would now start in another order: plan again",
+            text![
+                "`verify` has read more since the plan, and the members would now start in another order: ",
+                Remedy::plan_again(),
+            ],
         ));
     }
     decided.stages = named_stages(apply);
@@ -100,32 +107,36 @@ fn by_positions(request: &RestoreRequest, sources: &Sources<'_>) -> Decided {
             let ways = sources.slot.map(|slot| ways_out(&sources.etcd_cluster, slot, contradiction, request.replace));
             decided.refusals.push(Refusal::new(
                 RefusalKind::SetContradicts,
-                format!(
+                text![
                     "the snapshots of the members contradict each other: {contradiction}. Together they would not form \
-                     one sound etcd cluster. {}",
-                    ways.unwrap_or_default()
-                ),
+                     one sound etcd cluster. ",
+                    ways.unwrap_or_default(),
+                ],
             ));
         }
         // If the order is known it is used, even if `allow_unordered` is set.
         Set::Ordered(order) => decided.stages = Stages(order.stages.clone()),
         Set::Unknown { .. } if request.allows(Allow::Unordered) => decided.warnings.push(sources.etcd_cluster.warning(
             WarningType::RefusalOverridden,
-            "`allow_unordered`: all members are tagged at once. If one of them starts without entries that another one \
-             knows to be committed, the other one can stay stuck for ever, without an error",
+            text![
+                field("allow_unordered"),
+                ": all members are tagged at once. If one of them starts without entries that another one knows to be \
+                 committed, the other one can stay stuck for ever, without an error",
+            ],
         )),
         Set::Unknown { why, unread } => {
             let slot = sources.slot.filter(|_| *unread);
-            let instead = slot.map_or("Take another point".to_owned(), |slot| {
-                let event = verify_event(&sources.etcd_cluster, slot);
-                format!("Send this to the `verify` function, then plan again: {event}")
+            let instead = slot.map_or("Take another point".into(), |slot| {
+                text!["To have the point read, ", Remedy::send(verify_event(&sources.etcd_cluster, slot))]
             });
             decided.refusals.push(Refusal::new(
                 RefusalKind::PositionUnknown,
-                format!(
-                    "the order in which the members can safely start is not known: {why}. {instead}. Or set \
-                     `allow_unordered` to tag them all at once"
-                ),
+                text![
+                    "the order in which the members can safely start is not known: {why}. Only with ",
+                    field("allow_unordered"),
+                    " are they all tagged at once. ",
+                    instead,
+                ],
             ));
         }
     }

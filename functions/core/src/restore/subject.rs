@@ -7,6 +7,7 @@ use jiff::SignedDuration;
 use super::point::of_point;
 use super::request::{Allow, Described, ForeignSnapshots, NamedSet, RestoreRequest, Settings, WhichSnapshots};
 use super::source::{Source, Sources, join};
+use crate::contract::advice::{Remedy, Text, about, field, switch, valued};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, Zone};
@@ -21,6 +22,7 @@ use crate::raft::{Position, quorum};
 use crate::snapshot::Snapshot;
 use crate::snapshot::marks::Named;
 use crate::snapshot::provenance::{Provenance, provenance};
+use crate::text;
 
 /// The etcd cluster that a request is about. A snapshot's tags name it, or else the event must.
 pub fn subject(
@@ -31,8 +33,7 @@ pub fn subject(
     match &request.which {
         WhichSnapshots::Point { etcd_cluster, .. } => Ok(etcd_cluster.clone()),
         WhichSnapshots::Snapshot(id, described) => {
-            identify(find(id, snapshots)?, described, request.zone.as_ref(), clusters)
-                .map(|(etcd_cluster, _)| etcd_cluster)
+            identify(find(id, snapshots)?, described, zone_of(request), clusters).map(|(etcd_cluster, _)| etcd_cluster)
         }
         WhichSnapshots::Set(set) => Ok(set.etcd_cluster.clone()),
     }
@@ -50,7 +51,7 @@ pub(super) fn sources<'a>(
         WhichSnapshots::Set(set) => of_set(request, snapshots, set, settings)?,
         WhichSnapshots::Snapshot(id, described) => {
             let snapshot = find(id, snapshots)?;
-            let (etcd_cluster, source) = identify(snapshot, described, request.zone.as_ref(), &settings.clusters)?;
+            let (etcd_cluster, source) = identify(snapshot, described, zone_of(request), &settings.clusters)?;
             let (refusals, warnings) = match judge(&etcd_cluster, snapshot, request, settings) {
                 Ok(warning) => (Vec::new(), warning.into_iter().collect()),
                 Err(refusal) => (vec![refusal], Vec::new()),
@@ -100,7 +101,7 @@ pub(super) fn sources<'a>(
 
 pub(super) fn find<'a>(id: &SnapshotId, snapshots: &'a [Snapshot]) -> Result<&'a Snapshot, Refusal> {
     snapshots.iter().find(|snapshot| snapshot.id == *id).ok_or_else(|| {
-        let message = format!("snapshot: there is no {id} that this account may see in this region");
+        let message = about("snapshot", format!("there is no {id} that this account may see in this region"));
         Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
     })
 }
@@ -113,13 +114,23 @@ fn unusable(source: &Source<'_>, request: &RestoreRequest) -> Option<Refusal> {
     let verified = tags.get(tags::VERIFIED).filter(|value| verdict::read(value) == Some(Verdict::Corrupt));
     verified.filter(|_| !request.allows(Allow::Corrupt)).map(|verdict| {
         let instead = match request.which {
-            WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_) => "Take another snapshot",
+            WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_) => "Take another snapshot".into(),
             WhichSnapshots::Point { .. } => {
-                "Take another point; or name the other members in `members`, at least a quorum, with `\"others\": \
-                 \"empty\"`, and let this one join empty"
+                text![
+                    "Take another point; or name the other members in ",
+                    field("members"),
+                    ", at least a quorum, with ",
+                    valued("others", "empty"),
+                    ", and let this one join empty",
+                ]
             }
         };
-        let message = format!("{id} was found {}. {instead}; or set `allow_corrupt`", printable::sentence(verdict));
+        let message = text![
+            format!("{id} was found {}. ", printable::sentence(verdict)),
+            instead,
+            "; or set ",
+            field("allow_corrupt"),
+        ];
         Refusal::new(RefusalKind::CorruptSnapshot, message)
     })
 }
@@ -150,9 +161,11 @@ pub(super) fn of_set<'a>(
     let (mut members, mut refusals, mut warnings) = (Vec::new(), Vec::new(), Vec::new());
     for (member, id) in named {
         let snapshot = find(id, snapshots)?;
-        let (_, source) = identify(snapshot, &described, zones.get(member), &settings.clusters)?;
+        let zone = (zones.get(member), text!["the zone of each member, in ", field("zones")]);
+        let (_, source) = identify(snapshot, &described, zone, &settings.clusters)?;
         if source.membership.member != *member {
-            let message = format!("snapshots: {id} is of member {}, not of {member}", source.membership.member);
+            let message =
+                about("snapshots", format!("{id} is of member {}, not of {member}", source.membership.member));
             return Err(Refusal::invalid(message));
         }
         match judge(etcd_cluster, snapshot, request, settings) {
@@ -164,8 +177,14 @@ pub(super) fn of_set<'a>(
     let expected: BTreeSet<Member> = members.iter().flat_map(|source| source.membership.members.clone()).collect();
     let quorum = quorum(expected.len());
     if request.empty_others && members.len() < quorum {
-        let message =
-            format!("others: `empty` needs at least a quorum in `snapshots`, {quorum} of {}", join(&expected));
+        let message = about(
+            "others",
+            text![
+                "`empty` needs at least a quorum in ",
+                field("snapshots"),
+                format!(", {quorum} of {}", join(&expected)),
+            ],
+        );
         return Err(Refusal::invalid(message));
     }
     let positions = members.iter().map(|source| (&source.membership.member, position(source.snapshot)));
@@ -197,16 +216,24 @@ fn position(snapshot: &Snapshot) -> Result<Position, PositionUnknown> {
     found.and_then(|found| found.position).ok_or_else(|| PositionUnknown::Unread(snapshot.id.clone()))
 }
 
+/// The zone that the request names for a single snapshot, and how it could name one.
+fn zone_of(request: &RestoreRequest) -> (Option<&Zone>, Text) {
+    (request.zone.as_ref(), field("zone").into())
+}
+
 /// The member that a snapshot belongs to. The event must provide what the tags lack.
 pub(super) fn identify<'a>(
     snapshot: &'a Snapshot,
     described: &Described,
-    zone: Option<&Zone>,
+    (zone, how_to_name_zone): (Option<&Zone>, Text),
     clusters: &ClusterSet,
 ) -> Result<(EtcdClusterId, Source<'a>), Refusal> {
     let tagged = Named::by(&snapshot.tags).ok_or_else(|| {
         let prefix = tags::ETCD_PREFIX;
-        Refusal::invalid(format!("snapshot: {} has several tags `{prefix}<name>`; remove all but one", snapshot.id))
+        Refusal::invalid(about(
+            "snapshot",
+            format!("{} has several tags `{prefix}<name>`; remove all but one", snapshot.id),
+        ))
     })?;
     let cluster = tagged.cluster.and_then(|name| Cluster::parse(name).ok());
     let etcd_cluster = tagged.etcd_cluster.and_then(|name| EtcdCluster::parse(name).ok());
@@ -221,17 +248,14 @@ pub(super) fn identify<'a>(
         (&cluster, &etcd_cluster, &membership, &zone)
     else {
         let missing = [
-            ("`cluster`", cluster.is_none()),
-            ("`etcd_cluster`", etcd_cluster.is_none()),
-            ("`member` (`<member>/<all members>`, e.g. `a/a,b,c`)", membership.is_none()),
-            ("`zone`", zone.is_none()),
+            (field("cluster").into(), cluster.is_none()),
+            (field("etcd_cluster").into(), etcd_cluster.is_none()),
+            (text![field("member"), " (`<member>/<all members>`, e.g. `a/a,b,c`)"], membership.is_none()),
+            (how_to_name_zone, zone.is_none()),
         ];
-        let missing: Vec<&str> = missing.into_iter().filter(|(_, missing)| *missing).map(|(field, _)| field).collect();
-        let message = format!(
-            "the tags of {} lack something that a restore needs. Add to the event: {}",
-            snapshot.id,
-            missing.join(", ")
-        );
+        let missing = missing.into_iter().filter(|(_, missing)| *missing).map(|(field, _)| field);
+        let id = &snapshot.id;
+        let message = text!["the tags of {id} lack something that a restore needs. Add ", Text::join(missing, ", ")];
         return Err(Refusal::new(RefusalKind::NotOurs, message));
     };
     clusters.named(cluster.as_str()).map_err(Refusal::invalid)?;
@@ -254,12 +278,15 @@ fn agreed<T: PartialEq + ToString>(field: &str, tagged: Option<T>, given: Option
                 ". A volume cannot be restored for a cluster with another name. Its database can: \
                  docs/restore.md#the-cluster-has-a-new-name"
             } else {
-                "; omit the field"
+                "; omit it"
             };
-            Err(Refusal::invalid(format!(
-                "{field}: `{}` contradicts the snapshot's tags, which say `{}`{instead}",
-                given.to_string(),
-                tagged.to_string()
+            Err(Refusal::invalid(about(
+                field,
+                format!(
+                    "`{}` contradicts the snapshot's tags, which say `{}`{instead}",
+                    given.to_string(),
+                    tagged.to_string()
+                ),
             )))
         }
         (tagged, given) => Ok(tagged.or(given)),
@@ -274,7 +301,7 @@ pub(super) fn judge(
     settings: &Settings,
 ) -> Result<Option<Warning>, Refusal> {
     let Snapshot { id, owner, .. } = snapshot;
-    let refused = |message: String| Err(Refusal::new(RefusalKind::Foreign, message));
+    let refused = |message: Text| Err(Refusal::new(RefusalKind::Foreign, message));
     let what = match provenance(snapshot) {
         Provenance::Ours(_) => return Ok(None),
         Provenance::Copy => {
@@ -285,12 +312,16 @@ pub(super) fn judge(
             let needed = if snapshot.is_of_account { ForeignSnapshots::Account } else { ForeignSnapshots::Any };
             let whose = if snapshot.is_of_account { "this account" } else { "another account" };
             if settings.foreign < needed {
-                return refused(format!(
-                    "this tool did not take {id}, which belongs to {whose}, {owner}. FOREIGN_SNAPSHOTS is `{}`. To \
-                     restore the snapshot, set the stack's parameter ForeignSnapshots to `{}`, and plan again with `allow_foreign`",
-                    settings.foreign.word(),
-                    needed.word()
-                ));
+                return refused(text![
+                    format!(
+                        "this tool did not take {id}, which belongs to {whose}, {owner}. FOREIGN_SNAPSHOTS is `{}`. To \
+                         restore the snapshot, ",
+                        settings.foreign.word()
+                    ),
+                    needed.setting(),
+                    ", and ",
+                    Remedy::PlanAgain(switch("allow_foreign")),
+                ]);
             }
             format!("this tool did not take {id}, which belongs to {whose}, {owner}")
         }
@@ -299,16 +330,19 @@ pub(super) fn judge(
     let lacks =
         [tags::RECOVERY_POINT, tags::SNAPSHOT_CLUSTER].into_iter().find(|key| !snapshot.tags.contains_key(*key));
     if let Some(key) = lacks.filter(|_| settings.foreign == ForeignSnapshots::Off) {
-        return refused(format!(
-            "{what}. It lacks the tag `{key}`, and FOREIGN_SNAPSHOTS is `off`. To restore the snapshot, set the stack's \
-             parameter ForeignSnapshots to `account`, and plan again with `allow_foreign`"
-        ));
+        return refused(text![
+            "{what}. It lacks the tag `{key}`, and FOREIGN_SNAPSHOTS is `off`. To restore the snapshot, ",
+            ForeignSnapshots::Account.setting(),
+            ", and ",
+            Remedy::PlanAgain(switch("allow_foreign")),
+        ]);
     }
     if request.allows(Allow::Foreign) {
-        let message = format!("allowed by `allow_foreign`: {what}");
+        let message = text!["allowed by ", field("allow_foreign"), ": {what}",];
         return Ok(Some(etcd_cluster.warning(WarningType::RefusalOverridden, message)));
     }
-    refused(format!(
-        "{what}. Its author decides what the restored cluster contains. Set `allow_foreign` if you trust them"
-    ))
+    refused(text![
+        "{what}. Its author decides what the restored cluster contains. If you trust them, ",
+        Remedy::PlanAgain(switch("allow_foreign")),
+    ])
 }

@@ -14,6 +14,7 @@ use super::parking::{self, TagsError, fits, is_retired, originals};
 use super::request::UndoRequest;
 use super::source::join;
 use super::undo_plan::{UndoMember, UndoPlan};
+use crate::contract::advice::{Remedy, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
@@ -21,6 +22,7 @@ use crate::ec2::printable;
 use crate::ec2::slot::Slot;
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::Volume;
+use crate::text;
 
 /// Decides an undo.
 pub fn plan_undo(observed: &Observed, request: &UndoRequest) -> Result<UndoPlan, Vec<Refusal>> {
@@ -88,7 +90,7 @@ pub fn plan_undo(observed: &Observed, request: &UndoRequest) -> Result<UndoPlan,
         return Err(refusals);
     }
     warnings.extend(hazards(&request.etcd_cluster, &members));
-    let steps_after = next_steps::of_undo(observed, &members);
+    let steps_after = next_steps::of_undo(observed, &request.etcd_cluster.cluster, &members);
     Ok(UndoPlan {
         etcd_cluster: request.etcd_cluster.clone(),
         members,
@@ -104,8 +106,8 @@ fn hazards(etcd_cluster: &EtcdClusterId, members: &[UndoMember]) -> Vec<Warning>
     let several = members.iter().filter(|member| member.old.len() > 1).map(|member| {
         let old = join(member.old.iter().map(|(id, _)| id));
         let message = format!(
-            "{old} all had the tags of {} before the restore, and have them again. A master may pick any of them: \
-             remove the etcd tag from all but one",
+            "{old} all had the tags of {} before the restore, and have them again. A control-plane node may pick any \
+             of them: remove the etcd tag from all but one",
             member.lineage
         );
         member.lineage.warning(WarningType::VolumeTagsUnclear, message)
@@ -156,12 +158,15 @@ fn joined_since(volumes: &[Volume], etcd_cluster: &EtcdClusterId, members: &[Und
             && retired.is_some_and(|at| volume.created >= at.time())
     };
     let refusal = |(volume, name): (&Volume, &str)| {
-        let message = format!(
-            "{} of member {} was made after the restore, and the old volumes do not know this member. Stop its master, \
-             remove the volume's etcd tag and its `Name`, and send the undo again",
-            volume.id,
-            printable::value(name)
-        );
+        let message = text![
+            format!(
+                "{} of member {} was made after the restore, and the old volumes do not know this member. Stop its \
+                 control-plane node, remove the volume's etcd tag and its `Name`, and ",
+                volume.id,
+                printable::value(name)
+            ),
+            Remedy::again(),
+        ];
         Refusal::new(RefusalKind::MemberClaimed, message)
     };
     live(volumes, etcd_cluster).filter(has_joined).map(refusal).collect()
@@ -181,7 +186,7 @@ fn undo_member(
     lineage: Lineage,
     (new, old): (&VolumeId, &BTreeSet<VolumeId>),
 ) -> Result<(UndoMember, Vec<UndoMember>), Refusal> {
-    let not_ours = |why: String| Err(Refusal::new(RefusalKind::NotOurs, format!("volumes: {new} {why}")));
+    let not_ours = |why: String| Err(Refusal::new(RefusalKind::NotOurs, about("volumes", format!("{new} {why}"))));
     let volume = volumes.iter().find(|volume| volume.id == *new && !volume.is_leaving());
     let replaced = volumes
         .iter()
@@ -225,7 +230,7 @@ fn undo_member(
                 Some(other) => emptied.entry(other).or_default().push(old),
                 None => return not_ours(format!("replaced {}, which was not of {lineage}", old.id)),
             },
-            None => return Err(TagsError::Unreadable.refusal(format!("volumes: {}", old.id))),
+            None => return Err(TagsError::Unreadable.refusal(about("volumes", old.id.to_string()))),
         }
     }
     let old = |old: Vec<&Volume>| old.into_iter().map(|old| (old.id.clone(), old.zone.clone())).collect();
@@ -296,12 +301,18 @@ pub(super) fn left_without(volumes: &[Volume], member: &UndoMember) -> Option<Re
     let was_of = |volume: &&Volume| originals(&volume.tags).is_some_and(|was| claims(&was, &member.lineage));
     let mut unnamed = volumes.iter().filter(|volume| replaced_by(volume).is_some_and(|by| by == new.as_str()));
     let unnamed = unnamed.find(was_of)?;
-    Some(Refusal::invalid(format!(
-        "old_volumes: {} would be left without a volume. {} has the marks of the volume that {new} replaced. If it is \
-         that volume, name it; if not, remove its tag `{}`. Then send the undo again",
-        member.lineage,
-        unnamed.id,
-        tags::REPLACED_BY
+    Some(Refusal::invalid(about(
+        "old_volumes",
+        text![
+            format!(
+                "{} would be left without a volume. {} has the marks of the volume that {new} replaced. If it is that \
+                 volume, name it; if not, remove its tag `{}`. Then ",
+                member.lineage,
+                unnamed.id,
+                tags::REPLACED_BY
+            ),
+            Remedy::again(),
+        ],
     )))
 }
 
@@ -314,11 +325,16 @@ pub(super) fn old_one_gone(volumes: &[Volume], request: &UndoRequest, members: &
     let without = members.iter().filter(|member| member.old.is_empty()).find(has_only_the_new)?;
     let is_there = |id: &VolumeId| volumes.iter().any(|volume| volume.id == *id && !volume.is_leaving());
     let gone = request.old_volumes.iter().flatten().find(|id| !is_there(id))?;
-    Some(Refusal::invalid(format!(
-        "old_volumes: {gone} is gone, or has lost its tags. So {} would be left without a volume, and kops would make a \
-         blank one. Keep the restored volumes; or, if you want that, remove {gone} from `old_volumes`, and send the undo \
-         again",
-        without.lineage
+    Some(Refusal::invalid(about(
+        "old_volumes",
+        text![
+            format!(
+                "{gone} is gone, or has lost its tags. So {} would be left without a volume, and kops would make a \
+                 blank one. Keep the restored volumes; or, if you want that, remove {gone} from `old_volumes`, and ",
+                without.lineage
+            ),
+            Remedy::again(),
+        ],
     )))
 }
 
@@ -332,9 +348,12 @@ pub(super) fn is_proven(observed: &Observed, old: &Volume) -> bool {
 
 pub(super) fn old_ones_missing(observed: &Observed, request: &UndoRequest) -> Refusal {
     let made = request.volumes.iter().map(|(member, volume)| (member.to_string(), volume.to_string())).collect();
-    Refusal::invalid(format!(
-        "old_volumes: is missing. Name the volumes that the restore retired: the `undo` of its answer lists them. \
-         The volumes' tags suggest this event, but everybody who may tag volumes can forge them, so check it first: {}",
-        undo_event(&request.etcd_cluster, &made, &observed.volumes)
+    Refusal::invalid(about(
+        "old_volumes",
+        text![
+            "is missing. Name the volumes that the restore retired: the `undo` that its apply returned lists them. \
+             Everybody who may tag volumes can forge their tags, so check what these suggest. If it is right, ",
+            Remedy::send(undo_event(&request.etcd_cluster, &made, &observed.volumes)),
+        ],
     ))
 }

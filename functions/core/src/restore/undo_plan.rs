@@ -8,11 +8,13 @@ use super::kops::{Expected, claimants, claims};
 use super::parking::{self, TagChange, is_retired, originals};
 use super::progress::rivals;
 use super::source::join;
+use crate::contract::advice::{Remedy, Steps, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::Warning;
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::Volume;
+use crate::text;
 
 /// Everything that an undo does.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,7 +30,7 @@ pub struct UndoPlan {
     /// What the operator should know.
     pub warnings: Vec<Warning>,
     /// What the operator does, in order, once it is undone.
-    pub steps_after: Vec<String>,
+    pub steps_after: Steps,
 }
 
 /// The undo of one member.
@@ -52,11 +54,14 @@ impl UndoMember {
         let is_taken = |volume: &&Volume| self.new.as_ref() == Some(&volume.id) && volume.is_attached();
         let volume = volumes.iter().find(is_taken)?;
         let instances = join(&volume.attached_to);
-        let message = format!(
-            "{} is `{}` ({instances}): set its master's Auto Scaling group to 0, wait until it is `available`, and send the \
-             undo again",
-            volume.id, volume.state
-        );
+        let message = text![
+            format!(
+                "{} is `{}` ({instances}): set its control-plane node's Auto Scaling group to 0, wait until it is \
+                 `available`, and ",
+                volume.id, volume.state
+            ),
+            Remedy::again(),
+        ];
         Some(Refusal::new(RefusalKind::VolumeAttached, message))
     }
 
@@ -95,11 +100,11 @@ impl UndoMember {
 impl UndoPlan {
     /// The tag changes that retire the restored volumes, each with its member. All of them are retired before any old
     /// volume gets its tags back. An error if one cannot be retired now.
-    pub fn retirements(&self, volumes: &[Volume], now: Timestamp) -> Result<Vec<(Member, TagChange)>, String> {
+    pub fn retirements(&self, volumes: &[Volume], now: Timestamp) -> Result<Vec<(Member, TagChange)>, Text> {
         let retirement = |member: &UndoMember| {
             let volume = volumes.iter().find(|volume| Some(&volume.id) == member.new.as_ref())?;
             let retirement = parking::retire(volume, None, None, now);
-            let retirement = retirement.map_err(|unfit| format!("{}: {unfit}", volume.id));
+            let retirement = retirement.map_err(|unfit| format!("{}: {unfit}", volume.id).into());
             Some(retirement.map(|change| (member.lineage.member.clone(), change)))
         };
         self.members.iter().filter(|member| member.retire).filter_map(retirement).collect()
@@ -107,7 +112,7 @@ impl UndoPlan {
 
     /// Why the restored volumes must keep their tags: a master has attached one since the undo was planned.
     #[must_use]
-    pub fn attached_meanwhile(&self, volumes: &[Volume]) -> Option<String> {
+    pub fn attached_meanwhile(&self, volumes: &[Volume]) -> Option<Text> {
         self.members.iter().find_map(|member| member.attached(volumes)).map(|refusal| refusal.message)
     }
 
@@ -135,12 +140,12 @@ impl UndoPlan {
 
     /// The tag changes that give the old volumes their tags back, each with its member. An error if another volume
     /// belongs to the member by now.
-    pub fn give_backs(&self, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, String> {
+    pub fn give_backs(&self, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, Text> {
         let mut give_backs = Vec::new();
         for member in &self.members {
             let lineage = &member.lineage;
             if let Some(new) = claimants(volumes, lineage).find(|volume| Some(&volume.id) == member.new.as_ref()) {
-                return Err(format!("EC2 still shows tags of {} that were removed", new.id));
+                return Err(Text::from(format!("EC2 still shows tags of {} that were removed", new.id)));
             }
             if let Some(rival) = member.rival(volumes) {
                 return Err(rival.message);

@@ -5,18 +5,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::check::NewVolumes;
-use super::kops::acceptance;
+use super::kops::{acceptance, complaints};
 use super::observed::comparable;
 use super::parking::{self, TagChange, placeholder};
 use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
 use super::request::{Overrides, RestoreRequest};
 use super::source::{Source, Sources, join};
+use crate::contract::advice::{Remedy, Text, field, fields, valued};
 use crate::contract::restore::{Acceptance, Event};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
 use crate::ec2::printable;
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::{Volume, VolumeState};
+use crate::text;
 
 /// Applies the programs' filters to the volumes as they would be after the restore.
 pub(super) fn forecast(
@@ -41,12 +43,17 @@ pub(super) fn forecast(
 /// The warning that the masters or kops would not find the right volumes, if so.
 pub(super) fn not_found(etcd_cluster: &EtcdClusterId, forecast: &Acceptance) -> Option<Warning> {
     let starts_etcd = [&forecast.protokube, &forecast.etcd_manager].iter().all(|said| *said == Acceptance::OK);
+    let why = complaints(forecast);
     let message = if starts_etcd {
-        "after this restore, `kops update cluster` would stop with an error, or change the volumes. `acceptance` says why: \
-         correct that before you run it"
+        format!(
+            "after this restore, `kops update cluster` would stop with an error, or change the volumes. Correct \
+                 that before you run it: {why}"
+        )
     } else {
-        "after this restore, the masters would not find the right volumes. `acceptance` says why: correct that before they \
-         start"
+        format!(
+            "after this restore, the control-plane nodes would not find the right volumes. Correct that before \
+                 they start: {why}"
+        )
     };
     (!forecast.is_ok()).then(|| etcd_cluster.warning(WarningType::VolumesNotAccepted, message))
 }
@@ -117,8 +124,7 @@ impl RestorePlan {
 /// What the operator should know about the encryption of the new volumes.
 pub(super) fn of_encryption(members: &[MemberPlan], sources: &Sources<'_>, request: &RestoreRequest) -> Vec<Warning> {
     let mut warnings = Vec::new();
-    let mut warn =
-        |message: String| warnings.push(sources.etcd_cluster.warning(WarningType::NewVolumeDiffers, message));
+    let mut warn = |message: Text| warnings.push(sources.etcd_cluster.warning(WarningType::NewVolumeDiffers, message));
     let names = |differs: &dyn Fn(&MemberPlan, &Source<'_>) -> bool| {
         let pairs = members.iter().filter_map(|member| {
             let source = sources.members.iter().find(|source| source.membership.member == member.lineage.member)?;
@@ -130,22 +136,28 @@ pub(super) fn of_encryption(members: &[MemberPlan], sources: &Sources<'_>, reque
     let is_new_to_kops =
         |member: &MemberPlan, _: &Source<'_>| member.new.settings.encrypted && was_encrypted(member) == Some(false);
     if let Some(names) = names(&is_new_to_kops) {
-        let why = if request.overrides.kms_key.is_some() { "as `kms_key` asks" } else { "as EBS does here by default" };
-        warn(format!(
-            "the new volumes of {names} are encrypted, {why}, but the old ones were not. `kops update cluster` would \
-             stop with `Field cannot be changed: Encrypted`, and Terraform would replace the restored volume by a \
-             blank one. Before the apply, set `encryptedVolume: true` for these members in the cluster's spec (`kops \
-             edit cluster`)"
-        ));
+        let why = if request.overrides.kms_key.is_some() {
+            text!["as ", field("kms_key"), " asks",]
+        } else {
+            "as EBS does here by default".into()
+        };
+        warn(text![
+            "the new volumes of {names} are encrypted, ",
+            why,
+            ", but the old ones were not. `kops update cluster` would stop with `Field cannot be changed: Encrypted`, \
+             and Terraform would replace the restored volume by a blank one. Before the apply, set `encryptedVolume: \
+             true` for these members in the cluster's spec (`kops edit cluster`)",
+        ]);
     }
     let is_lost =
         |member: &MemberPlan, _: &Source<'_>| !member.new.settings.encrypted && was_encrypted(member) == Some(true);
     if let Some(names) = names(&is_lost) {
-        warn(format!(
+        warn(text![
             "the new volumes of {names} are not encrypted, but those of the etcd cluster are. `kops update cluster` \
-             would stop with `Field cannot be changed: Encrypted`. Plan again with `\"kms_key\": \"alias/aws/ebs\"`, \
-             or a key of yours"
-        ));
+             would stop with `Field cannot be changed: Encrypted`. ",
+            Remedy::PlanAgain(valued("kms_key", "alias/aws/ebs")),
+            ", or a key of yours",
+        ]);
     }
     let has_new_key = |member: &MemberPlan, _: &Source<'_>| {
         let before = member.encryption.as_ref().and_then(|old| old.key.as_ref());
@@ -154,20 +166,22 @@ pub(super) fn of_encryption(members: &[MemberPlan], sources: &Sources<'_>, reque
         before.zip(now).is_some_and(|(before, now)| !before.ends_with(now.as_str()))
     };
     if let Some(names) = names(&has_new_key) {
-        warn(format!(
+        warn(text![
             "the new volumes of {names} are encrypted with another key than the old ones. kops cannot change a \
              volume's key: if the cluster's spec has `kmsKeyId` for these members, set it to the new key before the \
-             apply (`kops edit cluster`)"
-        ));
+             apply (`kops edit cluster`)",
+        ]);
     }
     let has_anothers_key = |member: &MemberPlan, source: &Source<'_>| {
         !source.snapshot.is_of_account && source.snapshot.encrypted && member.new.kms_key.is_none()
     };
     if let Some(names) = names(&has_anothers_key) {
-        warn(format!(
+        warn(text![
             "the snapshots of {names} belong to another account and are encrypted with its key. EC2 encrypts the new \
-             volumes with this account's default key for EBS, unless `kms_key` names another"
-        ));
+             volumes with this account's default key for EBS, unless ",
+            field("kms_key"),
+            " names another",
+        ]);
     }
     warnings
 }
@@ -192,7 +206,7 @@ pub(super) fn of_differences(request: &RestoreRequest, sources: &Sources<'_>) ->
         warnings.extend(unreadable.map(|found| {
             let message = format!(
                 "the tag `{}` of {} cannot be read: `{}`. So the new volume gets the type, IOPS and throughput that \
-                 kops gives by default, unless the event says otherwise",
+                 kops gives by default, unless you name others",
                 tags::VOLUME,
                 source.snapshot.id,
                 printable::value(found)
@@ -220,7 +234,7 @@ pub(super) fn of_differences(request: &RestoreRequest, sources: &Sources<'_>) ->
 pub(super) fn since_the_backup(members: &[MemberPlan], volumes: &[Volume], request: &RestoreRequest) -> Vec<Warning> {
     let Overrides { volume_type, size, iops, throughput, .. } = &request.overrides;
     let is_same_type = volume_type.is_none();
-    let mut changed: BTreeMap<(String, String, String), Vec<&MemberPlan>> = BTreeMap::new();
+    let mut changed: BTreeMap<(String, String, Text), Vec<&MemberPlan>> = BTreeMap::new();
     for member in members {
         let Some(old) = volumes.iter().find(|volume| member.old.contains(&volume.id)) else { continue };
         let (old, new) = (old.recorded(), &member.new.settings);
@@ -236,16 +250,19 @@ pub(super) fn since_the_backup(members: &[MemberPlan], volumes: &[Volume], reque
             ..Event::default()
         };
         if keeps != Event::default() {
-            changed.entry((was, will_be, keeps.to_string())).or_default().push(member);
+            changed.entry((was, will_be, Remedy::PlanAgain(fields(&keeps)).into())).or_default().push(member);
         }
     }
-    let warning = |((was, will_be, keeps), members): ((String, String, String), Vec<&MemberPlan>)| {
+    let warning = |((was, will_be, keeps), members): ((String, String, Text), Vec<&MemberPlan>)| {
         let names: Vec<&Member> = members.iter().map(|member| &member.lineage.member).collect();
-        let message = format!(
-            "the settings of the volumes have changed since the backup (members {}): they are {was}, and the new volumes will \
-             be {will_be}, as then. To keep today's settings, plan again with {keeps}",
-            join(names)
-        );
+        let message = text![
+            format!(
+                "the settings of the volumes have changed since the backup (members {}): they are {was}, and the new \
+                 volumes will be {will_be}, as then. To keep today's settings, ",
+                join(names)
+            ),
+            keeps,
+        ];
         Some(members.first()?.lineage.etcd_cluster.warning(WarningType::NewVolumeDiffers, message))
     };
     changed.into_iter().filter_map(warning).collect()

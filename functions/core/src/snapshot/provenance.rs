@@ -66,7 +66,7 @@ pub struct Doubtful {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Doubt {
     /// It has a tag that gives a cluster's masters rights over it.
-    #[error("it has one of kops' own tags, which lets the cluster's masters change and delete it")]
+    #[error("it has one of kops' own tags, which lets the cluster's control-plane nodes change and delete it")]
     KopsTag,
     /// A mark is missing or cannot be read.
     #[error("{0}")]

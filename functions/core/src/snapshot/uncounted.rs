@@ -8,16 +8,18 @@ use std::{fmt, iter};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::backup::migration;
+use crate::contract::advice::{Remedy, Shell, Text, Tool, valued};
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId};
-use crate::ec2::printable;
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::tags;
+use crate::ec2::scope::Scope;
+use crate::ec2::{mistyped, tags};
+use crate::restore::ForeignSnapshots;
 use crate::snapshot::Snapshot;
 use crate::snapshot::marks::etcd_cluster_digest;
 use crate::snapshot::own_and_doubtful::{Other, OwnAndDoubtful};
 use crate::snapshot::provenance::{Doubt, Doubtful};
+use crate::text;
 
 /// How far apart other tools take the snapshots of one backup.
 const SAME_MOMENT: SignedDuration = SignedDuration::from_hours(1);
@@ -28,7 +30,7 @@ const MOST_NAMED: usize = 10;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Uncounted {
     /// How many there are, why they do not count, and what to do about them.
-    pub told: String,
+    pub told: Text,
     /// When the newest was taken of a volume in this region. A copy may be of a volume in another one.
     pub newest: Option<Timestamp>,
 }
@@ -98,7 +100,7 @@ impl Existing {
 
     /// What there is of an etcd cluster that lacks the requested recovery point.
     #[must_use]
-    pub fn instead(&self, etcd_cluster: &EtcdClusterId) -> Option<String> {
+    pub fn instead(&self, etcd_cluster: &EtcdClusterId) -> Option<Text> {
         let told = self.uncounted.get(etcd_cluster).map(|uncounted| uncounted.told.clone());
         told.or_else(|| self.alike(&Scope::from(etcd_cluster)))
     }
@@ -107,9 +109,8 @@ impl Existing {
     /// nothing. `found` has the etcd clusters with recovery points.
     #[must_use]
     pub fn warnings(&self, scope: &Scope, found: &BTreeSet<&EtcdClusterId>) -> Vec<Warning> {
-        let message = |what: &dyn fmt::Display, instead: Option<String>| {
-            let instead = instead.map(|instead| format!(". {instead}")).unwrap_or_default();
-            format!("{what} has no recovery points in this account and region{instead}")
+        let message = |what: &dyn fmt::Display, instead: Option<Text>| {
+            text!["{what} has no recovery points in this account and region"].and(instead)
         };
         let uncounted = self.uncounted.keys().filter(|one| scope.contains(one));
         let missing = scope.missing(&uncounted.clone().chain(found.iter().copied()).collect());
@@ -119,49 +120,20 @@ impl Existing {
         uncounted.chain(missing).collect()
     }
 
-    /// The names that differ from those of a scope only in how they are written: in capital letters, in a dot at the
-    /// end, or in the `etcd-` that kops puts before an etcd cluster's name in the `Name` of its volumes.
+    /// The advice to name what exists, if a scope may have mistyped it.
     #[must_use]
-    pub fn alike(&self, scope: &Scope) -> Option<String> {
-        let is_alike = |one: &&EtcdClusterId| {
-            let is_cluster = match &scope.clusters {
-                ClusterSet::All => true,
-                ClusterSet::Named(names) => {
-                    names.iter().any(|name| plain(name.as_str()) == plain(one.cluster.as_str()))
-                }
-            };
-            let is_name = |name| plain(name).trim_start_matches("etcd-") == plain(one.name.as_str());
-            is_cluster && scope.etcd_cluster.as_ref().is_none_or(|name| is_name(name.as_str())) && !scope.contains(one)
-        };
-        let fields = |one: &EtcdClusterId| {
-            let is_named = matches!(scope.clusters, ClusterSet::Named(_));
-            let cluster = is_named.then(|| format!("\"cluster\": \"{}\"", one.cluster));
-            let etcd_cluster = scope.etcd_cluster.as_ref().map(|_| format!("\"etcd_cluster\": \"{}\"", one.name));
-            format!("`{}`", cluster.into_iter().chain(etcd_cluster).collect::<Vec<_>>().join(", "))
-        };
-        let written: BTreeSet<String> = self.names.iter().filter(is_alike).map(fields).collect();
-        let written: Vec<String> = written.into_iter().collect();
-        (!written.is_empty()).then(|| {
-            format!(
-                "The tags write the name differently: send the event with {}. If the wrong name comes from the stack's \
-                 parameter Clusters, correct it there",
-                printable::first_of(&written, MOST_NAMED, " or ")
-            )
-        })
+    pub fn alike(&self, scope: &Scope) -> Option<Text> {
+        mistyped::advice(scope, &self.names)
     }
 }
 
 /// What to do about a single snapshot that does not count. `None` if it does, or if its tags name no etcd cluster.
 #[must_use]
-pub fn remedy(snapshot: &Snapshot) -> Option<String> {
+pub fn remedy(snapshot: &Snapshot) -> Option<Text> {
     let snapshots: OwnAndDoubtful = [snapshot].into_iter().collect();
     let doubtful = snapshots.doubtful.first().map(One::from);
     let one = doubtful.or_else(|| snapshots.others.first().map(One::from))?;
     Some(Group::from(one).remedy())
-}
-
-fn plain(name: &str) -> String {
-    name.trim_end_matches('.').to_ascii_lowercase()
 }
 
 impl<'a> From<&'a Doubtful> for One<'a> {
@@ -187,11 +159,11 @@ impl<'a> From<&'a Other> for One<'a> {
 
 impl Uncounted {
     fn of(reasons: &BTreeMap<Reason, Group<'_>>) -> Self {
-        let told: Vec<String> = reasons.values().map(ToString::to_string).collect();
+        let told = Text::join(reasons.values().map(Group::told), ". ");
         let of_volumes =
             reasons.values().flat_map(Group::all).filter(|one| !one.other.is_some_and(|other| other.is_copy));
         Self {
-            told: format!("There are snapshots that do not count. {}", told.join(". ")),
+            told: text!["There are snapshots that do not count. ", told],
             newest: of_volumes.map(|one| one.started).max(),
         }
     }
@@ -215,16 +187,14 @@ impl<'a> From<One<'a>> for Group<'a> {
     }
 }
 
-/// How many there are, the newest, and what to do.
-impl fmt::Display for Group<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let One { reason, snapshot, started, .. } = self.newest();
-        let (what, count, remedy) = (reason.what(), self.all().count(), self.remedy());
-        write!(f, "{what}: {count}, the newest is {snapshot} of {started}. {remedy}")
-    }
-}
-
 impl<'a> Group<'a> {
+    /// How many there are, the newest, and what to do.
+    fn told(&self) -> Text {
+        let One { reason, snapshot, started, .. } = self.newest();
+        let (what, count) = (reason.what(), self.all().count());
+        text!["{what}: {count}, the newest is {snapshot} of {started}. ", self.remedy()]
+    }
+
     fn all(&self) -> impl Iterator<Item = &One<'a>> {
         iter::once(&self.first).chain(&self.more)
     }
@@ -234,30 +204,38 @@ impl<'a> Group<'a> {
     }
 
     /// What to do about them.
-    fn remedy(&self) -> String {
+    fn remedy(&self) -> Text {
         let One { reason, snapshot, doubtful, .. } = self.newest();
-        let event = self.plan();
+        let plan = Remedy::send(self.plan());
+        let zones = valued("zones", BTreeMap::from([("a", "us-east-1a")]));
         match reason {
-            Reason::Former => migration::TAKE_OVER.to_owned(),
-            Reason::KopsTags => format!(
-                "Perhaps a policy copies the volumes' tags to snapshots: stop it. But a cluster's masters can forge such \
-                 snapshots, so look first who took them (docs/security.md#snapshots-with-kops-tags). If `backup` did, \
-                 this makes the newest count again (with the guard rails, use a role that `Trusted` names): `{}`",
-                self.without_kops_tags()
-            ),
+            Reason::Former => migration::take_them_over(),
+            Reason::KopsTags => text![
+                "Perhaps a policy copies the volumes' tags to snapshots: stop it. But a cluster's control-plane nodes \
+                 can forge such snapshots, so look first who took them (docs/security.md#snapshots-with-kops-tags). If \
+                 `backup` did, this makes the newest count again (with the guard rails, use a role that `Trusted` \
+                 names): ",
+                self.without_kops_tags(),
+            ],
             Reason::Doubtful => {
                 let why =
                     doubtful.map(|doubtful| format!("About {snapshot}: {}. ", doubtful.doubt)).unwrap_or_default();
-                format!("{why}If you trust it all the same, send this to `plan`: {event}")
+                text!["{why}If you trust it all the same, ", plan,]
             }
-            Reason::Copy => format!(
-                "To restore from copies, send this to `plan`: {event}. If they come from another region, add the zones of \
-                 this one, such as `\"zones\": {{\"a\": \"us-east-1a\"}}`"
-            ),
-            Reason::Foreign => format!(
-                "To restore from others' snapshots, set the stack's parameter ForeignSnapshots to `account`, and send this to `plan`, with the \
-                 volumes' zones, such as `\"zones\": {{\"a\": \"eu-central-1a\"}}`: {event}"
-            ),
+            Reason::Copy => text![
+                "Copies from another region need the zones of this one too, such as ",
+                zones,
+                ". To restore from copies, ",
+                plan,
+            ],
+            Reason::Foreign => text![
+                "A restore needs the volumes' zones too, such as ",
+                zones,
+                ". To restore from others' snapshots, ",
+                ForeignSnapshots::Account.setting(),
+                ", and ",
+                plan,
+            ],
         }
     }
 
@@ -294,7 +272,7 @@ impl<'a> Group<'a> {
 
     /// The command that removes kops' tags from the newest recovery point. It also removes the verdict, because masters
     /// could have changed it without a trace. `verify` then reads the snapshots again.
-    fn without_kops_tags(&self) -> String {
+    fn without_kops_tags(&self) -> Shell {
         let tagged = || {
             self.all().filter_map(|one| {
                 let doubtful = one.doubtful?;
@@ -307,7 +285,8 @@ impl<'a> Group<'a> {
             of_newest.map(|(id, _, keys)| (id.as_str(), &**keys)).unzip();
         let keys: BTreeSet<&str> = keys.into_iter().flatten().map(String::as_str).chain([tags::VERIFIED]).collect();
         let keys: Vec<String> = keys.into_iter().map(|key| format!("Key={key}")).collect();
-        format!("aws ec2 delete-tags --resources {} --tags {}", ids.join(" "), keys.join(" "))
+        let call = ["ec2", "delete-tags", "--resources"].into_iter().chain(ids).chain(["--tags"]);
+        Shell::new(Tool::Aws, call.chain(keys.iter().map(String::as_str)))
     }
 }
 

@@ -11,8 +11,8 @@ use crate::raft::verdict::{self, Verdict, Verified};
 use crate::raft::{LogEnd, Position, Voters};
 
 /// The reason why a snapshot is not read again automatically. It can still be read by hand.
-const DIED: &str = "the function ran out of memory or time twice while reading it, so it is skipped now. To try \
-                    once more, send its id to `verify`";
+const DIED: &str = "the function ran out of memory or time twice while reading it, so it is skipped now. To try once more, have \
+     `verify` read it by its id";
 
 /// The member's position, if its etcd is restorable; otherwise what was found.
 pub(super) fn position(found: &Findings) -> Result<Position, PositionUnknown> {

@@ -17,6 +17,7 @@ use crate::point::replaced_data::{Replacement, replacements};
 use crate::raft::set::Set;
 use crate::restore::ways_out;
 use crate::snapshot::{Snapshot, SnapshotState};
+use crate::text;
 
 /// The observed recovery points of these etcd clusters, with everything that is known of them so far.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,7 +82,7 @@ pub(super) fn compare(examination: &Examination, found: &[(&Examination, &Findin
     match set.contradiction() {
         Some(contradiction) => {
             let ways = ways_out(&examination.lineage.etcd_cluster, examination.slot, contradiction, false);
-            let message = format!("the members must not be restored together: {contradiction}. {ways}");
+            let message = text!["the members must not be restored together: {contradiction}. ", ways,];
             let warning = examination.lineage.etcd_cluster.warning(WarningType::MembersContradict, message);
             Comparison { spread, best_member: contradiction.agreement.best.clone(), warnings: vec![warning] }
         }

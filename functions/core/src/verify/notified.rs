@@ -134,7 +134,7 @@ pub(super) fn backup_failed(
     let why = cause.or(failed.state_message.as_deref()).unwrap_or("EC2 does not say why");
     let error = format!("snapshot {id} failed: {}", printable::sentence(why));
     let failure = format!("slot {slot}: {lineage}: {error}");
-    Ok(Report::failed(slot, vec![reported(point, failed, error)], unreadable.to_vec(), failure))
+    Ok(Report::failed(slot, vec![reported(point, failed, error)], unreadable.to_vec(), failure.into()))
 }
 
 fn reported(point: &RecoveryPoint, failed: &OurSnapshot, error: String) -> PointReport {
@@ -144,7 +144,7 @@ fn reported(point: &RecoveryPoint, failed: &OurSnapshot, error: String) -> Point
         volume: Some(failed.volume.id.to_string()),
         snapshot: Some(failed.id.to_string()),
         action: Action::Failed,
-        error: Some(error),
+        error: Some(error.into()),
     };
     PointReport {
         cluster: failed.lineage.etcd_cluster.cluster.to_string(),

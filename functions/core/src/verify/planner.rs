@@ -7,7 +7,9 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::plan::{Examination, Examinations, Observed, VerifyPlan};
 use super::request::{Reads, Request, Settings};
+use crate::contract::advice::Remedy;
 use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::restore::Mode;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::fields::WhichPoint;
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId};
@@ -20,6 +22,7 @@ use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::snapshot::provenance::{Provenance, provenance};
 use crate::snapshot::uncounted::remedy;
 use crate::snapshot::{OurSnapshot, Snapshot, SnapshotState};
+use crate::text;
 
 /// For this long after a point, a sweep fails if it cannot read the point's snapshots. Some can never be read again,
 /// for example because their key is gone. They would keep the alarm on, so that it could report nothing else.
@@ -179,10 +182,10 @@ fn no_such_point(etcd_cluster: &EtcdClusterId, which: WhichPoint) -> Refusal {
         WhichPoint::Latest => "complete recovery point".to_owned(),
         WhichPoint::Slot(slot) => format!("recovery point {slot}"),
     };
-    let message = format!(
-        "{etcd_cluster} has no {which} in this account and region. To list its recovery points, send this to `plan`: \
-         {{\"mode\": \"list\"}}"
-    );
+    let message = text![
+        "{etcd_cluster} has no {which} in this account and region. To list its recovery points, ",
+        Remedy::send(etcd_cluster.event(Mode::List)),
+    ];
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
 }
 

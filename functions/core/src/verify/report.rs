@@ -6,6 +6,7 @@ use super::findings::{ExaminationOutcome, position};
 use super::known::{Comparison, compare};
 use super::plan::{Examination, Examinations};
 use super::request::snapshot;
+use crate::contract::advice::{Text, field};
 use crate::contract::findings::Findings;
 use crate::contract::metric::Metric;
 use crate::contract::notification::DetailType;
@@ -17,6 +18,7 @@ use crate::ec2::outcomes::with_outcomes;
 use crate::ec2::printable;
 use crate::raft::set::Set;
 use crate::raft::verdict::Verdict;
+use crate::text;
 
 /// A run's report.
 #[derive(Debug, Clone, PartialEq)]
@@ -149,11 +151,13 @@ fn tag_warning((examination, outcome): &Pair<'_>) -> Option<Warning> {
     let ExaminationOutcome::Found { findings, unwritten, .. } = outcome else { return None };
     let snapshot = &examination.snapshot;
     let message = if examination.keeps_corrupt(findings) {
-        format!(
-            "{snapshot} was found corrupt before and stays marked so. Only an examination with `deep` can change that"
-        )
+        text![
+            "{snapshot} was found corrupt before and stays marked so. Only an examination with ",
+            field("deep"),
+            " can change that",
+        ]
     } else {
-        format!("{snapshot} could not be marked `{}`: {}", findings.verdict, unwritten.as_ref()?)
+        Text::from(format!("{snapshot} could not be marked `{}`: {}", findings.verdict, unwritten.as_ref()?))
     };
     Some(examination.lineage.warning(WarningType::VerdictNotWritten, message))
 }
@@ -199,6 +203,7 @@ impl Notice {
         let id = || {
             let arn = detail.snapshot_id.as_deref().ok_or("detail.snapshot_id: is missing")?;
             snapshot("detail.snapshot_id", arn.rsplit_once('/').map_or(arn, |(_, id)| id))
+                .map_err(|why| why.to_string())
         };
         match (detail.event.as_str(), detail.result.as_str()) {
             ("createSnapshot", "succeeded") => Ok(Self::Completed(id()?)),

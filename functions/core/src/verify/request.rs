@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use super::periodic::Periodic;
 use super::plan::Observed;
+use crate::contract::advice::{Text, about, field};
 use crate::contract::verify::Event;
 use crate::ec2::fields::{WhichPoint, etcd_cluster, parsed, recovery_point};
 use crate::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::ec2::scope::{ClusterSet, Scope};
 use crate::snapshot::Snapshot;
+use crate::text;
 
 /// One invocation.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,12 +48,17 @@ pub enum ToObserve {
 
 impl Request {
     /// Checks an event that was sent by hand. The error names the wrong field and what is accepted.
-    pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, String> {
+    pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
         let deep = event.deep.unwrap_or(false);
         if let Some(id) = &event.snapshot {
-            if let Some(field) = event.present().find(|field| !["snapshot", "deep"].contains(field)) {
-                return Err(format!(
-                    "{field}: cannot be combined with `snapshot`, because the snapshot's tags already say it"
+            if let Some(wrong) = event.present().find(|field| !["snapshot", "deep"].contains(field)) {
+                return Err(about(
+                    wrong,
+                    text![
+                        "cannot be combined with ",
+                        field("snapshot"),
+                        ", because the snapshot's tags already say it",
+                    ],
                 ));
             }
             return Ok(Self::Snapshot { id: snapshot("snapshot", id)?, deep });
@@ -83,7 +90,7 @@ impl Request {
     }
 }
 
-pub(super) fn snapshot(field: &str, id: &str) -> Result<SnapshotId, String> {
+pub(super) fn snapshot(field: &str, id: &str) -> Result<SnapshotId, Text> {
     parsed(field, SnapshotId::parse(id))
 }
 

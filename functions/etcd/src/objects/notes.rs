@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_core::contract::advice::{Text, field};
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::ec2::printable;
+use etcd_backup_core::text;
 
 use super::json::NotRead;
 use super::manifest::{LeftOut, Loss};
@@ -11,8 +13,15 @@ use super::object::Kind;
 
 /// The warning that a name may be mistyped.
 pub(super) fn nothing() -> Warning {
-    let message =
-        "no object was found. Check `namespace`, `kind` and `name`: a `list` of the objects shows what there is";
+    let message = text![
+        "no object was found. Check ",
+        field("namespace"),
+        ", ",
+        field("kind"),
+        " and ",
+        field("name"),
+        ": a list of the objects shows what there is",
+    ];
     Warning::new(WarningType::ObjectsLeftOut, message)
 }
 
@@ -56,65 +65,83 @@ impl Note {
         let (kind, message) = match self {
             Self::Leaving => (
                 WarningType::ObjectsIncomplete,
-                format!("already being deleted, so take an earlier recovery point or file for what they held: {which}"),
+                text!["already being deleted, so take an earlier recovery point or file for what they held: {which}",],
             ),
             Self::EarlyVersion(version) => (
                 WarningType::ObjectsIncomplete,
-                format!(
+                Text::from(format!(
                     "stored as {}; if your API server no longer takes that, use the plugin `kubectl convert`: {which}",
                     printable::value(version)
-                ),
+                )),
             ),
             Self::Large => (
                 WarningType::ObjectsIncomplete,
-                format!("so large that only `kubectl apply --server-side` takes them: {which}"),
+                text!["so large that only `kubectl apply --server-side` takes them: {which}",],
             ),
             Self::Encrypted(by) => (
                 WarningType::ObjectsLeftOut,
-                format!(
+                Text::from(format!(
                     "encrypted at rest ({}), so that only an API server with that key can read it: {which}",
                     printable::sentence(by)
-                ),
+                )),
             ),
-            Self::Malformed => (WarningType::ObjectsLeftOut, format!("cannot be read: {which}")),
-            Self::TooDeep(levels) => {
-                (WarningType::ObjectsLeftOut, format!("cannot be read, because {}: {which}", NotRead::TooDeep(*levels)))
-            }
+            Self::Malformed => (WarningType::ObjectsLeftOut, text!["cannot be read: {which}"]),
+            Self::TooDeep(levels) => (
+                WarningType::ObjectsLeftOut,
+                Text::from(format!("cannot be read, because {}: {which}", NotRead::TooDeep(*levels))),
+            ),
             Self::UnknownKind(kind) => (
                 WarningType::ObjectsLeftOut,
-                format!("{} is a kind that this version cannot read: {which}", printable::sentence(&kind.to_string())),
+                Text::from(format!(
+                    "{} is a kind that this version cannot read: {which}",
+                    printable::sentence(&kind.to_string())
+                )),
             ),
             Self::UnknownField(field) => (
                 WarningType::ObjectsIncomplete,
-                format!("this version does not know {}, so that is missing here: {which}", printable::sentence(field)),
+                Text::from(format!(
+                    "this version does not know {}, so that is missing here: {which}",
+                    printable::sentence(field)
+                )),
             ),
             Self::Lost(Loss::VolumeData) => (
                 WarningType::ObjectsIncomplete,
-                format!("the data of the volume do not come back with its claim, which gets a new volume: {which}"),
+                text!["the data of the volume do not come back with its claim, which gets a new volume: {which}",],
             ),
             Self::Lost(Loss::Address) => (
                 WarningType::ObjectsIncomplete,
-                format!("a load balancer's address and the ports on the nodes may change: {which}"),
+                text!["a load balancer's address and the ports on the nodes may change: {which}",],
             ),
             Self::Lost(Loss::Schema) => (
                 WarningType::ObjectsIncomplete,
-                format!(
+                text![
                     "these definitions kept unknown fields in a way that `v1` forbids, so their schemas now say \
-                     `x-kubernetes-preserve-unknown-fields`. If the API server refuses a schema, take the definition from \
-                     its source: {which}"
-                ),
+                       `x-kubernetes-preserve-unknown-fields`. If the API server refuses a schema, take the definition \
+                       from its source: {which}",
+                ],
             ),
-            Self::Secret => (WarningType::ObjectsLeftOut, format!("Secrets are only returned with `secrets`: {which}")),
-            Self::LeftOut(LeftOut::Owned) => {
-                (WarningType::ObjectsLeftOut, format!("made again by their owners, or ask for them by `name`: {which}"))
+            Self::Secret => {
+                (WarningType::ObjectsLeftOut, text!["Secrets are only returned with ", field("secrets"), ": {which}",])
             }
+            Self::LeftOut(LeftOut::Owned) => (
+                WarningType::ObjectsLeftOut,
+                text!["made again by their owners, or ask for them by ", field("name"), ": {which}",],
+            ),
             Self::LeftOut(LeftOut::Finished) => (
                 WarningType::ObjectsLeftOut,
-                format!("these had finished, and would run again; if one should, ask for it by `name`: {which}"),
+                text![
+                    "these had finished, and would run again; if one should, ask for it by ",
+                    field("name"),
+                    ": {which}",
+                ],
             ),
             Self::LeftOut(LeftOut::MadeByCluster) => (
                 WarningType::ObjectsLeftOut,
-                format!("a cluster makes these itself; if you made or changed one, ask for it by `name`: {which}"),
+                text![
+                    "a cluster makes these itself; if you made or changed one, ask for it by ",
+                    field("name"),
+                    ": {which}",
+                ],
             ),
         };
         Warning::new(kind, message)

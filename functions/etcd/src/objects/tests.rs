@@ -48,7 +48,7 @@ fn got(file: &[u8], wanted: &Wanted, form: Form) -> (Vec<Value>, Vec<String>) {
         items.push(object.into());
         Ok::<_, Fault>(())
     });
-    (items, warnings.expect("sound").into_iter().map(|warning| warning.message).collect())
+    (items, warnings.expect("sound").into_iter().map(|warning| warning.message.to_string()).collect())
 }
 
 /// All objects of a database with these values.

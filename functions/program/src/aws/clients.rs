@@ -76,8 +76,8 @@ fn patient_http(trusted: TrustStore) -> Result<SharedHttpClient, Box<dyn std::er
     Ok(SharedHttpClient::new(pool::Client::new(&pool)?))
 }
 
-/// Says whose account the calls are about, and in which region, or in one sentence what is missing for the first call.
-pub async fn check(config: &SdkConfig, profile: Option<&str>) -> Result<String, String> {
+/// Says in one sentence what is missing for the first call.
+pub async fn check(config: &SdkConfig, profile: Option<&str>) -> Result<(), String> {
     let nothing = || match profile {
         Some(profile) => format!("The profile `{profile}` does not exist, or has no credentials"),
         None => "No AWS credentials were found: sign in, or name a profile with --profile".to_owned(),
@@ -86,18 +86,20 @@ pub async fn check(config: &SdkConfig, profile: Option<&str>) -> Result<String, 
     match credentials.provide_credentials().await {
         Err(CredentialsError::CredentialsNotLoaded(_)) => Err(nothing()),
         Err(error) => Err(format!(
-            "The AWS credentials cannot be used: {}. If your session has ended, sign in again: `aws sso login` or `aws login`",
+            "The AWS credentials cannot be used: {}. If your session has ended, sign in again: `aws sso login` or `aws \
+             login`",
             causes(&error)
         )),
         Ok(_) => {
             let unknown = "No region is known: add --region, or set AWS_REGION or the profile's region";
-            let region = config.region().ok_or(unknown)?;
-            // Everybody may ask this.
-            let who = aws_sdk_sts::Client::new(config).get_caller_identity().send().await;
-            let account = who.ok().and_then(|who| who.account).map(|account| format!("Account {account}, "));
-            Ok(format!("{}region {region}", account.unwrap_or_default()))
+            config.region().map(drop).ok_or_else(|| unknown.to_owned())
         }
     }
+}
+
+/// The account of the credentials. Everybody may ask for it.
+pub async fn account(config: &SdkConfig) -> Option<String> {
+    aws_sdk_sts::Client::new(config).get_caller_identity().send().await.ok()?.account
 }
 
 fn settings(http: SharedHttpClient, credentials: Duration) -> ConfigLoader {

@@ -230,7 +230,7 @@ fn failed(call: &'static str, error: &SdkError<GetSnapshotBlockError, HttpRespon
     let is_key = matches!(error.as_service_error(), Some(GetSnapshotBlockError::AccessDeniedException(why))
         if why.reason() == &AccessDeniedExceptionReason::DependencyAccessDenied);
     if is_key {
-        failure.message.push_str(
+        failure.message.push(
             "; add its KMS key to the stack's parameter KmsKeyArns, and let the key's policy allow the function's role",
         );
     }

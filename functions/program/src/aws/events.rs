@@ -39,19 +39,19 @@ impl Events {
         let Some((client, bus)) = &self.0 else { return Ok(()) };
         let entry = PutEventsRequestEntry::builder().source(SOURCE).detail_type(detail_type.name());
         let entry = entry.detail(detail.to_string()).event_bus_name(bus).build();
-        let not_published = |why: String| {
+        let not_published = |why: &str| {
             let message = format!("event `{detail_type}` was not published to {bus}: {why}");
             Warning::new(WarningType::EventNotSent, message)
         };
         let answer = tokio::time::timeout(within, client.put_events().entries(entry).send())
             .await
-            .map_err(|_| not_published("no answer in time".to_owned()))?
-            .map_err(|error| not_published(Failure::of(PUT_EVENTS, &error).message))?;
+            .map_err(|_| not_published("no response in time"))?
+            .map_err(|error| not_published(&Failure::of(PUT_EVENTS, &error).message))?;
         // A refused entry is reported within a successful answer.
         let refused = answer.entries().iter().find(|entry| entry.error_code().is_some());
         refused.map_or(Ok(()), |entry| {
             let words = (entry.error_code(), entry.error_message());
-            Err(not_published(Failure::refused(PUT_EVENTS, words, 200).message))
+            Err(not_published(&Failure::refused(PUT_EVENTS, words, 200).message))
         })
     }
 }

@@ -8,7 +8,9 @@ use std::fmt;
 use aws_sdk_ec2::config::http::HttpResponse;
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
 use aws_smithy_types::error::metadata::ErrorMetadata;
+use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::ec2::printable;
+use etcd_backup_core::text;
 
 pub use self::meaning::Meaning;
 
@@ -18,7 +20,7 @@ pub struct Failure {
     /// What it means.
     pub meaning: Meaning,
     /// A text for people: the call, the code and the message of the service, and what helps if it was refused for good.
-    pub message: String,
+    pub message: Text,
 }
 
 impl fmt::Display for Failure {
@@ -53,7 +55,7 @@ impl Failure {
         let code = code.map_or_else(|| format!("HTTP status {status}"), str::to_owned);
         let mut message = about(call, &format!("{code}: {}", words.unwrap_or("no message")));
         if let Some(remedy) = remedy {
-            message = format!("{message}; trying again cannot help until this is corrected: {remedy}");
+            message = text![message, "; trying again cannot help until this is corrected: ", remedy];
         }
         Self { meaning, message }
     }
@@ -78,12 +80,12 @@ impl Failure {
     /// No answer before the deadline.
     #[must_use]
     pub fn no_answer(call: &'static str) -> Self {
-        Self::late(call, "no answer before the deadline")
+        Self::late(call, "no response before the deadline")
     }
 
     /// An answer that lacks a required value. It counts as a lost answer.
     pub(crate) fn unreadable(call: &'static str, what: impl fmt::Display) -> Self {
-        Self { meaning: Meaning::Unknown, message: about(call, &format!("unreadable answer: {what}")) }
+        Self { meaning: Meaning::Unknown, message: about(call, &format!("unreadable response: {what}")) }
     }
 }
 
@@ -94,6 +96,6 @@ pub(crate) fn causes(error: &dyn std::error::Error) -> String {
 }
 
 /// Makes the text safe to show: EC2 quotes the request, which may contain text that others wrote into tags.
-fn about(call: &str, what: &str) -> String {
-    format!("{call}: {}", printable::sentence(what))
+fn about(call: &str, what: &str) -> Text {
+    format!("{call}: {}", printable::sentence(what)).into()
 }

@@ -11,7 +11,7 @@ use aws_sdk_lambda::error::SdkError;
 use aws_sdk_lambda::operation::invoke::InvokeError;
 use aws_sdk_lambda::primitives::Blob;
 use etcd_backup_etcd::objects::json::{DEEPEST, parse_within};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::aws::clients::timeouts;
@@ -40,12 +40,6 @@ pub struct NoSettings {
     why: String,
 }
 
-impl From<NoSettings> for String {
-    fn from(error: NoSettings) -> Self {
-        error.why
-    }
-}
-
 impl Functions {
     /// Wraps the SDK's client.
     #[must_use]
@@ -59,24 +53,31 @@ impl Functions {
         let environment = match self.0.get_function_configuration().function_name(name).send().await {
             Ok(read) => read.environment,
             Err(SdkError::ServiceError(error)) if error.err().is_resource_not_found_exception() => return Ok(None),
-            Err(error) => return Err(NoSettings { exists: false, why: Failure::of(CALL, &error).message }),
+            Err(error) => return Err(NoSettings { exists: false, why: Failure::of(CALL, &error).to_string() }),
         };
         // The call succeeds even if the caller may not decrypt the variables.
         if let Some(error) = environment.as_ref().and_then(|environment| environment.error()) {
             let failure = Failure::refused(CALL, (error.error_code(), error.message()), 200);
-            return Err(NoSettings { exists: true, why: failure.message });
+            return Err(NoSettings { exists: true, why: failure.to_string() });
         }
         Ok(Some(environment.and_then(|environment| environment.variables).unwrap_or_default()))
     }
 
     /// Sends an event, and waits for the answer. A second try could be a second backup, so it is only sent again if Lambda
-    /// has throttled it: then nothing has run.
-    pub async fn invoke(&self, name: &str, event: &Value) -> Result<Result<Value, FunctionFailed>, String> {
+    /// has throttled it: then nothing has run. The function gets `custom` beside the event, in its client context.
+    pub async fn invoke(
+        &self,
+        name: &str,
+        event: &Value,
+        custom: &Value,
+    ) -> Result<Result<Value, FunctionFailed>, String> {
         let once =
             Builder::new().retry_config(RetryConfig::disabled()).timeout_config(timeouts(INVOCATION, INVOCATION));
+        let context = aws_smithy_types::base64::encode(json!({"custom": custom}).to_string());
         let mut pauses = PAUSES.into_iter();
         let answer = loop {
-            let call = self.0.invoke().function_name(name).payload(Blob::new(event.to_string()));
+            let call =
+                self.0.invoke().function_name(name).client_context(&context).payload(Blob::new(event.to_string()));
             let answer = call.customize().config_override(once.clone()).send().await;
             let refusal = answer.as_ref().err().and_then(SdkError::as_service_error);
             match pauses.next().filter(|_| refusal.is_some_and(InvokeError::is_too_many_requests_exception)) {
@@ -90,7 +91,7 @@ impl Functions {
             }
             let failure = Failure::of("Invoke", &error);
             if failure.meaning != Meaning::Unknown {
-                return failure.message;
+                return failure.to_string();
             }
             format!(
                 "{failure}. If the connection was lost, {name} has worked on: `etcd-backup list` warns of what it left"
@@ -98,7 +99,7 @@ impl Functions {
         })?;
         let payload = answer.payload.unwrap_or_else(|| Blob::new(""));
         let payload = parse_within(payload.as_ref(), DEEPEST + AROUND);
-        let payload = payload.map_err(|why| format!("{name}: the answer cannot be read: {why}"))?;
+        let payload = payload.map_err(|why| format!("{name}: its response cannot be read: {why}"))?;
         let text = |field: &str| payload[field].as_str().unwrap_or_default().to_owned();
         Ok(if answer.function_error.is_some() { Err((text("errorType"), text("errorMessage"))) } else { Ok(payload) })
     }

@@ -147,7 +147,7 @@ impl SnapshotBlocks {
 
     async fn fetch(self, index: u64) {
         let fetched = timeout_at(self.0.deadline, self.fetched(index)).await;
-        let fetched = fetched.unwrap_or_else(|_| Err(Unreadable::for_now("EBS did not answer before the deadline")));
+        let fetched = fetched.unwrap_or_else(|_| Err(Unreadable::for_now("EBS did not respond before the deadline")));
         let mut state = self.state();
         state.fetching.remove(&index);
         match fetched {

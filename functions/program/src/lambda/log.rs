@@ -3,6 +3,7 @@
 use std::env;
 use std::time::Duration;
 
+use lambda_runtime::Diagnostic;
 use serde_json::Value;
 use tracing::{error, info};
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -10,11 +11,9 @@ use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{fmt, registry};
 
-use crate::lambda::error::FunctionError;
-
 /// Starts the log as Lambda's settings ask for it, on the standard output. Lambda treats a JSON line without a `timestamp`
 /// as information, whatever its level is (its developer guide, "Log-level filtering"). To a line of text it adds the time itself.
-pub(crate) fn start_log() {
+pub(super) fn start_log() {
     let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
     let level = variable("AWS_LAMBDA_LOG_LEVEL").and_then(|level| level.parse().ok()).unwrap_or(LevelFilter::INFO);
     let levels = variable("RUST_LOG").and_then(|levels| levels.parse().ok());
@@ -25,10 +24,10 @@ pub(crate) fn start_log() {
 }
 
 /// Writes how an invocation ended, and how long it took.
-pub(crate) fn log_end(answer: &Result<Value, FunctionError>, took: Duration) {
+pub(super) fn log_end(answer: &Result<Value, Diagnostic>, took: Duration) {
     let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
     match answer {
         Ok(answer) => info!(outcome = answer["outcome"].as_str(), took_ms, "Done"),
-        Err(refused) => error!(error_type = refused.error_type, took_ms, "{refused}"),
+        Err(Diagnostic { error_type, error_message }) => error!(error_type, took_ms, "{error_type}: {error_message}"),
     }
 }

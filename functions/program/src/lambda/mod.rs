@@ -1,19 +1,86 @@
-//! The code that all Lambda functions share: it starts them, reads events, observes the deadline, makes answers and
-//! errors, and writes metrics and logs. This module calls no AWS service.
+//! Lambda's door: an event becomes a request, and an answer becomes JSON or a view, with metrics, links and a log.
 
-mod deadline;
-mod docs;
-pub(crate) mod error;
-pub(crate) mod event;
-mod fit;
+/// Evaluates `$do` with `$F` as the type of the function that has this name. `None` if there is no such function.
+macro_rules! with_function {
+    ($name:expr, $F:ident => $do:expr) => {
+        match $name {
+            "backup" => with_function!(crate::operations::backup::Backup, $F, $do),
+            "console" => with_function!(crate::operations::status::Overview, $F, $do),
+            "export" => with_function!(crate::operations::export::Export, $F, $do),
+            "objects" => with_function!(crate::operations::objects::Objects, $F, $do),
+            "plan" | "restore" => with_function!(crate::operations::restore::Restore, $F, $do),
+            "verify" => with_function!(crate::operations::verify::Verify, $F, $do),
+            _ => None,
+        }
+    };
+    ($type:ty, $F:ident, $do:expr) => {{
+        type $F = $type;
+        Some($do)
+    }};
+}
+
+mod backup;
+mod console;
+mod error;
+mod event;
+mod export;
+mod invoke;
 mod log;
-pub(crate) mod metrics;
+mod objects;
+mod restore;
 mod run;
+mod sink;
+mod verify;
 
-pub(crate) use deadline::Deadline;
-pub(crate) use docs::Docs;
-pub(crate) use error::FunctionError;
-pub(crate) use fit::{MOST_ANSWER, answer, fit, with_failure};
-pub(crate) use lambda_runtime::{Context, LambdaEvent};
-pub(crate) use log::log_end;
-pub(crate) use run::{Function, once, ready, serve};
+use std::env;
+
+use lambda_runtime::Error;
+
+pub(crate) use self::invoke::{invoke, read_answer};
+use crate::aws::config::{Configuration as _, InvalidConfiguration, from_env};
+use crate::operations::Operation;
+
+/// Is the function that Lambda's variables name, until Lambda stops the program.
+pub(crate) async fn serve() -> Result<(), Error> {
+    let variable = |name| env::var(name).unwrap_or_default();
+    let name = &function(&variable("_HANDLER"), &variable("AWS_LAMBDA_FUNCTION_NAME")).to_owned();
+    let settings: fn(&str) -> Option<String> = if name == "plan" { only_looking } else { from_env };
+    let served = with_function!(name.as_str(), F => run::serve::<F>(settings).await);
+    served.unwrap_or_else(|| Err(format!("`{name}` is no function of etcd-backup").into()))
+}
+
+/// The configuration that a function reads from these variables, as text. `None` if there is no such function.
+pub fn configuration(
+    function: &str,
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<Option<String>, InvalidConfiguration> {
+    with_function!(function, F => <F as Operation>::Config::read(variable).map(|read| format!("{read:?}"))).transpose()
+}
+
+/// The variables of `plan`, which is `restore` without the modes that change something.
+fn only_looking(name: &str) -> Option<String> {
+    if name == "MODES" { Some("look".to_owned()) } else { from_env(name) }
+}
+
+/// The function's name: that of its handler. Up to version 0.2, and while a stack is updated, the handler is
+/// `bootstrap`. Then the function's own name ends with it.
+fn function<'a>(handler: &'a str, name: &'a str) -> &'a str {
+    if handler.is_empty() || handler == "bootstrap" { name.rsplit('-').next().unwrap_or(name) } else { handler }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::function;
+
+    #[test]
+    fn the_handler_names_the_function_or_else_its_own_name_does() {
+        for (handler, name, expected) in [
+            ("plan", "etcd-volume-backup-restore", "plan"),
+            ("bootstrap", "etcd-volume-backup-verify", "verify"),
+            ("bootstrap", "backup-of-etcd-backup", "backup"),
+            ("", "console", "console"),
+        ] {
+            assert_eq!(function(handler, name), expected);
+        }
+    }
+}

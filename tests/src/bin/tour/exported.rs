@@ -81,7 +81,8 @@ async fn check(bucket: &Bucket, exported: &ExportResult) -> Demo {
         of_tool["sha256"] == sha256 && of_tool["revision"] == revision,
         "unpacked it is, byte for byte, a file that etcdutl has restored: of the same revision",
     )?;
-    let loss = exported.next_steps.iter().find(|step| step.contains("Leases are lost"));
+    let steps = exported.next_steps.sentences();
+    let loss = steps.iter().find(|step| step.contains("Leases are lost"));
     item("but", loss.ok_or("it does not say what such a restore loses")?);
     Ok(())
 }
@@ -120,7 +121,7 @@ async fn restore(account: &Account, export: &RunningFunction, bucket: &Bucket, e
     paragraph("The event under apply of the plan's answer writes the command for etcd-manager:");
     println!();
     let applied: RestoreAnswer = read(export.invoke(json!(plan.apply)).await?)?;
-    for step in &applied.next_steps {
+    for step in &applied.next_steps.sentences() {
         item("-", step);
     }
     let commands = bucket.keys().await.into_iter().filter(|key| key.ends_with("_command.json")).count();

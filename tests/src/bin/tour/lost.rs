@@ -163,7 +163,7 @@ fn next(plan: &RestoreResult, masters: &[(String, String)]) -> Demo {
     println!();
     steps::next(plan);
     let names = |step: &String, master: &String| step.contains(master) && step.contains("Auto Scaling group");
-    let is_named = |(_, master): &(String, String)| plan.next_steps.iter().any(|step| names(step, master));
+    let is_named = |(_, master): &(String, String)| plan.next_steps.sentences().iter().any(|step| names(step, master));
     promise(masters.iter().all(is_named), "the steps name every master with its Auto Scaling group")
 }
 

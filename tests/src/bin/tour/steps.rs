@@ -85,7 +85,7 @@ fn generation(result: &RestoreResult, step: &StepReport) -> &'static str {
 
 /// Prints the operator's next steps, numbered.
 pub(crate) fn next(result: &RestoreResult) {
-    for (n, step) in (1..).zip(&result.next_steps) {
+    for (n, step) in (1..).zip(&result.next_steps.sentences()) {
         item(&format!("{n}."), step);
     }
     println!();

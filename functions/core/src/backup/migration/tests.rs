@@ -71,7 +71,11 @@ fn what_was_taken_over_counts_as_if_it_were_new() {
     assert_eq!((sorted.ours.len(), sorted.doubtful.len()), (9, 0));
     let [.., oldest] = &group(sorted.ours)[&main_of_example()][..] else { panic!("no points") };
     assert!(oldest.counts() && oldest.is_pinned());
-    assert_eq!(oldest.verdict(), None, "masters could have written the verdict, so `verify` reads the point again");
+    assert_eq!(
+        oldest.verdict(),
+        None,
+        "control-plane nodes could have written the verdict, so `verify` reads the point again"
+    );
     assert_eq!(planned(&snapshots).points, [], "there is nothing left to do");
 }
 

@@ -79,7 +79,7 @@ fn the_backlog_is_what_should_be_gone_and_is_not() {
 fn a_failed_call_and_a_missing_volume_both_fail_and_only_one_is_missing() {
     let plan = scheduled(vec![Volume::of_member("a"), Volume::of_member("b")], Vec::new());
     let mut outcomes = carried_out(&plan);
-    outcomes[0].members[0] = MemberOutcome::Failed("no".to_owned());
+    outcomes[0].members[0] = MemberOutcome::Failed("no".into());
     let metrics = &reported(&plan, &outcomes).metrics[0];
     assert_eq!((metrics.created, metrics.failed, metrics.missing), (1, 2, 1));
 }

@@ -72,9 +72,9 @@ fn an_etcd_cluster_named_by_hand_must_be_found_but_not_in_every_cluster() {
     ] {
         let expected = format!(
             "NotFound: there are no volumes of an etcd cluster mian{of}. Give the name that the tag \
-             `k8s.io/etcd/<name>` has"
+             `k8s.io/etcd/<name>` has. A similar name exists. If you meant that, send the event with `"
         );
-        assert_eq!(not_found(&request), [expected]);
+        assert!(matches!(&not_found(&request)[..], [told] if told.starts_with(&expected)), "{:?}", not_found(&request));
         assert!(not_found(&request.of_etcd_cluster("main")).is_empty());
     }
 }
@@ -106,7 +106,7 @@ fn of_uncounted(request: &Request, volumes: Vec<Volume>, snapshots: Vec<Snapshot
     assert_eq!(not_found, []);
     let cause = etcd_clusters.into_iter().find_map(|one| one.only_uncounted);
     let warnings = warnings.into_iter().filter(|one| one.kind == WarningType::NotFound);
-    (cause, warnings.map(|warning| warning.message).collect())
+    (cause.map(|cause| cause.to_string()), warnings.map(|warning| warning.message.to_string()).collect())
 }
 
 #[test]

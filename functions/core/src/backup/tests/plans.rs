@@ -64,7 +64,7 @@ fn words(plan: &MemberPlan) -> String {
         Step::Existing(taken) => format!("existing {}", taken.snapshot),
         Step::Nothing => "nothing".to_owned(),
     };
-    let problem = plan.problem.as_ref().map(|problem| format!(": {problem}")).unwrap_or_default();
+    let problem = plan.problem.as_ref().map(|problem| format!(": {}", problem.message())).unwrap_or_default();
     format!("{member} {volume} {step}{problem}")
 }
 

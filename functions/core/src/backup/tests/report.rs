@@ -30,7 +30,7 @@ fn with_failures(failures: &[(usize, &str)]) -> Report {
     let plan = scheduled(three_volumes(), Vec::new());
     let mut outcomes = carried_out(&plan);
     for (n, why) in failures {
-        outcomes[0].members[*n] = MemberOutcome::Failed((*why).to_owned());
+        outcomes[0].members[*n] = MemberOutcome::Failed((*why).into());
     }
     reported(&plan, &outcomes)
 }
@@ -95,7 +95,7 @@ fn a_failure_names_three_causes_and_counts_the_rest() {
     let request = Request::scheduled(SLOT).of_clusters(&["k8s.example.com", "other", "third"]);
     let plan = planned(&request, [three_volumes(), vec![other]].concat(), Vec::new());
     let mut outcomes = carried_out(&plan);
-    outcomes[0].members[..2].fill(MemberOutcome::Failed("no".to_owned()));
+    outcomes[0].members[..2].fill(MemberOutcome::Failed("no".into()));
     let failure = reported(&plan, &outcomes).failure.expect("it failed");
     let begins = "slot 2026-11-23T02:00:00Z: 2 of 3 members got no sound snapshot: member a of main of \
                   k8s.example.com: no; member b of main of k8s.example.com: no; member (unreadable) of main of other: \
@@ -111,7 +111,10 @@ fn a_failure_ends_with_what_to_do_about_lost_members_said_once() {
     let left = left.map(|(name, member)| Volume::of_member(member).moved_to(&etcd_cluster("k8s.example.com", name)));
     let plan = scheduled(left.to_vec(), Vec::new());
     let failure = reported_as_planned(&plan).failure.expect("members are lost");
-    let advice = plan.etcd_clusters.iter().map(|one| one.lost.as_ref().expect("one is lost").to_string());
+    let advice = plan
+        .etcd_clusters
+        .iter()
+        .map(|one| one.lost.as_ref().expect("one is lost").advice(Some(&one.etcd_cluster.cluster)));
     let [cilium, events, main] = &advice.collect::<Vec<_>>()[..] else { panic!("{plan:?}") };
     assert_eq!(events, main);
     assert!(main.starts_with("restore nothing, ") && cilium.starts_with("restore the whole "));
@@ -139,7 +142,7 @@ fn a_named_cluster_that_is_not_found_fails_the_run_and_the_others_are_backed_up(
     assert_eq!(report.result.outcome, Outcome::Incomplete);
     assert_eq!(report.result.recovery_points.len(), 1);
     assert_eq!(told(&report.result.warnings), [format!("NotFound: {not_found}")]);
-    assert_eq!(report.failure, Some(format!("slot 2026-11-23T02:00:00Z: {not_found}")));
+    assert_eq!(report.failure, Some(format!("slot 2026-11-23T02:00:00Z: {not_found}").into()));
 }
 
 /// Whoever may take snapshots could otherwise hide all other causes.
@@ -172,7 +175,7 @@ fn a_skewed_point_is_told() {
 
 #[test]
 fn a_run_that_saw_nothing_is_incomplete() {
-    let report = report_unobserved(Slot::parse(SLOT).expect("a slot"), "EC2 is down");
+    let report = report_unobserved(Slot::parse(SLOT).expect("a slot"), "EC2 is down".into());
     assert_eq!(report.result.outcome, Outcome::Incomplete);
     assert_eq!(report.failure.as_deref(), Some("slot 2026-11-23T02:00:00Z: nothing was backed up: EC2 is down"));
 }

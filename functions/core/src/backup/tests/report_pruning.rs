@@ -62,7 +62,7 @@ fn what_was_not_deleted_is_left_and_a_run_that_took_nothing_has_no_point_of_its_
                     2026-11-22T22:00:00Z) was not deleted: it is in use by ami-1";
     assert_eq!(told(&result.warnings).last().map(String::as_str), Some(expected));
 
-    outcomes[0].members.fill(MemberOutcome::Failed("no".to_owned()));
+    outcomes[0].members.fill(MemberOutcome::Failed("no".into()));
     outcomes[0].deletions.fill(DeletionOutcome::NotTried);
     let result = reported(&plan, &outcomes).result;
     assert_eq!((result.kept, result.pruned.len()), (2, 0));

@@ -68,7 +68,7 @@ fn a_redelivery_by_hand_asks_for_nothing_that_would_come_too_late() {
     let (_, new) = plan.etcd_clusters[0].new_snapshots().next().expect("b's");
     let too_late = |time: &str| new.too_late(time.parse().expect("a time"));
     assert_eq!(too_late("2026-11-23T02:01:30Z"), None);
-    let why = MemberProblem::OtherTime.to_string();
+    let why = MemberProblem::OtherTime.message();
     assert_eq!(too_late("2026-11-23T02:01:31Z"), Some(MemberOutcome::Failed(why.clone())));
     assert_eq!(in_words(&redelivered("2026-11-23T01:46:00Z"))[1], format!("main: b vol-b nothing: {why}"));
 }

@@ -75,14 +75,14 @@ proptest! {
 
         let plan = scheduled(volumes, snapshots);
         let Report { result, failure, .. } = reported_as_planned(&plan);
-        let mut told: Vec<String> = result.warnings.into_iter().map(|warning| warning.message).chain(failure).collect();
+        let mut told: Vec<_> = result.warnings.into_iter().map(|warning| warning.message).chain(failure).collect();
         for point in result.recovery_points {
-            told.extend([point.etcd_cluster, point.cluster]);
+            told.extend([point.etcd_cluster.into(), point.cluster.into()]);
             told.extend(point.members.into_iter().filter_map(|member| member.error));
         }
         // This tool's own advice about lost members is longer, and nobody else can change it.
         let advice = plan.etcd_clusters.iter().filter_map(|one| one.lost.as_ref());
-        let advice: usize = advice.map(|lost| lost.to_string().len()).sum();
+        let advice: usize = advice.map(|lost| lost.advice(None).len()).sum();
         for message in told {
             prop_assert!(message.chars().all(|c| matches!(c, ' '..='~')), "{:?}", message);
             prop_assert!(message.len() <= 1500 + advice, "{} characters: {}", message.len(), message);

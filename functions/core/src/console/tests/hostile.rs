@@ -4,14 +4,15 @@
 use serde_json::json;
 
 use super::account::{Account, viewer};
-use crate::console::survey::Surveyed;
 use crate::console::{etcd_cluster, interrupted, overview, point, refused, restore, verified};
+use crate::contract::advice::Remedy;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::printable;
 use crate::ec2::slot::Slot;
 use crate::ec2::tags;
 use crate::ec2::volume::Volume;
 use crate::raft::verdict::Verdict;
+use crate::status::Surveyed;
 use crate::verify::{Findings, MemberReport, Outcome, VerifyResult};
 
 /// Ends an attribute, an element, a comment and a JSON text, and begins elements that do something.
@@ -90,7 +91,7 @@ fn what_others_wrote_is_text_in_every_view() {
         etcd_cluster(&viewer, Some(&main), &survey.warnings),
         point(&viewer, &main.etcd_cluster, newest, Some(&main), &account.snapshots),
         restore(&viewer, &planned),
-        interrupted(&viewer, (&sentence(), true), &planned),
+        interrupted(&viewer, &crate::text![sentence(), Remedy::again()], &planned),
         refused(&viewer, &sentence()),
         verified(&viewer, &read(&main), Some(&sentence())),
     ];

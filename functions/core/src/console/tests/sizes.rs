@@ -4,8 +4,8 @@ use jiff::SignedDuration;
 use serde_json::json;
 
 use super::account::{Account, now, viewer};
-use crate::console::survey::SurveyedPoint;
 use crate::console::{MOST_BYTES, etcd_cluster, overview};
+use crate::status::SurveyedPoint;
 
 /// So many points with the shortest period.
 fn every_quarter_of_an_hour(newest: &SurveyedPoint, points: i64) -> Vec<SurveyedPoint> {

@@ -3,12 +3,12 @@
 use serde_json::{Value, json};
 
 use super::account::{Account, now, viewer};
-use crate::console::survey::SurveyedRestore;
 use crate::console::words::{Mark, prose};
 use crate::console::{Viewer, etcd_cluster, overview, point, restore, whole_file};
 use crate::ec2::ids::{Member, VolumeId};
 use crate::ec2::slot::Slot;
 use crate::restore::{Event, NextEvents, RestoreResult};
+use crate::status::SurveyedRestore;
 
 const CLUSTER: &str = "k8s.example.com";
 
@@ -58,7 +58,7 @@ fn lost_volumes_lead_from_the_overview_to_a_plan() {
 #[test]
 fn one_lost_member_of_three_is_told_to_join_empty_and_not_to_be_restored() {
     let account = account(0).losing(&["b"]);
-    let advice = account.one().lost.expect("b is lost").to_string();
+    let advice = account.one().lost.expect("b is lost").advice(Some(&account.one().etcd_cluster.cluster));
     let advice = prose(&advice).into_string();
     for view in [overview(&looking(), &account.survey()), etcd_cluster(&looking(), Some(&account.one()), &[])] {
         assert!(view.contains(&format!("No volume, or a blank one: b. So {advice}")), "{view}");
@@ -93,8 +93,8 @@ fn what_stands_in_the_way_leaves_no_button_to_apply_and_one_to_replace_the_volum
 fn a_step_of_the_runbook_that_sends_an_event_is_a_button_or_says_what_to_press() {
     let (planned, view) = planned(&account(40).losing(&["a", "b", "c"]));
     assert_eq!(planned.stages.map(|stages| stages.len()), Some(2));
-    assert!(!view.contains("Send the event"), "{view}");
-    assert!(view.contains("Next stage: it tags the volumes of the others"), "{view}");
+    assert!(!view.to_lowercase().contains("send the event"), "{view}");
+    assert!(view.contains("), apply the next stage. It is refused until"), "{view}");
 }
 
 #[test]

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 pub use event::{Event, Mode};
 
+use crate::contract::advice::Steps;
 use crate::contract::error::Refusal;
 use crate::contract::nothing::NothingResult;
 use crate::contract::point::{PointState, Verdict};
@@ -81,7 +82,8 @@ pub struct ExportResult {
     /// How long it took.
     pub seconds: f64,
     /// How to restore it, and what that loses.
-    pub next_steps: Vec<String>,
+    #[serde(flatten)]
+    pub next_steps: Steps,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
 }
@@ -110,7 +112,8 @@ pub struct RestoreAnswer {
     /// The reasons against the restore.
     pub refusals: Vec<Refusal>,
     /// What the operator does, in order.
-    pub next_steps: Vec<String>,
+    #[serde(flatten)]
+    pub next_steps: Steps,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
     /// The event that writes the command.

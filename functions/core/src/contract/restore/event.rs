@@ -88,6 +88,25 @@ event! {
     }
 }
 
+impl Event {
+    /// The event that plans anew what this one applies.
+    #[must_use]
+    pub fn as_plan(&self) -> Self {
+        let is_set = self.recovery_point.is_none() && self.snapshot.is_none();
+        Self {
+            mode: Some(Mode::Plan),
+            snapshots: self.snapshots.clone().filter(|_| is_set),
+            allow_unattached: None,
+            retire: None,
+            stages: None,
+            stage: None,
+            plan: None,
+            id: None,
+            ..self.clone()
+        }
+    }
+}
+
 names! {
     /// What is asked for.
     pub enum Mode {

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::contract::point::{PointState, SetReport, Verdict};
+use crate::contract::status::EtcdClusterStatus;
 use crate::contract::warning::Warning;
 
 names! {
@@ -22,6 +23,9 @@ pub struct ListResult {
     pub outcome: ListOutcome,
     /// Per etcd cluster, newest first.
     pub recovery_points: Vec<ListedPoint>,
+    /// The state of each etcd cluster, the most urgent first. Empty if the volumes could not be listed.
+    #[serde(default)]
+    pub etcd_clusters: Vec<EtcdClusterStatus>,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
 }
@@ -36,6 +40,9 @@ pub struct ListedPoint {
     pub etcd_cluster: String,
     /// Its time.
     pub recovery_point: Timestamp,
+    /// When EC2 began the last of the snapshots that a restore would use.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub taken: Option<Timestamp>,
     /// Its state.
     pub state: PointState,
     /// The reason why it does not count, and is never `latest`, although it is complete.

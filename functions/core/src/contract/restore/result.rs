@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::Event;
+use crate::contract::advice::Steps;
 use crate::contract::error::Refusal;
 use crate::contract::point::SetReport;
 use crate::contract::warning::Warning;
@@ -61,7 +62,8 @@ pub struct RestoreResult {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refusals: Vec<Refusal>,
     /// What the operator does, in order.
-    pub next_steps: Vec<String>,
+    #[serde(flatten)]
+    pub next_steps: Steps,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
     /// The event that applies a plan.

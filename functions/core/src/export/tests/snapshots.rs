@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::super::*;
 use super::{COMPLETED, OLDER, SLOT};
 use crate::backup::tests::fixtures::{our_snapshot, point};
+use crate::contract::advice::Text;
 use crate::contract::warning::WarningType;
 use crate::ec2::ids::SnapshotId;
 use crate::ec2::scope::ClusterSet;
@@ -15,7 +16,7 @@ use crate::restore::Refusal;
 use crate::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 use crate::verify::Findings;
 
-fn accepted(event: &Value) -> Result<Request, String> {
+fn accepted(event: &Value) -> Result<Request, Text> {
     let event: Event = serde_json::from_value(event.clone()).map_err(|error| error.to_string())?;
     Request::accept(&event, &ClusterSet::All)
 }
@@ -41,7 +42,8 @@ fn of_main(more: Value) -> Value {
 
 fn verdict(word: &str, revision: i64) -> String {
     format!(
-        "{word} at=2026-11-23T02:01:00Z revision={revision} index=7 term=2 last=2.9 commit=9 cluster=1 member=1 voters=3:1"
+        "{word} at=2026-11-23T02:01:00Z revision={revision} index=7 term=2 last=2.9 commit=9 cluster=1 member=1 \
+             voters=3:1"
     )
 }
 
@@ -52,7 +54,7 @@ fn an_event_says_what_is_meant_or_is_refused_by_its_field() {
     let restore = accepted(&of_main(json!({"mode": "restore", "backup": "b"})));
     assert!(matches!(restore, Ok(Request::Restore(restore)) if restore.backup == "b"));
     for (event, field) in [
-        (of_main(json!({"mode": "list", "backup": "b"})), "backup: cannot be combined with the mode `list`"),
+        (of_main(json!({"mode": "list", "backup": "b"})), r#"backup: cannot be combined with `"mode": "list"`"#),
         (json!({"snapshot": "snap-1", "member": "a"}), "member: cannot be combined with `snapshot`"),
         (json!({"snapshot": "vol-1"}), "snapshot: "),
         (json!({"cluster": "k8s.example.com"}), "etcd_cluster: is missing"),

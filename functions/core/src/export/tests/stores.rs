@@ -92,7 +92,7 @@ fn a_command_is_for_a_sound_backup_in_a_store_of_etcd_managers_alone() {
     assert_eq!(refusals(&plan(&of_manager(), None)), ["NoSuchBackup"]);
     let unsound = plan(&of_manager(), Some(Soundness::Unsound("its SHA-256 is wrong".to_owned())));
     assert_eq!(refusals(&unsound), ["UnsoundBackup"]);
-    assert_eq!((unsound.clone().answer(None).apply, unsound.answer(None).next_steps.len()), (None, 0));
+    assert_eq!((unsound.clone().answer(None).apply, unsound.answer(None).next_steps.sentences().len()), (None, 0));
     let with_control = |has_created, commands| {
         plan(&Store { control: Control { has_created, commands }, ..Store::default() }, Some(sound("3.5.31", "f")))
     };
@@ -120,7 +120,11 @@ fn an_apply_is_of_what_its_plan_showed() {
     }
     let written = plan(&request, b"spec", "f", Some(&shown), 0).answer(Some("s3://x/y".to_owned()));
     assert_eq!((written.outcome, written.apply), (Outcome::Commanded, None));
-    assert!(written.next_steps.iter().any(|step| step.contains("aws s3 rm s3://x/y")), "{:?}", written.next_steps);
+    assert!(
+        written.next_steps.sentences().iter().any(|step| step.contains("aws s3 rm s3://x/y")),
+        "{:?}",
+        written.next_steps.sentences()
+    );
 }
 
 #[test]
@@ -143,7 +147,7 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
     ] {
         assert!(told.contains(words), "{words}: {told}");
     }
-    let (_, event) = told.split_once("send ").expect("an event");
+    let (_, event) = told.split_once("to the `export` function: ").expect("an event");
     let event = serde_json::Deserializer::from_str(event).into_iter().next().expect("JSON").expect("an event");
     let Ok(Request::Restore(allowed)) = Request::accept(&event, &ClusterSet::All) else { panic!("{event}") };
     let planned = plan(&allowed, None);
@@ -169,11 +173,11 @@ fn an_export_says_first_which_etcd_manager_can_restore_it_where_not_each_can() {
             bytes: 5,
             took_ms: 1,
         };
-        report::of_export(&main_of_example(), &exported, None).remove(0)
+        report::of_export(&main_of_example(), &exported, None).sentences().remove(0)
     };
     assert!(first_step("3.6.12").starts_with("Only etcd-manager v3.0.20260512 or newer"), "{}", first_step("3.6.12"));
     for version in ["3.4.13", "3.5.30", "3.7.1"] {
-        assert!(first_step(version).starts_with("To restore it, send"), "{}", first_step(version));
+        assert!(first_step(version).starts_with("To plan its restore"), "{}", first_step(version));
     }
 }
 

@@ -185,7 +185,7 @@ fn a_complaint_says_what_each_program_would_do_instead() {
         (two.protokube, "it finds vol-a, vol-new-a: ambiguous, it may pick any of them"),
         (two.kops, "it finds vol-a, vol-new-a: it stops with the error `found multiple Volumes with name`"),
         (another.kops, "it finds vol-new-a, not vol-a"),
-        (elsewhere.protokube, "it finds vol-a in eu-central-1b, while its master is in eu-central-1a"),
+        (elsewhere.protokube, "it finds vol-a in eu-central-1b, while its control-plane node is in eu-central-1a"),
         (no_role.etcd_manager, "looking for the tag `k8s.io/role/control-plane`, it does not find vol-a"),
         (unattachable.etcd_manager, "its role may not attach vol-a, which lacks kops' tags"),
     ] {

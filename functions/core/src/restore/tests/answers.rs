@@ -54,8 +54,8 @@ fn a_plan_for_inspection_makes_volumes_and_nothing_else() {
     assert_eq!((result.steps.len(), result.acceptance), (6, None));
     let done = Done { made: made(&MEMBERS), passed: Some(StepName::Wait), ..Done::default() };
     assert_eq!(report_applied(&plan, &done).undo, None, "they are nobody's");
-    assert_eq!(plan.steps_before, ["Send the event under `apply` of this answer to the restore function"]);
-    assert!(plan.steps_after.len() == 1 && plan.steps_after[0].contains("read-only"), "{:?}", plan.steps_after);
+    assert_eq!(plan.before(), ["Send the event under `apply` of this answer to the restore function"]);
+    assert!(plan.after().len() == 1 && plan.after()[0].contains("read-only"), "{:?}", plan.after());
 }
 
 #[test]
@@ -182,27 +182,30 @@ fn assert_begin(steps: &[String], expected: &[&str]) {
 fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
     let volumes = vec![old_volume("a"), old_volume("b").attached_to("i-b"), old_volume("c").attached_to("i-other")];
     let plan = planned_with_masters(&of_slot().allowing(Allow::Attached), volumes);
-    let before = &plan.steps_before;
+    let before = &plan.before();
     assert_begin(
         before,
         &[
             "Pause everything that runs `kops update cluster`, `kops reconcile cluster` or `terraform apply`",
-            "Note the sizes of these Auto Scaling groups, and set the minimum and desired capacity of each to 0: \
-             masters-a (i-a, i-a2), masters-b (i-b)",
+            "Stop the control-plane nodes. Note the sizes of their Auto Scaling groups, and set them to 0: `aws \
+             autoscaling update-auto-scaling-group --auto-scaling-group-name masters-a --min-size 0 --desired-capacity \
+             0`, `aws autoscaling update-auto-scaling-group --auto-scaling-group-name masters-b --min-size 0 \
+             --desired-capacity 0`. That terminates the instances of masters-a (i-a, i-a2), masters-b (i-b)",
             "Stop these instances, which belong to no Auto Scaling group, and detach their etcd volumes: i-c",
             "Stop etcd on these instances, and detach their etcd volumes: i-other",
-            "Wait until these volumes are `available`: vol-b, vol-c",
+            "Wait until the old volumes are `available`: `aws ec2 wait volume-available --volume-ids vol-b vol-c`",
             "Send the event under `apply`",
         ],
     );
-    let after = &plan.steps_after;
+    let after = &plan.after();
     assert_begin(
         after,
         &[
             "If etcd-manager runs this etcd cluster, check its store",
-            "Start etcd on all masters together",
+            "Start all control-plane nodes together",
             "Check etcd",
-            "main of k8s.example.com goes back to 2026-11-23T02:00:00Z: what was written since is lost. Nodes, ",
+            "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force --yes`. main of \
+             k8s.example.com goes back to 2026-11-23T02:00:00Z: what was written since is lost. Nodes, ",
             "If API servers of the recovery point no longer exist",
             "If clients outside the cluster also watch etcd",
             "If you run `kops update cluster` for this cluster with `--target=terraform`",
@@ -210,11 +213,17 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
             "Keep the",
         ],
     );
-    assert!(after[1].contains("set these Auto Scaling groups back to their sizes: masters-a, masters-b; start i-c"));
+    for start in [
+        "masters-a --min-size 1 --desired-capacity 1`",
+        "masters-b --min-size 1",
+        "start-instances --instance-ids i-c`",
+    ] {
+        assert!(after[1].contains(start), "{}", after[1]);
+    }
     assert!(after[8].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
-    assert_eq!(report_plan(&plan, &old_volumes()).next_steps, [&before[..], &after[..]].concat());
+    assert_eq!(report_plan(&plan, &old_volumes()).next_steps.sentences(), [&before[..], &after[..]].concat());
     // After the apply only the rest remains, and the volumes' ids are known.
-    let applied = report_applied(&plan, &Done { made: made(&MEMBERS), ..Done::default() }).next_steps;
+    let applied = report_applied(&plan, &Done { made: made(&MEMBERS), ..Done::default() }).next_steps.sentences();
     assert!(
         applied[6].contains("terraform import aws_ebs_volume.b-etcd-main-k8s-example-com vol-new-b"),
         "{applied:?}"
@@ -225,38 +234,40 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
 #[test]
 fn a_refused_plan_has_steps_only_if_nothing_but_masters_is_in_the_way() {
     let volumes = vec![old_volume("a"), old_volume("b").attached_to("i-b"), old_volume("c")];
-    let steps =
-        |request: &RestoreRequest| report_plan(&planned_with_masters(request, volumes.clone()), &volumes).next_steps;
+    let steps = |request: &RestoreRequest| {
+        report_plan(&planned_with_masters(request, volumes.clone()), &volumes).next_steps.sentences()
+    };
     let place = |steps: &[String], begins: &str| steps.iter().position(|step| step.starts_with(begins));
-    let again = place(&steps(&of_slot()), "Send the event of this plan again");
+    let again = place(&steps(&of_slot()), "When the control-plane nodes are stopped, plan again");
     assert!(again.is_some());
     assert_eq!(again, place(&steps(&of_slot().allowing(Allow::Attached)), "Send the event under `apply`"));
     let claimed = steps(&RestoreRequest::of_slot(SLOT));
-    assert_eq!(claimed, NOTHING, "the volumes may be sound, so nobody has to stop a master");
+    assert_eq!(claimed, NOTHING, "the volumes may be sound, so nobody has to stop a control-plane node");
 }
 
 #[test]
 fn of_one_member_only_its_own_masters_are_named() {
     let request = of_slot().of_members(&["a"]).allowing(Allow::Rollback).allowing(Allow::Attached);
-    let said = planned_with_masters(&request, old_volumes()).steps_before.concat();
+    let said = planned_with_masters(&request, old_volumes()).before().concat();
     assert!(said.contains("masters-a") && !said.contains("masters-b") && !said.contains("i-c"), "{said}");
     // Unless another one holds its volume.
     let held = vec![old_volume("a").attached_to("i-b")];
-    assert!(planned_with_masters(&request, held).steps_before.concat().contains("masters-b"));
+    assert!(planned_with_masters(&request, held).before().concat().contains("masters-b"));
 }
 
 #[test]
 fn where_no_master_is_known_the_operator_is_told_to_look() {
     let plan = planned(&of_slot(), old_volumes(), snapshots());
-    assert_begin(&plan.steps_before[1..], &["Make sure that no master of these members runs"]);
-    assert!(plan.steps_after[1].contains("start the masters"), "{:?}", plan.steps_after);
+    assert_begin(&plan.before()[1..], &["Make sure that no control-plane node of these members runs"]);
+    assert!(plan.after()[1].starts_with("Start all control-plane nodes"), "{:?}", plan.after());
 }
 
 #[test]
 fn after_an_undo_the_masters_are_started_again() {
     let observed = with_masters(vec![retired("a"), live_volume("a")]);
-    let steps = plan_undo(&observed, &undo_of(&["a"]).naming_old(&observed.volumes)).expect("a plan").steps_after;
-    assert!(steps[1].contains("back to their sizes: masters-a, masters-b"), "{steps:?}");
+    let steps =
+        plan_undo(&observed, &undo_of(&["a"]).naming_old(&observed.volumes)).expect("a plan").steps_after.sentences();
+    assert!(steps[1].contains("masters-b --min-size 1"), "{steps:?}");
     assert!(steps.iter().any(|step| step.starts_with("Allow `kops update cluster` and")), "{steps:?}");
     assert!(steps.iter().any(|step| step.ends_with("retired, not deleted: vol-new-a")), "{steps:?}");
 }

@@ -7,6 +7,7 @@ use proptest::sample::select;
 use serde_json::json;
 
 use super::*;
+use crate::contract::advice::Text;
 
 fn flag() -> impl Strategy<Value = Option<bool>> {
     option::of(any::<bool>())
@@ -81,7 +82,7 @@ fn snapshots() -> Vec<Snapshot> {
     snapshots
 }
 
-fn accepted(event: Event) -> Result<Request, String> {
+fn accepted(event: Event) -> Result<Request, Text> {
     Request::accept(event, &ClusterSet::All, restore_id(LATER_ID))
 }
 

@@ -9,7 +9,7 @@ fn a_plan_holds_for_a_day_unless_it_was_begun() {
         plan(&observed(volumes, snapshots()), &of_slot(), &settings(), later).err().map(|refusal| refusal.message)
     };
     assert_eq!(at(24, old_volumes()), None);
-    assert_eq!(at(25, old_volumes()), Some(format!("id: the plan {ID} is more than a day old; plan again")));
+    assert_eq!(at(25, old_volumes()), Some(format!("id: the plan {ID} is more than a day old; plan again").into()));
     assert_eq!(at(25, [old_volumes(), new_volumes()].concat()), None);
 }
 
@@ -47,7 +47,7 @@ fn of_a_point_that_was_pruned_meanwhile_a_half_done_restore_is_named() {
     let refused = |volumes| try_plan(&of_slot(), volumes, Vec::new()).expect_err("no point");
     let begun = refused(vec![new_volume("a", ID)]);
     assert_eq!(begun.kind, RefusalKind::NoSuchRecoveryPoint);
-    let undo = format!(r#"the restore {ID} has already begun. To undo it, send: {{"mode": "undo""#);
+    let undo = format!(r#"the restore {ID} has already begun. To undo it, send this to the `restore` function: {{"mode": "undo""#);
     assert!(begun.message.contains(&undo), "{begun}");
     assert!(!refused(old_volumes()).message.contains("begun"));
 }
@@ -79,7 +79,7 @@ fn a_master_that_is_gone_is_not_stopped_and_its_group_is_set_back() {
     let masters = vec![gone, master("i-b", "eu-central-1b", Some("masters-b"))];
     let observed = Observed { masters, ..observed(old_volumes(), snapshots()) };
     let plan = plan(&observed, &of_slot(), &settings(), now()).expect("a plan");
-    let before = plan.steps_before.concat();
+    let before = plan.before().concat();
     assert!(before.contains("masters-b (i-b)") && !before.contains("i-a") && !before.contains("masters-a"), "{before}");
-    assert!(plan.steps_after[1].contains("back to their sizes: masters-a, masters-b"), "{:?}", plan.steps_after);
+    assert!(plan.after()[1].contains("masters-b --min-size 1"), "{:?}", plan.after());
 }

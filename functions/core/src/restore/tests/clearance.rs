@@ -94,7 +94,7 @@ fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
 #[test]
 fn a_restore_that_was_undone_meanwhile_is_over_whatever_else_is_there() {
     let over =
-        "over: member c: somebody undid this restore while it ran (volume vol-new-c): send the `undo` event again";
+        "over: member c: somebody undid this restore while it ran (volume vol-new-c): undo it once more";
     for phase in EACH {
         let mut volumes = with(phase, "vol-new-c", |volume| volume.tagged(tags::RETIRED_AT, "2026-11-23T02:31:00Z"));
         volumes.push(Volume { snapshot: None, ..live_volume("a").named("vol-blank") });
@@ -176,7 +176,7 @@ fn a_volume_that_was_attached_meanwhile_is_retired_only_where_that_is_allowed() 
 fn nothing_is_tagged_while_a_retired_volume_is_attached() {
     // A master has mounted the volume between the last look and the removal of its tags. etcd keeps running there.
     let volumes = with(ApplyPhase::Retired, "vol-a", |volume| volume.attached_to("i-1"));
-    let why = "wait: vol-a, which is retired, is attached (i-1): detach it, or take its master down";
+    let why = "wait: vol-a, which is retired, is attached (i-1): detach it, or take its control-plane node down";
     assert_eq!(clearance(&volumes, ApplyPhase::Retired), why);
     // The run has died there, and the same event is sent again.
     let again = |request: &RestoreRequest| {

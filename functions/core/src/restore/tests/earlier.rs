@@ -15,7 +15,7 @@ fn left(member: &str) -> Volume {
 
 fn told(volumes: &[Volume]) -> String {
     let [one]: [UnderWay; 1] = under_way(volumes).try_into().expect("one restore");
-    one.how_to_finish(volumes, &staged_point().snapshots)
+    one.how_to_finish(volumes, &staged_point().snapshots).to_string()
 }
 
 const UNDO: &str = r#"{"mode": "undo", "cluster": "k8s.example.com", "etcd_cluster": "main", "volumes": "#;
@@ -25,8 +25,9 @@ const ALL: &str = r#"{"a": "vol-new-a", "b": "vol-new-b", "c": "vol-new-c"}"#;
 fn between_its_stages_the_event_that_goes_on_is_told() {
     let volumes = [live_volume("a"), live_volume("c"), left("b"), retired("b"), retired("a")];
     let told = told(&volumes);
-    let (_, events) = told.split_once("send: ").expect("an event");
-    let (then, undo) = events.split_once(". Or undo it: ").expect("another event");
+    let (_, events) = told.split_once("To undo it, send this to the `restore` function: ").expect("an event");
+    let (undo, rest) = events.split_once(". To go on, ").expect("more");
+    let (_, then) = rest.split_once("send this to the `restore` function: ").expect("another event");
     let expected = json!({
         "mode": "apply",
         "cluster": "k8s.example.com",
@@ -57,7 +58,7 @@ fn within_its_first_stage_the_same_apply_goes_on() {
         vec![left("b")],
     ] {
         let told = told(&volumes);
-        let says = "if it was interrupted, send its `apply` event again";
+        let says = "if it was interrupted, apply its plan again";
         assert!(told.starts_with(says) && told.contains(UNDO), "{told}");
     }
 }
@@ -66,7 +67,7 @@ fn within_its_first_stage_the_same_apply_goes_on() {
 fn an_undo_names_every_volume_that_it_made_even_if_no_old_one_does() {
     // Otherwise a restored member would meet members that got their old volumes back.
     let told = told(&[live_volume("a"), left("b"), live_volume("c"), retired("b")]);
-    assert!(told.ends_with(&format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-b"]}}"#)), "{told}");
+    assert!(told.contains(&format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-b"]}}"#)), "{told}");
 }
 
 #[test]

@@ -364,7 +364,7 @@ impl UndoRequest {
 /// The refusal that leaves nothing to plan.
 pub(super) fn error_of(request: &RestoreRequest, snapshots: Vec<Snapshot>) -> (RefusalKind, String) {
     let refusal = try_plan(request, Vec::new(), snapshots).expect_err("nothing to plan");
-    (refusal.kind, refusal.message)
+    (refusal.kind, refusal.message.to_string())
 }
 
 pub(super) fn of_snapshot(id: &str, described: Described) -> RestoreRequest {

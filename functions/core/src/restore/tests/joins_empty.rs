@@ -26,10 +26,10 @@ fn a_point_that_lacks_a_member_is_restored_where_that_one_joins_empty() {
         let [emptied] = plan.emptied.as_slice() else { panic!("{:?}", plan.emptied) };
         assert_eq!((emptied.lineage.member.as_str(), &emptied.old), ("a", &vec![volume_id("vol-a")]));
         assert!(plan.forecast.is_ok(), "{:?}", plan.forecast);
-        let place = |words: &str| plan.steps_after.iter().position(|step| step.contains(words)).expect(words);
+        let place = |words: &str| plan.after().iter().position(|step| step.contains(words)).expect(words);
         let joins = place("When the others are healthy, let a join empty");
         assert!(joins < place("Replace all nodes"), "two members cannot spare one");
-        let joins = &plan.steps_after[joins];
+        let joins = &plan.after()[joins];
         assert!(joins.contains("v3.0.20260531") && joins.contains("etcdctl member remove"), "{joins}");
     }
     let still = planned(&of_slot().of_members(&["b", "c"]), old_volumes(), snapshots());

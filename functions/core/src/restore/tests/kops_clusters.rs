@@ -105,12 +105,12 @@ impl Tried {
         let plan = self.account.plan(&request);
         assert!(plan.forecast.is_ok(), "{}: {:?}", self.name(), plan.forecast);
         let made = self.account.apply(&request).expect("no call is cut off");
-        self.follow(&report_applied(&plan, &Done { made, ..Done::default() }).next_steps);
+        self.follow(&report_applied(&plan, &Done { made, ..Done::default() }).next_steps.sentences());
     }
 
     fn undo(&mut self) {
         let made = self.account.made();
-        let steps = self.account.plan_undo(made.clone()).steps_after;
+        let steps = self.account.plan_undo(made.clone()).steps_after.sentences();
         self.account.undo(made).expect("no call is cut off");
         self.follow(&steps);
     }

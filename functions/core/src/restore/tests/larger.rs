@@ -67,19 +67,19 @@ fn an_apply_makes_the_size_that_its_plan_showed() {
 
 /// The positions of the steps about larger volumes, and of those around them.
 fn order(plan: &RestorePlan, steps: [&str; 4]) -> [Option<usize>; 4] {
-    steps.map(|begins| plan.steps_after.iter().position(|step| step.starts_with(begins)))
+    steps.map(|begins| plan.after().iter().position(|step| step.starts_with(begins)))
 }
 
 #[test]
 fn the_operator_grows_file_systems_and_changes_the_spec() {
     let steps =
-        ["Start etcd", "The new volumes have 40 GiB", "Check etcd", "Set `volumeSize: 40` for each member of `main`"];
+        ["Start all", "With a kops before 1.21, grow", "Check etcd", "Set `volumeSize: 40` for each member of `main`"];
     let plan = planned(&of_size(40), old_volumes(), snapshots());
     let [Some(start), Some(grow), Some(check), Some(spec)] = order(&plan, steps) else { panic!("{plan:#?}") };
-    assert!(start < grow && grow < check && check < spec, "{:#?}", plan.steps_after);
-    assert!(plan.steps_after[spec + 2].starts_with("Allow `kops update cluster` and"), "{:#?}", plan.steps_after);
+    assert!(start < grow && grow < check && check < spec, "{:#?}", plan.after());
+    assert!(plan.after()[spec + 2].starts_with("Allow `kops update cluster` and"), "{:#?}", plan.after());
     let command = "`resize2fs $(findmnt -no SOURCE /mnt/master-<new volume of c>)`";
-    assert!(plan.steps_after[grow].contains(command), "{}", plan.steps_after[grow]);
+    assert!(plan.after()[grow].contains(command), "{}", plan.after()[grow]);
     let as_before = planned(&of_slot(), old_volumes(), snapshots());
     assert_eq!(order(&as_before, steps)[1..], [None, Some(2), None]);
 }
@@ -91,7 +91,7 @@ fn the_second_stage_sees_the_size_of_the_volumes() {
     let volumes: Vec<Volume> = MEMBERS.map(large).into_iter().chain(MEMBERS.map(retired)).collect();
     let request = of_slot().applying(&[&["a", "c"], &["b"]], 2);
     let plan = planned(&request, volumes, staged_point().observed());
-    let steps = ["Start etcd", "The new volumes have 40 GiB", "Check etcd", "Set `volumeSize: 40`"];
-    assert!(matches!(order(&plan, steps), [None, Some(0), Some(1), Some(_)]), "{:#?}", plan.steps_after);
-    assert!(plan.steps_after[0].contains("/mnt/master-vol-new-b)`"), "{}", plan.steps_after[0]);
+    let steps = ["Start all", "With a kops before 1.21, grow", "Check etcd", "Set `volumeSize: 40`"];
+    assert!(matches!(order(&plan, steps), [None, Some(0), Some(1), Some(_)]), "{:#?}", plan.after());
+    assert!(plan.after()[0].contains("/mnt/master-vol-new-b)`"), "{}", plan.after()[0]);
 }

@@ -2,7 +2,6 @@
 //! restore nothing. To go back in time stays possible.
 
 use super::*;
-use crate::point::lost::Lost;
 
 /// What kops makes for a member without a volume, half an hour after the newest snapshot.
 fn blank(member: &str) -> Volume {
@@ -19,7 +18,7 @@ fn says_to_stop_all(plan: &RestorePlan) -> bool {
 }
 
 fn advice(plan: &RestorePlan) -> String {
-    plan.lost.as_ref().map(Lost::to_string).unwrap_or_default()
+    plan.lost.as_ref().map(|lost| lost.advice(Some(&plan.etcd_cluster.cluster)).to_string()).unwrap_or_default()
 }
 
 #[test]
@@ -29,16 +28,16 @@ fn while_a_quorum_lives_the_first_step_is_to_restore_nothing() {
         let plan = planned(&RestoreRequest::of_latest(), volumes.clone(), snapshots());
         assert!(plan.refusals[0].message.contains(". Restore nothing, unless etcd must go back"), "{plan:?}");
         let said = format!("Unless etcd must go back in time, {}", advice(&plan));
-        assert_eq!(plan.next_steps().join(". "), said);
-        assert!(said.contains("restore nothing, ") && said.contains("makes blank volumes"), "{said}");
+        assert_eq!(plan.next_steps().sentences().join(". "), said);
+        assert!(said.contains("restore nothing, ") && said.contains("Make blank volumes"), "{said}");
 
         let back = planned(&of_slot(), volumes, snapshots());
         assert!(in_the_way(&back).iter().all(|kind| *kind == "VolumeAttached"), "{:?}", back.refusals);
         assert!(!says_to_stop_all(&back), "a member on a blank volume has joined the others");
-        let steps = back.next_steps();
+        let steps = back.next_steps().sentences();
         let first = "Do the next steps only if etcd must go back in time. If it need not, ";
         assert_eq!(steps[0], format!("{first}{}", advice(&plan)));
-        assert_eq!(steps.len(), 1 + back.steps_before.len() + back.steps_after.len(), "the rest is as without a loss");
+        assert_eq!(steps.len(), 1 + back.before().len() + back.after().len(), "the rest is as without a loss");
     }
 }
 
@@ -47,9 +46,9 @@ fn without_a_quorum_the_plan_restores() {
     let volumes = vec![living("a"), blank("b"), blank("c")];
     let plan = planned(&RestoreRequest::of_latest(), volumes.clone(), snapshots());
     assert!(plan.refusals[0].message.contains("Too few members for a quorum have their data"), "{:?}", plan.refusals);
-    assert_eq!(plan.next_steps(), Vec::<String>::new());
+    assert_eq!(plan.next_steps().sentences(), Vec::<String>::new());
     let plan = planned(&of_slot(), volumes, snapshots());
-    assert_eq!(plan.next_steps().len(), plan.steps_before.len() + plan.steps_after.len());
+    assert_eq!(plan.next_steps().sentences().len(), plan.before().len() + plan.after().len());
     assert!(says_to_stop_all(&plan));
 }
 

@@ -106,7 +106,7 @@ fn the_plan_says_what_to_change_in_the_spec() {
     let told = |volumes: Vec<Volume>, snapshots: Vec<Snapshot>| {
         let plan = planned(&going_back(), volumes, snapshots);
         let has_warning = plan.warnings.iter().any(|warning| warning.kind == WarningType::MembersChanged);
-        let steps = report_plan(&plan, &[]).next_steps.join("\n");
+        let steps = report_plan(&plan, &[]).next_steps.sentences().join("\n");
         assert_eq!(has_warning, steps.contains("`etcdMembers`"), "{steps}");
         assert!(!steps.contains("join empty"), "{steps}");
         steps
@@ -119,12 +119,16 @@ fn the_plan_says_what_to_change_in_the_spec() {
 
     let shrunk = told(cluster(&MEMBERS), point_of(SLOT, &FIVE));
     assert!(
-        shrunk.starts_with("First give these members a master, if they have none: d in eu-central-1d, e in "),
+        shrunk
+            .starts_with("First give these members a control-plane node, if they have none: d in eu-central-1d, e in "),
         "{shrunk}"
     );
 
     let left_over = told([cluster(&["a"]), cluster(&MEMBERS).split_off(1)].concat(), point_of(SLOT, &MEMBERS));
-    assert!(left_over.starts_with("First give these members a master, if they have none: b in "), "{left_over}");
+    assert!(
+        left_over.starts_with("First give these members a control-plane node, if they have none: b in "),
+        "{left_over}"
+    );
 
     let in_same_zone = Volume { zone: old_volume("a").zone, ..cluster(&["x"]).remove(0) };
     let renamed = told(vec![in_same_zone], point_of(SLOT, &["a"]));

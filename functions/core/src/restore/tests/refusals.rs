@@ -82,7 +82,7 @@ fn a_corrupt_snapshot_is_refused_unless_that_is_allowed() {
 fn a_volume_that_claims_the_member_is_refused_unless_it_is_to_be_replaced() {
     let plan = planned(&of_slot(), old_volumes(), snapshots());
     assert_eq!(in_the_way(&plan), ["MemberClaimed"; 3]);
-    assert!(plan.refusals[0].message.contains("vol-a") && plan.refusals[0].message.contains("`replace`"));
+    assert!(plan.refusals[0].message.contains("vol-a") && plan.refusals[0].message.contains(r#""replace": true"#));
     let plan = planned(&of_slot().replacing(), old_volumes(), snapshots());
     assert_eq!(in_the_way(&plan), NOTHING);
     let old = plan.members.iter().map(|member| member.old.iter().map(VolumeId::as_str).collect());

@@ -3,13 +3,14 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::contract::advice::Text;
 
-fn accept(event: Value) -> Result<Request, String> {
+fn accept(event: Value) -> Result<Request, Text> {
     accept_of(event, &ClusterSet::All)
 }
 
 /// A new plan would get the id [`LATER_ID`].
-fn accept_of(event: Value, clusters: &ClusterSet) -> Result<Request, String> {
+fn accept_of(event: Value, clusters: &ClusterSet) -> Result<Request, Text> {
     Request::accept(serde_json::from_value(event).expect("an event"), clusters, restore_id(LATER_ID))
 }
 

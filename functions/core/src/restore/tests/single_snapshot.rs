@@ -65,8 +65,8 @@ fn whose_snapshots_may_be_restored_is_configured_and_said_in_the_event() {
     assert_eq!(
         planned_with(Account, &request, anothers(foreign())).refusals[0].message,
         "this tool did not take snap-foreign, which belongs to another account, 999988887777. FOREIGN_SNAPSHOTS is \
-         `account`. To restore the snapshot, set the stack's parameter ForeignSnapshots to `any`, and plan again with \
-         `allow_foreign`"
+         `account`. To restore the snapshot, set the stack's parameter ForeignSnapshots to `any`, and plan again \
+         with `\"allow_foreign\": true`"
     );
 }
 
@@ -83,7 +83,7 @@ fn what_a_foreign_snapshot_lacks_is_named() {
         (in_zone(of(Described { etcd_cluster: None, ..described() })), foreign(), "`etcd_cluster`".to_owned()),
         (in_zone(of(Described { membership: None, ..described() })), foreign(), member.to_owned()),
     ] {
-        let why = "the tags of snap-foreign lack something that a restore needs. Add to the event:";
+        let why = "the tags of snap-foreign lack something that a restore needs. Add";
         assert_eq!(error_of(&request, vec![snapshot]), (RefusalKind::NotOurs, format!("{why} {lacks}")));
     }
 }

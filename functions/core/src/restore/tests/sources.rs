@@ -19,7 +19,7 @@ fn beside(point: &RecoveryPoint) -> RestorePlan {
 /// The point of `latest`, and the warnings about skipped ones.
 fn latest(plan: RestorePlan) -> (String, Vec<String>) {
     let passed_over = plan.warnings.into_iter().filter(|warning| warning.kind == WarningType::NewerPointPassedOver);
-    (plan.slot.expect("a point").to_string(), passed_over.map(|warning| warning.message).collect())
+    (plan.slot.expect("a point").to_string(), passed_over.map(|warning| warning.message.to_string()).collect())
 }
 
 #[test]
@@ -52,7 +52,7 @@ fn latest_passes_over_what_cannot_be_started_in_a_known_order_and_says_why() {
         (whole(NEWEST_SLOT).of_another_etcd("c"), "its members contradict each other: "),
     ] {
         let plan = beside(&worse);
-        let first = &plan.steps_before[0];
+        let first = &plan.before()[0];
         if why == unread {
             let says = format!("There is a newer recovery point, {NEWEST_SLOT}");
             assert!(first.starts_with(&says) && first.ends_with(event), "{first}");
@@ -65,7 +65,7 @@ fn latest_passes_over_what_cannot_be_started_in_a_known_order_and_says_why() {
     }
     let all = [whole(NEWEST_SLOT).found("c", "").observed(), snapshots()].concat();
     let of_another = planned(&RestoreRequest::of_slot(SLOT), Vec::new(), all);
-    assert!(of_another.steps_before[0].starts_with("Pause "), "nobody asked for the newest one");
+    assert!(of_another.before()[0].starts_with("Pause "), "nobody asked for the newest one");
 }
 
 #[test]

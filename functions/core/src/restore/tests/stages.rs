@@ -106,7 +106,7 @@ fn an_apply_of_several_members_without_stages_is_refused() {
     assert_eq!(refusal, "InvalidRequest: stages: is missing; plan first");
     let two = of_slot().applying(&[&["a", "b"]], 1);
     let refusal = try_plan(&two, old_volumes(), staged()).expect_err("c is missing").message;
-    let why = "stages: the event names a, b, but this restore has the members a, b, c";
+    let why = "stages: the plan names a, b, but this restore has the members a, b, c";
     assert!(refusal.starts_with(why), "{refusal}");
 }
 
@@ -139,7 +139,11 @@ fn the_answer_to_the_first_stage_has_the_event_of_the_second() {
     let then = result.then.expect("an event");
     assert_eq!((then.stage, &then.stages, then.replace), (Some(2), &plan.apply.stages, None));
     assert_eq!((&then.id, &then.recovery_point), (&plan.apply.id, &plan.apply.recovery_point));
-    assert!(result.next_steps.iter().any(|step| step.contains("event under `then`")), "{:?}", result.next_steps);
+    assert!(
+        result.next_steps.sentences().iter().any(|step| step.contains("event under `then`")),
+        "{:?}",
+        result.next_steps.sentences()
+    );
     let tagged = |steps: &[StepReport]| {
         steps.iter().filter(|step| step.step == StepName::Tag).map(|step| step.stage).collect::<Vec<_>>()
     };
@@ -169,14 +173,14 @@ fn the_second_stage_waits_until_the_first_is_attached_for_a_minute_and_nothing_i
         (second(), after_the_first_stage(59), "QuorumNotUp: ", ""),
         (second(), never_attached, "QuorumNotUp: ", ""),
         // One of the two volumes does not exist. The `allow_…` field does not replace it.
-        (second().allowing(Allow::Unattached), without("-c"), "QuorumNotUp: ", "send the event of the first stage"),
+        (second().allowing(Allow::Unattached), without("-c"), "QuorumNotUp: ", "apply the first stage"),
         (second(), old_attached, "VolumeAttached: ", "this restore has retired vol-b"),
         // The second stage does not take `replace`.
         (second(), with_twin, "MemberClaimed: ", "Remove its etcd tag and its `Name`"),
         (second(), without("-b"), "InvalidRequest: ", "has no volume waiting for member b"),
     ] {
         let refusal = only_refusal(&request, volumes, staged());
-        assert!(refusal.starts_with(kind) && refusal.contains(why) && !refusal.contains("`replace`"), "{refusal}");
+        assert!(refusal.starts_with(kind) && refusal.contains(why) && !refusal.contains("replace"), "{refusal}");
     }
 }
 
@@ -243,10 +247,10 @@ fn after_a_roll_back_the_plan_says_how_clients_notice_it_and_by_how_many_revisio
         // A new etcd has another history.
         (MEMBERS.into_iter().fold(newer, |point, member| point.found(member, &of_another)), only_the_time),
     ] {
-        let told = planned(&of_slot(), old_volumes(), [staged(), newer.observed()].concat()).steps_after.concat();
+        let told = planned(&of_slot(), old_volumes(), [staged(), newer.observed()].concat()).after().concat();
         for words in [
             said,
-            "kops rolling-update cluster --force --yes",
+            "kops rolling-update cluster --name k8s.example.com --force --yes",
             "etcdctl del --prefix /registry/masterleases/",
             "--bump-revision 1000000000 --mark-compacted",
         ] {

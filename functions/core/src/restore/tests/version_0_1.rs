@@ -24,7 +24,7 @@ fn an_apply_continues_a_restore_but_begins_none() {
     let refused = |members| try_plan(&request, made(members), snapshots()).expect_err("refused").message;
     assert!(refused(0).starts_with("snapshots: is missing; plan first"), "{}", refused(0));
     let half = refused(2);
-    assert!(half.starts_with("snapshots: is missing") && half.contains("To undo it, send: "), "{half}");
+    assert!(half.starts_with("snapshots: is missing") && half.contains("To undo it, send this"), "{half}");
     let plan = planned(&request, made(3), snapshots());
     assert!(plan.refusals.is_empty() && plan.members.iter().all(|one| one.made.is_some()), "{:?}", plan.refusals);
 }

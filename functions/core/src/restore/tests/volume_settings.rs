@@ -4,11 +4,12 @@ use proptest::prelude::*;
 
 use super::super::new_volume::settings;
 use super::*;
+use crate::contract::advice::Text;
 use crate::ec2::recorded_volume::RecordedVolume;
 
 /// `type size iops throughput encrypted key`, as words, with `-` for missing values.
-fn in_words(settings: Result<VolumeSettings, String>) -> String {
-    let Ok(settings) = settings else { return settings.expect_err("an error") };
+fn in_words(settings: Result<VolumeSettings, Text>) -> String {
+    let Ok(settings) = settings else { return settings.expect_err("an error").to_string() };
     let or_none = |number: Option<u32>| number.map_or("-".to_owned(), |number| number.to_string());
     format!(
         "{} {} {} {} {} {}",
@@ -187,7 +188,7 @@ fn whose_key_encrypts_a_volume_follows_from_who_owns_the_snapshot() {
 fn settings_that_changed_since_the_backup_are_told_once_with_what_keeps_them() {
     let enlarged = old_volumes().into_iter().map(|volume| Volume { size_gib: 64, ..volume }).collect();
     let plan = planned(&of_slot(), enlarged, snapshots());
-    let keeps = r#"plan again with {"size": 64}"#;
+    let keeps = r#"plan again with `"size": 64`"#;
     assert!(plan.warnings.iter().any(|one| one.message.ends_with(keeps)), "{:?}", plan.warnings);
     let faster = |volume| Volume { volume_type: "io2".to_owned(), iops: Some(5000), throughput: None, ..volume };
     let volumes: Vec<Volume> = old_volumes().into_iter().map(faster).collect();

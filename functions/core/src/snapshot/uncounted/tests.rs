@@ -1,6 +1,7 @@
 use super::*;
 use crate::backup::tests::fixtures::{main_of_example, point};
 use crate::ec2::ids::{Cluster, EtcdCluster};
+use crate::ec2::scope::ClusterSet;
 use crate::snapshot::SnapshotState::Completed;
 
 const SLOT: &str = "2026-11-23T02:00:00Z";
@@ -38,7 +39,7 @@ fn existing(snapshots: &[Snapshot]) -> Existing {
 
 #[track_caller]
 fn told(snapshots: &[Snapshot]) -> String {
-    existing(snapshots).instead(&main_of_example()).expect("something is there")
+    existing(snapshots).instead(&main_of_example()).expect("something is there").to_string()
 }
 
 #[test]
@@ -84,7 +85,7 @@ fn the_command_makes_the_newest_point_count_again_and_has_its_verdict_found_anew
     }
     let ours: Vec<_> = snapshots.iter().filter_map(Snapshot::ours).collect();
     assert_eq!(ours.iter().map(|one| one.slot.to_string()).collect::<Vec<_>>(), [SLOT; 3]);
-    assert!(ours.iter().all(|one| one.verified.is_none()), "masters could have written the verdict");
+    assert!(ours.iter().all(|one| one.verified.is_none()), "control-plane nodes could have written the verdict");
 }
 
 #[test]
@@ -120,7 +121,7 @@ fn only_a_snapshot_of_a_volume_here_shows_that_there_was_one() {
 }
 
 #[test]
-fn a_name_that_is_only_written_differently_is_told_as_it_must_be_sent() {
+fn a_name_that_is_mistyped_is_told_as_it_must_be_sent() {
     let existing = existing(&changed(|one| one));
     let both = Some(r#"`"cluster": "k8s.example.com", "etcd_cluster": "main"`"#);
     for (cluster, etcd_cluster, fields) in [
@@ -130,6 +131,8 @@ fn a_name_that_is_only_written_differently_is_told_as_it_must_be_sent() {
         (Some("k8s.example.com."), Some("MAIN"), both),
         (Some("k8s.example.com."), None, Some(r#"`"cluster": "k8s.example.com"`"#)),
         (None, Some("Main"), Some(r#"`"etcd_cluster": "main"`"#)),
+        (Some("k8s.exampel.com"), Some("mian"), both),
+        (Some("k8s"), Some("main"), both),
         (Some("k8s.example.com"), Some("events"), None),
         (Some("other.example.com"), Some("main"), None),
         (Some("k8s.example.com"), Some("main"), None),
@@ -140,7 +143,7 @@ fn a_name_that_is_only_written_differently_is_told_as_it_must_be_sent() {
             etcd_cluster: etcd_cluster.map(|name| EtcdCluster::parse(name).expect("an etcd cluster")),
         };
         let told = existing.alike(&scope);
-        let expected = fields.map(|fields| format!("send the event with {fields}. "));
+        let expected = fields.map(|fields| format!("send the event with {fields}"));
         assert_eq!(told.is_some(), expected.is_some(), "{scope}: {told:?}");
         assert!(told.unwrap_or_default().contains(&expected.unwrap_or_default()), "{scope}");
     }

@@ -29,7 +29,7 @@ fn it_is_told_as_a_run_would_have_told_it() {
     // EC2's listing still says `pending`.
     let report = reported(&failed(Some("the key is disabled")), vec![our_snapshot(SLOT, "b", Pending).observed()]);
     let error = format!("snapshot snap-b-{SLOT} failed: the key is disabled");
-    assert_eq!(report.failure, Some(format!("slot {SLOT}: member b of main of k8s.example.com: {error}")));
+    assert_eq!(report.failure, Some(format!("slot {SLOT}: member b of main of k8s.example.com: {error}").into()));
     assert_eq!(report.metrics, []);
     let member = json!({
         "member": "b", "zone": "eu-central-1b", "volume": "vol-b", "snapshot": format!("snap-b-{SLOT}"),

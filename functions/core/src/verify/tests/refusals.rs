@@ -11,7 +11,7 @@ use crate::snapshot::SnapshotState::{Completed, Error, Other, Pending};
 #[track_caller]
 fn refused(request: &Request, snapshots: Vec<Snapshot>) -> (RefusalKind, String) {
     let refusal = planned(request, snapshots).expect_err("it cannot be done");
-    (refusal.kind, refusal.message)
+    (refusal.kind, refusal.message.to_string())
 }
 
 fn one() -> Snapshot {
@@ -24,7 +24,7 @@ fn a_snapshot_that_is_not_there_or_not_ours_is_refused() {
     for (snapshot, kind, said) in [
         (Snapshot { id: id("snap-0"), ..one() }, RefusalKind::NoSuchRecoveryPoint, "this account has no snap-a"),
         (Snapshot { is_of_account: false, ..one() }, RefusalKind::NotOurs, "is not ours"),
-        (one().copied_as(one().id.as_str()), RefusalKind::NotOurs, "is a copy. To restore from copies, send"),
+        (one().copied_as(one().id.as_str()), RefusalKind::NotOurs, "To restore from copies, send"),
         (one().tagged(tags::CLUSTER, "x"), RefusalKind::NotOurs, "`aws ec2 delete-tags --resources snap-a-"),
         (one().without_tag(tags::SNAPSHOT_CLUSTER), RefusalKind::NotOurs, "is doubtful: its tag `etcd-backup/cluster`"),
         (Snapshot { state: Pending, ..one() }, RefusalKind::SnapshotNotCompleted, "still pending"),

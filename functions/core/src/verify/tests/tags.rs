@@ -110,7 +110,7 @@ fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
         died.starts_with(&format!("unsupported at={AT} reason=the function ran out of memory or time twice")),
         "{died}"
     );
-    assert!(died.ends_with("send its id to `verify`"), "not cut off: {died}");
+    assert!(died.ends_with("have `verify` read it by its id"), "not cut off: {died}");
     for (was, again) in [(Verdict::Ok, false), (Verdict::Corrupt, false), (Verdict::Unsupported, true)] {
         assert_eq!(of(Some(was), again).beforehand(now()), None, "a verdict stays");
     }

@@ -17,6 +17,9 @@ pub struct BackupConfig {
 }
 
 impl Configuration for BackupConfig {
+    const VARIABLES: &[&str] =
+        &["RETENTION", "PRUNE", "SLOT", "MAX_PRUNE", "MAX_SKEW", "SNAPSHOT_TAGS", "COPY_LABELS", "SNAPSHOT_RATE"];
+
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let mut read = Reader { variable, invalid: Vec::new() };
         let shared = read.shared();

@@ -21,6 +21,8 @@ pub struct ExportConfig {
 }
 
 impl Configuration for ExportConfig {
+    const VARIABLES: &[&str] = &["STORE", "EXPORT", "STORE_REGION", "STORE_KMS_KEY"];
+
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let mut read = Reader { variable, invalid: Vec::new() };
         let store = Template::parse(&read.text("STORE")).map_err(|error| error.to_string());

@@ -14,3 +14,30 @@ pub use export::ExportConfig;
 pub use reader::{Configuration, InvalidConfiguration, Shared, from_env};
 pub use restore::{Modes, RestoreConfig};
 pub use verify::VerifyConfig;
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn reads_what_it_names<C: Configuration>() {
+        let read = RefCell::new(BTreeSet::new());
+        drop(C::read(|name| {
+            read.borrow_mut().insert(name.to_owned());
+            None
+        }));
+        assert_eq!(read.into_inner(), C::VARIABLES.iter().chain(Shared::VARIABLES).map(ToString::to_string).collect());
+    }
+
+    /// The terminal makes its flags from these names.
+    #[test]
+    fn each_configuration_names_the_variables_that_it_reads() {
+        reads_what_it_names::<Shared>();
+        reads_what_it_names::<BackupConfig>();
+        reads_what_it_names::<RestoreConfig>();
+        reads_what_it_names::<VerifyConfig>();
+        reads_what_it_names::<ExportConfig>();
+    }
+}

@@ -13,6 +13,9 @@ use jiff::SignedDuration;
 
 /// What a function reads from its variables.
 pub trait Configuration: Debug + Sized {
+    /// Its variables, without those of [`Shared`].
+    const VARIABLES: &[&str];
+
     /// Reads these variables; `None` is an absent one.
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration>;
 }
@@ -29,6 +32,8 @@ pub struct Shared {
 }
 
 impl Configuration for Shared {
+    const VARIABLES: &[&str] = &["CLUSTERS", "CONCURRENCY", "EVENT_BUS"];
+
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let mut read = Reader { variable, invalid: Vec::new() };
         read.shared().ok_or(InvalidConfiguration(read.invalid))

@@ -1,8 +1,9 @@
 //! The configuration of `restore`, and of `plan`, which is the same binary.
 
+use etcd_backup_core::ec2::slot::Period;
 use etcd_backup_core::restore::{ForeignSnapshots, Settings};
 
-use super::reader::{Configuration, InvalidConfiguration, Reader, Shared};
+use super::reader::{Configuration, InvalidConfiguration, Reader, Shared, period};
 
 /// The modes that the function accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,21 +21,32 @@ pub struct RestoreConfig {
     pub shared: Shared,
     /// `CLUSTERS`, `MAX_SKEW`, `FOREIGN_SNAPSHOTS`, `VOLUME_TAGS`, `COPY_LABELS`.
     pub settings: Settings,
+    /// `SLOT`. By it, a list judges whether the newest point is old.
+    pub period: Period,
     /// `MODES`.
     pub modes: Modes,
 }
 
 impl Configuration for RestoreConfig {
+    const VARIABLES: &[&str] = &["MODES", "FOREIGN_SNAPSHOTS", "SLOT", "MAX_SKEW", "VOLUME_TAGS", "COPY_LABELS"];
+
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let mut read = Reader { variable, invalid: Vec::new() };
         let modes = read.word("MODES", &[("all", Modes::All), ("look", Modes::ReadOnly)]);
         let foreign = [ForeignSnapshots::Off, ForeignSnapshots::Account, ForeignSnapshots::Any];
         let foreign = read.word("FOREIGN_SNAPSHOTS", &foreign.map(|which| (which.word(), which)));
-        match (read.shared(), read.max_skew(), modes, foreign, read.tags("VOLUME_TAGS")) {
-            (Some(shared), Some(max_skew), Some(modes), Some(foreign), Some((required_tags, copy_labels))) => {
+        match (read.shared().zip(read.value("SLOT", period)), read.max_skew(), modes, foreign, read.tags("VOLUME_TAGS"))
+        {
+            (
+                Some((shared, period)),
+                Some(max_skew),
+                Some(modes),
+                Some(foreign),
+                Some((required_tags, copy_labels)),
+            ) => {
                 let clusters = shared.clusters.clone();
                 let settings = Settings { clusters, max_skew, foreign, required_tags, copy_labels };
-                Ok(Self { shared, settings, modes })
+                Ok(Self { shared, settings, period, modes })
             }
             _ => Err(InvalidConfiguration(read.invalid)),
         }

@@ -15,6 +15,8 @@ pub struct VerifyConfig {
 }
 
 impl Configuration for VerifyConfig {
+    const VARIABLES: &[&str] = &["VERIFY", "SLOT"];
+
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let mut read = Reader { variable, invalid: Vec::new() };
         let shared = read.shared();

@@ -5,6 +5,7 @@ use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::ec2::ids::EtcdClusterId;
 use etcd_backup_core::snapshot::own_and_doubtful::OwnAndDoubtful;
 use etcd_backup_core::snapshot::uncounted::Existing;
+use etcd_backup_core::text;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::Ec2;
@@ -30,7 +31,7 @@ impl Ec2 {
         let listed = timeout_at(until, Box::pin(self.etcd_snapshots())).await;
         refusal.and(match listed.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots"))) {
             Ok((snapshots, _)) => Existing::of(&snapshots).instead(etcd_cluster),
-            Err(failure) => Some(format!("Nobody could look for snapshots that do not count: {failure}")),
+            Err(failure) => Some(text!["Nobody could look for snapshots that do not count: {failure}",]),
         })
     }
 

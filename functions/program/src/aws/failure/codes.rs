@@ -7,12 +7,16 @@
 //! [EventBridge](https://docs.aws.amazon.com/eventbridge/latest/APIReference/API_PutEvents.html). KMS errors arrive
 //! through these services.
 
+use etcd_backup_core::contract::advice::{Remedy, Text, field};
+use etcd_backup_core::contract::backup;
+use etcd_backup_core::text;
+
 use super::meaning::Meaning;
 
 /// What an answer with this code and HTTP status means for the caller. If the call was refused for good and somebody
 /// must act, the result also says what helps.
-pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Option<&'static str>) {
-    let Some(code) = code else { return (without_code(status), remedy_without_code(call, status)) };
+pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Option<Text>) {
+    let Some(code) = code else { return (without_code(status), remedy_without_code(call, status).map(Text::from)) };
     if let Some(meaning) = passing(code) {
         return (meaning, None);
     }
@@ -25,17 +29,34 @@ pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Op
         | "NoSuchKey"
         | "NoSuchUpload"
         | "NotFound" => (Meaning::NotFound, None),
-        "UnauthorizedOperation" | "AccessDenied" | "AccessDeniedException" => (Meaning::Denied, Some(denied(call))),
-        "TagPolicyViolation" => (Meaning::Denied, Some(TAG_POLICY)),
-        "IdempotentParameterMismatch" => {
-            (Meaning::Wrong, Some("plan again, because an earlier try with this `id` asked for another volume"))
+        "UnauthorizedOperation" | "AccessDenied" | "AccessDeniedException" => {
+            (Meaning::Denied, Some(denied(call).into()))
         }
+        "TagPolicyViolation" => (Meaning::Denied, Some(TAG_POLICY.into())),
+        "IdempotentParameterMismatch" => (
+            Meaning::Wrong,
+            Some(text![Remedy::plan_again(), ", because an earlier try with this `id` asked for another volume",]),
+        ),
         "InvalidZone.NotFound" | "InvalidAvailabilityZone" | "VolumeTypeNotAvailableInZone" | "UnknownVolumeType" => {
-            let other = "EC2 has no volumes of that type in that zone. Choose another `zone` or `volume_type`";
+            let other = text![
+                "EC2 has no volumes of that type in that zone. Choose another ",
+                field("zone"),
+                " or ",
+                field("volume_type"),
+            ];
             (Meaning::Wrong, Some(other))
         }
+        "SnapshotLimitExceeded" => {
+            let make_room = text![
+                "the region has reached its quota of snapshots. Request a higher one: `aws service-quotas \
+                 request-service-quota-increase --service-code ebs --quota-code L-309BACF6 --desired-value <number>`. \
+                 Or, to delete what the policy no longer keeps, ",
+                Remedy::send(backup::Event { only_prune: Some(true), ..backup::Event::default() }),
+            ];
+            (Meaning::Refused, Some(make_room))
+        }
         _ => match remedy(code) {
-            Some(remedy) => (Meaning::Refused, Some(remedy)),
+            Some(remedy) => (Meaning::Refused, Some(remedy.into())),
             // After a server error with an unknown code, the call may have succeeded.
             None if status < 500 => (Meaning::Refused, None),
             None => (Meaning::Unknown, None),
@@ -120,17 +141,16 @@ fn passing(code: &str) -> Option<Meaning> {
 fn denied(call: &str) -> &'static str {
     match call {
         "CreateSnapshot" => {
-            "a policy denies it: the function's role, a permissions boundary, a policy of the organisation or the KMS \
-             key's policy. Allow it there. If a policy requires tags, list them in the stack's parameter \
-             `SnapshotTags`"
+            "a policy denies it: the caller's role, a permissions boundary, a policy of the organisation or the KMS \
+             key's policy. Allow it there. If a policy requires tags, list them in the stack's parameter `SnapshotTags`"
         }
         "CreateVolume" => {
-            "a policy denies it: the function's role, a permissions boundary, a policy of the organisation or the KMS \
+            "a policy denies it: the caller's role, a permissions boundary, a policy of the organisation or the KMS \
              key's policy. Allow it there. If a policy requires tags, list them in the stack's parameter `VolumeTags`"
         }
         _ => {
-            "a policy denies it: the function's role, a permissions boundary, a policy of the organisation or the KMS \
-             key's policy. Allow it there"
+            "a policy denies it: the caller's role, a permissions boundary, a policy of the organisation or the KMS \
+              key's policy. Allow it there"
         }
     }
 }
@@ -143,11 +163,6 @@ const TAG_POLICY: &str = "a tag policy of the organisation refuses a tag. Change
 /// What helps if a call was refused for good, and somebody must act outside of this project.
 fn remedy(code: &str) -> Option<&'static str> {
     Some(match code {
-        "SnapshotLimitExceeded" => {
-            "the region has reached its quota of snapshots. Make room: `backup` with `\"only_prune\": true` deletes \
-             what the policy no longer keeps. Or request a higher quota: `aws service-quotas \
-             request-service-quota-increase --service-code ebs --quota-code L-309BACF6 --desired-value <number>`"
-        }
         "VolumeLimitExceeded" | "MaxIOPSLimitExceeded" | "ResourceLimitExceeded" | "ServiceQuotaExceededException" => {
             "the account has reached a quota. `aws service-quotas list-service-quotas --service-code ebs` shows the \
              quotas with their codes. Request a higher one: `aws service-quotas request-service-quota-increase \
@@ -178,8 +193,7 @@ fn remedy(code: &str) -> Option<&'static str> {
         | "SignatureDoesNotMatch"
         | "OptInRequired"
         | "PendingVerification" => {
-            "AWS rejects the function's credentials in this region. Check that the region is enabled and the account \
-             is active"
+            "AWS rejects the credentials in this region. Check that the region is enabled and the account is active"
         }
         "NoSuchBucket" => "the bucket does not exist. Create it, or correct `STORE`",
         "PermanentRedirect" | "AuthorizationHeaderMalformed" | "IllegalLocationConstraintException" => OTHER_REGION,
@@ -196,8 +210,8 @@ fn remedy(code: &str) -> Option<&'static str> {
         | "UnsupportedOperation"
         | "ValidationError"
         | "ValidationException" => {
-            "AWS rejected the request. Correct the field of the event that the message names. If it names none, this \
-             is a bug of this tool: please report it"
+            "AWS rejected the request. Correct the value that the message names. If it names none, this is a bug of \
+             this tool: please report it"
         }
         _ => return None,
     })
@@ -318,7 +332,7 @@ mod tests {
         assert!(says("CreateSnapshot", "`SnapshotTags`") && says("CreateVolume", "`VolumeTags`"));
         assert!(!says("DeleteTags", "Tags`"));
         let redirected = judge("HeadObject", None, 301).1;
-        assert!(redirected.is_some_and(|it| it.contains("`StoreRegion`")), "{redirected:?}");
+        assert!(redirected.as_ref().is_some_and(|it| it.contains("`StoreRegion`")), "{redirected:?}");
     }
 
     #[test]

@@ -1,0 +1,15 @@
+//! What to do next, as data. A message is worded once. Where it names a field, or asks the operator to do something, it has a
+//! [`Part`] instead of words, and each door fills in how one does that there: with an event, a button or a command.
+
+mod part;
+mod shell;
+mod step;
+#[cfg(test)]
+mod tests;
+mod text;
+
+pub use part::{Fields, Part, Remedy, Request, about, field, fields, switch, valued};
+pub use shell::{Shell, Tool, quoted};
+pub use step::{Step, Steps};
+pub(crate) use text::as_error;
+pub use text::{Piece, Text};

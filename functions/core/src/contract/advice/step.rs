@@ -1,0 +1,116 @@
+//! The operator's steps.
+
+use std::ops::Deref;
+
+use serde::{Deserialize, Serialize};
+
+use super::text::{Piece, Text, known};
+
+/// One step of the operator.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(into = "InPieces", from = "InPieces")]
+pub struct Step {
+    /// What to do. It must be safe to follow without the details.
+    pub what: Text,
+    /// The reasons, and rare cases. It may be empty.
+    pub details: Text,
+}
+
+impl Step {
+    /// A step without details.
+    pub fn new(what: impl Into<Text>) -> Self {
+        Self { what: what.into(), details: Text::default() }
+    }
+
+    /// The same step with these details.
+    #[must_use]
+    pub fn with(self, details: impl Into<Text>) -> Self {
+        Self { details: details.into(), ..self }
+    }
+
+    /// The step with its details.
+    #[must_use]
+    pub fn whole(&self) -> Text {
+        self.what.clone().and(Some(&self.details).filter(|details| !details.is_empty()))
+    }
+}
+
+/// A step in JSON.
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+struct InPieces {
+    /// What to do.
+    what: Vec<Piece>,
+    /// The reasons, and rare cases.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    details: Vec<Piece>,
+}
+
+impl From<Step> for InPieces {
+    fn from(Step { what, details }: Step) -> Self {
+        Self { what: what.pieces(), details: details.pieces() }
+    }
+}
+
+impl From<InPieces> for Step {
+    fn from(InPieces { what, details }: InPieces) -> Self {
+        Self { what: what.into_iter().collect(), details: details.into_iter().collect() }
+    }
+}
+
+/// What the operator does, in order.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(into = "NextSteps", from = "NextSteps")]
+pub struct Steps(Vec<Step>);
+
+impl Steps {
+    /// Each step as the functions say it.
+    #[must_use]
+    pub fn sentences(&self) -> Vec<String> {
+        let sentence = |step: &Step| {
+            let mut sentence = step.whole().as_str().to_owned();
+            sentence.get_mut(..1).map(str::make_ascii_uppercase);
+            sentence
+        };
+        self.0.iter().map(sentence).collect()
+    }
+}
+
+impl Deref for Steps {
+    type Target = [Step];
+
+    fn deref(&self) -> &[Step] {
+        &self.0
+    }
+}
+
+impl FromIterator<Step> for Steps {
+    fn from_iter<I: IntoIterator<Item = Step>>(steps: I) -> Self {
+        Self(steps.into_iter().collect())
+    }
+}
+
+/// Steps in JSON.
+#[derive(Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+struct NextSteps {
+    /// What the operator does, in order.
+    next_steps: Vec<String>,
+    /// The same steps as data.
+    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "known")]
+    advice: Vec<Step>,
+}
+
+impl From<Steps> for NextSteps {
+    fn from(steps: Steps) -> Self {
+        Self { next_steps: steps.sentences(), advice: steps.0 }
+    }
+}
+
+impl From<NextSteps> for Steps {
+    fn from(NextSteps { next_steps, advice }: NextSteps) -> Self {
+        if advice.len() == next_steps.len() { Self(advice) } else { next_steps.into_iter().map(Step::new).collect() }
+    }
+}

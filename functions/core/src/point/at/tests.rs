@@ -1,0 +1,142 @@
+use jiff::tz::TimeZone;
+
+use super::*;
+use crate::contract::point::SetReport;
+
+/// The rules of tzdata for 2026, in the form of POSIX.
+const BERLIN: &str = "CET-1CEST,M3.5.0,M10.5.0/3";
+const NEW_YORK: &str = "EST5EDT,M3.2.0,M11.1.0";
+const KOLKATA: &str = "IST-5:30";
+const AUCKLAND: &str = "NZST-12NZDT,M9.5.0,M4.1.0/3";
+
+fn at(time: &str) -> Timestamp {
+    time.parse().unwrap()
+}
+
+fn read(typed: &str, now: &str, zone: &str) -> Result<Timestamp, NotATime> {
+    read_time(typed, at(now), Some(&TimeZone::posix(zone).unwrap()))
+}
+
+#[test]
+fn a_time_is_read_as_people_type_it() {
+    for (typed, zone, meant) in [
+        ("2026-12-25T19:00:00Z", BERLIN, "2026-12-25T19:00Z"),
+        ("2026-12-25t19:00z", BERLIN, "2026-12-25T19:00Z"),
+        ("2026-12-25T19:00:00.250Z", BERLIN, "2026-12-25T19:00:00.25Z"),
+        ("2026-12-25T19:00+05:30", BERLIN, "2026-12-25T13:30Z"),
+        ("2026-12-25 19:00:30 -0500", BERLIN, "2026-12-26T00:00:30Z"),
+        // As the screens write it.
+        ("2026-12-25 19:00 UTC", NEW_YORK, "2026-12-25T19:00Z"),
+        ("2026-12-25 19:00", BERLIN, "2026-12-25T18:00Z"),
+        (" 2026-12-25 \u{a0}19:00\r\n", KOLKATA, "2026-12-25T13:30Z"),
+        ("2026-12-25T19:00", NEW_YORK, "2026-12-26T00:00Z"),
+        ("2026/12/25 9:05", BERLIN, "2026-12-25T08:05Z"),
+        ("2026-07-01 19:00", BERLIN, "2026-07-01T17:00Z"),
+        ("2026-12-25", BERLIN, "2026-12-24T23:00Z"),
+        ("19:00", BERLIN, "2026-12-25T18:00Z"),
+        ("3:15", BERLIN, "2026-12-26T02:15Z"),
+        ("03:31", BERLIN, "2026-12-25T02:31Z"),
+        ("19:00", NEW_YORK, "2026-12-26T00:00Z"),
+        ("19:00", AUCKLAND, "2026-12-25T06:00Z"),
+        ("19:00 utc", AUCKLAND, "2026-12-25T19:00Z"),
+        ("19:00+01:00", AUCKLAND, "2026-12-25T18:00Z"),
+        ("yesterday 14:00", BERLIN, "2026-12-25T13:00Z"),
+        ("Yesterday 14:00", NEW_YORK, "2026-12-24T19:00Z"),
+        ("today 01:00", KOLKATA, "2026-12-25T19:30Z"),
+        ("2h ago", BERLIN, "2026-12-26T00:30Z"),
+        ("90 Minutes Ago", KOLKATA, "2026-12-26T01:00Z"),
+        ("1d 30m ago", NEW_YORK, "2026-12-25T02:00Z"),
+        ("1.5h ago", BERLIN, "2026-12-26T01:00Z"),
+        ("now", BERLIN, "2026-12-26T02:30Z"),
+    ] {
+        assert_eq!(read(typed, "2026-12-26T02:30Z", zone), Ok(at(meant)), "{typed} in {zone}");
+    }
+}
+
+#[test]
+fn a_change_of_daylight_saving_time_gives_the_right_moment_or_a_question() {
+    let twice = NotATime::Twice(at("2026-10-25T00:30Z"), at("2026-10-25T01:30Z"));
+    for (typed, now, zone, meant) in [
+        ("yesterday 14:00", "2026-03-29T10:00Z", BERLIN, Ok("2026-03-28T13:00Z")),
+        ("2h ago", "2026-03-29T02:00Z", BERLIN, Ok("2026-03-29T00:00Z")),
+        ("1 day ago", "2026-03-29T10:00Z", BERLIN, Ok("2026-03-28T11:00Z")),
+        ("02:30", "2026-03-29T10:00Z", BERLIN, Ok("2026-03-28T01:30Z")),
+        ("02:30", "2026-10-25T10:00Z", BERLIN, Ok("2026-10-25T01:30Z")),
+        ("02:30", "2026-10-25T01:10Z", BERLIN, Ok("2026-10-25T00:30Z")),
+        ("01:30", "2026-11-01T12:00Z", NEW_YORK, Ok("2026-11-01T06:30Z")),
+        ("2026-03-29 02:30", "2026-03-29T10:00Z", BERLIN, Err(NotATime::Skipped)),
+        ("2026-10-25 02:30", "2026-10-25T10:00Z", BERLIN, Err(twice.clone())),
+        ("yesterday 02:30", "2026-10-26T10:00Z", BERLIN, Err(twice)),
+    ] {
+        assert_eq!(read(typed, now, zone), meant.map(at), "{typed} at {now}");
+    }
+}
+
+#[test]
+fn what_could_mean_another_moment_is_refused() {
+    let now = "2026-12-26T02:30Z";
+    for typed in ["03/04/2026", "3.4.2026 19:00", "03-04-26", "25/12 19:00"] {
+        assert_eq!(read(typed, now, BERLIN), Err(NotATime::DayOrMonth), "{typed}");
+    }
+    for typed in [
+        "",
+        "2h",
+        "ago",
+        "yesterday",
+        "7:00 pm",
+        "19:00 EST",
+        "25:00",
+        "1900",
+        "2026-13-01",
+        "2026-12-25T19:00[Asia/Tokyo]",
+        "2026-12-25T19-05",
+        "2026-12-25T19-05 19:00",
+    ] {
+        assert_eq!(read(typed, now, BERLIN), Err(NotATime::Unknown), "{typed}");
+    }
+    assert_eq!(read_time("19:00", at(now), None), Err(NotATime::NoZone));
+    assert_eq!(read_time("19:00Z", at(now), None), Ok(at("2026-12-25T19:00Z")));
+}
+
+/// A complete point that nobody has read, with snapshots from five seconds after its slot.
+fn point(hour: u8) -> ListedPoint {
+    ListedPoint {
+        cluster: "k8s.example.com".to_owned(),
+        etcd_cluster: "main".to_owned(),
+        recovery_point: at(&format!("2026-12-25T{hour}:00Z")),
+        taken: Some(at(&format!("2026-12-25T{hour}:00:05Z"))),
+        state: PointState::Complete,
+        flaw: None,
+        age_seconds: 0,
+        skew_ms: None,
+        skewed: false,
+        pinned: false,
+        verified: None,
+        set: SetReport { set: None, set_reason: None },
+        members: Vec::new(),
+    }
+}
+
+#[test]
+fn the_point_has_nothing_from_after_the_time_and_can_be_used() {
+    let points = [
+        ListedPoint { taken: Some(at("2026-12-25T19:20Z")), ..point(19) },
+        ListedPoint { state: PointState::Partial, ..point(18) },
+        ListedPoint { flaw: Some("a flaw".to_owned()), ..point(17) },
+        ListedPoint { verified: Some(Verdict::Corrupt), ..point(16) },
+        point(15),
+        point(14),
+    ];
+    for (time, hour) in [
+        ("23:00", Some(19)),
+        ("19:20", Some(19)),
+        ("19:10", Some(15)),
+        ("19:00", Some(19)),
+        ("18:00", Some(15)),
+        ("15:00:04", Some(14)),
+        ("13:59", None),
+    ] {
+        let chosen = newest_at(&points, at(&format!("2026-12-25T{time}Z")));
+        assert_eq!(chosen.map(|one| one.recovery_point), hour.map(|hour| point(hour).recovery_point), "{time}");
+    }
+}

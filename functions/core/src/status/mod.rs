@@ -1,0 +1,238 @@
+//! Surveys each etcd cluster, for the dashboard and for `status`: what there is, and what has to be done.
+//!
+//! This module judges nothing a second time. The plan of a backup says what is wrong with a member and why a point is
+//! kept. The list of `plan` says how a point can be restored.
+
+mod need;
+mod report;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::contract::advice::Text;
+use crate::contract::warning::{Warning, WarningType};
+
+pub use crate::contract::status::{EtcdClusterStatus, Need, Status};
+use need::Signs;
+pub use report::of_list;
+
+use crate::backup::{
+    self, EtcdClusterPlan, MemberPlan, MemberProblem, Observed, PlannedPoint, Request, Settings, Trigger,
+};
+use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
+use crate::ec2::scope::Scope;
+use crate::ec2::slot::Slot;
+use crate::ec2::tags;
+use crate::ec2::volume::Volume;
+use crate::point::lost::Lost;
+use crate::point::retention::KeepReason;
+use crate::restore::{self, Finished, ListedPoint, NextEvents, UnderWay, finished, under_way};
+use crate::snapshot::OurSnapshot;
+use crate::snapshot::marks::etcd_cluster_digest;
+use crate::snapshot::provenance::Doubtful;
+
+/// All etcd clusters of a scope, the most urgent first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Survey {
+    /// The etcd clusters.
+    pub etcd_clusters: Vec<Surveyed>,
+    /// Other warnings for the operator, as `plan` reports them.
+    pub warnings: Vec<Warning>,
+}
+
+/// One etcd cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Surveyed {
+    /// Which one.
+    pub etcd_cluster: EtcdClusterId,
+    /// The most urgent thing to do.
+    pub need: Need,
+    /// The newest complete point that counts.
+    pub newest: Option<Slot>,
+    /// The newest point that `verify` found sound, and that can be restored.
+    pub verified: Option<Slot>,
+    /// What is wrong and what to do, if a warning says it: for [`Need::Migrate`], [`Need::Compare`] and
+    /// [`Need::Recount`].
+    pub told: Option<Text>,
+    /// The members that it should have.
+    pub members: Vec<SurveyedMember>,
+    /// Those that have lost their data, with what to do about them.
+    pub lost: Option<Lost>,
+    /// Its recovery points, newest first.
+    pub points: Vec<SurveyedPoint>,
+    /// Snapshots with this tool's marks that cannot be trusted.
+    pub doubtful: Vec<DoubtfulSnapshot>,
+    /// Unfinished restores.
+    pub restores: Vec<SurveyedRestore>,
+    /// Finished restores that can still be undone.
+    pub finished: Vec<Finished>,
+}
+
+/// A member's current state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SurveyedMember {
+    /// The member, if its volume's tag names one.
+    pub member: Option<Member>,
+    /// Its volume.
+    pub volume: Option<VolumeId>,
+    /// That volume's zone.
+    pub zone: Option<Zone>,
+    /// What is wrong with it.
+    pub wrong: Option<Text>,
+}
+
+/// A recovery point.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SurveyedPoint {
+    /// As `plan` lists it.
+    pub listed: ListedPoint,
+    /// Why the next backup keeps it. Empty if the next backup deletes it.
+    pub kept: BTreeSet<KeepReason>,
+}
+
+/// A snapshot that has this tool's marks, but is not one of ours.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DoubtfulSnapshot {
+    /// The snapshot.
+    pub snapshot: SnapshotId,
+    /// When it was taken, according to EC2.
+    pub started: Timestamp,
+    /// What is wrong.
+    pub why: String,
+}
+
+/// A restore that is not finished.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SurveyedRestore {
+    /// Its id, as the volumes' tags contain it. Everybody who may write tags can have written it.
+    pub id: String,
+    /// The recovery point that it restores, if its snapshots still exist.
+    pub point: Option<Slot>,
+    /// The volumes that wait, by member.
+    pub waiting: BTreeMap<Member, VolumeId>,
+    /// The events that continue or undo it.
+    pub next: NextEvents,
+}
+
+/// Surveys everything. Like the plans that it uses, it is pure and changes nothing. Finished restores can only be found
+/// among the volumes that they retired, so `observed` must contain those too.
+#[must_use]
+pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Timestamp) -> Survey {
+    let planned = backup::plan(observed.clone(), &dry_run(scope), settings, now);
+    let Observed { snapshots, volumes, unreadable, .. } = observed;
+    // Without volumes, `list` reports no restores. Each restore is shown with its etcd cluster instead.
+    let listed = restore::list((snapshots.clone(), &[], unreadable.clone()), scope, usize::MAX, settings.max_skew, now);
+    let mut points: BTreeMap<(String, String), Vec<ListedPoint>> = BTreeMap::new();
+    for point in listed.recovery_points {
+        points.entry((point.cluster.clone(), point.etcd_cluster.clone())).or_default().push(point);
+    }
+    let volumes = &believed(volumes, &snapshots.ours);
+    let restores = under_way(volumes);
+    let surveyed = |plan: EtcdClusterPlan| {
+        let restores = restores.iter().filter(|restore| restore.etcd_cluster == plan.etcd_cluster);
+        let restores: Vec<SurveyedRestore> =
+            restores.map(|restore| unfinished(restore, volumes, &snapshots.ours)).collect();
+        let finished = finished(&plan.etcd_cluster, volumes);
+        let is_under_way = !restores.is_empty() || finished.iter().any(|restore| restore.is_undo_begun);
+        let names = (plan.etcd_cluster.cluster.to_string(), plan.etcd_cluster.name.to_string());
+        let warned = |kind: WarningType| {
+            let is_it = |one: &&Warning| {
+                let of = (one.cluster.as_ref(), one.etcd_cluster.as_ref());
+                one.kind == kind && of == (Some(&names.0), Some(&names.1))
+            };
+            listed.warnings.iter().find(is_it).map(|warning| warning.message.clone())
+        };
+        let (former, replaced) = (warned(WarningType::MigrationNeeded), warned(WarningType::DataReplaced));
+        let signs = Signs {
+            is_being_restored: is_under_way,
+            has_former_points: former.is_some(),
+            is_replaced: replaced.is_some(),
+        };
+        let need = Need::of(&plan, &signs, settings.period, now);
+        Surveyed {
+            need,
+            newest: plan.newest_complete,
+            verified: plan.newest_verified,
+            told: match need {
+                Need::Migrate => former,
+                Need::Compare => replaced,
+                Need::Recount => plan.only_uncounted,
+                _ => None,
+            },
+            members: plan.members.iter().map(|one| member(one, plan.lost.as_ref())).collect(),
+            lost: plan.lost,
+            points: with_reasons(points.remove(&names).unwrap_or_default(), &plan.prune.points),
+            doubtful: doubtful_of(&snapshots.doubtful, &plan.etcd_cluster),
+            finished,
+            restores,
+            etcd_cluster: plan.etcd_cluster,
+        }
+    };
+    let mut etcd_clusters: Vec<Surveyed> = planned.etcd_clusters.into_iter().map(surveyed).collect();
+    etcd_clusters.sort_by_key(|one| one.need);
+    let warnings = listed.warnings.into_iter().chain(observed.locks_warning()).collect();
+    Survey { etcd_clusters, warnings }
+}
+
+/// A backup by hand that would prune.
+fn dry_run(scope: &Scope) -> Request {
+    Request { prune: true, dry_run: true, ..Request::new("", Trigger::Manual, scope.clone()) }
+}
+
+fn member(plan: &MemberPlan, lost: Option<&Lost>) -> SurveyedMember {
+    let is_blank = || lost.zip(plan.member.as_ref()).is_some_and(|(lost, member)| lost.members.contains(member));
+    let problem = plan.problem.as_ref().map(MemberProblem::message);
+    SurveyedMember {
+        member: plan.member.clone(),
+        volume: plan.volume.clone(),
+        zone: plan.zone.clone(),
+        wrong: problem
+            .or_else(|| is_blank().then(|| "its volume was made blank, and `verify` has found no etcd on it".into())),
+    }
+}
+
+/// Both lists are about the same points.
+fn with_reasons(listed: Vec<ListedPoint>, planned: &[PlannedPoint]) -> Vec<SurveyedPoint> {
+    let reasons: BTreeMap<Timestamp, &BTreeSet<KeepReason>> =
+        planned.iter().map(|point| (point.slot.time(), &point.reasons)).collect();
+    let with_reasons = |listed: ListedPoint| {
+        let kept = reasons.get(&listed.recovery_point).map(|reasons| (*reasons).clone()).unwrap_or_default();
+        SurveyedPoint { listed, kept }
+    };
+    listed.into_iter().map(with_reasons).collect()
+}
+
+fn doubtful_of(doubtful: &[Doubtful], etcd_cluster: &EtcdClusterId) -> Vec<DoubtfulSnapshot> {
+    let digest = etcd_cluster_digest(etcd_cluster);
+    let of_it = doubtful.iter().filter(|one| {
+        one.etcd_cluster.as_ref() == Some(etcd_cluster) || one.etcd_cluster_digest.as_ref() == Some(&digest)
+    });
+    let surveyed = |one: &Doubtful| DoubtfulSnapshot {
+        snapshot: one.snapshot.clone(),
+        started: one.started,
+        why: one.doubt.to_string(),
+    };
+    of_it.map(surveyed).collect()
+}
+
+/// The volumes without those that only look like a restore's old volumes because of their tags. Otherwise somebody who
+/// may write tags could make an undo give one of their own volumes to a member. The member's snapshots show which
+/// volumes it really had, because EC2 records them.
+fn believed(volumes: &[Volume], ours: &[OurSnapshot]) -> Vec<Volume> {
+    let known: BTreeSet<&VolumeId> = ours.iter().map(|snapshot| &snapshot.volume.id).collect();
+    let is_believed = |volume: &&Volume| !volume.tags.contains_key(tags::REPLACED_BY) || known.contains(&volume.id);
+    volumes.iter().filter(is_believed).cloned().collect()
+}
+
+fn unfinished(restore: &UnderWay, volumes: &[Volume], ours: &[OurSnapshot]) -> SurveyedRestore {
+    let of_point = ours.iter().find(|one| restore.made_from().any(|id| *id == one.id));
+    SurveyedRestore {
+        id: restore.id.clone(),
+        point: of_point.map(|one| one.slot),
+        waiting: restore.waiting.iter().map(|(member, (volume, _))| (member.clone(), volume.clone())).collect(),
+        next: restore.next_events(volumes, ours),
+    }
+}

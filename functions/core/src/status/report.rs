@@ -1,0 +1,128 @@
+//! The state of each etcd cluster in a few figures, with the operator's next steps.
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::{EtcdClusterStatus, Need, Status, Survey, Surveyed, SurveyedMember, survey};
+use crate::backup::{Observed, Settings};
+use crate::contract::advice::{Remedy, Step, Text};
+use crate::contract::restore::{Event, Mode};
+use crate::contract::{backup, verify};
+use crate::ec2::ids::Member;
+use crate::ec2::printable;
+use crate::ec2::scope::Scope;
+use crate::ec2::slot::{Period, Slot};
+use crate::point::retention::Policy;
+use crate::text;
+
+impl Survey {
+    /// Its result. Among equals, `main` comes first, because Kubernetes cannot work without it.
+    #[must_use]
+    pub fn status(self, now: Timestamp) -> Status {
+        let mut etcd_clusters: Vec<EtcdClusterStatus> = self.etcd_clusters.iter().map(Surveyed::status).collect();
+        etcd_clusters.sort_by_key(|one| (one.need, one.cluster.clone(), one.etcd_cluster != "main"));
+        Status { at: now, etcd_clusters, warnings: self.warnings }
+    }
+}
+
+/// The state of each etcd cluster, for a list. Of a backup's settings, it depends only on the period.
+#[must_use]
+pub fn of_list(observed: &Observed, scope: &Scope, period: Period, now: Timestamp) -> Vec<EtcdClusterStatus> {
+    let settings = Settings {
+        period,
+        policy: Policy::default(),
+        prune: false,
+        max_prune: 0,
+        max_skew: SignedDuration::MAX,
+        required_tags: [].into(),
+        copy_labels: false,
+    };
+    survey(observed, scope, &settings, now).status(now).etcd_clusters
+}
+
+impl Surveyed {
+    fn status(&self) -> EtcdClusterStatus {
+        let count = |counts: &dyn Fn(&Member, &SurveyedMember) -> bool| {
+            let named = self.members.iter().filter_map(|one| one.member.as_ref().filter(|name| counts(name, one)));
+            named.collect::<BTreeSet<_>>().len()
+        };
+        let is_lost = |member: &Member| self.lost.as_ref().is_some_and(|lost| lost.members.contains(member));
+        EtcdClusterStatus {
+            cluster: self.etcd_cluster.cluster.to_string(),
+            etcd_cluster: self.etcd_cluster.name.to_string(),
+            need: self.need,
+            members: count(&|_, _| true),
+            volumes: count(&|name, one| {
+                let is_waiting = self.restores.iter().any(|restore| one.volume.as_ref() == restore.waiting.get(name));
+                one.volume.is_some() && !is_lost(name) && !is_waiting
+            }),
+            points: self.points.len(),
+            newest: self.newest.map(Slot::time),
+            verified: self.verified.map(Slot::time),
+            next_steps: self.steps().into_iter().collect(),
+        }
+    }
+
+    fn steps(&self) -> Vec<Step> {
+        let plan = self.etcd_cluster.event(Mode::Plan);
+        let (cluster, etcd_cluster) = (plan.cluster.clone(), plan.etcd_cluster.clone());
+        let lost = self.lost.as_ref().map(|lost| lost.steps(Some(&self.etcd_cluster.cluster))).unwrap_or_default();
+        let told = |what: &str| vec![Step::new(what).with(self.told.clone().unwrap_or_default())];
+        match self.need {
+            Need::FinishRestore => self.to_finish(),
+            Need::Restore => {
+                let replace = self.members.iter().any(|member| member.volume.is_some()).then_some(true);
+                let step = Step::new(text![
+                    "Do not run `kops update cluster`: it would make blank volumes. Check that etcd is really down. \
+                     Then, to plan the restore, ",
+                    Remedy::send(Event { replace, ..plan }),
+                ]);
+                vec![step.with(text!["You have to ", Text::join(lost, ". ")])]
+            }
+            Need::Rejoin => {
+                let first = "Restore nothing: the other members are a quorum, with newer data than any snapshot. What \
+                             is lost joins them empty";
+                [Step::new(first)].into_iter().chain(lost.into_iter().skip(1).map(Step::new)).collect()
+            }
+            Need::Mend => {
+                let step = |one: &SurveyedMember| {
+                    let name = one.member.as_ref().map_or("(unreadable)", Member::as_str);
+                    Some(Step::new(text!["Member {name}: ", one.wrong.as_ref()?]))
+                };
+                self.members.iter().filter_map(step).collect()
+            }
+            Need::Backup => {
+                let backup = Remedy::send(backup::Event { cluster, etcd_cluster, ..backup::Event::default() });
+                let step = Step::new(text!["To take a recovery point now, and see what stands in the way, ", backup]);
+                vec![step.with(
+                    "If a stack should take them, look at its alarms, and at the log of its function \
+                                `backup`",
+                )]
+            }
+            Need::Verify => {
+                let verify = Remedy::send(verify::Event { cluster, etcd_cluster, ..verify::Event::default() });
+                vec![Step::new(text!["To have the newest recovery point read, ", verify])]
+            }
+            Need::Migrate => told("Take over the recovery points of version 0.1"),
+            Need::Compare => told("If nobody wanted etcd to have other data, restore the last recovery point before"),
+            Need::Recount => told("Find out why its snapshots do not count, before you restore one"),
+            Need::Deleted => vec![Step::new(text![
+                "If the cluster was deleted on purpose, delete its snapshots by hand. Otherwise, to plan the restore, ",
+                Remedy::send(plan),
+            ])],
+            Need::Nothing => Vec::new(),
+        }
+    }
+
+    fn to_finish(&self) -> Vec<Step> {
+        let restores = self.restores.iter().map(|restore| {
+            let (id, advice) = (printable::value(&restore.id), restore.next.clone().advice(restore.waiting.keys()));
+            Step::new("Finish the restore, or undo it").with(text!["The restore {id} is not finished: ", advice])
+        });
+        let undos = self.finished.iter().filter(|restore| restore.is_undo_begun).map(|restore| {
+            Step::new("Finish the undo that has begun").with(text!["To do that, ", Remedy::send(restore.undo.clone())])
+        });
+        restores.chain(undos).collect()
+    }
+}

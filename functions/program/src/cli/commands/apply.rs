@@ -1,0 +1,71 @@
+//! `etcd-backup apply`.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use etcd_backup_core::contract::advice::fields;
+use etcd_backup_core::contract::{export, restore};
+
+use super::plan::Risks;
+use super::{Command, restored};
+use crate::aws::config::{ExportConfig, RestoreConfig};
+use crate::cli::line::Line;
+use crate::cli::output::Shown;
+use crate::cli::saved::{self, Saved, typed};
+use crate::cli::session::Session;
+use crate::cli::settings::{Given, Settings};
+use crate::operations::Stopped;
+use crate::operations::export::Export;
+
+/// Applies a saved plan, or the next stage of a saved restore
+#[derive(Debug, Args)]
+#[command(after_help = "\
+It asks nothing. If it is interrupted, run it again: it goes on where it was.
+
+Examples:
+  etcd-backup apply plan.json --save applied.json
+  etcd-backup apply applied.json                     # The next stage")]
+pub(crate) struct Apply {
+    /// What `plan`, `export` or `apply` has saved, or the JSON itself
+    file: PathBuf,
+    #[command(flatten)]
+    risks: Risks,
+    #[command(flatten)]
+    settings: Settings<RestoreConfig, ExportConfig>,
+}
+
+impl Command for Apply {
+    const NEEDS_INPUT_AGAIN: bool = true;
+
+    fn name(&self) -> &'static str {
+        "apply"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    fn input(&self) -> Option<&Path> {
+        Some(&self.file)
+    }
+
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        let has_undo = saved.contains_key("undo");
+        let saved = saved::event(saved, &["apply", "then"], "apply").map_err(Stopped::invalid)?;
+        // Only a plan of `export` names a backup.
+        if saved.contains_key("backup") {
+            let event = export::Event { mode: Some(export::Mode::Apply), ..typed(saved, export::Event::FIELDS)? };
+            let plan = export::Event { mode: Some(export::Mode::Restore), plan: None, ..event.clone() };
+            session.related.asked = restored::again(Line::of(event.clone()), &self.file, session);
+            session.related.plan = Some(Line::of(plan));
+            let answered = session.ask::<Export>(event).await?;
+            return Ok(super::export::shown(answered, session));
+        }
+        let risks = self.risks.event();
+        let saved = restore::Event { mode: Some(restore::Mode::Apply), ..typed(saved, restore::Event::FIELDS)? };
+        session.related.asked = restored::again(Line::of(saved.clone()), &self.file, session).with(&fields(&risks));
+        session.related.plan = Some(Line::of(saved.as_plan()));
+        session.related.undo = has_undo.then(|| Line::reading("undo", &self.file)).filter(|_| self.file.is_file());
+        restored::change(risks.or(saved), session).await
+    }
+}

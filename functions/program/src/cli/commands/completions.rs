@@ -1,0 +1,36 @@
+//! `etcd-backup completions`.
+
+use clap::Args;
+use clap_complete::{Shell, generate};
+
+use super::Command;
+use crate::cli::arguments::Arguments;
+use crate::cli::output::Shown;
+use crate::cli::saved::Saved;
+use crate::cli::session::Session;
+use crate::operations::Stopped;
+
+/// Prints the script with which a shell completes commands and flags
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  source <(etcd-backup completions bash)    # in ~/.bashrc
+  source <(etcd-backup completions zsh)     # in ~/.zshrc, after compinit
+  etcd-backup completions fish | source     # in config.fish")]
+pub(crate) struct Completions {
+    /// Your shell
+    #[arg(ignore_case = true)]
+    shell: Shell,
+}
+
+impl Command for Completions {
+    fn name(&self) -> &'static str {
+        "completions"
+    }
+
+    async fn run(self, _: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+        let mut script = Vec::new();
+        generate(self.shell, &mut Arguments::as_shown(), "etcd-backup", &mut script);
+        Ok(Shown::Script(script))
+    }
+}

@@ -1,0 +1,207 @@
+//! `etcd-backup export`.
+
+use std::path::Path;
+
+use clap::Args;
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use etcd_backup_core::contract::advice::Remedy;
+use etcd_backup_core::contract::export::{
+    Answer, Event, ExportResult, ListResult, Listed, Mode, Outcome, RestoreAnswer,
+};
+use etcd_backup_core::ec2::ids::{Member, SnapshotId};
+use etcd_backup_core::text;
+use indicatif::HumanBytes;
+
+use super::{Command, restored};
+use crate::aws::config::ExportConfig;
+use crate::aws::time;
+use crate::cli::choose::named;
+use crate::cli::failure::way_on;
+use crate::cli::flags::{FromFile, When, Which, any_text, text, trimmed};
+use crate::cli::line::Line;
+use crate::cli::output::Shown;
+use crate::cli::saved::{Saved, typed};
+use crate::cli::screen::{Screen, Tone, age, count, moment};
+use crate::cli::session::{Answered, Session};
+use crate::cli::settings::{Given, Settings};
+use crate::operations::{self, Stopped};
+
+/// Copies a database into etcd-manager's store, or restores one from there
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  export STORE='s3://my-state/{cluster}/backups/etcd/{etcd_cluster}'
+  etcd-backup export                    # Lists the backups in the store
+  etcd-backup export --at '2h ago'      # Copies a recovery point there
+  etcd-backup export --mode restore --backup NAME --save plan.json")]
+pub(crate) struct Export {
+    /// What to do [default: list, or export with any other flag]
+    #[arg(long, value_name = "WHAT", ignore_case = true, value_parser = modes())]
+    mode: Option<Mode>,
+    #[command(flatten)]
+    which: Which,
+    #[command(flatten)]
+    when: When,
+    /// The backup to restore, as the list shows it
+    #[arg(long, value_name = "NAME", value_parser = any_text(), conflicts_with = "at")]
+    backup: Option<String>,
+    /// Whose database [default: the best one]
+    #[arg(long, value_name = "NAME", value_parser = trimmed(Member::parse), hide_short_help = true)]
+    member: Option<Member>,
+    /// Exports this snapshot
+    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
+    snapshot: Option<SnapshotId>,
+    /// For the list: the most backups and recovery points of each etcd cluster [default: 10]
+    #[arg(long, value_name = "NUMBER", hide_short_help = true)]
+    limit: Option<u32>,
+    /// The plan to apply. `etcd-backup apply` takes it from the saved file
+    #[arg(long, value_name = "ID", value_parser = any_text(), hide_short_help = true)]
+    plan: Option<String>,
+    /// Exports a snapshot that was found degraded
+    #[arg(long, hide_short_help = true)]
+    allow_degraded: Option<bool>,
+    /// Restores although the store does not show whether your etcd-manager can
+    #[arg(long, hide_short_help = true)]
+    allow_unknown_etcd_manager: Option<bool>,
+    #[command(flatten)]
+    settings: Settings<ExportConfig>,
+    #[command(flatten)]
+    file: FromFile,
+}
+
+fn modes() -> impl TypedValueParser<Value = Mode> {
+    let named = |name: String| Mode::ALL.iter().copied().find(|mode| mode.name().eq_ignore_ascii_case(&name));
+    PossibleValuesParser::new(Mode::ALL.iter().map(|mode| mode.name()))
+        .try_map(move |name| named(name).ok_or("unknown"))
+}
+
+impl Command for Export {
+    fn name(&self) -> &'static str {
+        "export"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    fn input(&self) -> Option<&Path> {
+        self.file.path.as_deref()
+    }
+
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        let event = Event {
+            mode: self.mode,
+            cluster: text(self.which.cluster),
+            etcd_cluster: text(self.which.etcd_cluster),
+            recovery_point: self.when.recovery_point(),
+            member: text(self.member),
+            snapshot: text(self.snapshot),
+            allow_degraded: self.allow_degraded,
+            limit: self.limit,
+            backup: self.backup,
+            allow_unknown_etcd_manager: self.allow_unknown_etcd_manager,
+            plan: self.plan,
+        };
+        let mut event = event.or(typed(saved, Event::FIELDS)?);
+        let save = session.options.save.clone();
+        session.related.asked = Line::of(event.clone()).saving(save.as_deref());
+        let needs_none = event == Event::default() || event.mode == Some(Mode::List) || event.snapshot.is_some();
+        if !needs_none || self.when.at.is_some() {
+            session.choose(named!(event), self.when.at.as_deref()).await?;
+        }
+        session.related = restored::after_plan(Line::of(event.clone()), save.as_deref());
+        if event.mode == Some(Mode::Apply) {
+            session.related.plan = Some(Line::of(Event { mode: Some(Mode::Restore), plan: None, ..event.clone() }));
+        }
+        let answered = session.ask::<operations::export::Export>(event).await?;
+        Ok(shown(answered, session))
+    }
+}
+
+pub(super) fn shown(Answered { answer, json }: Answered<Answer>, session: &Session) -> Shown {
+    let in_full = session.options.verbose;
+    let screen = match &answer {
+        Answer::Export(result) => exported(result, in_full),
+        Answer::Restore(result) => restore(result, &session.related.asked, in_full),
+        Answer::List(result) => listed(result),
+        Answer::Nothing(nothing) => Screen::new(Tone::Good, text!["There is nothing to do: ", &*nothing.reason]),
+        Answer::Watch(_) => Screen::new(Tone::Good, "The stores were checked"),
+    };
+    Shown::Result { screen, json, is_trouble: false }
+}
+
+fn exported(result: &ExportResult, in_full: bool) -> Screen {
+    let ExportResult { cluster, etcd_cluster, recovery_point, member, backup, bytes, next_steps, .. } = result;
+    let at = moment(*recovery_point, time::now());
+    let mut screen = Screen::new(Tone::Good, format!("Exported: {etcd_cluster} of {cluster}, as of {at}"));
+    let row = [backup.clone(), member.clone(), result.etcd_version.clone(), HumanBytes(*bytes).to_string()];
+    screen.table(None, ["BACKUP", "MEMBER", "VERSION", "SIZE"], [row]);
+    screen.warn(&result.warnings);
+    // The plan of its restore has the later steps too.
+    match next_steps.iter().position(|step| step.what.parts().next().is_some()).filter(|_| !in_full) {
+        Some(last) => next_steps[..=last].iter().for_each(|step| screen.say(&step.what)),
+        None => screen.steps(next_steps.iter(), true),
+    }
+    screen
+}
+
+fn restore(result: &RestoreAnswer, asked: &Line, in_full: bool) -> Screen {
+    let RestoreAnswer { cluster, etcd_cluster, backup, refusals, next_steps, .. } = result;
+    let what = format!("{etcd_cluster} of {cluster} from {backup}");
+    let is_written = result.outcome == Outcome::Commanded;
+    let mut screen = match refusals.first() {
+        Some(_) => {
+            Screen::new(Tone::Bad, format!("Refused: etcd-manager must not restore {what}. Nothing was changed"))
+        }
+        None if is_written => {
+            Screen::new(Tone::Attention, format!("The command is written: etcd-manager will restore {what}"))
+        }
+        None => Screen::new(Tone::Good, format!("Ready: etcd-manager can restore {what}. Nothing was changed yet")),
+    };
+    screen.warn(&result.warnings);
+    restored::refusals(&mut screen, refusals, in_full);
+    match refusals.first() {
+        Some(first) => way_on(&mut screen, first.kind, asked),
+        None if is_written => {
+            screen.steps(next_steps.iter(), in_full);
+            screen.command("To see how things stand", Line::status(Some(cluster)));
+        }
+        None => restored::steps(&mut screen, next_steps, Some(Remedy::WriteCommand), in_full),
+    }
+    screen
+}
+
+fn listed(ListResult { backups, warnings, .. }: &ListResult) -> Screen {
+    let now = time::now();
+    let stored = || backups.iter().filter_map(|one| if let Listed::Backup(backup) = one { Some(backup) } else { None });
+    let mut screen = match stored().filter_map(|backup| backup.at).max() {
+        Some(newest) => {
+            Screen::new(Tone::Good, format!("The store has backups. The newest is of {}", moment(newest, now)))
+        }
+        None => Screen::new(Tone::Attention, format!("The store has {}", count(stored().count(), "backup"))),
+    };
+    let of = |one: &Listed| match one {
+        Listed::Backup(one) => format!("{} of {}", one.etcd_cluster, one.cluster),
+        Listed::RecoveryPoint(one) => format!("{} of {}", one.etcd_cluster, one.cluster),
+    };
+    let row = |one: &Listed| match one {
+        Listed::Backup(one) => {
+            let age = one.at.map(|at| age(at, now)).unwrap_or_default();
+            [one.backup.clone(), age, format!("backup, {}", HumanBytes(one.bytes))]
+        }
+        Listed::RecoveryPoint(one) => {
+            [one.recovery_point.to_string(), age(one.recovery_point, now), format!("recovery point, {}", one.state)]
+        }
+    };
+    for entries in backups.chunk_by(|a, b| of(a) == of(b)) {
+        screen.table(Some(of(&entries[0])), ["NAME", "AGE", "WHAT"], entries.iter().map(row));
+    }
+    screen.warn(warnings);
+    if let Some(newest) = stored().min_by_key(|backup| backup.etcd_cluster != "main") {
+        let (cluster, etcd_cluster) = (Some(newest.cluster.clone()), Some(newest.etcd_cluster.clone()));
+        let (mode, backup) = (Some(Mode::Restore), Some(newest.backup.clone()));
+        let plan = Line::of(Event { mode, cluster, etcd_cluster, backup, ..Event::default() });
+        screen.otherwise("To see what a restore by etcd-manager would do", plan);
+    }
+    screen
+}

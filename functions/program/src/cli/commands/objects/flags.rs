@@ -1,0 +1,183 @@
+//! The commands of `objects`, with their flags.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand};
+use etcd_backup_core::contract::objects::{Event, Mode};
+use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::objects::WhichPoint;
+
+use crate::aws::config::Shared;
+use crate::cli::flags::{FromFile, When, Which, any_text, named, point, text, trimmed};
+use crate::cli::settings::Settings;
+
+/// Gives back single objects of Kubernetes, without restoring anything
+#[derive(Debug, Args)]
+#[command(
+    arg_required_else_help = true,
+    after_help = "\
+Examples:
+  etcd-backup objects find --kind namespace --name payments
+  etcd-backup objects get -n payments --at '2h ago' > payments.yaml"
+)]
+pub(crate) struct Objects {
+    #[command(subcommand)]
+    command: OfObjects,
+}
+
+#[derive(Debug, Subcommand)]
+enum OfObjects {
+    /// Finds the newest recovery point that has an object
+    #[command(after_help = "\
+Examples:
+  etcd-backup objects find --kind namespace --name payments
+  etcd-backup objects find -n payments --kind deploy --name api")]
+    Find {
+        #[command(flatten)]
+        common: Common,
+        /// Only recovery points before this time, in UTC unless it has an offset
+        #[arg(long, value_name = "TIME", value_parser = any_text())]
+        before: Option<String>,
+    },
+    /// Writes objects as YAML, for `kubectl apply`
+    #[command(after_help = "\
+Examples:
+  etcd-backup objects get -n payments --at 'yesterday 14:00' > payments.yaml
+  etcd-backup objects get --db snapshot.db --kind cm --name settings -o json")]
+    Get {
+        #[command(flatten)]
+        common: Common,
+        #[command(flatten)]
+        from: Place,
+        /// Also writes Secrets, with their contents
+        #[arg(long)]
+        secrets: Option<bool>,
+        /// Writes all objects as they were stored, also those that a cluster makes itself
+        #[arg(long, hide_short_help = true)]
+        as_stored: Option<bool>,
+    },
+    /// Counts the objects of each kind and namespace
+    #[command(after_help = "\
+Examples:
+  etcd-backup objects list --at 19:00
+  etcd-backup objects list --db snapshot.db -n payments")]
+    List {
+        #[command(flatten)]
+        common: Common,
+        #[command(flatten)]
+        from: Place,
+    },
+    /// Says which objects were added, removed and changed between two points
+    #[command(after_help = "\
+With --exit-code, it exits with 1 if they differ.
+
+Examples:
+  etcd-backup objects diff --at 'yesterday 14:00' --to latest
+  etcd-backup objects diff --db old.db --to-db new.db -n payments")]
+    Diff {
+        #[command(flatten)]
+        common: Common,
+        #[command(flatten)]
+        from: Place,
+        /// The recovery point to compare with, or latest
+        #[arg(long, value_name = "POINT", value_parser = point)]
+        to: Option<WhichPoint>,
+        /// Compares with the last recovery point up to this time
+        #[arg(long, value_name = "TIME", conflicts_with_all = ["to", "to_snapshot", "to_db"])]
+        to_at: Option<String>,
+        /// Compares with this snapshot
+        #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
+        to_snapshot: Option<SnapshotId>,
+        /// Compares with this database
+        #[arg(long, value_name = "FILE")]
+        to_db: Option<PathBuf>,
+    },
+}
+
+#[derive(Debug, Args)]
+pub(super) struct Common {
+    /// Only objects of this namespace, and the namespace itself
+    #[arg(short, long, value_name = "NAME", value_parser = any_text())]
+    namespace: Option<String>,
+    /// Only these kinds: Deployment, deployments.apps, deploy,svc or all
+    #[arg(long, value_parser = any_text())]
+    kind: Option<String>,
+    /// Only objects with this name
+    #[arg(long, value_parser = any_text())]
+    name: Option<String>,
+    #[command(flatten)]
+    which: Which,
+    /// The API server's own --etcd-prefix, if several share the etcd
+    #[arg(long, value_name = "PREFIX", value_parser = any_text(), hide_short_help = true)]
+    etcd_prefix: Option<String>,
+    /// Exits with 1 if nothing is found
+    #[arg(long)]
+    exit_code: bool,
+    #[command(flatten)]
+    pub(super) settings: Settings<Shared>,
+    #[command(flatten)]
+    pub(super) file: FromFile,
+}
+
+#[derive(Debug, Args)]
+struct Place {
+    #[command(flatten)]
+    when: When,
+    /// Reads this snapshot
+    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
+    snapshot: Option<SnapshotId>,
+    /// Reads the database of any etcd instead: a file, packed or not, a folder, s3://…, or - for standard input
+    #[arg(long, value_name = "FILE", conflicts_with = "at")]
+    db: Option<PathBuf>,
+}
+
+/// What the flags ask for.
+#[derive(Default)]
+pub(super) struct Wanted {
+    pub(super) event: Event,
+    /// The database, and the one to compare with.
+    pub(super) files: [Option<PathBuf>; 2],
+    pub(super) at: Option<String>,
+    pub(super) to_at: Option<String>,
+    pub(super) exit_code: bool,
+}
+
+impl Objects {
+    /// The command's name, and the flags that all have.
+    pub(super) fn parts(&self) -> (&'static str, &Common) {
+        match &self.command {
+            OfObjects::Find { common, .. } => ("objects find", common),
+            OfObjects::Get { common, .. } => ("objects get", common),
+            OfObjects::List { common, .. } => ("objects list", common),
+            OfObjects::Diff { common, .. } => ("objects diff", common),
+        }
+    }
+
+    pub(super) fn wanted(self) -> Wanted {
+        let none = Event::default();
+        match self.command {
+            OfObjects::Find { common, before } => common.wanted(Mode::Find, None, Event { before, ..none }),
+            OfObjects::Get { common, from, secrets, as_stored } => {
+                common.wanted(Mode::Get, Some(from), Event { secrets, as_stored, ..none })
+            }
+            OfObjects::List { common, from } => common.wanted(Mode::List, Some(from), none),
+            OfObjects::Diff { common, from, to, to_at, to_snapshot, to_db } => {
+                let to = Event { to: to.map(named), to_snapshot: text(to_snapshot), ..none };
+                let mut wanted = common.wanted(Mode::Diff, Some(from), to);
+                (wanted.files[1], wanted.to_at) = (to_db, to_at);
+                wanted
+            }
+        }
+    }
+}
+
+impl Common {
+    fn wanted(self, mode: Mode, from: Option<Place>, own: Event) -> Wanted {
+        let Self { namespace, kind, name, which, etcd_prefix, exit_code, .. } = self;
+        let (cluster, etcd_cluster) = (text(which.cluster), text(which.etcd_cluster));
+        let event = Event { mode: Some(mode), cluster, etcd_cluster, namespace, kind, name, etcd_prefix, ..own };
+        let Some(Place { when, snapshot, db }) = from else { return Wanted { event, exit_code, ..Wanted::default() } };
+        let event = Event { recovery_point: when.recovery_point(), snapshot: text(snapshot), ..event };
+        Wanted { event, files: [db, None], at: when.at, to_at: None, exit_code }
+    }
+}

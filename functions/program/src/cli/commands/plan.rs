@@ -1,0 +1,208 @@
+//! `etcd-backup plan`.
+
+use std::path::Path;
+
+use clap::Args;
+use etcd_backup_core::contract::restore::{Event, Mode};
+use etcd_backup_core::ec2::ids::{Member, SnapshotId, Zone};
+use etcd_backup_core::restore::RestoreId;
+
+use super::{Command, restored};
+use crate::aws::config::RestoreConfig;
+use crate::cli::choose::named;
+use crate::cli::flags::{FromFile, When, Which, any_text, by_member, pair, text, trimmed};
+use crate::cli::line::Line;
+use crate::cli::output::Shown;
+use crate::cli::saved::{Saved, typed};
+use crate::cli::session::Session;
+use crate::cli::settings::{Given, Settings};
+use crate::operations::Stopped;
+use crate::operations::restore::Restore;
+
+const SOME: &str = "Some members, or other snapshots";
+
+/// Shows what a restore would do, and changes nothing
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Examples:
+  etcd-backup plan --save plan.json                       # The volumes are lost
+  etcd-backup plan --at 19:00 --replace --save plan.json  # Go back in time
+  etcd-backup plan --members a --cut-over=false           # A volume to look at")]
+pub(crate) struct Plan {
+    #[command(flatten)]
+    which: Which,
+    #[command(flatten)]
+    when: When,
+    /// Takes the newest point that was verified as ok
+    #[arg(long, hide_short_help = true, conflicts_with = "at")]
+    verified: Option<bool>,
+    /// Retires the volumes that the members have now. They are kept, for an undo
+    #[arg(long)]
+    replace: Option<bool>,
+    /// Exits with 1 if the plan is refused
+    #[arg(long)]
+    exit_code: bool,
+    /// With --invoke: asks the function restore, which also tries whether a policy would deny the restore
+    #[arg(long, hide_short_help = true)]
+    check_policies: bool,
+    /// Only looks at the restore with this id, which is under way
+    #[arg(long, value_parser = trimmed(RestoreId::parse), hide_short_help = true)]
+    id: Option<RestoreId>,
+    /// Restores only these members
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = trimmed(Member::parse))]
+    #[arg(help_heading = SOME, hide_short_help = true)]
+    members: Option<Vec<Member>>,
+    /// Retires the volumes of all other members, which then join empty. --members must be a quorum
+    #[arg(long, value_name = "empty", value_parser = any_text(), help_heading = SOME, hide_short_help = true)]
+    others: Option<String>,
+    /// Makes volumes to look at, which no member uses
+    #[arg(long, value_name = "false", help_heading = SOME, hide_short_help = true)]
+    cut_over: Option<bool>,
+    /// Restores one member from this snapshot, whoever took it
+    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), help_heading = SOME, hide_short_help = true)]
+    snapshot: Option<SnapshotId>,
+    /// With --snapshot, if its tags do not say it: the value of the etcd tag, such as a/a,b,c
+    #[arg(long, value_name = "TAG", value_parser = any_text(), help_heading = SOME, hide_short_help = true)]
+    member: Option<String>,
+    /// For a single member: another zone than the recorded one
+    #[arg(long, value_parser = trimmed(Zone::parse), help_heading = SOME, hide_short_help = true)]
+    zone: Option<Zone>,
+    /// Restores these snapshots together: copies, also from another region, or those of other tools
+    #[arg(long, value_name = "MEMBER=ID,...", value_delimiter = ',', value_parser = pair(SnapshotId::parse))]
+    #[arg(conflicts_with = "at", help_heading = SOME, hide_short_help = true)]
+    snapshots: Option<Vec<(Member, SnapshotId)>>,
+    /// With --snapshots: the members' zones, if the tags name none of this region
+    #[arg(long, value_name = "MEMBER=ZONE,...", value_delimiter = ',', value_parser = pair(Zone::parse))]
+    #[arg(help_heading = SOME, hide_short_help = true)]
+    zones: Option<Vec<(Member, Zone)>>,
+    #[command(flatten)]
+    volumes: NewVolumes,
+    #[command(flatten)]
+    risks: Risks,
+    #[command(flatten)]
+    settings: Settings<RestoreConfig>,
+    #[command(flatten)]
+    file: FromFile,
+}
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "The new volumes, by default as they were")]
+struct NewVolumes {
+    /// gp3, io2 or another type
+    #[arg(long, value_name = "TYPE", value_parser = any_text(), hide_short_help = true)]
+    volume_type: Option<String>,
+    /// Their size. It is doubled by default if a volume was full
+    #[arg(long, value_name = "GIB", hide_short_help = true)]
+    size: Option<u32>,
+    /// Their provisioned IOPS
+    #[arg(long, value_name = "NUMBER", hide_short_help = true)]
+    iops: Option<u32>,
+    /// Their provisioned throughput
+    #[arg(long, value_name = "MIB/S", hide_short_help = true)]
+    throughput: Option<u32>,
+    /// The KMS key that encrypts them
+    #[arg(long, value_name = "KEY", value_parser = any_text(), hide_short_help = true)]
+    kms_key: Option<String>,
+    /// 100 to 300. EBS then loads all blocks at once, for a fee
+    #[arg(long, value_name = "MIB/S", hide_short_help = true)]
+    initialization_rate: Option<u32>,
+}
+
+#[derive(Debug, Args)]
+#[command(next_help_heading = "Risks, each against one refusal")]
+pub(super) struct Risks {
+    /// Restores the members that have a snapshot, although others have none
+    #[arg(long = "allow-partial", hide_short_help = true)]
+    partial: Option<bool>,
+    /// Retires volumes although they are attached
+    #[arg(long = "allow-attached", hide_short_help = true)]
+    attached: Option<bool>,
+    /// Lets restored members meet live ones that are ahead of them
+    #[arg(long = "allow-rollback", hide_short_help = true)]
+    rollback: Option<bool>,
+    /// Tags all members at once, although their safe order is not known
+    #[arg(long = "allow-unordered", hide_short_help = true)]
+    unordered: Option<bool>,
+    /// Applies the next stage although the volumes of the first are not attached
+    #[arg(long = "allow-unattached", hide_short_help = true)]
+    unattached: Option<bool>,
+    /// Restores a snapshot that this tool did not take, or that somebody has changed
+    #[arg(long = "allow-foreign", hide_short_help = true)]
+    foreign: Option<bool>,
+    /// Restores a snapshot that was found corrupt
+    #[arg(long = "allow-corrupt", hide_short_help = true)]
+    corrupt: Option<bool>,
+    #[arg(long = "allow-skew", hide = true)]
+    skew: Option<bool>,
+}
+
+impl Risks {
+    pub(super) fn event(&self) -> Event {
+        Event {
+            allow_partial: self.partial,
+            allow_attached: self.attached,
+            allow_rollback: self.rollback,
+            allow_unordered: self.unordered,
+            allow_unattached: self.unattached,
+            allow_foreign: self.foreign,
+            allow_corrupt: self.corrupt,
+            allow_skew: self.skew,
+            ..Event::default()
+        }
+    }
+}
+
+impl Command for Plan {
+    fn name(&self) -> &'static str {
+        "plan"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    fn input(&self) -> Option<&Path> {
+        self.file.path.as_deref()
+    }
+
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        let NewVolumes { volume_type, size, iops, throughput, kms_key, initialization_rate } = self.volumes;
+        let event = Event {
+            mode: Some(Mode::Plan),
+            cluster: text(self.which.cluster),
+            etcd_cluster: text(self.which.etcd_cluster),
+            recovery_point: self.when.recovery_point(),
+            verified: self.verified,
+            replace: self.replace,
+            id: text(self.id),
+            members: self.members.map(|members| members.iter().map(Member::to_string).collect()),
+            others: self.others,
+            cut_over: self.cut_over,
+            snapshot: text(self.snapshot),
+            member: self.member,
+            zone: text(self.zone),
+            snapshots: by_member(self.snapshots),
+            zones: by_member(self.zones),
+            volume_type,
+            size,
+            iops,
+            throughput,
+            kms_key,
+            initialization_rate,
+            ..self.risks.event()
+        };
+        let mut event = event.or(typed(saved, Event::FIELDS)?);
+        let save = session.options.save.clone();
+        session.related.asked = Line::of(event.clone()).saving(save.as_deref());
+        if (event.snapshot.is_none() && event.snapshots.is_none()) || self.when.at.is_some() {
+            session.choose(named!(event), self.when.at.as_deref()).await?;
+        }
+        session.related = restored::after_plan(Line::of(event.clone()), save.as_deref());
+        let answered = if self.check_policies && session.options.invoke {
+            session.invoked("restore", &event).await?
+        } else {
+            session.ask::<Restore>(event).await?
+        };
+        restored::shown(answered, session, self.exit_code)
+    }
+}

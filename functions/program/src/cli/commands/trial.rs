@@ -1,0 +1,121 @@
+//! `etcd-backup try`.
+
+use std::io::{self, Write};
+
+use clap::Args;
+use serde_json::json;
+
+use super::Command;
+use crate::cli::line::Line;
+use crate::cli::output::{Shown, print};
+use crate::cli::saved::Saved;
+use crate::cli::screen::{Screen, Tone};
+use crate::cli::session::Session;
+use crate::operations::Stopped;
+use crate::workflows::trial::{self, Extras, Report, State, Trial};
+
+/// Proves in your account that everything works, for less than a cent
+#[derive(Debug, Args)]
+#[command(after_help = "\
+It makes a tiny cluster without instances, backs it up, reads it, restores it,
+and deletes it.
+
+Examples:
+  etcd-backup try
+  etcd-backup try --clean-up")]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+pub(crate) struct Try {
+    /// Begins without asking
+    #[arg(long)]
+    yes: bool,
+    /// Only deletes what trials have left in this region, also of one that still runs
+    #[arg(long)]
+    clean_up: bool,
+    /// Also copies the database into the stack's store, where it stays
+    #[arg(long)]
+    with_export: bool,
+    /// Also lets a backup fail at the end, so that the stack's mail comes
+    #[arg(long)]
+    with_mail: bool,
+}
+
+impl Command for Try {
+    const HANDLES_CTRL_C: bool = true;
+
+    fn name(&self) -> &'static str {
+        "try"
+    }
+
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+        if self.clean_up {
+            session.related.asked = Line::new("try").switch("clean_up");
+        }
+        let (sdk, run) = (session.sdk().await?, session.run());
+        session.tell_account(sdk).await;
+        if self.clean_up {
+            let deleted = Box::pin(trial::clean_up_all(sdk, run)).await?;
+            let screen = Screen::new(Tone::Good, format!("Cleaned up: {deleted} volumes and snapshots were deleted"));
+            return Ok(Shown::Result {
+                screen,
+                json: json!({"outcome": "cleaned-up", "deleted": deleted}),
+                is_trouble: false,
+            });
+        }
+        let extras = Extras { export: self.with_export, mail: self.with_mail, needs_stack: session.options.invoke };
+        let trial = Box::pin(Trial::new(sdk, session.options.stack(), extras, run)).await?;
+        let report = Box::pin(trial.run(async |cluster, how| self.agrees(cluster, how, session).await)).await?;
+        Ok(Shown::Result { screen: screen(&report), is_trouble: !report.has_worked(), json: json!(report) })
+    }
+}
+
+impl Try {
+    /// Says what will happen, and asks. If nobody can answer, nobody agrees.
+    async fn agrees(&self, cluster: &str, how: &str, session: &Session) -> Result<(), Stopped> {
+        session.spinner.clear();
+        let mut screen = Screen::default();
+        screen.say(format!(
+            "This makes {cluster}, a cluster without instances, from a volume of 1 GiB. It is backed up, read, \
+             restored and deleted, {how}. That takes some minutes, and costs less than $0.01. It stops as soon as EC2 \
+             says in a dry run that you could not clean up"
+        ));
+        // Nobody has to read it.
+        drop(print(&mut io::stderr(), &screen, session));
+        if self.yes {
+            return Ok(());
+        }
+        drop(write!(io::stderr(), "Go on? [y/N] "));
+        let typed = tokio::select! {
+            typed = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok()) => typed.ok().flatten(),
+            _ = tokio::signal::ctrl_c() => None,
+        };
+        match typed.map(|typed| typed.trim().to_lowercase()).as_deref() {
+            Some("y" | "yes") => return Ok(()),
+            Some(_) => {}
+            None => drop(writeln!(io::stderr())),
+        }
+        Err(Stopped::invalid("nothing was done. Type `y`, or add --yes"))
+    }
+}
+
+fn screen(report: &Report) -> Screen {
+    let failed = report.steps.iter().find(|step| matches!(step.state, State::Failed | State::Stopped));
+    let mut screen = match failed {
+        Some(step) => Screen::new(Tone::Bad, format!("Failed: the trial ended at the step \"{}\"", step.name)),
+        None => Screen::new(Tone::Good, "It works in your account"),
+    };
+    let is_ok = |state| matches!(state, State::Ok);
+    let rows = report.steps.iter().map(|step| {
+        let found = if is_ok(step.state) { step.message.clone() } else { String::new() };
+        [step.name.to_owned(), step.state.name().to_owned(), format!("{}s", step.seconds), found]
+    });
+    screen.table(None, ["STEP", "STATE", "TIME", "FOUND"], rows);
+    for step in report.steps.iter().filter(|step| !is_ok(step.state) && !step.message.is_empty()) {
+        screen.say(format!("About \"{}\": {}", step.name, step.message));
+    }
+    if report.has_left_something() {
+        screen.command("To delete what is left", Line::new("try").switch("clean_up"));
+    } else if failed.is_none() {
+        screen.command("To see your own clusters", Line::status(None));
+    }
+    screen
+}

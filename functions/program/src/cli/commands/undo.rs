@@ -1,0 +1,53 @@
+//! `etcd-backup undo`.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use etcd_backup_core::contract::restore::{Event, Mode};
+
+use super::{Command, restored};
+use crate::aws::config::RestoreConfig;
+use crate::cli::line::Line;
+use crate::cli::output::Shown;
+use crate::cli::saved::{self, Saved, typed};
+use crate::cli::session::Session;
+use crate::cli::settings::{Given, Settings};
+use crate::operations::Stopped;
+
+/// Undoes a saved restore: the members get their old volumes back
+#[derive(Debug, Args)]
+#[command(after_help = "\
+It asks nothing. Stop the control-plane nodes first. What etcd has written
+since the restore is lost.
+
+Examples:
+  etcd-backup undo applied.json")]
+pub(crate) struct Undo {
+    /// What `apply` has saved, or the JSON itself
+    file: PathBuf,
+    #[command(flatten)]
+    settings: Settings<RestoreConfig>,
+}
+
+impl Command for Undo {
+    const NEEDS_INPUT_AGAIN: bool = true;
+
+    fn name(&self) -> &'static str {
+        "undo"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    fn input(&self) -> Option<&Path> {
+        Some(&self.file)
+    }
+
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        let saved = saved::event(saved, &["undo"], "undo").map_err(Stopped::invalid)?;
+        let event = Event { mode: Some(Mode::Undo), ..typed(saved, Event::FIELDS)? };
+        session.related.asked = restored::again(Line::of(event.clone()), &self.file, session);
+        restored::change(event, session).await
+    }
+}

@@ -1,0 +1,148 @@
+//! `etcd-backup verify`.
+
+use std::path::Path;
+
+use clap::Args;
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::point::Verdict;
+use etcd_backup_core::contract::verify::{Answer, Event, MemberReport, VerifyResult};
+use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::text;
+
+use super::Command;
+use super::list::plan_of;
+use crate::aws::config::VerifyConfig;
+use crate::aws::time;
+use crate::cli::choose::named;
+use crate::cli::flags::{FromFile, When, Which, text, trimmed};
+use crate::cli::line::Line;
+use crate::cli::output::Shown;
+use crate::cli::saved::{Saved, typed};
+use crate::cli::screen::{Screen, Tone, moment};
+use crate::cli::session::{Answered, Session};
+use crate::cli::settings::{Given, Settings};
+use crate::operations::{self, Stopped};
+
+/// Reads the etcd in a recovery point, and says whether it can be restored
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Beside a stack, add --invoke, so that its alarms learn what is found.
+
+Examples:
+  etcd-backup verify
+  etcd-backup verify --at 'yesterday 14:00' --deep --exit-code")]
+pub(crate) struct Verify {
+    #[command(flatten)]
+    which: Which,
+    #[command(flatten)]
+    when: When,
+    /// Only this snapshot
+    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
+    snapshot: Option<SnapshotId>,
+    /// Reads every page of the database and every record of the log
+    #[arg(long)]
+    deep: Option<bool>,
+    /// Exits with 1 unless all is ok
+    #[arg(long)]
+    exit_code: bool,
+    #[command(flatten)]
+    settings: Settings<VerifyConfig>,
+    #[command(flatten)]
+    file: FromFile,
+}
+
+impl Command for Verify {
+    fn name(&self) -> &'static str {
+        "verify"
+    }
+
+    fn settings(&self) -> Given {
+        self.settings.given.clone()
+    }
+
+    fn input(&self) -> Option<&Path> {
+        self.file.path.as_deref()
+    }
+
+    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        let event = Event {
+            snapshot: text(self.snapshot),
+            cluster: text(self.which.cluster),
+            etcd_cluster: text(self.which.etcd_cluster),
+            recovery_point: self.when.recovery_point(),
+            deep: self.deep,
+        };
+        let mut event = event.or(typed(saved, Event::FIELDS)?);
+        session.related.asked = Line::of(event.clone());
+        if event.snapshot.is_none() || self.when.at.is_some() {
+            session.choose(named!(event), self.when.at.as_deref()).await?;
+            session.related.asked = Line::of(event.clone());
+        }
+        let Answered { answer, json } = session.ask::<operations::verify::Verify>(event).await?;
+        let (screen, is_ok) = match &answer {
+            Answer::Point(point) => screen(point),
+            Answer::Nothing(nothing) => {
+                (Screen::new(Tone::Attention, text!["Nothing was read: ", &*nothing.reason]), false)
+            }
+            Answer::Sweep(_) => (Screen::new(Tone::Attention, "Nothing was read"), false),
+        };
+        Ok(Shown::Result { screen, json, is_trouble: !is_ok && self.exit_code })
+    }
+}
+
+/// The screen, and whether all is `ok`.
+fn screen(point: &VerifyResult) -> (Screen, bool) {
+    let VerifyResult { cluster, etcd_cluster, recovery_point, members, set, .. } = point;
+    let worst = members.iter().map(|member| member.found.verdict).max().unwrap_or_default();
+    let contradicts = set.set.as_ref().is_some_and(|set| set.contradicts);
+    let from = match &members[..] {
+        [only] if set.set.is_none() => format!("member {} of {etcd_cluster} of {cluster}", only.member),
+        _ => format!("{etcd_cluster} of {cluster}"),
+    };
+    let at = moment(*recovery_point, time::now());
+    let (tone, verdict) = match worst {
+        Verdict::Corrupt => (Tone::Bad, format!("Corrupt: {from} has a snapshot of {at} from which etcd cannot start")),
+        _ if contradicts => (Tone::Bad, format!("Not sound: the members of {from} contradict each other at {at}")),
+        Verdict::Unsupported => {
+            (Tone::Attention, format!("Unreadable: nobody knows whether {from} can be restored to {at}"))
+        }
+        Verdict::Degraded => (Tone::Attention, format!("Degraded: {from} can be restored to {at}, but has damage")),
+        Verdict::Ok => (Tone::Good, format!("Sound: {from} can be restored to {at}")),
+    };
+    let mut screen = Screen::new(tone, verdict);
+    found(&mut screen, point);
+    if worst.is_restorable() && !contradicts {
+        screen.command("To see what a restore would do", plan_of(cluster, etcd_cluster, *recovery_point));
+    } else {
+        screen.otherwise("To see the other recovery points", Line::list(cluster, etcd_cluster));
+    }
+    (screen, tone == Tone::Good)
+}
+
+/// The screen if not all snapshots could be read.
+pub(crate) fn failed(answer: &Answer, why: &Text, asked: &Line) -> Screen {
+    let mut screen = Screen::new(Tone::Bad, text!["Failed: ", why]);
+    for point in answer.points() {
+        found(&mut screen, point);
+    }
+    screen.otherwise("To try again", asked.clone());
+    screen
+}
+
+fn found(screen: &mut Screen, point: &VerifyResult) {
+    let row = |MemberReport { member, snapshot, found, .. }: &MemberReport| {
+        let (version, revision) = (text(found.etcd_version.as_ref()), text(found.revision));
+        [
+            member.clone(),
+            found.verdict.to_string(),
+            version.unwrap_or_default(),
+            revision.unwrap_or_default(),
+            snapshot.clone(),
+        ]
+    };
+    screen.table(None, ["MEMBER", "VERDICT", "VERSION", "REVISION", "SNAPSHOT"], point.members.iter().map(row));
+    for (member, reason) in point.members.iter().filter_map(|one| Some((&one.member, one.found.reason.as_ref()?))) {
+        screen.say(format!("Member {member}: {reason}"));
+    }
+    screen.warn(&point.warnings);
+}

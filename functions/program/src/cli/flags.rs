@@ -1,0 +1,113 @@
+//! Flags that several commands have, and how their values are read.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::path::PathBuf;
+
+use clap::Args;
+use etcd_backup_core::ec2::ids::{Cluster, EtcdCluster, Member};
+use etcd_backup_core::ec2::slot::Slot;
+use etcd_backup_core::objects::WhichPoint;
+
+/// The etcd cluster that a command needs.
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct Which {
+    /// The kops cluster [default: `$KOPS_CLUSTER_NAME`, or the only one]
+    #[arg(long, value_name = "NAME", value_parser = trimmed(Cluster::parse))]
+    pub(super) cluster: Option<Cluster>,
+    /// main, events or another one [default: main]
+    #[arg(long, value_name = "NAME", value_parser = trimmed(EtcdCluster::parse))]
+    pub(super) etcd_cluster: Option<EtcdCluster>,
+}
+
+/// The etcd clusters of a command that takes all by default.
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct Only {
+    /// Only this kops cluster
+    #[arg(long, value_name = "NAME", value_parser = trimmed(Cluster::parse))]
+    pub(super) cluster: Option<Cluster>,
+    /// Only main, events or another one
+    #[arg(long, value_name = "NAME", value_parser = trimmed(EtcdCluster::parse))]
+    pub(super) etcd_cluster: Option<EtcdCluster>,
+}
+
+/// The recovery point.
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct When {
+    /// The last recovery point up to a time: 19:00, '2h ago', 'yesterday 14:00', '2026-12-25 19:00'. Without an offset,
+    /// it is your local time
+    #[arg(long, value_name = "TIME", conflicts_with_all = ["recovery_point", "snapshot"])]
+    pub(super) at: Option<String>,
+    /// Exactly this recovery point, as `list` shows it [default: latest]
+    #[arg(long, value_name = "POINT", value_parser = point, hide_short_help = true)]
+    recovery_point: Option<WhichPoint>,
+}
+
+impl When {
+    /// The field `recovery_point`.
+    pub(super) fn recovery_point(&self) -> Option<String> {
+        self.recovery_point.map(named)
+    }
+}
+
+/// A request from a file.
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct FromFile {
+    /// Takes the request from a JSON file, as the function gets it. Flags override its fields
+    #[arg(long = "event", value_name = "FILE", hide_short_help = true, help_heading = "AWS and output")]
+    pub(super) path: Option<PathBuf>,
+}
+
+/// A value as the field of an event.
+pub(super) fn text(value: Option<impl Display>) -> Option<String> {
+    value.map(|value| value.to_string())
+}
+
+/// Pairs as the field of an event.
+pub(super) fn by_member(pairs: Option<Vec<(Member, impl Display)>>) -> Option<BTreeMap<String, String>> {
+    pairs.map(|pairs| pairs.into_iter().map(|(member, value)| (member.to_string(), value.to_string())).collect())
+}
+
+/// Reads a value that may have been pasted with spaces around it.
+pub(super) fn trimmed<T, E>(read: fn(&str) -> Result<T, E>) -> impl Fn(&str) -> Result<T, E> + Clone {
+    move |text| read(text.trim())
+}
+
+/// Reads a text that is checked later.
+pub(super) fn any_text() -> impl Fn(&str) -> Result<String, std::convert::Infallible> + Clone {
+    trimmed(str::parse)
+}
+
+/// Reads `member=value`.
+pub(super) fn pair<T, E: Display>(
+    read: fn(&str) -> Result<T, E>,
+) -> impl Fn(&str) -> Result<(Member, T), String> + Clone {
+    move |text| {
+        let (member, value) = text.split_once('=').ok_or("write a member, `=` and a value, such as a=…")?;
+        let member = Member::parse(member.trim()).map_err(|why| why.to_string())?;
+        Ok((member, read(value.trim()).map_err(|why| why.to_string())?))
+    }
+}
+
+/// Reads the name of a recovery point.
+pub(super) fn point(text: &str) -> Result<WhichPoint, &'static str> {
+    match text.trim() {
+        word if word.eq_ignore_ascii_case("latest") => Ok(WhichPoint::Latest),
+        time => Slot::parse(time).map(WhichPoint::Slot).ok_or(
+            "it is neither `latest` nor a recovery point such as 2026-11-23T02:00:00Z. For the last point up to \
+                    any time, use --at",
+        ),
+    }
+}
+
+/// The name of a recovery point.
+pub(super) fn named(point: WhichPoint) -> String {
+    match point {
+        WhichPoint::Latest => "latest".to_owned(),
+        WhichPoint::Slot(slot) => slot.to_string(),
+    }
+}

@@ -1,0 +1,81 @@
+//! Writes Kubernetes' objects for kubectl, one at a time.
+
+use std::io::{self, Write};
+
+use serde_json::{Map, Value};
+
+use super::arguments::Format;
+
+/// In YAML, a document for each object. In JSON, a `List`.
+pub(super) struct Manifests<W> {
+    into: W,
+    format: Format,
+    is_empty: bool,
+}
+
+/// How a `List` begins.
+pub(super) const LIST: &str = "{\n  \"apiVersion\": \"v1\",\n  \"items\": [";
+
+impl<W: Write> Manifests<W> {
+    pub(super) fn new(into: W, format: Format) -> Self {
+        Self { into, format, is_empty: true }
+    }
+
+    pub(super) fn add(&mut self, object: &Map<String, Value>) -> io::Result<()> {
+        let is_first = std::mem::take(&mut self.is_empty);
+        match self.format {
+            Format::Yaml => match serde_saphyr::to_string(object) {
+                // Every character of YAML can belong to a value, also its last line ends.
+                Ok(yaml) => write!(self.into, "---\n{yaml}"),
+                // JSON is YAML too.
+                Err(_) => writeln!(self.into, "---\n{}", serde_json::to_string(object)?),
+            },
+            Format::Json => {
+                self.into.write_all(if is_first { LIST } else { "," }.as_bytes())?;
+                serde_json::to_string_pretty(object)?.split('\n').try_for_each(|line| write!(self.into, "\n    {line}"))
+            }
+        }
+    }
+
+    pub(super) fn finish(mut self) -> io::Result<()> {
+        if self.format == Format::Json {
+            let before = if self.is_empty { LIST } else { "\n  " };
+            writeln!(self.into, "{before}],\n  \"kind\": \"List\"\n}}")?;
+        }
+        self.into.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn written(objects: &[Value], format: Format) -> String {
+        let mut bytes = Vec::new();
+        let mut manifests = Manifests::new(&mut bytes, format);
+        objects.iter().try_for_each(|object| manifests.add(object.as_object().unwrap())).unwrap();
+        manifests.finish().unwrap();
+        String::from_utf8(bytes).unwrap()
+    }
+
+    #[test]
+    fn the_list_is_that_of_all_objects_at_once() {
+        let objects = [json!({"data": {"a": "x\ny", "b": []}}), json!({"kind": "Pod"})];
+        for count in 0..=objects.len() {
+            let list = json!({"apiVersion": "v1", "kind": "List", "items": objects[..count]});
+            assert_eq!(written(&objects[..count], Format::Json), format!("{list:#}\n"));
+        }
+    }
+
+    /// kubectl reads YAML 1.1, which has more words for other things than 1.2.
+    #[test]
+    fn a_text_stays_a_text_for_kubectl() {
+        let words = ["yes", "No", "on", "OFF", "y", "null", "~", "", "true", "2026-11-23"];
+        for text in words.into_iter().chain(["1e3", "0777", "0x1f", "1_000", "12:30:45", "1.0", ".5"]) {
+            let yaml = written(&[json!({"data": {"a": text}})], Format::Yaml);
+            assert!(yaml.contains(&format!("a: '{text}'")) || yaml.contains(&format!("a: \"{text}\"")), "{yaml}");
+        }
+    }
+}

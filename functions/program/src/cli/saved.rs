@@ -1,0 +1,173 @@
+//! Files that people have saved: an event, or an answer with the next event in it.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use etcd_backup_core::contract::fields::Field;
+use serde::de::DeserializeOwned;
+use serde_json::{Map, Value};
+
+use super::save::last_kept;
+use crate::operations::Stopped;
+
+/// The JSON object of a file. It is empty if the command has none.
+pub(super) type Saved = Map<String, Value>;
+
+/// The largest file that is read, in bytes. Lambda's answers have at most six million.
+const LARGEST: u64 = 16 << 20;
+
+/// Reads the JSON object in a file, however the editor or the shell has saved it. Instead of a file, it can be the
+/// argument itself.
+pub(super) fn read(path: &Path) -> Result<Map<String, Value>, String> {
+    if let Some(text) = path.to_str().map(str::trim).filter(|text| text.starts_with('{') && !path.exists()) {
+        return object(text).map_err(|why| format!("the argument {why}"));
+    }
+    let of_file = |why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
+    let absent = |error: io::Error| match last_kept(path) {
+        Some(kept) => of_file(&format!("{error}. An earlier file of this name was moved aside, to {}", kept.display())),
+        None => of_file(&error),
+    };
+    // A pipe has no size.
+    let mut bytes = Vec::new();
+    File::open(path).map_err(absent)?.take(LARGEST + 1).read_to_end(&mut bytes).map_err(|error| of_file(&error))?;
+    if bytes.len() as u64 > LARGEST {
+        return Err(of_file(&format!("has more than {LARGEST} bytes, which no saved request or result has")));
+    }
+    object(&text(&bytes).map_err(|error| of_file(&error))?).map_err(|why| of_file(&why))
+}
+
+/// Reads the JSON, or names the likely cause.
+fn object(text: &str) -> Result<Saved, String> {
+    let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\0', '\u{1a}']).trim();
+    let error = match serde_json::from_str(text) {
+        Ok(Value::Object(object)) => return Ok(object),
+        Ok(_) => return Err("is not a JSON object".to_owned()),
+        Err(_) if text.is_empty() => return Err("is empty: the command that was to write it has failed".to_owned()),
+        Err(error) => error,
+    };
+    let cause = if text.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{a0}']) {
+        ". An editor or a chat has put typographic quotes or spaces into it"
+    } else if text.starts_with("{\\rtf") {
+        ". It was saved as rich text: save it as plain text"
+    } else if !text.starts_with('{') {
+        ". A screen or YAML cannot be read: write the file with --save FILE, or with --json"
+    } else if error.is_eof() {
+        ". Its end is missing"
+    } else {
+        ""
+    };
+    Err(format!("is not JSON: {error}{cause}"))
+}
+
+/// The request in a file. A function reads one with other fields as sent by AWS, and would ignore what a person adds.
+pub(super) fn typed<E: DeserializeOwned>(saved: Saved, fields: &[Field]) -> Result<E, Stopped> {
+    if let Some(unknown) = saved.keys().find(|key| fields.iter().all(|field| field.name != *key)) {
+        return Err(Stopped::invalid(format!("the file has the field `{unknown}`, which this command does not take")));
+    }
+    let read = serde_path_to_error::deserialize(Value::from(saved));
+    read.map_err(|error| Stopped::invalid(format!("`{}` in the file: {}", error.path(), error.inner())))
+}
+
+/// Whether `apply` or `undo` would take this file.
+pub(super) fn may_change_something(path: &Path) -> bool {
+    let has = |saved: &Map<String, Value>, mode| event(saved.clone(), &["apply", "then", "undo"], mode).is_ok();
+    read(path).is_ok_and(|saved| has(&saved, "apply") || has(&saved, "undo"))
+}
+
+/// `PowerShell` writes UTF-16.
+fn text(bytes: &[u8]) -> io::Result<String> {
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "is neither UTF-8 nor UTF-16");
+    let wide = |from: fn([u8; 2]) -> u16| {
+        let units: Vec<u16> = bytes.chunks_exact(2).map(|pair| from([pair[0], pair[1]])).collect();
+        String::from_utf16(&units).map_err(|_| invalid())
+    };
+    match bytes {
+        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] | [b'{', 0, 0, 0, ..] => Err(invalid()),
+        [0xff, 0xfe, ..] | [b'{', 0, ..] => wide(u16::from_le_bytes),
+        [0xfe, 0xff, ..] | [0, b'{', ..] => wide(u16::from_be_bytes),
+        _ => String::from_utf8(bytes.to_vec()).map_err(|_| invalid()),
+    }
+}
+
+/// The event in an answer, under one of these names, or the file's own event. The message of a failed call can also
+/// contain the answer.
+pub(super) fn event(mut saved: Map<String, Value>, names: &[&str], mode: &str) -> Result<Map<String, Value>, String> {
+    let of_error = saved.get("errorMessage").and_then(Value::as_str).and_then(|message| message.split_once('\n'));
+    if let Some(Ok(answer)) = of_error.map(|(_, answer)| serde_json::from_str(answer)) {
+        saved = answer;
+    }
+    for name in names {
+        if let Some(Value::Object(event)) = saved.remove(*name) {
+            return Ok(event);
+        }
+    }
+    if saved.get("mode").and_then(Value::as_str) == Some(mode) {
+        return Ok(saved);
+    }
+    let why = match saved.get("refusals").and_then(|refusals| refusals[0]["type"].as_str()) {
+        Some(refusal) => format!("its plan was refused ({refusal}). Make a new plan"),
+        None if mode == "undo" => "it takes the file that `apply --save` wrote".to_owned(),
+        None => "it takes the file that `plan --save` wrote, or that of a restore with another stage".to_owned(),
+    };
+    Err(format!("the file has nothing to {mode}: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_read_however_it_was_saved() {
+        let saved = "{\"mode\": \"undo\",\r\n \"cluster\": \"bücher.example.com\"}\r\n";
+        let wide = |order: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(order).collect::<Vec<u8>>();
+        let (little, big) = (wide(u16::to_le_bytes), wide(u16::to_be_bytes));
+        for bytes in [
+            saved.as_bytes().to_vec(),
+            [b"\xef\xbb\xbf", saved.as_bytes()].concat(),
+            [&b"\xff\xfe"[..], &little].concat(),
+            [&b"\xfe\xff"[..], &big].concat(),
+            little,
+            big,
+        ] {
+            let read = text(&bytes).expect("a text");
+            assert_eq!(read.trim_start_matches('\u{feff}'), saved);
+        }
+        assert!(text(b"{\"cluster\": \"b\xfccher\"}").is_err(), "Latin-1 could be anything");
+    }
+
+    #[test]
+    fn what_cannot_be_read_gets_its_cause() {
+        for (saved, cause) in [
+            ("{\u{201c}mode\u{201d}: 1}", "typographic quotes"),
+            ("{\u{a0}\"mode\": 1}", "or spaces"),
+            ("{\\rtf1\\ansi {}", "rich text"),
+            ("Ready: etcd main can be restored.", "write the file with --save"),
+            ("mode: apply", "YAML cannot be read"),
+            ("{\"mode\": \"app", "Its end is missing"),
+            ("{\"mode\": 1,\n}", "trailing comma at line 2"),
+            (" \r\n", "is empty"),
+        ] {
+            assert!(object(saved).unwrap_err().contains(cause), "{saved}");
+        }
+        assert_eq!(object("\u{feff}\r\n {}\r\n\u{1a}"), Ok(Saved::new()));
+    }
+
+    #[test]
+    fn the_next_event_is_found_in_every_answer() {
+        let of = |text: &str| {
+            let saved = serde_json::from_str(text).expect("an object");
+            event(saved, &["apply", "then"], "apply").map(|event| Value::from(event).to_string())
+        };
+        let expected = Ok(r#"{"mode":"apply"}"#.to_owned());
+        assert_eq!(of(r#"{"outcome": "planned", "apply": {"mode": "apply"}}"#), expected);
+        assert_eq!(of(r#"{"outcome": "applied", "then": {"mode": "apply"}, "undo": {"mode": "undo"}}"#), expected);
+        assert_eq!(of(r#"{"mode": "apply"}"#), expected);
+        assert_eq!(of(r#"{"errorMessage": "It stopped.\n{\"then\": {\"mode\": \"apply\"}}"}"#), expected);
+        let refused = of(r#"{"outcome": "planned", "refusals": [{"type": "MemberClaimed", "message": "a lives"}]}"#);
+        assert_eq!(
+            refused,
+            Err("the file has nothing to apply: its plan was refused (MemberClaimed). Make a new plan".to_owned())
+        );
+    }
+}

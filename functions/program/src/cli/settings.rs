@@ -1,0 +1,57 @@
+//! The flags for the functions' settings. They are made from the definitions of the environment variables.
+
+use std::collections::BTreeMap;
+use std::marker::PhantomData;
+
+use clap::{Arg, ArgMatches, Args, FromArgMatches};
+use etcd_backup_core::contract::fields::without_links;
+use etcd_backup_core::contract::variable::{VARIABLES, Variable};
+
+use super::line::flag_of;
+use crate::aws::config::{Configuration, Shared};
+
+/// Values by the name of their variable.
+pub(super) type Given = BTreeMap<String, String>;
+
+/// What the flags say about the settings of one or two operations.
+#[derive(Debug)]
+pub(super) struct Settings<C, D = Shared> {
+    pub(super) given: Given,
+    of: PhantomData<(C, D)>,
+}
+
+impl<C: Configuration, D: Configuration> Settings<C, D> {
+    /// The command itself decides on `MODES` and `PRUNE`.
+    fn variables() -> impl Iterator<Item = &'static Variable> {
+        let is_read = |name| [C::VARIABLES, D::VARIABLES, Shared::VARIABLES].concat().contains(&name);
+        VARIABLES.iter().filter(move |variable| is_read(variable.name) && !["MODES", "PRUNE"].contains(&variable.name))
+    }
+}
+
+impl<C: Configuration, D: Configuration> Args for Settings<C, D> {
+    fn augment_args(command: clap::Command) -> clap::Command {
+        command.args(Self::variables().map(|Variable { name, about, default, .. }| {
+            Arg::new(name)
+                .long(flag_of(name))
+                .value_name(name)
+                .help(format!("{} [default: {}]", without_links(about), default.trim_matches('`')))
+                .help_heading("Settings, also read from environment variables and from the deployed stack")
+                .hide_short_help(*name != "STORE")
+        }))
+    }
+
+    fn augment_args_for_update(command: clap::Command) -> clap::Command {
+        Self::augment_args(command)
+    }
+}
+
+impl<C: Configuration, D: Configuration> FromArgMatches for Settings<C, D> {
+    fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
+        let given = |one: &Variable| Some((one.name.to_owned(), matches.get_one::<String>(one.name)?.clone()));
+        Ok(Self { given: Self::variables().filter_map(given).collect(), of: PhantomData })
+    }
+
+    fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
+        Self::from_arg_matches(matches).map(|more| self.given.extend(more.given))
+    }
+}

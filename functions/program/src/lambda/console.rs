@@ -1,0 +1,72 @@
+//! The function `console`: shows the recovery points in a CloudWatch dashboard.
+
+use etcd_backup_core::console::{View, Viewer, describe, etcd_cluster, overview, point, refused};
+use etcd_backup_core::contract::console::Event;
+use etcd_backup_core::ec2::ids::EtcdClusterId;
+use etcd_backup_core::ec2::scope::Scope;
+use etcd_backup_core::snapshot::Snapshot;
+use etcd_backup_core::status::{Survey, Surveyed, survey};
+use serde_json::Value;
+use tokio::time::timeout_at;
+
+use super::event::{accepted, read};
+use super::run::{Call, Function};
+use crate::aws::ec2::Ec2;
+use crate::aws::failure::Failure;
+use crate::aws::fit::answer;
+use crate::aws::time;
+use crate::operations::status::{Overview, observe};
+use crate::operations::{Operation, Run, Stopped};
+
+impl Function for Overview {
+    fn accepted(&self) -> String {
+        accepted(Event::FIELDS, "")
+    }
+
+    /// A dashboard gets a view, also for an error, because it has no other place for it.
+    async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
+        let viewer = call.viewer(&mut event).unwrap_or_else(|| Viewer::of_file(time::now()));
+        let shown = match read::<Event>(event) {
+            Ok(Event { describe: Some(true), .. }) => Ok(describe().to_owned()),
+            Ok(event @ Event { status: Some(true), .. }) => return Ok(answer(&self.answer(event, call.run).await?)),
+            Ok(event) => show(self, &event, &viewer, call.run).await,
+            Err(invalid) => Err(invalid),
+        };
+        Ok(shown.unwrap_or_else(|stopped| refused(&viewer, &self.logged(&stopped))).into())
+    }
+}
+
+/// Makes the view. An error if the event is invalid, or if EC2 did not answer.
+async fn show(
+    Overview { config, ec2 }: &Overview,
+    event: &Event,
+    viewer: &Viewer,
+    run: Run<'_>,
+) -> Result<String, Stopped> {
+    let view = View::accept(event, &config.shared.clusters).map_err(Stopped::invalid)?;
+    let scope = view.scope();
+    let tagged = async {
+        let tagged = timeout_at(run.deadline.stop_waiting, with_tags(ec2, &view, &scope)).await;
+        let tagged = tagged.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots")));
+        tagged.map_err(|failure| Stopped::outside(failure.message))
+    };
+    let (observed, with_tags) = Box::pin(async { tokio::try_join!(biased; observe(ec2, run), tagged) }).await?;
+    Ok(html(&view, viewer, &survey(&observed, &scope, &config.settings, ec2.now()), &with_tags))
+}
+
+/// The snapshots whose tags the view shows: those of a recovery point.
+async fn with_tags(ec2: &Ec2, view: &View, scope: &Scope) -> Result<Vec<Snapshot>, Failure> {
+    let View::Point(_, slot) = view else { return Ok(Vec::new()) };
+    Ok(ec2.marked_snapshots_of(scope, &[*slot].into(), &ec2.permit().await).await?.0)
+}
+
+fn html(view: &View, viewer: &Viewer, survey: &Survey, with_tags: &[Snapshot]) -> String {
+    let find = |etcd_cluster: &EtcdClusterId| {
+        survey.etcd_clusters.iter().find(|one: &&Surveyed| one.etcd_cluster == *etcd_cluster)
+    };
+    match view {
+        View::Overview(_) => overview(viewer, survey),
+        View::EtcdCluster(named) => etcd_cluster(viewer, find(named), &survey.warnings),
+        View::Point(etcd_cluster, slot) => point(viewer, etcd_cluster, *slot, find(etcd_cluster), with_tags),
+    }
+}

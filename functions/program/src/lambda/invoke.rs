@@ -1,0 +1,23 @@
+//! The door from outside: has a deployed function do an operation.
+
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+
+use super::error::{ASKS_FOR_ADVICE, received};
+use crate::aws::functions::Functions;
+use crate::operations::{Done, Stopped};
+
+/// Sends the event to the function with this name, and waits for its answer.
+pub(crate) async fn invoke(functions: &Functions, name: &str, event: &impl Serialize) -> Result<Value, Stopped> {
+    let answered = functions.invoke(name, &json!(event), &json!({ASKS_FOR_ADVICE: "true"})).await;
+    answered.map_err(Stopped::outside)?.map_err(|(error_type, message)| received(&error_type, &message))
+}
+
+/// Reads a function's answer. That of a much older or newer version may have another form.
+pub(crate) fn read_answer<A: DeserializeOwned>(answer: &Value) -> Result<A, Stopped> {
+    A::deserialize(answer).map_err(|_| {
+        let why = "the stack has another version than this program, which cannot read its response";
+        Stopped::outside(why).after(Done::Other(answer.clone()))
+    })
+}

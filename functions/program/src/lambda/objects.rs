@@ -1,0 +1,37 @@
+//! The function `objects`.
+
+use etcd_backup_core::contract::objects::Event;
+use serde_json::{Value, json};
+
+use super::event::{accepted, read};
+use super::run::{Call, Function};
+use crate::aws::fit::MOST_ANSWER;
+use crate::operations::objects::{Objects, too_long};
+use crate::operations::{Operation, Stopped};
+
+impl Function for Objects {
+    fn accepted(&self) -> String {
+        accepted(Event::FIELDS, "")
+    }
+
+    async fn handle(&self, event: Value, call: Call<'_>) -> Result<Value, Stopped> {
+        fitting(json!(self.answer(read(event)?, call.run).await?))
+    }
+}
+
+/// The answer, if Lambda takes it.
+fn fitting(answer: Value) -> Result<Value, Stopped> {
+    if answer.to_string().len() <= MOST_ANSWER { Ok(answer) } else { Err(too_long().into()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_that_lambda_would_not_take_says_how_to_ask_for_less() {
+        assert!(fitting(json!("x".repeat(MOST_ANSWER - 2))).is_ok());
+        let refused = fitting(json!("x".repeat(MOST_ANSWER - 1))).unwrap_err();
+        assert!(refused.cause.name() == "AnswerTooLong" && refused.message.contains("Ask for one `namespace`"));
+    }
+}

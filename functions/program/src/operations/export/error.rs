@@ -1,0 +1,77 @@
+//! Why an export stopped, and what to do then.
+
+use etcd_backup_core::contract::advice::Remedy;
+use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_core::contract::export::{IncompleteResult, Outcome};
+use etcd_backup_core::restore::Refusal;
+use etcd_backup_core::text;
+use etcd_backup_etcd::Unreadable;
+use serde_json::json;
+
+use crate::aws::failure::Failure;
+use crate::operations::{Done, Stopped};
+
+/// Why a run ended without a result.
+#[derive(Debug)]
+pub(crate) enum ExportError {
+    /// The request was refused. No backup and no command was written.
+    Refused(Refusal),
+    /// The run failed. It wrote nothing that etcd-manager would use as a backup or a command.
+    Failed(String),
+    /// The run failed, and will fail again until somebody changes something. It wrote nothing either.
+    Denied(String),
+    /// The last answer was lost, so the backup or the command may exist.
+    Unknown(String),
+    /// The call that writes the command failed, for this reason. The command may exist at this place, or etcd-manager
+    /// may have executed it already.
+    Commanding(String, String),
+    /// The command was not written, for this reason. The plan cannot be applied again.
+    NotCommanded(String),
+}
+
+impl From<Failure> for ExportError {
+    fn from(failure: Failure) -> Self {
+        if failure.is_passing() { Self::Failed(failure.to_string()) } else { Self::Denied(failure.to_string()) }
+    }
+}
+
+impl From<Unreadable> for ExportError {
+    fn from(Unreadable { why, is_passing }: Unreadable) -> Self {
+        if is_passing { Self::Failed(why) } else { Self::Denied(why) }
+    }
+}
+
+impl From<Refusal> for ExportError {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(refusal)
+    }
+}
+
+impl From<ExportError> for Stopped {
+    fn from(error: ExportError) -> Self {
+        let message = match error {
+            ExportError::Refused(refusal) => return refusal.into(),
+            ExportError::Failed(why) => text!["{why}; no backup and no command was written. ", Remedy::again()],
+            ExportError::Denied(why) => {
+                text!["{why}; no backup and no command was written. Correct that first, then ", Remedy::again()]
+            }
+            ExportError::Unknown(why) => {
+                text!["{why}; it is not known whether anything was written. ", Remedy::again(), " to find out"]
+            }
+            ExportError::Commanding(why, to) => text![
+                "{why}; it is not known whether the command {to} was written. Do not apply this plan again. Check \
+                 whether that file exists, and whether etcd-manager has restored the backup. If neither is so, ",
+                Remedy::plan_again(),
+            ],
+            ExportError::NotCommanded(why) => {
+                text![
+                    "{why}; no command was written. ",
+                    Remedy::plan_again(),
+                    ", because a plan can be applied only once"
+                ]
+            }
+        };
+        let nothing = IncompleteResult { outcome: Outcome::Incomplete, warnings: Vec::new() };
+        Self::failed(FailureKind::ExportIncomplete, message).after(Done::Other(json!(nothing)))
+    }
+}

@@ -1,0 +1,62 @@
+//! What the program can do: a typed request becomes a typed answer or error, and progress goes to a sink. Each operation
+//! observes, lets the core plan, executes the plan, and reports. None of them knows Lambda or the terminal.
+
+pub(crate) mod backup;
+mod deadline;
+pub(crate) mod export;
+pub(crate) mod objects;
+pub(crate) mod restore;
+pub(crate) mod sink;
+pub(crate) mod status;
+mod stopped;
+pub(crate) mod verify;
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::error::FailureKind;
+use serde::Serialize;
+
+pub(crate) use self::deadline::Deadline;
+pub(crate) use self::sink::Sink;
+pub(crate) use self::stopped::{Cause, Done, Stopped};
+use crate::aws::clients::SdkConfig;
+use crate::aws::config::Configuration;
+
+/// Something that the program can do.
+pub(crate) trait Operation: Sized {
+    /// Its settings.
+    type Config: Configuration;
+    /// What a person asks for.
+    type Event;
+    /// The same when it has been checked.
+    type Request;
+    /// Its result.
+    type Answer: Serialize;
+
+    /// Makes everything that its runs need.
+    fn new(config: Self::Config, sdk: &SdkConfig) -> Self;
+
+    /// Checks an event, without any call. The error names the wrong field.
+    fn accept(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Request, Text>;
+
+    /// Does it.
+    async fn run(&self, request: Self::Request, run: Run<'_>) -> Result<Self::Answer, Stopped>;
+
+    /// Checks the event, and does what it asks for.
+    async fn answer(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Answer, Stopped> {
+        Box::pin(self.run(self.accept(event, run).map_err(Stopped::invalid)?, run)).await
+    }
+}
+
+/// One run of an operation.
+#[derive(Clone, Copy)]
+pub(crate) struct Run<'a> {
+    /// A run that is repeated keeps its id.
+    pub(crate) id: &'a str,
+    pub(crate) deadline: Deadline,
+    pub(crate) sink: &'a dyn Sink,
+}
+
+/// Reads settings from these variables.
+pub(crate) fn configured<C: Configuration>(variable: impl Fn(&str) -> Option<String>) -> Result<C, Stopped> {
+    C::read(variable).map_err(|invalid| Stopped::failed(FailureKind::InvalidConfiguration, invalid.to_string()))
+}

@@ -1,0 +1,12 @@
+//! Executes a plan step by step, and reports how far it came.
+
+mod apply;
+mod calls;
+mod denied;
+mod interruption;
+mod undo;
+
+pub(crate) use apply::apply;
+pub(crate) use calls::Pause;
+pub(crate) use denied::denied;
+pub(crate) use undo::undo;

@@ -1,0 +1,56 @@
+//! Reads finished snapshots, and says whether they contain a restorable etcd.
+
+mod batch;
+mod examine;
+mod log;
+mod marks;
+mod metrics;
+mod run;
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_core::verify::{Answer, Event, Outcome, Request, SweepResult};
+
+use self::run::Running;
+use super::{Done, Operation, Run, Stopped};
+use crate::aws::clients::SdkConfig;
+use crate::aws::config::VerifyConfig;
+use crate::aws::ebs::Ebs;
+use crate::aws::ec2::Ec2;
+use crate::aws::events::Events;
+
+/// The operation, ready for its requests.
+pub(crate) struct Verify {
+    config: VerifyConfig,
+    ec2: Ec2,
+    ebs: Ebs,
+    events: Events,
+}
+
+impl Operation for Verify {
+    type Config = VerifyConfig;
+    type Event = Event;
+    type Request = Request;
+    type Answer = Answer;
+
+    fn new(config: VerifyConfig, sdk: &SdkConfig) -> Self {
+        let ec2 = Ec2::new(sdk, config.shared.concurrency);
+        let events = Events::new(sdk, config.shared.event_bus.clone());
+        Self { config, ec2, ebs: Ebs::new(sdk), events }
+    }
+
+    fn accept(&self, event: Event, _: Run<'_>) -> Result<Request, Text> {
+        Request::accept(&event, &self.config.shared.clusters)
+    }
+
+    async fn run(&self, request: Request, run: Run<'_>) -> Result<Answer, Stopped> {
+        Running { verify: self, run }.answer(&request).await
+    }
+}
+
+/// The error if nothing was examined.
+pub(crate) fn failed(why: impl Into<Text>) -> Stopped {
+    let nothing =
+        SweepResult { outcome: Outcome::Incomplete, recovery_points: Vec::new(), left: 0, warnings: Vec::new() };
+    Stopped::failed(FailureKind::VerifyIncomplete, why).after(Done::Verify(Answer::Sweep(nothing)))
+}

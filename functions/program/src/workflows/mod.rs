@@ -1,0 +1,3 @@
+//! What takes several operations.
+
+pub(crate) mod trial;

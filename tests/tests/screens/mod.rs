@@ -1,0 +1,33 @@
+//! What a person sees, as whole screens. Each test writes a transcript, which is compared with its file in `snapshots/`.
+//! After an intended change, run the tests with `INSTA_UPDATE=always`, and read the difference.
+
+mod exports;
+mod following;
+mod helps;
+mod objects;
+mod refusals;
+mod restores;
+mod states;
+mod transcript;
+
+use scenarios::{Account, Disk, Kops, LocalAws, tags};
+
+use self::transcript::Transcript;
+use crate::etcds::{CLUSTER, POINT};
+
+/// Half an hour after [`POINT`].
+const NOW: &str = "2026-11-23T02:30:10Z";
+const EARLIER: &str = "2026-11-23T01:00:00Z";
+
+/// An account whose clock stands at [`NOW`], with a cluster that is older than its recovery points.
+async fn cluster_in<'a>(account: &'a Account, etcd: &[&str]) -> Kops<'a> {
+    account.clock("2026-11-01T00:00:00Z").await;
+    let cluster = Kops::cluster(CLUSTER).etcd(etcd.iter().copied()).create(account).await;
+    account.clock(NOW).await;
+    cluster
+}
+
+/// How many lines a screen takes in a terminal of 80 columns.
+fn height(screen: &str) -> usize {
+    screen.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum()
+}

@@ -1,0 +1,166 @@
+//! A person at a terminal. Every command that a screen suggests is run: by the test, or at once if it changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write;
+use std::os::unix::fs::PermissionsExt;
+use std::sync::{Arc, Mutex};
+
+use regex_lite::{Captures, Regex};
+use scenarios::Account;
+use scenarios::terminal::{Ran, Terminal};
+
+/// The programs whose commands a screen may suggest.
+const PROGRAMS: [&str; 5] = ["etcd-backup ", "aws ", "kops ", "terraform ", "AWS_PROFILE="];
+
+pub(super) struct Transcript {
+    pub(super) shell: Terminal,
+    text: String,
+    /// The commands of the last screen that had some.
+    suggested: Vec<String>,
+    /// Suggested commands that change something, and that nobody has run.
+    open: BTreeSet<String>,
+    /// What the AWS CLI has sent to Auto Scaling.
+    scaled: Arc<Mutex<Vec<String>>>,
+}
+
+impl Transcript {
+    /// `aws` is the real AWS CLI. `kops` and `terraform` only print what they get.
+    pub(super) async fn of(account: &Account) -> Self {
+        let scaled = Arc::<Mutex<Vec<String>>>::default();
+        let shell =
+            Terminal::of(account).env("AWS_ENDPOINT_URL_AUTO_SCALING", &auto_scaling(Arc::clone(&scaled)).await);
+        let (bin, aws) = (shell.file("bin"), scenarios::stack::python().with_file_name("aws"));
+        std::fs::create_dir_all(&bin).unwrap();
+        std::fs::create_dir_all(shell.file("aside")).unwrap();
+        let prints =
+            r#"printf '(%s, with the profile "%s", gets:' "${0##*/}" "$AWS_PROFILE"; printf ' [%s]' "$@"; echo ')'"#;
+        for (name, script) in
+            [("aws", format!("exec '{}' \"$@\"", aws.display())), ("kops", prints.into()), ("terraform", prints.into())]
+        {
+            std::fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+            std::fs::set_permissions(bin.join(name), std::fs::Permissions::from_mode(0o755)).unwrap();
+        }
+        let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
+        let shell = shell.env("PATH", &path).env("TZ", "UTC0").env("AWS_DEFAULT_REGION", scenarios::REGION);
+        Self { shell, text: String::new(), suggested: Vec::new(), open: BTreeSet::new(), scaled }
+    }
+
+    /// Says what happens outside the terminal.
+    pub(super) fn note(&mut self, what: &str) {
+        writeln!(self.text, "# {what}").unwrap();
+    }
+
+    /// Runs `etcd-backup` with these arguments.
+    pub(super) async fn run(&mut self, arguments: &str) -> Ran {
+        self.line(&format!("etcd-backup {arguments}")).await
+    }
+
+    /// Runs the command with which the last screen ended.
+    pub(super) async fn follow(&mut self) -> Ran {
+        let last = self.suggested.last().expect("a command was suggested").clone();
+        self.line(&last).await
+    }
+
+    /// Runs each command of the last screen that has these words, and expects that it succeeds.
+    pub(super) async fn follow_all(&mut self, words: &str) {
+        let (suggested, mut any) = (self.suggested.clone(), false);
+        for command in suggested.iter().filter(|command| command.contains(words)) {
+            let ran = self.line(command).await;
+            assert_eq!(ran.code, 0, "{command}: {ran:?}");
+            any = true;
+        }
+        assert!(any, "no command has {words:?}: {}", self.text);
+        if self.suggested == suggested || suggested.last().is_some_and(|last| !last.contains(words)) {
+            self.suggested = suggested;
+        }
+    }
+
+    /// The command of the last screen that has these words.
+    pub(super) fn suggested(&self, words: &str) -> String {
+        self.suggested.iter().find(|command| command.contains(words)).unwrap_or_else(|| panic!("{}", self.text)).clone()
+    }
+
+    /// Leaves out the open commands that have these words, because another test takes that way.
+    pub(super) fn decline(&mut self, words: &str) {
+        self.open.retain(|command| !command.contains(words));
+    }
+
+    pub(super) async fn line(&mut self, line: &str) -> Ran {
+        let ran = self.shell.line(line).await;
+        self.open.remove(line);
+        let errors: String = ran.err.lines().map(|line| format!("! {line}").trim_end().to_owned() + "\n").collect();
+        let sent: String = self.scaled.lock().unwrap().drain(..).map(|sent| sent + "\n").collect();
+        let code = if ran.code == 0 { String::new() } else { format!("[exit {}]\n", ran.code) };
+        writeln!(self.text, "$ {line}\n{}{errors}{sent}{code}", ran.out).unwrap();
+        let is_help = line.ends_with(" -h") || line.ends_with(" --help") || line == "etcd-backup ";
+        let lines = ran.out.lines().chain(ran.err.lines());
+        let is_command =
+            |line: &&str| !is_help && PROGRAMS.iter().any(|program| line.trim_start().starts_with(program));
+        let (commands, words): (Vec<&str>, Vec<&str>) = lines.partition(is_command);
+        for words in words.iter().filter(|_| line.starts_with("etcd-backup") && !line.contains("objects get")) {
+            assert!(words.chars().count() <= 80 || words.contains("  "), "more than 80 columns: {words}");
+        }
+        if !commands.is_empty() {
+            self.suggested = commands.iter().map(|command| command.trim().to_owned()).collect();
+        }
+        for command in commands.into_iter().map(str::trim) {
+            self.try_out(command).await;
+        }
+        ran
+    }
+
+    /// Runs a command that changes nothing in another folder, so that its `--save` moves no file aside.
+    async fn try_out(&mut self, command: &str) {
+        let changes = ["apply ", "undo ", "verify ", "try "]
+            .iter()
+            .any(|name| command.starts_with(&format!("etcd-backup {name}")))
+            || (command.starts_with("etcd-backup backup") && !command.contains("--dry-run"))
+            || (command.starts_with("etcd-backup export") && !command.contains("--mode"))
+            || command.starts_with("aws ");
+        if changes && !command.ends_with("--help") {
+            self.open.insert(command.to_owned());
+            return;
+        }
+        let ran = self.shell.line(&format!("cd aside && {command}")).await;
+        let is_understood = ran.code == 0 || (ran.code == 1 && !ran.err.starts_with("Failed"));
+        assert!(is_understood, "{command}: {ran:?}\n{}", self.text);
+    }
+
+    /// The whole text, without what differs from run to run.
+    pub(super) fn finish(self) -> String {
+        assert!(self.open.is_empty(), "suggested, but never run: {:#?}\n{}", self.open, self.text);
+        let mut numbers = BTreeMap::new();
+        let text =
+            Regex::new(r"\b(vol|snap|i)-[0-9a-f]{17}\b").unwrap().replace_all(&self.text, |id: &Captures<'_>| {
+                let next = numbers.len() + 1;
+                format!("{}-{:017}", &id[1], numbers.entry(id[0].to_owned()).or_insert(next))
+            });
+        // EC2 lists ids in any order, and they are random.
+        let lists = Regex::new(r#"(?:vol|snap)-\d{17}(?:(?:,? |","|,\n[! ]*)(?:vol|snap)-\d{17})+"#).unwrap();
+        let text = lists.replace_all(&text, |list: &Captures<'_>| {
+            Regex::new(r"\d").unwrap().replace_all(&list[0], "x").into_owned()
+        });
+        [
+            (r"\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{8}", "20261123T023010.000Z-xxxxxxxx"),
+            (r"02:30:[1-5]\d(\.\d+)?", "02:30:xx"),
+            (r"\b[1-9]\d{11}\b", "123456789012"),
+            (r"(Z-)[0-9a-z]*[a-z][0-9a-z]{5,}", "${1}xxxxxx"),
+            (r#"("plan":")[^"]+"#, "${1}xxxxxx"),
+            (r"/\S*/(before\.db)", "$1"),
+        ]
+        .into_iter()
+        .fold(text.into_owned(), |text, (what, with)| Regex::new(what).unwrap().replace_all(&text, with).into_owned())
+    }
+}
+
+/// A server that takes every call to Auto Scaling, and notes it.
+async fn auto_scaling(calls: Arc<Mutex<Vec<String>>>) -> String {
+    let take = async move |call: String| {
+        calls.lock().unwrap().push(format!("(Auto Scaling gets: {call})"));
+        "<UpdateAutoScalingGroupResponse/>"
+    };
+    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    tokio::spawn(async move { axum::serve(listener, axum::Router::new().fallback(take)).await });
+    url
+}
