@@ -114,16 +114,16 @@ def cargo(words: list[str]) -> None:
 
 
 def etcd_backup(words: list[str]) -> None:
-    """Its flags are its own, and those that it makes from the fields of events."""
-    own = matching(r"functions/program/src/terminal/.*\.rs")
-    fields = json.loads("[" + ",".join(matching(rf"docs/reference/schemas/{name}-event\.json") for name in EVENTS) + "]")
-    flags = {"--help"} | {"--" + field.replace("_", "-") for event in fields for field in event["properties"]}
-    assert re.search(f'name: "{words[0]}[ "]', own), words[0]
+    """Its flags are those of its helps. A scenario compares these with the program's."""
+    helps = matching(r"tests/tests/screens/snapshots/.*__helps__long\.snap")
+    command = " ".join(words[:2] if words[0] == "objects" else words[:1])
+    _, found, rest = helps.partition(f"$ etcd-backup {command} --help\n")
+    assert found, command
+    flags = re.findall(r"^ +(?:(-\w), )?(--[\w-]+)", rest.partition("\n$ ")[0], re.MULTILINE)
     for option in options_of(words):
-        assert option in flags or f'"{option.removeprefix("--")}"' in own, option
+        assert any(option in names for names in flags), option
 
 
-EVENTS = ("backup", "restore", "verify", "export", "objects")
 CHECKS: dict[str, Callable[[list[str]], None]] = {
     "aws": aws,
     "cargo": cargo,

@@ -33,17 +33,19 @@ async fn a_deleted_namespace_is_found_and_given_back() {
     let wanted = "--namespace payments --kind deploy --name checkout";
     let found = shell.run(&format!("objects find {CLUSTER} {wanted}")).await;
     assert!(
-        found.code == 0 && found.out.contains(BEFORE) && found.out.contains("`etcd-backup objects get"),
+        found.code == 0
+            && found.next_command().starts_with("etcd-backup objects get")
+            && found.next_command().contains(BEFORE),
         "{found:?}"
     );
     let none = shell.run(&format!("objects find {CLUSTER} {wanted} --before {BEFORE}")).await;
-    assert!(none.code == 1 && none.err.contains("has no recovery point before"), "{none:?}");
+    assert!(none.code == 1 && none.words().contains("has no recovery point before"), "{none:?}");
 
     let latest = shell.answer(&format!("objects list {CLUSTER}")).await;
     assert_eq!(latest["recovery_point"], AFTER);
     assert!(latest["warnings"].to_string().contains("was skipped: 2026-11-23T16:00:00Z"), "{latest}");
     let no_room = shell.clone().env("TMPDIR", "nowhere").run(&format!("objects list {CLUSTER}")).await;
-    assert!(no_room.code == 1 && no_room.err.contains("set TMPDIR"), "{no_room:?}");
+    assert!(no_room.code == 1 && no_room.words().contains("set TMPDIR"), "{no_room:?}");
 
     let changed = shell.answer(&format!("objects diff {CLUSTER} --recovery-point {BEFORE} --to {AFTER}")).await;
     assert_eq!(changed["changed"][0]["name"], "kept");
@@ -52,7 +54,7 @@ async fn a_deleted_namespace_is_found_and_given_back() {
     let get = format!("objects get {CLUSTER} --recovery-point {BEFORE} --namespace payments");
     let yaml = shell.run(&get).await;
     assert!(yaml.code == 0 && yaml.out.starts_with("---\napiVersion: v1\nkind: Namespace\n"), "{yaml:?}");
-    assert!(!yaml.out.contains("kind: Secret") && yaml.err.contains("Secret payments/checkout-db"), "{yaml:?}");
+    assert!(!yaml.out.contains("kind: Secret") && yaml.words().contains("Secret payments/checkout-db"), "{yaml:?}");
     let with_secrets = shell.run(&format!("{get} --secrets")).await;
     assert!(with_secrets.out.contains("kind: Secret") && !with_secrets.err.contains("Y29ycmVjdCB"), "{with_secrets:?}");
 
@@ -81,11 +83,11 @@ async fn a_snapshot_file_of_any_etcd_gives_the_same() {
         serde_json::from_str(&shell.run(&format!("objects get --db {file} --kind cm --json")).await.out).unwrap();
     assert_eq!((&list["kind"], list["items"].as_array().unwrap().len()), (&"List".into(), 2));
     let same = shell.run(&format!("objects diff --db {file} --to-db {file}")).await;
-    assert_eq!((same.code, same.out.as_str()), (0, "Nothing\n"));
+    assert_eq!((same.code, same.out.as_str()), (0, "No object differs.\n"));
     let typo = shell.run(&format!("objects diff --db {file} --to-db {file} --namespace paymnets")).await;
     assert!(typo.out.contains("no object was found"), "{typo:?}");
     let wrong = shell.run(&format!("objects diff --db {file} --to-db /proc/version")).await;
-    assert!(wrong.code == 2 && wrong.err.starts_with("/proc/version: is no database of etcd"), "{wrong:?}");
+    assert!(wrong.code == 2 && wrong.err.starts_with("Refused: /proc/version: is no database of etcd"), "{wrong:?}");
     database::write(&shell.file("v2.db"), []);
     let empty = shell.run(&format!("objects diff --db v2.db --to-db {file}")).await;
     assert!(empty.code == 1 && empty.err.starts_with("v2.db: the database has no keys"), "{empty:?}");
@@ -117,7 +119,7 @@ async fn a_pipe_a_folder_and_the_store_give_the_same_as_the_file() {
     }
     let notes = "import zipfile as z; z.ZipFile('b.zip', 'a', z.ZIP_BZIP2).writestr('notes', 'x')";
     let ran = shell.line(&format!("python3 -c \"{notes}\" && etcd-backup objects get --db b.zip")).await;
-    assert!(ran.out == plain.out && ran.err.contains("but not b.zip: notes"), "{ran:?}");
+    assert!(ran.out == plain.out && ran.words().contains("but not b.zip: notes"), "{ran:?}");
     for (arguments, words) in [
         (
             "list --db s3://backups/main/",
@@ -127,7 +129,7 @@ async fn a_pipe_a_folder_and_the_store_give_the_same_as_the_file() {
         ("diff --db - --to-db -", "--db already reads standard input"),
     ] {
         let ran = shell.run(&format!("objects {arguments}")).await;
-        assert!(ran.code == 2 && ran.err.contains(words), "{ran:?}");
+        assert!(ran.code == 2 && ran.words().contains(words), "{ran:?}");
     }
 }
 
@@ -181,8 +183,8 @@ async fn the_flag_that_a_refusal_names_chooses_one_of_two_api_servers() {
     let of = |tenant| (format!("/{tenant}/configmaps/shop/a"), database::config_map("shop", "a", &[("of", tenant)]));
     database::write(&shell.file("db"), ["one", "two"].map(of));
     let refused = shell.run("objects get --db db").await;
-    assert!(refused.code == 2 && refused.out.is_empty() && refused.err.contains("/one, /two"), "{refused:?}");
-    let got = shell.answer(&format!("objects get --db db {}", refused.err.split('`').nth(1).unwrap())).await;
+    assert!(refused.code == 2 && refused.out.is_empty() && refused.words().contains("/one, /two"), "{refused:?}");
+    let got = shell.answer(refused.next_command().trim_start_matches("etcd-backup ")).await;
     assert_eq!((&got["items"][0]["data"]["of"], got["items"].get(1)), (&"one".into(), None));
 }
 

@@ -51,7 +51,8 @@ fn examples<const N: usize>(function: &str) -> [Value; N] {
 fn fields(value: &Value, path: &str, found: &mut BTreeSet<String>) {
     match value {
         Value::Object(object) => {
-            for (name, value) in object {
+            // The examples leave out `advice`, which repeats the sentences beside it.
+            for (name, value) in object.iter().filter(|(name, _)| *name != "advice") {
                 found.insert(format!("{path}/{name}"));
                 fields(value, &format!("{path}/{name}"), found);
             }

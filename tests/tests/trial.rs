@@ -78,7 +78,7 @@ async fn without_a_stack_everything_is_tried_with_the_callers_rights() {
 
     for flag in ["--with-export", "--with-mail", "--invoke"] {
         let ran = shell.run(&format!("{TRY} {flag}")).await;
-        assert!(ran.code == 2 && ran.err.contains("there is no function etcd-volume-backup-backup"), "{ran:?}");
+        assert!(ran.code == 2 && ran.words().contains("there is no function etcd-volume-backup-backup"), "{ran:?}");
     }
 }
 
@@ -142,7 +142,7 @@ async fn a_stack_is_tried_with_its_notifications_an_export_and_a_mail() {
 }
 
 /// Every action of a trial, and the first step that needs it. Without some, it works all the same.
-const NEEDED_BY: [(&str, Option<&str>); 19] = [
+const NEEDED_BY: [(&str, Option<&str>); 18] = [
     ("DescribeSnapshots", Some("rights to clean up")),
     ("DescribeVolumes", Some("rights to clean up")),
     ("DeleteSnapshot", Some("rights to clean up")),
@@ -159,7 +159,6 @@ const NEEDED_BY: [(&str, Option<&str>); 19] = [
     ("GetSnapshotBlock", Some("verify")),
     ("DescribeInstances", None),
     ("DescribeLockedSnapshots", None),
-    ("GetCallerIdentity", None),
     ("GetEbsDefaultKmsKeyId", None),
     ("GetEbsEncryptionByDefault", None),
 ];
@@ -245,8 +244,9 @@ async fn ctrl_c_leaves_nothing_or_says_so() {
     is_untouched(&account, &before).await;
 
     account.forget_calls().await;
-    let ran = shell.interrupted(TRY, account.until_called("DeleteVolume", 2)).await;
-    assert!(ran.code == 1 && ran.out.contains("Something may be left. `etcd-backup try --clean-up`"), "{ran:?}");
+    let ran = shell.interrupted("try --yes", account.until_called("DeleteVolume", 2)).await;
+    assert!(ran.code == 1 && ran.out.contains("Something may be left"), "{ran:?}");
+    assert_eq!(ran.next_command(), "etcd-backup try --clean-up");
 }
 
 #[tokio::test]

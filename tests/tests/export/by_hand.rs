@@ -101,6 +101,6 @@ async fn a_bad_event_or_configuration_is_refused_by_its_field_and_calls_nothing(
     let unset = Function::named("export").account(&account).start().await;
     let refused = unset.invoke(json!({})).await.unwrap_err();
     assert_eq!(refused.error_type, "InvalidConfiguration", "{refused}");
-    assert!(refused.error_message.contains("STORE: `` does not begin with `s3://`"), "{refused}");
+    assert!(refused.error_message.contains("STORE: is not set; give s3://"), "{refused}");
     assert!(account.all_calls().await.is_empty());
 }

@@ -47,8 +47,7 @@ async fn the_command_that_the_terminal_suggests_applies_the_plan() {
     let shell = scenarios::terminal::Terminal::of(&account);
     let plan = format!("export --store {STORE} --event '{}' --save plan.json", plan());
     let plan = shell.line(&format!("etcd-backup {plan}")).await;
-    let (_, suggested) = plan.out.split_once("To do it: `").unwrap_or_else(|| panic!("{plan:?}"));
-    let applied = shell.line(suggested.trim_end().trim_end_matches('`')).await;
+    let applied = shell.line(plan.next_command()).await;
     assert_eq!((applied.code, commands(&bucket).await.len()), (0, 1), "{applied:?}");
 }
 
@@ -95,7 +94,7 @@ async fn an_apply_that_is_sent_again_after_the_restore_writes_no_second_command(
 
     let [key] = commands(&bucket).await.try_into().unwrap();
     assert!(lost.sentence().contains(&format!("whether the command s3://backups/{key} was written")), "{lost}");
-    assert!(lost.sentence().contains("Do not send this event again"), "{lost}");
+    assert!(lost.sentence().contains("Do not apply this plan again"), "{lost}");
     assert_eq!(account.calls("PutObject").await.len(), 2, "the mark and the command, which the SDK does not repeat");
     bucket.delete(&key).await;
     let again = export.invoke(shown["apply"].clone()).await.unwrap_err();

@@ -74,7 +74,7 @@ async fn until_old_points_are_taken_over_each_function_says_how_many_wait() {
     let newest = json!({"recovery_point": "2026-11-22T12:00:00Z", "replace": true, "allow_unordered": true});
     let plan = restore.invoke(main(newest)).await.unwrap();
     for answer in [&run, &listed, &plan] {
-        let told = ["do not count yet: 12, ", r#"send {"migrate": true, "dry_run": true} to `backup`"#];
+        let told = ["do not count yet: 12, ", r#"to the `backup` function: {"migrate": true, "dry_run": true}"#];
         assert!(warns(answer, "MigrationNeeded", &told), "{answer:#}");
     }
     let console = Function::named("console").in_stack("console").account(&account).start().await;
@@ -91,7 +91,7 @@ async fn with_all_volumes_lost_the_backup_says_that_old_points_must_be_taken_ove
         account.delete_volume(&volume.id).await;
     }
     let restore = restore(&account).await;
-    let event = r#"send {"migrate": true, "dry_run": true} to `backup`"#;
+    let event = r#"to the `backup` function: {"migrate": true, "dry_run": true}"#;
 
     let error = backup(&account).await.invoke(scheduled("2026-11-22T12:00:00Z")).await.unwrap_err();
     assert!(error.error_type == "BackupIncomplete" && error.sentence().contains(event), "{error}");

@@ -19,7 +19,7 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
         (main(json!({"recovery_point": "yesterday"})), "`yesterday` is neither `latest` nor a time such as"),
         (main(json!({"volume_type": "gp4"})), "volume_type: `gp4` is not one of gp3, gp2"),
         (main(json!({"initialization_rate": 99})), "is not a whole number of MiB/s from 100 to 300"),
-        (main(json!({"replace": true, "cut_over": false})), "replace: cannot be combined with `cut_over` false"),
+        (main(json!({"replace": true, "cut_over": false})), r#"replace: cannot be combined with `"cut_over": false`"#),
         (main(json!({"mode": "apply", "recovery_point": POINT})), "id: is missing; plan first"),
         (main(json!({"mode": "undo"})), "volumes: is missing"),
     ] {

@@ -160,7 +160,7 @@ async fn when_ec2_cannot_be_asked_nothing_is_done() {
 #[tokio::test]
 async fn without_the_masters_or_ebs_settings_a_restore_is_possible_all_the_same() {
     for (action, what) in [
-        ("DescribeInstances", "the masters could not be listed"),
+        ("DescribeInstances", "the control-plane nodes could not be listed"),
         ("GetEbsEncryptionByDefault", "EBS's default for encryption could not be read"),
     ] {
         let (account, restore, _) = planned_three().await;

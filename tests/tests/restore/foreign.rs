@@ -16,7 +16,7 @@ async fn one_that_another_account_shares_is_restored_where_that_is_set_up_and_as
     let open = Function::named("restore").account(&account).env("FOREIGN_SNAPSHOTS", "any").start().await;
     for (restore, event, words) in [
         (&closed, &trusting, "set the stack's parameter ForeignSnapshots to `any`"),
-        (&open, &event, "Set `allow_foreign` if you trust them"),
+        (&open, &event, r#"If you trust them, plan again with `"allow_foreign": true`"#),
     ] {
         let plan = restore.invoke(event.clone()).await.unwrap();
         assert_eq!((refusals(&plan), &plan["members"][0]["owner"]), (vec!["Foreign"], &json!("999900001111")));

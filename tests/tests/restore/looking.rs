@@ -41,7 +41,8 @@ async fn plan_answers_what_restore_would_and_both_change_nothing_and_tell_nobody
     assert!(account.events().await.is_empty() && functions.iter().all(|function| function.metrics().is_empty()));
     assert_eq!(lists[0], lists[1]);
     let first = plans[0]["next_steps"].as_array_mut().unwrap().remove(0);
-    assert!(says(&json!([first]), &["Send the event of this plan to the restore function too", "policy"]), "{first}");
+    assert!(says(&json!([first]), &["send the event of this plan to the restore function too", "policy"]), "{first}");
+    plans[0]["advice"].as_array_mut().unwrap().remove(0);
     assert_eq!(plans[0], plans[1]);
 }
 
@@ -54,6 +55,6 @@ async fn next_steps_name_the_masters_and_their_groups() {
 
     let plan = restore(&account).await.invoke(main(json!({"replace": true}))).await.unwrap();
 
-    let group = format!("master-eu-central-1a.masters.{CLUSTER} ({master})");
-    assert!(says(&plan["next_steps"], &["set the minimum and desired capacity of each to 0", &group]), "{plan:#}");
+    let stop = format!("master-eu-central-1a.masters.{CLUSTER} --min-size 0 --desired-capacity 0");
+    assert!(says(&plan["next_steps"], &[&stop, &master]), "{plan:#}");
 }

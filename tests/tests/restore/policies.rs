@@ -88,7 +88,7 @@ async fn what_is_denied_for_good_is_not_told_to_be_tried_again_and_what_passes_i
             "UnauthorizedOperation",
             403,
             true,
-            "If you change `VolumeTags`, plan again. After any other correction, send",
+            "If you change `VolumeTags`, make a new plan. After any other correction, send",
         ),
         ("VolumeLimitExceeded", 400, true, "correct that first, then send the same event again"),
         ("InsufficientVolumeCapacity", 503, false, "; send the same event again"),

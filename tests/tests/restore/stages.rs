@@ -76,9 +76,10 @@ async fn between_the_stages_list_plan_and_backup_tell_how_to_go_on() {
     // The warnings contain the same events as the answer. Sent unchanged, they continue the restore, and undo it.
     for answer in [listed, error.result()] {
         let mut told = answer["warnings"].as_array().unwrap().iter().map(|one| text(&one["message"]));
-        let told = told.find_map(|one| one.split_once("waits for the second")?.1.split_once("send: "));
-        let (then, undo) = told.unwrap().1.split_once(". Or undo it: ").unwrap();
-        let [then, undo] = [then, undo].map(|event| serde_json::from_str::<Value>(event).unwrap());
+        let told = told.find(|one| one.contains("waits for the second")).unwrap();
+        let events = told.split("to the `restore` function: ").skip(1);
+        let event = |text| serde_json::Deserializer::from_str(text).into_iter::<Value>().next().unwrap().unwrap();
+        let [undo, then] = events.map(event).collect::<Vec<_>>().try_into().unwrap();
         assert_eq!((&then, &undo), (&first["then"], &first["undo"]));
     }
     finishes(&restore, &first["then"]).await;

@@ -30,11 +30,11 @@ impl World<'_> {
             restore.made.get(member).is_some_and(is_its)
         };
         if restore.stages.len() > 1 && restore.stages[0].iter().all(is_tagged) {
-            let then = event_after(told, "send: ");
+            let then = event_after(told, "To go on");
             let is_then = then.is_some_and(|then| then["id"] == id && then["stage"] == 2);
             prop_assert!(is_then, "promise 6: `list` does not give the event of the second stage: {told}");
         }
-        let undo = event_after(told, "undo it: ");
+        let undo = event_after(told, "o undo it");
         let volumes = restore.undo()["volumes"].clone();
         let told_volumes = undo.as_ref().and_then(|undo| undo["volumes"].as_object());
         let is_whole = told_volumes == volumes.as_object();
@@ -64,6 +64,6 @@ impl World<'_> {
 
 /// The event that follows these words in a message.
 fn event_after(message: &str, words: &str) -> Option<Value> {
-    let (_, rest) = message.split_once(words)?;
+    let (_, rest) = message.split_once(words)?.1.split_once("function: ")?;
     serde_json::Deserializer::from_str(rest).into_iter::<Value>().next()?.ok()
 }

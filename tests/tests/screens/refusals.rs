@@ -101,7 +101,8 @@ async fn the_point_is_not_fit() {
         refused(&mut person, &plan(hour)).await;
     }
     assert_eq!(person.follow().await.code, 0);
-    assert!(person.shell.run(&plan(15)).await.out.starts_with("Ready: "));
+    let ready = person.shell.line(&person.suggested("etcd-backup plan")).await;
+    assert!(ready.out.starts_with("Ready: "), "{ready:?}");
     refused(&mut person, &format!("{} --members a", plan(15))).await;
     person.decline("etcd-backup backup");
     insta::assert_snapshot!(person.finish());
@@ -141,7 +142,8 @@ async fn something_is_in_the_way_of_the_change() {
     let mut cluster = cluster_in(&account, &["main"]).await;
     let mut person = Transcript::of(&account).await;
     cluster.past_point("main", POINT).that_needs_stages().await;
-    let labels: tags::Tags = (0..45).map(|n| (format!("label-{n}"), "x".repeat(200))).collect();
+    let labels: tags::Tags =
+        (cluster.get("main", "b").tags.len()..50).map(|n| (format!("label-{n}"), "x".into())).collect();
     account.tag(cluster.volume("main", "b"), &labels).await;
     refused(&mut person, "plan --replace --save refused.json").await;
     assert_eq!(person.run("apply refused.json").await.code, 2);

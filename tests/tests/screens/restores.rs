@@ -41,6 +41,9 @@ async fn etcd_is_lost_and_comes_back_in_two_stages() {
     person.follow_all("kops ").await;
     person.decline("undo ");
     assert_eq!(person.follow().await.code, 0);
+    person.note("The first person does not know that, and does nothing twice.");
+    assert!(person.run("apply plan-main.applied.json").await.out.starts_with("Restored: "));
+    person.decline("undo ");
     insta::assert_snapshot!(person.finish());
 }
 
@@ -52,7 +55,8 @@ async fn a_running_cluster_goes_back_in_time_and_that_is_undone() {
     cluster.verified_point("main", EARLIER).await;
     cluster.verified_point("main", POINT).await;
     for member in ["a", "b", "c"] {
-        cluster.attach("main", member).await;
+        let volume = cluster.get("main", member);
+        account.attach(&volume.id, &cluster.master(&volume.zone).await, "/dev/xvdu").await;
     }
     let refused = person.run("plan --at '45m ago' --exit-code").await;
     assert!(refused.code == 1 && height(&refused.out) <= 30, "{refused:?}");
@@ -64,6 +68,7 @@ async fn a_running_cluster_goes_back_in_time_and_that_is_undone() {
     }
     person.follow_all("aws ec2").await;
     person.follow().await;
+    person.follow_all("aws ").await;
     person.follow().await;
     person.follow_all("aws ").await;
     person.follow_all("etcd-backup undo").await;

@@ -28,10 +28,10 @@ async fn from_nothing_to_a_verified_backup() {
     }
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
-    assert_eq!(status(&mut person).await, 0);
+    assert_eq!(person.follow().await.code, 0);
     person.follow().await;
-    person.run("backup --dry-run --keep").await;
     account.clock("2026-11-23T02:35:00Z").await;
+    person.run("backup --dry-run --keep").await;
     assert_eq!(person.shell.line(&person.suggested("--keep")).await.code, 0);
     person.decline("--keep");
     assert_eq!(account.snapshots().await.iter().filter(|one| one.tags.contains_key("etcd-backup/keep")).count(), 3);

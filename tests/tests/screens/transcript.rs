@@ -98,7 +98,9 @@ impl Transcript {
             |line: &&str| !is_help && PROGRAMS.iter().any(|program| line.trim_start().starts_with(program));
         let (commands, words): (Vec<&str>, Vec<&str>) = lines.partition(is_command);
         for words in words.iter().filter(|_| line.starts_with("etcd-backup") && !line.contains("objects get")) {
-            assert!(words.chars().count() <= 80 || words.contains("  "), "more than 80 columns: {words}");
+            // A table, a single long word, and the first line of clap's errors are not wrapped.
+            let is_whole = words.trim().contains("  ") || !words.trim().contains(' ') || words.starts_with("error: ");
+            assert!(words.chars().count() <= 80 || is_whole, "more than 80 columns: {words}");
         }
         if !commands.is_empty() {
             self.suggested = commands.iter().map(|command| command.trim().to_owned()).collect();

@@ -33,10 +33,10 @@ async fn of_members_that_differ_those_that_agree_are_restored_and_the_other_join
     let plan = restore.invoke(event).await.unwrap();
     assert_eq!((&plan["refusals"][0]["type"], plan.get("apply")), (&json!("SetContradicts"), None));
     let message = plan["refusals"][0]["message"].as_str().unwrap();
-    let agreeing = event_after(message, "join empty, with this event for the `restore` function: ");
+    let agreeing = event_after(message, "join empty, send this to the `plan` function: ");
     let agreeing = restore.invoke(agreeing).await.unwrap();
     assert_eq!((agreeing.get("refusals"), &agreeing["set"]["any_order"]), (None, &json!(true)), "{agreeing:#}");
-    let alone = event_after(message, "that the `restore` function makes with this event: ");
+    let alone = event_after(message, "For its volume, send this to the `plan` function: ");
     let alone = restore.invoke(alone).await.unwrap();
     assert_eq!((alone.get("refusals"), &alone["members"][0]["member"]), (None, &json!("c")), "{alone:#}");
     assert!(restore.invoke(agreeing["apply"].clone()).await.unwrap()["acceptance"]["protokube"] == "ok");

@@ -77,7 +77,7 @@ async fn a_verdict_that_cannot_be_written_in_time_was_told_and_is_warned_of() {
 
         let result = verify.invoke_within(TIME, json!({"snapshot": snapshot})).await.unwrap();
 
-        let words = ["could not be marked `ok`: EC2 did not answer before the deadline"];
+        let words = ["could not be marked `ok`: EC2 did not respond before the deadline"];
         assert!(warns(&result, "VerdictNotWritten", &words), "{result}");
         assert!(verify.run_time() < TIME, "{hangs}");
         assert_eq!(told(&account).await, ["Etcd Snapshot Verified"]);

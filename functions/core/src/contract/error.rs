@@ -159,8 +159,10 @@ impl Refusal {
     /// Combines several refusals into the one with which an invocation ends. It has the first one's type.
     #[must_use]
     pub fn all(refusals: &[Self]) -> Option<Self> {
-        let [first, rest @ ..] = refusals else { return None };
-        let rest = rest.iter().map(|Self { kind, message }| text!["{kind}: ", message]);
+        let first = refusals.first()?;
+        let rest = refusals.iter().zip(&refusals[1..]).map(|(before, Self { kind, message })| {
+            if before.kind == *kind { message.clone() } else { text!["{kind}: ", message] }
+        });
         Some(Self::new(first.kind, Text::join([first.message.clone()].into_iter().chain(rest), "; ")))
     }
 }

@@ -118,7 +118,7 @@ pub const VARIABLES: &[Variable] = &[
     Variable {
         page: "export",
         name: "STORE",
-        default: "needed",
+        default: "none",
         about: "Where the stores are: `s3://<bucket>/<prefix>`, with `{cluster}` and `{etcd_cluster}` in the \
                 prefix, and a `/` between them. kops uses `s3://<state \
                 store>/{cluster}/backups/etcd/{etcd_cluster}`",

@@ -10,6 +10,8 @@ use std::fmt;
 const MOST_OF_VALUE: usize = 64;
 /// The most characters shown of a sentence.
 const MOST_OF_SENTENCE: usize = 1000;
+/// The most characters of a failure in a notification. It has the advice on lost members, which must not be cut.
+const MOST_OF_FAILURE: usize = 2000;
 /// The most elements shown of a list.
 const MOST_OF_LIST: usize = 10;
 /// Replaces the part that was cut off.
@@ -33,6 +35,12 @@ pub fn value(text: &str) -> Printable<'_> {
 #[must_use]
 pub fn sentence(text: &str) -> Printable<'_> {
     Printable { text, most: MOST_OF_SENTENCE, is_quoted: false }
+}
+
+/// Why a run failed, with what to do about it.
+#[must_use]
+pub fn failure(text: &str) -> Printable<'_> {
+    Printable { text, most: MOST_OF_FAILURE, is_quoted: false }
 }
 
 /// A list of names or values, cut to a readable length.

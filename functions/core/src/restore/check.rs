@@ -379,10 +379,13 @@ fn restored_volumes(made: &NewVolumes) -> impl Iterator<Item = (String, String)>
 }
 
 impl TagChange {
-    /// Whether EC2 shows the written tags.
+    /// Whether EC2 shows the written tags. The same apply may run twice at once, and each run writes its own time.
     #[must_use]
     pub fn is_written(&self, volumes: &[Volume]) -> bool {
-        volumes.iter().any(|volume| volume.id == self.volume && tags::has(&volume.tags, &self.write))
+        let shows = |volume: &Volume, (key, value): (&String, &String)| {
+            volume.tags.get(key).is_some_and(|shown| shown == value || key == tags::RETIRED_AT)
+        };
+        volumes.iter().any(|volume| volume.id == self.volume && self.write.iter().all(|tag| shows(volume, tag)))
     }
 
     /// Whether EC2 no longer shows the removed tags.

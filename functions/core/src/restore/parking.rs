@@ -4,17 +4,16 @@
 //! `;`. Each tag follows as `<length of the key>:<length of the value>:<key><value>`, with lengths in characters. The
 //! text is cut into values of 256 characters. Because of the lengths, no character needs escaping.
 
-
 use jiff::Timestamp;
 
 use super::request::RestoreId;
-use crate::contract::advice::{Text};
-use crate::text;
+use crate::contract::advice::Text;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::ec2::ids::VolumeId;
 use crate::ec2::slot::Slot;
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::Volume;
+use crate::text;
 
 /// A change of one volume's tags: write tags, see them written, and only then remove others. In this order nothing is
 /// ever lost.

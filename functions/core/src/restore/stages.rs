@@ -127,7 +127,10 @@ fn by_positions(request: &RestoreRequest, sources: &Sources<'_>) -> Decided {
         Set::Unknown { why, unread } => {
             let slot = sources.slot.filter(|_| *unread);
             let instead = slot.map_or("Take another point".into(), |slot| {
-                text!["To have the point read, ", Remedy::send(verify_event(&sources.etcd_cluster, slot))]
+                text![
+                    "Better have the point read, and then make a new plan. To read it, ",
+                    Remedy::send(verify_event(&sources.etcd_cluster, slot))
+                ]
             });
             decided.refusals.push(Refusal::new(
                 RefusalKind::PositionUnknown,

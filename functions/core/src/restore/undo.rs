@@ -274,7 +274,7 @@ fn in_the_way(volumes: &[Volume], member: &UndoMember) -> Vec<Refusal> {
         (volume, fits(volume.tags.keys().chain(was.keys().filter(|key| !volume.tags.contains_key(*key)))))
     });
     let new = new.map(|volume| (volume, parking::could_be_retired(&volume.tags, Timestamp::UNIX_EPOCH)));
-    let unfit = old.chain(new).filter_map(|(volume, fits)| Some(fits.err()?.refusal(&volume.id)));
+    let unfit = old.chain(new).filter_map(|(volume, fits)| Some(fits.err()?.refusal(volume.id.as_str())));
     refusals.extend(unfit);
     refusals
 }

@@ -7,7 +7,8 @@ use jiff::{SignedDuration, Timestamp};
 use super::{EtcdClusterStatus, Need, Status, Survey, Surveyed, SurveyedMember, survey};
 use crate::backup::{Observed, Settings};
 use crate::contract::advice::{Remedy, Step, Text};
-use crate::contract::restore::{Event, Mode};
+use crate::contract::point::PointState;
+use crate::contract::restore::{Event, ListedPoint, Mode};
 use crate::contract::{backup, verify};
 use crate::ec2::ids::Member;
 use crate::ec2::printable;
@@ -39,6 +40,11 @@ pub fn of_list(observed: &Observed, scope: &Scope, period: Period, now: Timestam
         copy_labels: false,
     };
     survey(observed, scope, &settings, now).status(now).etcd_clusters
+}
+
+/// A point that has been pending for longer may be stuck.
+fn is_being_copied(point: &ListedPoint) -> bool {
+    point.state == PointState::Pending && point.age_seconds < SignedDuration::from_hours(1).as_secs()
 }
 
 impl Surveyed {
@@ -92,13 +98,17 @@ impl Surveyed {
                 };
                 self.members.iter().filter_map(step).collect()
             }
+            Need::Backup if self.points.first().is_some_and(|newest| is_being_copied(&newest.listed)) => {
+                vec![Step::new("Wait: EBS still copies the newest recovery point")]
+            }
             Need::Backup => {
-                let backup = Remedy::send(backup::Event { cluster, etcd_cluster, ..backup::Event::default() });
+                let backup = Remedy::send(backup::Event { cluster, ..backup::Event::default() });
                 let step = Step::new(text!["To take a recovery point now, and see what stands in the way, ", backup]);
-                vec![step.with(
-                    "If a stack should take them, look at its alarms, and at the log of its function \
-                                `backup`",
-                )]
+                vec![
+                    step.with(
+                        "If a stack should take them, look at its alarms, and at the log of its function `backup`",
+                    ),
+                ]
             }
             Need::Verify => {
                 let verify = Remedy::send(verify::Event { cluster, etcd_cluster, ..verify::Event::default() });

@@ -28,7 +28,7 @@ pub struct Place {
 
 /// Why a template is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` {why}; give {FORM}")]
+#[error("{}; give {FORM}", if text.is_empty() { "is not set".to_owned() } else { format!("`{text}` {why}") })]
 pub struct InvalidLocation {
     text: String,
     why: &'static str,

@@ -41,7 +41,7 @@ pub(crate) fn fit(result: &impl Serialize, most: usize) -> Value {
 #[must_use]
 pub(crate) fn with_failure(fitted: impl FnOnce(usize) -> Value, failure: Option<&str>, most: usize) -> Value {
     let Some(failure) = failure else { return fitted(most) };
-    let sentence = printable::sentence(failure).to_string();
+    let sentence = printable::failure(failure).to_string();
     let mut detail = fitted(most - sentence.len() - 20);
     detail["failure"] = sentence.into();
     detail

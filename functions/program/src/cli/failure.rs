@@ -62,7 +62,6 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::DegradedSnapshot
         | Kind::UnsupportedSnapshot
         | Kind::NoSuchObject
-        | Kind::NotOurs
         | Kind::Foreign => {
             // Whoever reads a file may have no account.
             if asked.value("db").is_none() {
@@ -71,13 +70,14 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         }
         Kind::NothingToUndo
         | Kind::MemberRollback
+        | Kind::PlanChanged
         | Kind::RestoreInProgress
         | Kind::AlreadyApplied
         | Kind::AlreadyExported => {
             screen.otherwise("To see how things stand", Line::status(cluster));
         }
         Kind::QuorumNotUp
-        | Kind::PlanChanged
+        | Kind::NotOurs
         | Kind::MemberClaimed
         | Kind::VolumeAttached
         | Kind::TooManyTags

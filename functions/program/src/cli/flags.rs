@@ -98,8 +98,7 @@ pub(super) fn point(text: &str) -> Result<WhichPoint, &'static str> {
     match text.trim() {
         word if word.eq_ignore_ascii_case("latest") => Ok(WhichPoint::Latest),
         time => Slot::parse(time).map(WhichPoint::Slot).ok_or(
-            "it is neither `latest` nor a recovery point such as 2026-11-23T02:00:00Z. For the last point up to \
-                    any time, use --at",
+            "it is no recovery point\n\n  tip: write `latest`, or a time as `list` shows it: 2026-11-23T02:00:00Z\n  tip: --at takes any time, and finds the last point up to it",
         ),
     }
 }

@@ -13,7 +13,7 @@ use crate::operations::sink::{Progress, Record, Sink};
 /// One line on standard error, if that is a terminal: the time so far, what was read of snapshots, and what happens now.
 pub(super) struct Spinner {
     bar: ProgressBar,
-    /// Whether each new message also stays, as a line of its own.
+    /// Whether each wait and each change also stays, as a line of its own.
     is_log: bool,
 }
 
@@ -46,7 +46,7 @@ impl Spinner {
 impl Sink for Spinner {
     fn progress(&self, progress: Progress<'_>) {
         let message = shown(&progress.to_string());
-        if self.is_log && self.bar.message() != message {
+        if self.is_log && !matches!(progress, Progress::Doing(_)) && self.bar.message() != message {
             self.note(&message);
         }
         if self.bar.is_finished() {

@@ -1,4 +1,4 @@
-//! The main job in one screen: a kops cluster is backed up, loses its etcd, and gets it back. The program runs as in a
+//! The main job: a kops cluster is backed up, loses its etcd, and gets it back. The program runs as in a
 //! person's terminal, on a local AWS.
 
 #![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints")]
@@ -8,7 +8,7 @@ use std::panic;
 use std::process::ExitCode;
 
 use jiff::{SignedDuration, Timestamp};
-use scenarios::terminal::Terminal;
+use scenarios::terminal::{Ran, Terminal};
 use scenarios::{Account, Disk, Kops, LocalAws};
 use serde_json::Value;
 
@@ -26,44 +26,42 @@ async fn demo() {
     let mut cluster = Kops::cluster("k8s.example.com").etcd(["main"]).create(&account).await;
     let shell = Terminal::of(&account).beside_this();
 
-    println!("A kops cluster on a local AWS. Its etcd has three members, each on a volume of its own.");
-    run(&shell, "backup", &["Recovery points"]).await;
+    println!("# A kops cluster on a local AWS. Its etcd has three members, each on a volume.");
+    run(&shell, "etcd-backup backup", 0).await;
     for snapshot in account.snapshots().await {
         let (member, _) = snapshot.tags["etcd-backup/member"].split_once('/').expect("a member and its list");
         account.put_disk(&snapshot.id, &Disk::fixture(&format!("member-{member}")).bytes).await;
     }
 
-    println!("\nCan etcd start from these snapshots? They are read without any volume.");
-    run(&shell, "verify --cluster k8s.example.com --etcd-cluster main", &["Members"]).await;
+    println!("\n# Can etcd start from these snapshots? They are read without any volume.");
+    run(&shell, "etcd-backup verify", 0).await;
 
-    println!("\nSomebody deletes all three volumes.");
+    println!("\n# Somebody deletes all three volumes. Each screen names the next command.");
     let mut masters = Vec::new();
     for member in MEMBERS {
         let zone = cluster.get("main", member).zone.clone();
         masters.push((member, cluster.master(&zone).await));
         cluster.lose("main", member).await;
     }
-    run(&shell, "plan --cluster k8s.example.com --etcd-cluster main --save plan.json", &["Members", "To do it"]).await;
-    let first = run(&shell, "apply plan.json --save plan.applied.json", &["Members", "For the next stage"]).await;
+    let lost = run(&shell, "etcd-backup status", 1).await;
+    let plan = run(&shell, lost.next_command(), 0).await;
+    println!("\n# The control-plane nodes are stopped.");
+    let first = run(&shell, plan.next_command(), 0).await;
 
-    println!("\nThe masters start with the first two volumes. When these members are healthy, the third one follows.");
-    attach(&account, &first, &masters).await;
-    let second = run(&shell, "apply plan.applied.json --save second.json", &["Acceptance"]).await;
-    let accept = second["acceptance"].as_object().expect("it is checked");
-    assert!(accept.values().all(|program| program == "ok"), "the new volumes are not accepted: {accept:?}");
-    println!("\nkops, protokube and etcd-manager find the new volumes as if they were the old ones.");
+    println!("\n# The nodes start with the first two volumes, and these members get healthy.");
+    let applied = std::fs::read(shell.file("plan-main.applied.json")).expect("the apply has saved its result");
+    attach(&account, &serde_json::from_slice(&applied).expect("JSON"), &masters).await;
+    let second = run(&shell, first.next_command(), 0).await;
+    run(&shell, second.next_command(), 0).await;
 }
 
-/// Runs a command, and shows the parts of its answer that begin so. Returns the whole answer.
-async fn run(shell: &Terminal, arguments: &str, parts: &[&str]) -> Value {
-    println!("\n$ etcd-backup {arguments}");
-    let ran = shell.run(arguments).await;
-    assert!(ran.code == 0, "{arguments}: {}{}", ran.out, ran.err);
-    for paragraph in ran.out.split("\n\n").filter(|text| parts.iter().any(|part| text.starts_with(part))) {
-        println!("{}", paragraph.trim_end());
-    }
-    let saved = arguments.split_once("--save ").map(|(_, file)| std::fs::read(shell.file(file)).expect("a saved file"));
-    saved.map(|saved| serde_json::from_slice(&saved).expect("JSON")).unwrap_or_default()
+/// Runs a command that must end with this exit code, and shows all that it writes.
+async fn run(shell: &Terminal, command: &str, code: i32) -> Ran {
+    println!("\n$ {command}");
+    let ran = shell.line(command).await;
+    print!("{}{}", ran.out, ran.err);
+    assert!(ran.code == code, "it ended with {}", ran.code);
+    ran
 }
 
 /// Attaches the volumes of the first stage to their masters, as if that had happened two minutes ago.

@@ -72,7 +72,7 @@ fn an_etcd_cluster_named_by_hand_must_be_found_but_not_in_every_cluster() {
     ] {
         let expected = format!(
             "NotFound: there are no volumes of an etcd cluster mian{of}. Give the name that the tag \
-             `k8s.io/etcd/<name>` has. A similar name exists. If you meant that, send the event with `"
+                     `k8s.io/etcd/<name>` has. A similar name exists. If you meant that, send the event with `"
         );
         assert!(matches!(&not_found(&request)[..], [told] if told.starts_with(&expected)), "{:?}", not_found(&request));
         assert!(not_found(&request.of_etcd_cluster("main")).is_empty());

@@ -71,7 +71,8 @@ impl Steps {
     pub fn sentences(&self) -> Vec<String> {
         let sentence = |step: &Step| {
             let mut sentence = step.whole().as_str().to_owned();
-            sentence.get_mut(..1).map(str::make_ascii_uppercase);
+            let begins_with_remedy = matches!(step.what.pieces().first(), Some(Piece::Part(_)));
+            sentence.get_mut(..1).filter(|_| begins_with_remedy).map(str::make_ascii_uppercase);
             sentence
         };
         self.0.iter().map(sentence).collect()
@@ -98,14 +99,15 @@ impl FromIterator<Step> for Steps {
 struct NextSteps {
     /// What the operator does, in order.
     next_steps: Vec<String>,
-    /// The same steps as data.
+    /// The same steps as data, unless they are nothing but words.
     #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "known")]
     advice: Vec<Step>,
 }
 
 impl From<Steps> for NextSteps {
     fn from(steps: Steps) -> Self {
-        Self { next_steps: steps.sentences(), advice: steps.0 }
+        let is_plain = steps.iter().all(|step| step.details.is_empty() && step.what.parts().next().is_none());
+        Self { next_steps: steps.sentences(), advice: if is_plain { Vec::new() } else { steps.0 } }
     }
 }
 

@@ -47,7 +47,9 @@ fn of_a_point_that_was_pruned_meanwhile_a_half_done_restore_is_named() {
     let refused = |volumes| try_plan(&of_slot(), volumes, Vec::new()).expect_err("no point");
     let begun = refused(vec![new_volume("a", ID)]);
     assert_eq!(begun.kind, RefusalKind::NoSuchRecoveryPoint);
-    let undo = format!(r#"the restore {ID} has already begun. To undo it, send this to the `restore` function: {{"mode": "undo""#);
+    let undo = format!(
+        r#"the restore {ID} has already begun. To undo it, send this to the `restore` function: {{"mode": "undo""#
+    );
     assert!(begun.message.contains(&undo), "{begun}");
     assert!(!refused(old_volumes()).message.contains("begun"));
 }

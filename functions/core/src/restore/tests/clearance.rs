@@ -83,6 +83,15 @@ fn what_ec2_does_not_show_yet_is_waited_for() {
 }
 
 #[test]
+fn a_retirement_counts_with_the_time_that_a_second_run_of_the_same_apply_has_written() {
+    let retired = retired("b");
+    let change = TagChange { volume: retired.id.clone(), write: retired.tags.clone(), take: Tags::new() };
+    assert!(change.is_written(&[retired.clone().tagged(tags::RETIRED_AT, "2031-01-01T00:00:01Z")]));
+    assert!(!change.is_written(&[retired.clone().without_tag(tags::RETIRED_AT)]));
+    assert!(!change.is_written(&[retired.tagged(tags::REPLACED_BY, "vol-of-another-restore")]));
+}
+
+#[test]
 fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
     for phase in EACH {
         let kops_blank = Volume { snapshot: None, ..live_volume("b").named("vol-blank") };
@@ -93,8 +102,7 @@ fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
 
 #[test]
 fn a_restore_that_was_undone_meanwhile_is_over_whatever_else_is_there() {
-    let over =
-        "over: member c: somebody undid this restore while it ran (volume vol-new-c): undo it once more";
+    let over = "over: member c: somebody undid this restore while it ran (volume vol-new-c): undo it once more";
     for phase in EACH {
         let mut volumes = with(phase, "vol-new-c", |volume| volume.tagged(tags::RETIRED_AT, "2026-11-23T02:31:00Z"));
         volumes.push(Volume { snapshot: None, ..live_volume("a").named("vol-blank") });

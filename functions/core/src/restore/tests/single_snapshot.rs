@@ -65,8 +65,8 @@ fn whose_snapshots_may_be_restored_is_configured_and_said_in_the_event() {
     assert_eq!(
         planned_with(Account, &request, anothers(foreign())).refusals[0].message,
         "this tool did not take snap-foreign, which belongs to another account, 999988887777. FOREIGN_SNAPSHOTS is \
-         `account`. To restore the snapshot, set the stack's parameter ForeignSnapshots to `any`, and plan again \
-         with `\"allow_foreign\": true`"
+         `account`. To restore the snapshot, set the stack's parameter ForeignSnapshots to `any`, and plan again with \
+         `\"allow_foreign\": true`"
     );
 }
 

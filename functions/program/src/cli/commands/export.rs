@@ -140,7 +140,7 @@ fn exported(result: &ExportResult, in_full: bool) -> Screen {
     // The plan of its restore has the later steps too.
     match next_steps.iter().position(|step| step.what.parts().next().is_some()).filter(|_| !in_full) {
         Some(last) => next_steps[..=last].iter().for_each(|step| screen.say(&step.what)),
-        None => screen.steps(next_steps.iter(), true),
+        None => screen.steps("Next steps", next_steps, true),
     }
     screen
 }
@@ -163,7 +163,7 @@ fn restore(result: &RestoreAnswer, asked: &Line, in_full: bool) -> Screen {
     match refusals.first() {
         Some(first) => way_on(&mut screen, first.kind, asked),
         None if is_written => {
-            screen.steps(next_steps.iter(), in_full);
+            screen.steps("Next steps", next_steps, in_full);
             screen.command("To see how things stand", Line::status(Some(cluster)));
         }
         None => restored::steps(&mut screen, next_steps, Some(Remedy::WriteCommand), in_full),

@@ -117,23 +117,22 @@ fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResu
         let newest =
             recovery_points.iter().filter(|point| is_usable(point)).min_by_key(|point| point.etcd_cluster != "main");
         if let Some(point) = newest.filter(|_| is_alone) {
-            screen.otherwise(
-                "To see what a restore would do",
-                plan_of(&point.cluster, &point.etcd_cluster, point.recovery_point),
-            );
+            plan_of(&mut screen, &point.cluster, &point.etcd_cluster, point.recovery_point);
         }
     }
     screen
 }
 
-/// The command that plans the restore of a point.
-pub(super) fn plan_of(cluster: &str, etcd_cluster: &str, point: jiff::Timestamp) -> Line {
-    Line::of(Event {
+/// Ends the screen with the command that plans the restore of a point.
+pub(super) fn plan_of(screen: &mut Screen, cluster: &str, etcd_cluster: &str, point: jiff::Timestamp) {
+    let plan = Line::of(Event {
         cluster: Some(cluster.to_owned()),
         etcd_cluster: Some(etcd_cluster.to_owned()),
         recovery_point: Some(point.to_string()),
+        replace: Some(true),
         ..Event::default()
-    })
+    });
+    screen.otherwise("To see what a restore would do (this changes nothing)", plan);
 }
 
 fn notes(point: &ListedPoint) -> String {

@@ -68,7 +68,7 @@ pub(super) fn shown(answered: Answered<Answer>, session: &Session, fails_if_refu
         Outcome::Planned if result.refusals.is_empty() => ready(&result, in_full),
         Outcome::Planned => refused(&result, &session.related.asked, in_full),
         Outcome::Applied | Outcome::Interrupted => applied(&result, in_full),
-        Outcome::Undone => undone(&result, in_full),
+        Outcome::Undone => undone(&result),
     };
     Ok(Shown::Result { screen, json, is_trouble: fails_if_refused && !result.refusals.is_empty() })
 }
@@ -98,18 +98,23 @@ fn ready(result: &RestoreResult, in_full: bool) -> Screen {
 fn refused(result: &RestoreResult, asked: &Line, in_full: bool) -> Screen {
     let (etcd, to) = what(result);
     let only_waits = result.refusals.iter().all(|refusal| refusal.kind == RefusalKind::VolumeAttached);
-    let why = if only_waits { " while its volumes are attached" } else { " like this" };
+    let why = match result.refusals.iter().map(|one| one.kind).find(|kind| *kind != RefusalKind::VolumeAttached) {
+        None => " while its volumes are attached",
+        Some(RefusalKind::MemberClaimed) => " while its members have volumes",
+        Some(RefusalKind::RestoreInProgress) => " while another restore is not finished",
+        Some(_) => " as you asked",
+    };
     let mut screen =
         Screen::new(Tone::Bad, format!("Refused: {etcd} cannot be restored{to}{why}. Nothing was changed"));
     members(&mut screen, result);
     screen.warn(&result.warnings);
-    if !only_waits || in_full {
-        refusals(&mut screen, &result.refusals, in_full);
-    }
+    // The steps say how to stop the nodes, when nothing else is in the way.
+    let is_due = |refusal: &&Refusal| in_full || refusal.kind != RefusalKind::VolumeAttached;
+    refusals(&mut screen, &result.refusals.iter().filter(is_due).cloned().collect::<Vec<_>>(), in_full);
     match result.next_steps.first() {
         Some(_) if only_waits => steps(&mut screen, &result.next_steps, Some(Remedy::plan_again()), in_full),
         // Lost members can join the others, and nothing has to be restored.
-        Some(_) if in_full => screen.steps(result.next_steps.iter(), true),
+        Some(_) if in_full => screen.steps("Instead", &result.next_steps, true),
         Some(first) => {
             screen.say(&first.what);
             screen.command("To see what to do instead", Line::status(Some(&result.cluster)).switch("verbose"));
@@ -130,8 +135,12 @@ pub(super) fn refusals(screen: &mut Screen, all: &[Refusal], in_full: bool) {
     shown.sort_by_key(|refusal| refusal.message.parts().any(|part| matches!(part, Part::Do(_))));
     for refusal in shown {
         let alike = all.iter().filter(|other| other.kind == refusal.kind).count();
-        let of = (alike > 1 && !in_full).then(|| format!(" (1 of {alike}; --verbose shows all)"));
-        screen.say(text![format!("{}{}: ", refusal.kind, of.unwrap_or_default()), &refusal.message]);
+        let note = match alike {
+            _ if in_full => format!(" ({})", refusal.kind),
+            1 => String::new(),
+            _ => format!(" (1 of {alike}; --verbose shows all)"),
+        };
+        screen.say(text!["Reason{note}: ", &refusal.message]);
     }
 }
 
@@ -151,16 +160,19 @@ fn applied(result: &RestoreResult, in_full: bool) -> Screen {
     members(&mut screen, result);
     screen.warn(&result.warnings);
     if result.undo.is_some() && !in_full {
-        screen.say(text!["If you want to go back, keep the control-plane nodes stopped, and ", Remedy::Undo]);
+        screen.say(text!["Only if you change your mind: with the control-plane nodes stopped, ", Remedy::Undo]);
     }
     steps(&mut screen, &result.next_steps, result.then.as_ref().map(|_| Remedy::NextStage), in_full);
     if result.then.is_none() {
+        if !in_full && result.next_steps.iter().any(|step| !step.details.is_empty()) {
+            screen.say("The same command with --verbose shows the details of each step, and does nothing twice");
+        }
         screen.command("To see how things stand", Line::status(Some(&result.cluster)));
     }
     screen
 }
 
-fn undone(result: &RestoreResult, in_full: bool) -> Screen {
+fn undone(result: &RestoreResult) -> Screen {
     let (etcd, _) = what(result);
     let mut screen = match result.members.iter().filter(|member| member.old_volume.is_none()).count() {
         0 => Screen::new(Tone::Good, format!("Undone: {etcd} has its old volumes again")),
@@ -171,7 +183,7 @@ fn undone(result: &RestoreResult, in_full: bool) -> Screen {
     };
     members(&mut screen, result);
     screen.warn(&result.warnings);
-    steps(&mut screen, &result.next_steps, None, in_full);
+    steps(&mut screen, &result.next_steps, None, true);
     screen.command("To see how things stand", Line::status(Some(&result.cluster)));
     screen
 }
@@ -205,15 +217,16 @@ fn members(screen: &mut Screen, result: &RestoreResult) {
 
 /// The steps up to the next command of this program, and then that command. The later steps are shown when they are due.
 pub(super) fn steps(screen: &mut Screen, all: &[Step], next: Option<Remedy>, in_full: bool) {
-    let Some(next) = next.map(Part::Do) else { return screen.steps(all, in_full) };
+    const TITLE: &str = "Next steps";
+    let Some(next) = next.map(Part::Do) else { return screen.steps(TITLE, all, in_full) };
     let at = all.iter().position(|step| step.what.parts().any(|part| *part == next));
     // An older stack has only sentences.
     let Some(at) = at.filter(|_| !in_full) else {
-        screen.steps(all, true);
+        screen.steps(TITLE, all, true);
         return screen.say(text!["When its step has come, ", next]);
     };
-    screen.steps(&all[..at], false);
-    let later = all.len() - at - 1;
-    let later = (later > 0).then(|| format!("{} after this one: --verbose shows them now. ", count(later, "step")));
-    screen.say(text![later.unwrap_or_default(), &all[at].what]);
+    let title =
+        if at + 1 < all.len() { format!("{TITLE} (--verbose also shows the later ones)") } else { TITLE.into() };
+    screen.steps(title, &all[..at], false);
+    screen.say(&all[at].what);
 }

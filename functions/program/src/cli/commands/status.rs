@@ -6,7 +6,7 @@ use clap::Args;
 use etcd_backup_core::contract::advice::{Text, fields};
 use etcd_backup_core::contract::console::Event;
 use etcd_backup_core::contract::status::{self, EtcdClusterStatus, Need};
-use etcd_backup_core::contract::warning::WarningType;
+use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::text;
 use jiff::Timestamp;
 use serde_json::Value;
@@ -97,11 +97,10 @@ fn screen(status::Status { at, etcd_clusters, warnings }: &status::Status, sessi
     };
     screen.table(None, ["CLUSTER", "ETCD", "VOLUMES", "NEWEST", "VERIFIED", "PROBLEM"], etcd_clusters.iter().map(row));
     if in_full {
-        screen.warn(warnings);
+        screen.warn(warnings.iter().filter(|warning| !etcd_clusters.iter().any(|one| is_told_by(one, warning))));
         // The most urgent comes last, where the eye is.
         for one in etcd_clusters.iter().rev().filter(|one| !one.next_steps.is_empty()) {
-            screen.say(format!("For {} of {}:", one.etcd_cluster, one.cluster));
-            screen.steps(one.next_steps.iter(), true);
+            screen.steps(format!("For {} of {}", one.etcd_cluster, one.cluster), &one.next_steps, true);
         }
         if etcd_clusters.iter().any(|one| one.need.is_any()) {
             screen.otherwise("Then look again", asked.clone());
@@ -113,6 +112,15 @@ fn screen(status::Status { at, etcd_clusters, warnings }: &status::Status, sessi
         }
     }
     screen
+}
+
+/// Whether the steps of this etcd cluster have the words of the warning.
+fn is_told_by(one: &EtcdClusterStatus, warning: &Warning) -> bool {
+    (warning.cluster.as_ref(), warning.etcd_cluster.as_ref()) == (Some(&one.cluster), Some(&one.etcd_cluster))
+        && matches!(
+            (one.need, warning.kind),
+            (Need::Migrate, WarningType::MigrationNeeded) | (Need::Compare, WarningType::DataReplaced)
+        )
 }
 
 /// The verdict if there is no etcd cluster.
@@ -127,10 +135,13 @@ pub(super) fn verdict(all: &[EtcdClusterStatus], now: Timestamp) -> Option<Scree
     };
     let what = match (need, newest) {
         (Need::FinishRestore, _) => format!("{cluster} has a restore that is not finished."),
-        (Need::Restore, _) => format!("{cluster} has lost etcd."),
+        (Need::Restore, _) => match all.iter().filter(|one| (&one.cluster, &one.need) == (cluster, need)).count() {
+            1 => format!("{cluster} has lost etcd."),
+            lost => format!("{cluster} has lost {lost} etcd clusters. Each needs a restore of its own."),
+        },
         (Need::Rejoin, _) => format!("{cluster} has lost a part of etcd, but still has a quorum."),
         (Need::Mend, _) => format!("{cluster} cannot be backed up completely."),
-        (Need::Backup, None) => format!("{cluster} has no complete recovery point of {etcd_cluster}."),
+        (Need::Backup, None) => format!("{cluster} has no usable recovery point of {etcd_cluster}."),
         (Need::Backup, Some(time)) => format!("{cluster} was last backed up {}.", age(*time, now)),
         (Need::Verify, _) => format!("{cluster} is backed up, but no recent point is verified."),
         (Need::Migrate, _) => format!("{cluster} has recovery points of version 0.1, which do not count."),

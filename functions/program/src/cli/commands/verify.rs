@@ -74,13 +74,14 @@ impl Command for Verify {
         };
         let mut event = event.or(typed(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
+        let names_point = event.recovery_point.is_some() || self.when.at.is_some();
         if event.snapshot.is_none() || self.when.at.is_some() {
             session.choose(named!(event), self.when.at.as_deref()).await?;
             session.related.asked = Line::of(event.clone());
         }
         let Answered { answer, json } = session.ask::<operations::verify::Verify>(event).await?;
         let (screen, is_ok) = match &answer {
-            Answer::Point(point) => screen(point),
+            Answer::Point(point) => screen(point, names_point),
             Answer::Nothing(nothing) => {
                 (Screen::new(Tone::Attention, text!["Nothing was read: ", &*nothing.reason]), false)
             }
@@ -90,8 +91,8 @@ impl Command for Verify {
     }
 }
 
-/// The screen, and whether all is `ok`.
-fn screen(point: &VerifyResult) -> (Screen, bool) {
+/// The screen, and whether all is `ok`. Whoever names a point probably wants to restore it.
+fn screen(point: &VerifyResult, names_point: bool) -> (Screen, bool) {
     let VerifyResult { cluster, etcd_cluster, recovery_point, members, set, .. } = point;
     let worst = members.iter().map(|member| member.found.verdict).max().unwrap_or_default();
     let contradicts = set.set.as_ref().is_some_and(|set| set.contradicts);
@@ -111,10 +112,12 @@ fn screen(point: &VerifyResult) -> (Screen, bool) {
     };
     let mut screen = Screen::new(tone, verdict);
     found(&mut screen, point);
-    if worst.is_restorable() && !contradicts {
-        screen.command("To see what a restore would do", plan_of(cluster, etcd_cluster, *recovery_point));
-    } else {
+    if !worst.is_restorable() || contradicts {
         screen.otherwise("To see the other recovery points", Line::list(cluster, etcd_cluster));
+    } else if names_point {
+        plan_of(&mut screen, cluster, etcd_cluster, *recovery_point);
+    } else {
+        screen.command("To see how things stand", Line::status(Some(cluster)));
     }
     (screen, tone == Tone::Good)
 }

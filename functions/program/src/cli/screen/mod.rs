@@ -34,7 +34,7 @@ enum Block {
     Verdict(Tone, Text),
     Paragraph(Text),
     Table(Option<String>, Box<Table>),
-    Steps(Vec<Text>),
+    Steps(String, Vec<Text>),
     Command(String, Line),
     /// The same, unless the screen already ends in a command.
     Otherwise(String, Line),
@@ -74,10 +74,9 @@ impl Screen {
     }
 
     /// Numbered steps, with their details if the person wants all.
-    pub(super) fn steps<'a>(&mut self, steps: impl IntoIterator<Item = &'a Step>, in_full: bool) {
-        let steps: Vec<Text> =
-            steps.into_iter().map(|one| if in_full { one.whole() } else { one.what.clone() }).collect();
-        self.0.extend((!steps.is_empty()).then_some(Block::Steps(steps)));
+    pub(super) fn steps(&mut self, title: impl Into<String>, steps: &[Step], in_full: bool) {
+        let steps: Vec<Text> = steps.iter().map(|one| if in_full { one.whole() } else { one.what.clone() }).collect();
+        self.0.extend((!steps.is_empty()).then(|| Block::Steps(title.into(), steps)));
     }
 
     /// A command, after what it is for.
@@ -101,9 +100,10 @@ impl Screen {
                 Block::Table(title, table) => {
                     title.iter().map(|title| words::shown(title)).chain([table.trim_fmt()]).map(Row::Words).collect()
                 }
-                Block::Steps(steps) => {
+                Block::Steps(title, steps) => {
                     let rows = |(step, nth)| paragraph::rows(step, suggester, &format!("{nth}. "));
-                    steps.iter().zip(1..).flat_map(rows).collect()
+                    let title = paragraph::rows(&text!["{title}:"], suggester, "");
+                    title.into_iter().chain(steps.iter().zip(1..).flat_map(rows)).collect()
                 }
                 Block::Command(purpose, line) | Block::Otherwise(purpose, line) => {
                     let mut rows = paragraph::rows(&text!["{purpose}:"], suggester, "");

@@ -82,6 +82,18 @@ impl Set<'_> {
         let first = if self.rows.is_empty() { self.number } else { &self.indent };
         let options = Options::new(WIDTH).initial_indent(first).subsequent_indent(&self.indent);
         let options = options.break_words(false).word_splitter(WordSplitter::NoHyphenation);
-        self.rows.push(Row::Words(textwrap::fill(&words, options)));
+        self.rows.push(Row::Words(textwrap::fill(&glued(&words), options).replace(GLUE, " ")));
     }
+}
+
+/// A space at which no line ends.
+const GLUE: &str = "\u{a0}";
+
+/// Keeps an age together, and also a short command in backquotes.
+fn glued(words: &str) -> String {
+    let glue = |(nth, span): (usize, &str)| match nth % 2 {
+        1 if span.len() < WIDTH / 2 => span.replace(' ', GLUE),
+        _ => span.replace(" ago", &format!("{GLUE}ago")).replace("just now", &format!("just{GLUE}now")),
+    };
+    words.split('`').enumerate().map(glue).collect::<Vec<_>>().join("`")
 }
