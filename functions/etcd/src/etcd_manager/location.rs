@@ -105,7 +105,7 @@ mod tests {
     #[test]
     fn what_is_no_template_is_refused_with_what_is_accepted() {
         for (text, why) in [
-            ("", "does not begin"),
+            ("", "is not set"),
             ("https://b/{cluster}/{etcd_cluster}", "does not begin"),
             ("s3://bucket", "has no prefix"),
             ("s3://B/{cluster}/{etcd_cluster}", "names no bucket"),

@@ -199,11 +199,11 @@ fn settings_that_changed_since_the_backup_are_told_once_with_what_keeps_them() {
     };
     let of_all = told(&of_slot());
     assert_eq!(of_all.len(), 1, "{of_all:?}");
-    assert!(of_all[0].ends_with(r#"plan again with {"volume_type": "io2", "iops": 5000}"#), "{of_all:?}");
+    assert!(of_all[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#), "{of_all:?}");
     // What the event gives is no question any more. The rest still is.
     let with = |overrides| told(&RestoreRequest { overrides, ..of_slot() });
     let larger = with(Overrides { size: Some(40), ..Overrides::default() });
-    assert!(larger[0].ends_with(r#"plan again with {"volume_type": "io2", "iops": 5000}"#), "{larger:?}");
+    assert!(larger[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#), "{larger:?}");
     let overrides = Overrides { volume_type: Some("io2".to_owned()), iops: Some(5000), ..Overrides::default() };
     assert_eq!(with(overrides), Vec::<String>::new());
 }
