@@ -59,8 +59,7 @@ async fn a_deleted_namespace_is_found_and_given_back() {
     assert!(with_secrets.out.contains("kind: Secret") && !with_secrets.err.contains("Y29ycmVjdCB"), "{with_secrets:?}");
 
     let found = shell.run(&format!("objects find {CLUSTER} --kind namespace --name payments")).await;
-    let suggested = found.out.split('`').nth(1).unwrap_or_else(|| panic!("{found:?}"));
-    assert_eq!(shell.line(suggested).await.out, yaml.out, "it comes with all that was in it");
+    assert_eq!(shell.line(found.next_command()).await.out, yaml.out, "it comes with all that was in it");
     assert!(account.writes().await.is_empty());
 }
 
@@ -90,7 +89,7 @@ async fn a_snapshot_file_of_any_etcd_gives_the_same() {
     assert!(wrong.code == 2 && wrong.err.starts_with("Refused: /proc/version: is no database of etcd"), "{wrong:?}");
     database::write(&shell.file("v2.db"), []);
     let empty = shell.run(&format!("objects diff --db v2.db --to-db {file}")).await;
-    assert!(empty.code == 1 && empty.err.starts_with("v2.db: the database has no keys"), "{empty:?}");
+    assert!(empty.code == 1 && empty.err.starts_with("Refused: v2.db: the database has no keys"), "{empty:?}");
 }
 
 /// The archives are those of other programs.

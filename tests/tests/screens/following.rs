@@ -73,6 +73,10 @@ async fn through_a_stack() {
         assert_eq!(person.run(&format!("{needs_stack} --name-prefix ours")).await.code, 2);
         assert_eq!(person.follow().await.code, 0);
     }
+    assert!(person.follow().await.out.starts_with("Pruned"));
+    person.run("backup --dry-run --prune --retention keep-last=1000 --name-prefix ours").await;
+    assert!(person.follow().await.out.starts_with("A backup would take"), "the stack's own policy is shown first");
+    assert!(person.follow().await.out.starts_with("Backed up"));
     for member in ["a", "b", "c"] {
         cluster.lose("main", member).await;
     }
@@ -88,6 +92,7 @@ async fn through_a_stack() {
     assert!(early.code == 1 && early.words().contains("or set --allow-unattached"), "{early:?}");
     assert!(person.line(&undo).await.out.starts_with("Undone: "));
     person.decline("apply ");
+    person.decline("verify ");
     assert!(stranger.writes().await.is_empty());
     person.finish();
 }
@@ -105,6 +110,8 @@ async fn an_older_stack_has_only_sentences() {
         error("TooLittleTime", "copying a db of 9000000000 bytes may take 541 s, but only 290 s are left"),
         error("AnswerTooLong", "the answer has more than 6000000 bytes. Ask for one `namespace`, `kind` or `name`"),
         json!({"outcome": "succeeded", "warnings": ["as version 0.1 had them"]}),
+        json!({"outcome": "listed", "warnings": ["as version 0.1 had them"]}),
+        json!({"outcome": "planned", "warnings": ["as version 0.1 had them"]}),
         json!("<div>status: unknown field</div>"),
     ];
     let mut person = Transcript::of(&account).await;
@@ -116,6 +123,8 @@ async fn an_older_stack_has_only_sentences() {
         "export --cluster k8s.example.com",
         "objects get --cluster k8s.example.com",
         "backup",
+        "verify",
+        "backup --dry-run --exit-code",
         "status",
     ] {
         let ran = person.shell.run(&format!("{arguments} --invoke")).await;

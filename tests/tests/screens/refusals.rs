@@ -30,6 +30,7 @@ async fn a_wrong_call_says_what_is_accepted() {
         "backup --retention forever",
         "apply nothing.json",
         "stauts",
+        "restore",
     ] {
         assert_eq!(person.run(arguments).await.code, 2, "{arguments}");
     }
@@ -44,6 +45,11 @@ async fn a_wrong_call_says_what_is_accepted() {
     }
     person.decline("etcd-backup verify");
     assert_eq!(person.run("status --cluster k8s").await.code, 1);
+    person.run("list --etcd-cluster mian").await;
+    for command in ["status", "backup --dry-run --exit-code"] {
+        assert_eq!(person.run(&format!("{command} --clusters k8s.example.com,gone.invalid")).await.code, 1);
+    }
+    person.decline("etcd-backup backup");
     person.note("With a second cluster:");
     Kops::cluster("other.example.com").etcd(["main"]).create(&account).await.verified_point("main", POINT).await;
     account.forget_calls().await;
@@ -101,8 +107,7 @@ async fn the_point_is_not_fit() {
         refused(&mut person, &plan(hour)).await;
     }
     assert_eq!(person.follow().await.code, 0);
-    let ready = person.shell.line(&person.suggested("etcd-backup plan")).await;
-    assert!(ready.out.starts_with("Ready: "), "{ready:?}");
+    assert!(person.shell.run(&plan(15)).await.out.starts_with("Ready: "));
     refused(&mut person, &format!("{} --members a", plan(15))).await;
     person.decline("etcd-backup backup");
     insta::assert_snapshot!(person.finish());
@@ -159,6 +164,6 @@ async fn something_is_in_the_way_of_the_change() {
     person.run("plan --replace").await;
     person.follow_all("etcd-backup undo").await;
     person.decline("apply ");
-    refused(&mut person, "undo plan-main.applied.json").await;
+    refused(&mut person, "undo plan-main-k8s.example.com.applied.json").await;
     insta::assert_snapshot!(person.finish());
 }

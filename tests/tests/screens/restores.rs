@@ -42,7 +42,7 @@ async fn etcd_is_lost_and_comes_back_in_two_stages() {
     person.decline("undo ");
     assert_eq!(person.follow().await.code, 0);
     person.note("The first person does not know that, and does nothing twice.");
-    assert!(person.run("apply plan-main.applied.json").await.out.starts_with("Restored: "));
+    assert!(person.run("apply plan-main-k8s.example.com.applied.json").await.out.starts_with("Restored: "));
     person.decline("undo ");
     insta::assert_snapshot!(person.finish());
 }

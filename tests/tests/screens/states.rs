@@ -20,8 +20,12 @@ async fn from_nothing_to_a_verified_backup() {
     cluster_in(&account, &["main"]).await;
     assert_eq!(person.run("backup --dry-run --exit-code").await.code, 0);
     person.decline("etcd-backup backup");
+    assert_eq!(person.run("list --cluster k8s.example.com").await.code, 1);
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
+    person.note("A plan needs a point that was read.");
+    assert!(person.run("plan --replace").await.next_command().starts_with("etcd-backup verify "));
+    person.decline("--recovery-point");
     for snapshot in account.snapshots().await {
         let (member, _) = snapshot.tags["etcd-backup/member"].split_once('/').unwrap();
         account.put_disk(&snapshot.id, &Disk::fixture(&format!("member-{member}")).bytes).await;
@@ -54,7 +58,7 @@ async fn a_list_hides_nothing() {
     assert_eq!(status(&mut person).await, 0);
     person.run("list").await;
     person.run("backup --dry-run --prune --retention keep-last=2 --etcd-cluster main --verbose").await;
-    // Only a stack prunes.
+    // A test with a stack runs it.
     person.decline("--invoke");
     person.note("Three days later, no backup has run.");
     account.clock("2026-11-26T02:30:10Z").await;
@@ -71,6 +75,7 @@ async fn a_list_hides_nothing() {
     person.note("A month later.");
     account.clock("2026-12-26T02:30:10Z").await;
     person.run("list --limit 1 --etcd-cluster main").await;
+    assert!(person.run("status").await.out.starts_with("k8s.example.com has lost etcd."));
     insta::assert_snapshot!(person.finish());
 }
 
@@ -87,6 +92,11 @@ async fn one_member_is_lost() {
     person.follow_all("kops ").await;
     assert!(height(&person.run("plan").await.out) <= 30);
     assert_eq!(person.run("backup").await.code, 1);
+    person.note("events loses all volumes. kops would make blank ones for it too.");
+    for member in ["a", "b", "c"] {
+        cluster.lose("events", member).await;
+    }
+    assert!(!person.run("status --verbose").await.out.contains("--yes"));
     insta::assert_snapshot!(person.finish());
 }
 

@@ -118,7 +118,8 @@ impl Transcript {
             .any(|name| command.starts_with(&format!("etcd-backup {name}")))
             || (command.starts_with("etcd-backup backup") && !command.contains("--dry-run"))
             || (command.starts_with("etcd-backup export") && !command.contains("--mode"))
-            || command.starts_with("aws ");
+            || command.starts_with("aws ")
+            || command.starts_with("etcd-backup backup") && command.ends_with("--invoke");
         if changes && !command.ends_with("--help") {
             self.open.insert(command.to_owned());
             return;

@@ -88,7 +88,7 @@ impl Lost {
 pub(crate) fn join_empty(members: usize, cluster: Option<&Cluster>) -> Vec<Text> {
     let update = cluster.map(|cluster| Shell::kops("update", cluster, &["--yes"]).into());
     let update: Text = update.unwrap_or_else(|| "`kops update cluster --name <cluster> --yes`".into());
-    let blank = text!["Make blank volumes: ", update];
+    let blank = text!["When no other etcd cluster of this cluster waits for a restore, make blank volumes: ", update];
     if members == 1 {
         vec![blank, START.into(), JOINS.into(), LEGACY.into()]
     } else {

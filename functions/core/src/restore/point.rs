@@ -247,13 +247,17 @@ pub(super) fn latest<'p>(
     needs: Needs,
     warnings: &mut Vec<Warning>,
 ) -> Result<&'p RecoveryPoint, Refusal> {
-    let mut passed_over = Vec::new();
+    let (mut passed_over, mut to_read) = (Vec::new(), None);
     for point in points {
-        match unfit(etcd_cluster, point, needs) {
+        if to_read.is_none() && needs.order && is_unread(point) {
+            let verify = Remedy::send(verify_event(etcd_cluster, point.slot));
+            to_read = Some(text![format!("To have {} read, ", point.slot), verify]);
+        }
+        match unfit(point, needs) {
             None => {
                 warnings.extend(first_few(&passed_over).map(|why| {
                     let message = text![format!("`latest` is {}; newer points were skipped: ", point.slot), why,];
-                    etcd_cluster.warning(WarningType::NewerPointPassedOver, message)
+                    etcd_cluster.warning(WarningType::NewerPointPassedOver, message.and(to_read))
                 }));
                 return Ok(point);
             }
@@ -269,20 +273,21 @@ pub(super) fn latest<'p>(
             Remedy::send(etcd_cluster.event(Mode::List)),
         ],
     };
-    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
+    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message.and(to_read)))
 }
 
 /// The newest point after this one that could be `latest`, if only `verify` had read it.
 pub(super) fn unread(points: &[RecoveryPoint], after: Slot) -> Option<Slot> {
-    let is_unread = |point: &&RecoveryPoint| {
-        let is_whole = point.state() == PointState::Complete && point.flaw().is_none() && !point.is_corrupt();
-        is_whole && matches!(point.set(), Set::Unknown { unread: true, .. })
-    };
-    points.iter().take_while(|point| point.slot > after).find(is_unread).map(|point| point.slot)
+    points.iter().take_while(|point| point.slot > after).find(|point| is_unread(point)).map(|point| point.slot)
+}
+
+fn is_unread(point: &RecoveryPoint) -> bool {
+    let is_whole = point.state() == PointState::Complete && point.flaw().is_none() && !point.is_corrupt();
+    is_whole && matches!(point.set(), Set::Unknown { unread: true, .. })
 }
 
 /// Why `latest` skips a point.
-fn unfit(etcd_cluster: &EtcdClusterId, point: &RecoveryPoint, needs: Needs) -> Option<Text> {
+fn unfit(point: &RecoveryPoint, needs: Needs) -> Option<Text> {
     if point.state() != PointState::Complete {
         return Some(Text::from(format!("it is {}", point.state())));
     }
@@ -295,9 +300,6 @@ fn unfit(etcd_cluster: &EtcdClusterId, point: &RecoveryPoint, needs: Needs) -> O
     let unordered = match point.set() {
         _ if !needs.order => None,
         Set::Contradicts(contradiction) => Some(text!["its members contradict each other: {contradiction}",]),
-        Set::Unknown { why, unread: true } => {
-            Some(text!["{why}; ", Remedy::send(verify_event(etcd_cluster, point.slot))])
-        }
         Set::Unknown { why, .. } => Some(why.into()),
         Set::Ordered(_) => None,
     };

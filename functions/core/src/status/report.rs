@@ -21,7 +21,8 @@ impl Survey {
     /// Its result. Among equals, `main` comes first, because Kubernetes cannot work without it.
     #[must_use]
     pub fn status(self, now: Timestamp) -> Status {
-        let mut etcd_clusters: Vec<EtcdClusterStatus> = self.etcd_clusters.iter().map(Surveyed::status).collect();
+        let mut etcd_clusters: Vec<EtcdClusterStatus> =
+            self.etcd_clusters.iter().map(|one| one.status(&self.etcd_clusters)).collect();
         etcd_clusters.sort_by_key(|one| (one.need, one.cluster.clone(), one.etcd_cluster != "main"));
         Status { at: now, etcd_clusters, warnings: self.warnings }
     }
@@ -48,7 +49,19 @@ fn is_being_copied(point: &ListedPoint) -> bool {
 }
 
 impl Surveyed {
-    fn status(&self) -> EtcdClusterStatus {
+    /// `all` has the other etcd clusters of its cluster.
+    fn status(&self, all: &[Self]) -> EtcdClusterStatus {
+        let mut beside = all.iter().filter(|other| other.etcd_cluster.cluster == self.etcd_cluster.cluster);
+        // No cluster lives on without `main`.
+        let is_missed = self.need == Need::Deleted
+            && self.etcd_cluster.name.as_str() == "main"
+            && beside.clone().any(|other| other.need != Need::Deleted);
+        let need = if is_missed { Need::Restore } else { self.need };
+        // Members join on blank volumes, and kops makes those for all etcd clusters at once.
+        let steps = match beside.find(|other| need == Need::Rejoin && other.need < need) {
+            Some(first) => vec![Step::new(format!("Do nothing until {} is restored", first.etcd_cluster))],
+            None => self.steps(need),
+        };
         let count = |counts: &dyn Fn(&Member, &SurveyedMember) -> bool| {
             let named = self.members.iter().filter_map(|one| one.member.as_ref().filter(|name| counts(name, one)));
             named.collect::<BTreeSet<_>>().len()
@@ -57,7 +70,7 @@ impl Surveyed {
         EtcdClusterStatus {
             cluster: self.etcd_cluster.cluster.to_string(),
             etcd_cluster: self.etcd_cluster.name.to_string(),
-            need: self.need,
+            need,
             members: count(&|_, _| true),
             volumes: count(&|name, one| {
                 let is_waiting = self.restores.iter().any(|restore| one.volume.as_ref() == restore.waiting.get(name));
@@ -66,25 +79,25 @@ impl Surveyed {
             points: self.points.len(),
             newest: self.newest.map(Slot::time),
             verified: self.verified.map(Slot::time),
-            next_steps: self.steps().into_iter().collect(),
+            next_steps: steps.into_iter().collect(),
         }
     }
 
-    fn steps(&self) -> Vec<Step> {
+    fn steps(&self, need: Need) -> Vec<Step> {
         let plan = self.etcd_cluster.event(Mode::Plan);
         let (cluster, etcd_cluster) = (plan.cluster.clone(), plan.etcd_cluster.clone());
         let lost = self.lost.as_ref().map(|lost| lost.steps(Some(&self.etcd_cluster.cluster))).unwrap_or_default();
         let told = |what: &str| vec![Step::new(what).with(self.told.clone().unwrap_or_default())];
-        match self.need {
+        match need {
             Need::FinishRestore => self.to_finish(),
             Need::Restore => {
                 let replace = self.members.iter().any(|member| member.volume.is_some()).then_some(true);
                 let step = Step::new(text![
-                    "Do not run `kops update cluster`: it would make blank volumes. Check that etcd is really down. \
-                     Then, to plan the restore, ",
+                    "Do not run `kops update cluster`: it would make blank volumes. Check that etcd is really down: \
+                     its volumes may only lack their tags. To plan the restore, ",
                     Remedy::send(Event { replace, ..plan }),
                 ]);
-                vec![step.with(text!["You have to ", Text::join(lost, ". ")])]
+                vec![if lost.is_empty() { step } else { step.with(text!["You have to ", Text::join(lost, ". ")]) }]
             }
             Need::Rejoin => {
                 let first = "Restore nothing: the other members are a quorum, with newer data than any snapshot. What \

@@ -4,7 +4,7 @@ use std::any::TypeId;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Arg, ArgAction, Args, CommandFactory, FromArgMatches, Parser, ValueEnum};
 
 use super::commands::Commands;
@@ -86,7 +86,14 @@ impl Arguments {
                 let shown = Self::as_shown().try_get_matches_from(arguments).err();
                 Err(shown.filter(|shown| shown.kind() == ErrorKind::DisplayHelp).unwrap_or(help))
             }
-            Err(error) => Err(error),
+            Err(mut error) => {
+                // Whoever has lost etcd tries this first.
+                if error.get(ContextKind::InvalidSubcommand) == Some(&ContextValue::String("restore".into())) {
+                    let tip = "'status' says what to restore, and 'plan' begins a restore";
+                    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+                }
+                Err(error)
+            }
         }
     }
 

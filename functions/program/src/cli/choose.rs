@@ -62,7 +62,7 @@ impl Session {
             let cluster = Cluster::parse(name.trim()).map_err(|why| format!("KOPS_CLUSTER_NAME: {why}"));
             return cluster.map(|cluster| cluster.to_string()).map_err(Stopped::invalid);
         }
-        let listed = self.list(Event { limit: Some(1), ..Event::default() }).await?.answer;
+        let listed = self.look(Event { limit: Some(1), ..Event::default() }).await?;
         let with_points = listed.recovery_points.into_iter().map(|point| point.cluster);
         let names: BTreeSet<String> =
             with_points.chain(listed.etcd_clusters.into_iter().map(|one| one.cluster)).collect();
@@ -87,7 +87,7 @@ impl Session {
         (flag, typed): (&str, &str),
     ) -> Result<String, Stopped> {
         let all = Event { cluster: Some(cluster.to_owned()), etcd_cluster: Some(name.to_owned()), ..Event::default() };
-        let listed = self.list(Event { limit: Some(u32::MAX), ..all.clone() }).await?.answer;
+        let listed = self.look(Event { limit: Some(u32::MAX), ..all.clone() }).await?;
         let points = &listed.recovery_points;
         let Some(now) = points.first().map(now_of) else {
             let why = Text::join(listed.warnings.into_iter().map(|warning| warning.message), ". ");
@@ -109,7 +109,16 @@ impl Session {
                 text!["{name} of {cluster} has no usable recovery point up to {time}.{oldest} To see them, ", list];
             Refusal::new(RefusalKind::NoSuchRecoveryPoint, why)
         };
-        Ok(newest_at(points, time).ok_or_else(none)?.recovery_point.to_string())
+        let point = newest_at(points, time).ok_or_else(none)?;
+        if point.taken.is_none() {
+            self.spinner.note("The stack is too old to say when snapshots began. They may be from after that time.");
+        }
+        Ok(point.recovery_point.to_string())
+    }
+
+    /// A list that the command needs for itself. It must never be shown or saved as the command's result.
+    async fn look(&self, event: Event) -> Result<ListResult, Stopped> {
+        self.list(event).await.map(|listed| listed.answer).map_err(|stopped| Stopped { done: None, ..stopped })
     }
 
     /// The recovery points.

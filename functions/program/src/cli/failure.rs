@@ -64,7 +64,9 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::NoSuchObject
         | Kind::Foreign => {
             // Whoever reads a file may have no account.
-            if asked.value("db").is_none() {
+            if asked.command == "list" {
+                screen.otherwise("To see all clusters", Line::status(None));
+            } else if asked.value("db").is_none() {
                 screen.otherwise("To see the recovery points", list);
             }
         }

@@ -16,6 +16,8 @@ pub(super) struct Line {
     pub(super) input: Option<String>,
     pub(super) flags: Fields,
     pub(super) save: Option<String>,
+    /// A plan is always saved, so that it can be applied.
+    pub(super) is_plan: bool,
     pub(super) stack: Stack,
 }
 
@@ -32,7 +34,14 @@ pub(super) enum Stack {
 
 impl Line {
     pub(super) fn new(command: impl Into<String>) -> Self {
-        Self { command: command.into(), input: None, flags: Fields::default(), save: None, stack: Stack::AsNow }
+        Self {
+            command: command.into(),
+            input: None,
+            flags: Fields::default(),
+            save: None,
+            is_plan: false,
+            stack: Stack::AsNow,
+        }
     }
 
     /// `apply` or `undo` with a file.
@@ -43,12 +52,11 @@ impl Line {
         Self { input: Some(input), ..Self::new(command) }
     }
 
-    /// The command that does what the event asks for. A plan is saved, so that it can be applied.
+    /// The command that does what the event asks for.
     pub(super) fn of(request: impl Into<Request>) -> Self {
         let request = request.into();
         let mut flags = request.fields();
         let whole = |command: &str| Self { input: Some(json!(request.fields()).to_string()), ..Self::new(command) };
-        let plan = |of: &Option<String>| Some(of.as_ref().map_or("plan.json".into(), |of| format!("plan-{of}.json")));
         let line = match &request {
             Request::Backup(event) => {
                 let deletes = [event.prune, event.only_prune].contains(&Some(true)) && event.dry_run != Some(true);
@@ -57,13 +65,13 @@ impl Line {
             Request::Restore(event) => match event.mode {
                 Some(mode @ (restore::Mode::Apply | restore::Mode::Undo)) => return whole(mode.name()),
                 Some(restore::Mode::List) => Self::new("list"),
-                Some(restore::Mode::Plan) | None => Self { save: plan(&event.etcd_cluster), ..Self::new("plan") },
+                Some(restore::Mode::Plan) | None => Self { is_plan: true, ..Self::new("plan") },
             },
             Request::Verify(_) => Self { stack: Stack::IfDeployed, ..Self::new("verify") },
             Request::Export(event) => match event.mode {
                 Some(export::Mode::Apply) => return whole("apply"),
                 Some(export::Mode::Restore) => {
-                    return Self { flags, save: plan(&event.etcd_cluster), ..Self::new("export") };
+                    return Self { flags, is_plan: true, ..Self::new("export") };
                 }
                 Some(export::Mode::Export | export::Mode::List) | None => return Self { flags, ..Self::new("export") },
             },
@@ -108,6 +116,13 @@ impl Line {
     /// With this file for `--save`, if there is one.
     pub(super) fn saving(self, file: Option<&Path>) -> Self {
         Self { save: file.map(|file| file.to_string_lossy().into_owned()).or(self.save), ..self }
+    }
+
+    /// The file for `--save`. Each etcd cluster has its own, so that nobody applies the plan of another one.
+    pub(super) fn file(&self) -> Option<String> {
+        let name = [Some("plan"), self.value("etcd_cluster"), self.value("cluster")].into_iter().flatten();
+        let name = || format!("{}.json", name.collect::<Vec<_>>().join("-").replace('/', "-"));
+        self.save.clone().or_else(|| self.is_plan.then(name))
     }
 
     /// The value of a flag that has a text.

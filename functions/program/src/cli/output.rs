@@ -79,7 +79,9 @@ impl Output {
         if let (Cause::Outside, Some(Done::Other(answer))) = (stopped.cause, done) {
             // The function has succeeded, and only its answer has another form.
             drop(session.options.format().is_none().then(|| writeln!(io::stdout(), "{answer:#}")));
-            return 0;
+            if !session.must_judge {
+                return 0;
+            }
         }
         drop(session.options.save.as_deref().map(save::move_objects_aside));
         say(stopped);

@@ -109,6 +109,6 @@ fn keep(path: &Path, what: &str) -> io::Result<()> {
     private().create_new(true).open(&kept)?;
     // A file that is mounted into a container cannot be renamed.
     fs::rename(path, &kept).or_else(|_| fs::copy(path, &kept).and_then(|_| File::create(path)).map(drop))?;
-    drop(writeln!(io::stderr(), "{} had {what}. That is now in {}", path.display(), kept.display()));
+    drop(writeln!(io::stderr(), "{} had {what}.\nThat is now in {}", path.display(), kept.display()));
     Ok(())
 }

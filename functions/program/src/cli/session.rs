@@ -31,6 +31,8 @@ pub(super) struct Session {
     pub(super) options: Options,
     pub(super) related: Related,
     pub(super) spinner: Spinner,
+    /// Whether the exit code depends on what the answer says. Then one that cannot be read is a failure.
+    pub(super) must_judge: bool,
     settings: Given,
     id: String,
     sdk: OnceCell<SdkConfig>,
@@ -56,6 +58,7 @@ impl Session {
         Self {
             spinner: Spinner::new(options.verbose),
             options,
+            must_judge: false,
             related: Line::new(command).into(),
             settings,
             id: format!("{:032x}", fastrand::u128(..)),

@@ -104,7 +104,8 @@ impl Suggester<'_> {
         let mut words = vec![format!("etcd-backup {}", line.command)];
         words.extend(line.input.as_deref().map(|input| quoted(input).into_owned()));
         words.extend(flags(&line.flags).into_iter().chain(settings));
-        let others = [("save", &line.save), ("profile", profile), ("region", region), ("name_prefix", name_prefix)];
+        let file = line.file();
+        let others = [("save", &file), ("profile", profile), ("region", region), ("name_prefix", name_prefix)];
         words.extend(others.into_iter().filter_map(given).chain(invokes.then(|| "--invoke".to_owned())));
         words.join(" ")
     }

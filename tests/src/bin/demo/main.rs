@@ -49,7 +49,8 @@ async fn demo() {
     let first = run(&shell, plan.next_command(), 0).await;
 
     println!("\n# The nodes start with the first two volumes, and these members get healthy.");
-    let applied = std::fs::read(shell.file("plan-main.applied.json")).expect("the apply has saved its result");
+    let applied =
+        std::fs::read(shell.file("plan-main-k8s.example.com.applied.json")).expect("the apply has saved its result");
     attach(&account, &serde_json::from_slice(&applied).expect("JSON"), &masters).await;
     let second = run(&shell, first.next_command(), 0).await;
     run(&shell, second.next_command(), 0).await;

@@ -32,7 +32,6 @@ fn a_time_is_read_as_people_type_it() {
         ("2026-12-25T19:00", NEW_YORK, "2026-12-26T00:00Z"),
         ("2026/12/25 9:05", BERLIN, "2026-12-25T08:05Z"),
         ("2026-07-01 19:00", BERLIN, "2026-07-01T17:00Z"),
-        ("2026-12-25", BERLIN, "2026-12-24T23:00Z"),
         ("19:00", BERLIN, "2026-12-25T18:00Z"),
         ("3:15", BERLIN, "2026-12-26T02:15Z"),
         ("03:31", BERLIN, "2026-12-25T02:31Z"),
@@ -78,11 +77,14 @@ fn what_could_mean_another_moment_is_refused() {
     for typed in ["03/04/2026", "3.4.2026 19:00", "03-04-26", "25/12 19:00"] {
         assert_eq!(read(typed, now, BERLIN), Err(NotATime::DayOrMonth), "{typed}");
     }
+    for typed in ["2026-12-25", "yesterday"] {
+        assert_eq!(read(typed, now, BERLIN), Err(NotATime::WholeDay), "{typed}");
+    }
     for typed in [
         "",
+        "19.00",
         "2h",
         "ago",
-        "yesterday",
         "7:00 pm",
         "19:00 EST",
         "25:00",

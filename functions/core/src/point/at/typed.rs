@@ -14,6 +14,9 @@ pub enum NotATime {
     /// Its day and month could be swapped.
     #[error("could mean two days. Write the year first, as in `2026-12-25 19:00`")]
     DayOrMonth,
+    /// It has no time of day.
+    #[error("is a whole day. Add a time, as in `2026-12-25 19:00` or `yesterday 23:59`")]
+    WholeDay,
     /// The clocks were put forward over it.
     #[error("did not exist in your time zone, because the clocks were put forward. Add an offset, such as `Z` for UTC")]
     Skipped,
@@ -36,8 +39,10 @@ pub fn read_time(text: &str, now: Timestamp, zone: Option<&TimeZone>) -> Result<
         let then = now.to_zoned(zone.cloned().unwrap_or(TimeZone::UTC)).checked_add(span);
         return then.map(|then| then.timestamp()).map_err(|_| NotATime::Unknown);
     }
-    let mut numbers = text.split(' ').next().unwrap_or_default().split(['/', '.', '-']);
-    if numbers.next().is_some_and(|first| (1..=2).contains(&first.len())) && numbers.next().is_some() {
+    let first_word = text.split(' ').next().unwrap_or_default();
+    let numbers: Vec<&str> = first_word.split(['/', '.', '-']).collect();
+    // `19.00` is how many write a time.
+    if (1..=2).contains(&numbers[0].len()) && (numbers.len() > 2 || first_word.contains('/')) {
         return Err(NotATime::DayOrMonth);
     }
     let (text, own_zone) = without_zone(&text);
@@ -58,6 +63,9 @@ pub fn read_time(text: &str, now: Timestamp, zone: Option<&TimeZone>) -> Result<
         "YESTERDAY" => today.yesterday().ok(),
         day => Date::strptime("%Y-%m-%d", day.replace('/', "-")).ok(),
     };
+    if day.is_some() && time.is_empty() {
+        return Err(NotATime::WholeDay);
+    }
     let on_day = day.zip(time_of_day(time)).map(|(day, time)| day.to_datetime(time));
     // jiff would also read a time with an offset or a zone that it then ignores.
     let is_civil = !text.contains(['+', '[']) && text.matches('-').count() == 2;

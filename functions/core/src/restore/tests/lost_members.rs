@@ -29,7 +29,7 @@ fn while_a_quorum_lives_the_first_step_is_to_restore_nothing() {
         assert!(plan.refusals[0].message.contains(". Restore nothing, unless etcd must go back"), "{plan:?}");
         let said = format!("Unless etcd must go back in time, {}", advice(&plan));
         assert_eq!(plan.next_steps().sentences().join(". "), said);
-        assert!(said.contains("restore nothing, ") && said.contains("Make blank volumes"), "{said}");
+        assert!(said.contains("restore nothing, ") && said.contains("make blank volumes"), "{said}");
 
         let back = planned(&of_slot(), volumes, snapshots());
         assert!(in_the_way(&back).iter().all(|kind| *kind == "VolumeAttached"), "{:?}", back.refusals);

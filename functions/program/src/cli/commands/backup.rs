@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use clap::Args;
-use etcd_backup_core::contract::advice::{Remedy, Text};
+use etcd_backup_core::contract::advice::{Remedy, Text, switch};
 use etcd_backup_core::contract::backup::{Action, Answer, BackupResult, Event, MigrationAnswer, Outcome, PointReport};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::warning::WarningType;
@@ -76,14 +76,15 @@ impl Command for Backup {
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         let Self { only, keep, dry_run, prune, only_prune, accept_members, migrate, exit_code, .. } = self;
+        session.must_judge = exit_code;
         let (cluster, etcd_cluster) = (text(only.cluster), text(only.etcd_cluster));
         let event = Event { cluster, etcd_cluster, keep, prune, only_prune, accept_members, migrate, dry_run };
         let event = event.or(typed(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
         if session.related.asked.stack == Stack::Always && !session.options.invoke {
-            let why = "only the deployed function deletes snapshots. --dry-run shows which. To delete them, add \
-                       --invoke, and ";
-            return Err(Stopped::invalid(text![why, Remedy::again()]));
+            let why = "only the deployed function deletes snapshots, by its own settings: add --invoke. To see first \
+                       what it would delete, ";
+            return Err(Stopped::invalid(text![why, Remedy::Again(switch("dry_run"))]));
         }
         let Answered { answer, json } = session.ask::<operations::backup::Backup>(event.clone()).await?;
         let for_real = Line::of(Event { dry_run: None, ..event.clone() });
@@ -98,8 +99,8 @@ impl Command for Backup {
                     return Err(Stopped::from(unknown).after(Done::Other(json)));
                 }
                 let is_idle = result.recovery_points.is_empty() && event.only_prune != Some(true);
-                let is_trouble = is_idle || members(result, Action::Failed) > 0;
-                (screen(result, is_idle, for_real, session.options.verbose), is_trouble)
+                let is_trouble = is_idle || members(result, Action::Failed) > 0 || misses_cluster(result);
+                (screen(result, is_idle, for_real, session), is_trouble)
             }
         };
         Ok(Shown::Result { screen, json, is_trouble: is_trouble && exit_code })
@@ -110,7 +111,12 @@ fn members(result: &BackupResult, action: Action) -> usize {
     result.recovery_points.iter().flat_map(|point| &point.members).filter(|member| member.action == action).count()
 }
 
-fn screen(result: &BackupResult, is_idle: bool, for_real: Line, in_full: bool) -> Screen {
+/// Whether a cluster of the setting `CLUSTERS` has no volumes.
+fn misses_cluster(result: &BackupResult) -> bool {
+    result.warnings.iter().any(|warning| warning.kind == WarningType::NotFound)
+}
+
+fn screen(result: &BackupResult, is_idle: bool, for_real: Line, session: &Session) -> Screen {
     let (is_dry, now) = (result.outcome == Outcome::Planned, time::now());
     let snapshots = |number| count(number, "snapshot");
     let (failed, deleted) = (members(result, Action::Failed), snapshots(result.pruned.len()));
@@ -118,6 +124,9 @@ fn screen(result: &BackupResult, is_idle: bool, for_real: Line, in_full: bool) -
         _ if is_idle => Screen::new(Tone::Bad, "There is nothing to back up. Check --region and --profile"),
         _ if failed > 0 => {
             Screen::new(Tone::Bad, format!("A backup would fail for {}. Nothing was changed", count(failed, "member")))
+        }
+        (true, _) if misses_cluster(result) => {
+            Screen::new(Tone::Bad, "A backup would miss a cluster. Nothing was changed")
         }
         (true, is_kept) => {
             let (taken, deleted) =
@@ -141,7 +150,7 @@ fn screen(result: &BackupResult, is_idle: bool, for_real: Line, in_full: bool) -
     pruned.dedup();
     let title = if is_dry { "It would delete:" } else { "Deleted:" };
     screen.table(Some(title.to_owned()), ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE", "WHY"], pruned);
-    let kept = result.kept_points.iter().flatten().filter(|_| in_full).map(|one| {
+    let kept = result.kept_points.iter().flatten().filter(|_| session.options.verbose).map(|one| {
         let reasons: Vec<&str> = one.reasons.iter().map(|reason| reason.name()).collect();
         let time = one.recovery_point;
         [one.cluster.clone(), one.etcd_cluster.clone(), time.to_string(), age(time, now), reasons.join(", ")]
@@ -152,6 +161,10 @@ fn screen(result: &BackupResult, is_idle: bool, for_real: Line, in_full: bool) -
     match (is_idle, failed, is_dry) {
         (true, ..) => {}
         (_, 1.., _) => screen.command("To see what to do", status),
+        (_, 0, true) if for_real.stack == Stack::Always && !session.options.invoke => {
+            let purpose = "Only a deployed stack deletes snapshots, by its own settings. To see what it would delete";
+            screen.command(purpose, for_real.switch("dry_run"));
+        }
         (_, 0, true) => screen.command("To do it", for_real),
         (_, 0, false) => {
             screen.command("EBS copies the snapshots in the background. To see when they are complete", status);

@@ -35,7 +35,7 @@ Examples:
   etcd-backup export --at '2h ago'      # Copies a recovery point there
   etcd-backup export --mode restore --backup NAME --save plan.json")]
 pub(crate) struct Export {
-    /// What to do [default: list, or export with any other flag]
+    /// What to do [default: export if you name a cluster, a point or a snapshot; otherwise list]
     #[arg(long, value_name = "WHAT", ignore_case = true, value_parser = modes())]
     mode: Option<Mode>,
     #[command(flatten)]
@@ -103,6 +103,7 @@ impl Command for Export {
             plan: self.plan,
         };
         let mut event = event.or(typed(saved, Event::FIELDS)?);
+        event.mode = event.mode.or(event.limit.and(Some(Mode::List)));
         let save = session.options.save.clone();
         session.related.asked = Line::of(event.clone()).saving(save.as_deref());
         let needs_none = event == Event::default() || event.mode == Some(Mode::List) || event.snapshot.is_some();

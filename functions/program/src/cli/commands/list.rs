@@ -61,26 +61,27 @@ impl Command for List {
         let names_cluster = event.cluster.is_some();
         let Answered { answer, json } = session.list(event).await?;
         // A function only warns of a name that it does not find, but a script must not go on after a mistyped one.
-        if let ([], [only], true) = (&answer.recovery_points[..], &answer.warnings[..], names_cluster)
-            && only.kind == WarningType::NotFound
-        {
-            return Err(
-                Stopped::from(Refusal::new(RefusalKind::NoSuchRecoveryPoint, &only.message)).after(Done::Other(json))
-            );
+        let is_trouble = names_cluster
+            && answer.recovery_points.is_empty()
+            && matches!(&answer.warnings[..], [only] if only.kind == WarningType::NotFound);
+        if is_trouble && answer.etcd_clusters.is_empty() {
+            let unknown = Refusal::new(RefusalKind::NoSuchRecoveryPoint, &answer.warnings[0].message);
+            return Err(Stopped::from(unknown).after(Done::Other(json)));
         }
-        Ok(Shown::Result { screen: screen(&answer, &session.related.asked), json, is_trouble: false })
+        Ok(Shown::Result { screen: screen(&answer, &session.related.asked), json, is_trouble })
     }
 }
 
 fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResult, asked: &Line) -> Screen {
     let now = recovery_points.first().map_or_else(time::now, now_of);
-    let mut screen = status::verdict(etcd_clusters, now).unwrap_or_else(|| match recovery_points.len() {
-        0 => Screen::new(Tone::Bad, status::NOTHING_HERE),
-        points => Screen::new(
-            Tone::Attention,
-            format!("{} found. The volumes were not checked", count(points, "recovery point")),
-        ),
-    });
+    let Some(mut screen) = status::verdict(etcd_clusters, warnings, now).or_else(|| {
+        let found = format!("{} found. The volumes were not checked", count(recovery_points.len(), "recovery point"));
+        (!recovery_points.is_empty()).then(|| Screen::new(Tone::Attention, found))
+    }) else {
+        let mut screen = status::nothing(warnings);
+        screen.warn(warnings.iter().filter(|warning| warning.kind != WarningType::NotFound));
+        return screen;
+    };
     let mut all = None;
     for points in recovery_points.chunk_by(|a, b| (&a.cluster, &a.etcd_cluster) == (&b.cluster, &b.etcd_cluster)) {
         let ListedPoint { cluster, etcd_cluster, .. } = &points[0];

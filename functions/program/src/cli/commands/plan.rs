@@ -166,6 +166,7 @@ impl Command for Plan {
     }
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        session.must_judge = self.exit_code;
         let NewVolumes { volume_type, size, iops, throughput, kms_key, initialization_rate } = self.volumes;
         let event = Event {
             mode: Some(Mode::Plan),

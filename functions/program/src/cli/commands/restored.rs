@@ -159,6 +159,9 @@ fn applied(result: &RestoreResult, in_full: bool) -> Screen {
     let mut screen = Screen::new(tone, verdict);
     members(&mut screen, result);
     screen.warn(&result.warnings);
+    if result.stage == Some(1) && result.members.iter().any(|member| member.old_volume.is_none()) {
+        screen.say("If another etcd cluster is lost too, restore it before you take the steps below");
+    }
     if result.undo.is_some() && !in_full {
         screen.say(text!["Only if you change your mind: with the control-plane nodes stopped, ", Remedy::Undo]);
     }

@@ -53,11 +53,14 @@ impl Command for Status {
     }
 
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+        session.must_judge = true;
         let (cluster, etcd_cluster) = (text(self.only.cluster), text(self.only.etcd_cluster));
         let event = Event { cluster, etcd_cluster, ..Event::default() };
         session.related.asked = Line::new("status").with(&fields(&event));
         let Answered { answer, json } = ask(session, event).await?;
-        let is_trouble = answer.etcd_clusters.first().is_none_or(|first| first.need.is_any());
+        let is_trouble =
+            answer.etcd_clusters.first().is_none_or(|first| first.need.is_any() || first.need == Need::Deleted)
+                || not_found(&answer.warnings).is_some();
         Ok(Shown::Result { screen: screen(&answer, session), json, is_trouble })
     }
 }
@@ -82,13 +85,7 @@ async fn ask(session: &Session, event: Event) -> Result<Answered<status::Status>
 
 fn screen(status::Status { at, etcd_clusters, warnings }: &status::Status, session: &Session) -> Screen {
     let (asked, in_full) = (&session.related.asked, session.options.verbose);
-    let Some(mut screen) = verdict(etcd_clusters, *at) else {
-        let unknown = warnings.iter().find(|warning| warning.kind == WarningType::NotFound);
-        return Screen::new(
-            Tone::Bad,
-            unknown.map_or_else(|| NOTHING_HERE.into(), |one| text!["Not found: ", &one.message]),
-        );
-    };
+    let Some(mut screen) = verdict(etcd_clusters, warnings, *at) else { return nothing(warnings) };
     let row = |one: &EtcdClusterStatus| {
         let age = |time: Option<Timestamp>| time.map_or("none".to_owned(), |time| age(time, *at));
         let is_told = matches!(one.need, Need::Restore | Need::Rejoin | Need::Nothing);
@@ -123,12 +120,20 @@ fn is_told_by(one: &EtcdClusterStatus, warning: &Warning) -> bool {
         )
 }
 
-/// The verdict if there is no etcd cluster.
-pub(super) const NOTHING_HERE: &str = "Nothing is backed up: this account and region has no etcd volumes and no recovery points. Check --region and \
-     --profile";
+/// The warning about a cluster that somebody has named, and that has neither volumes nor recovery points.
+fn not_found(warnings: &[Warning]) -> Option<&Warning> {
+    warnings.iter().find(|warning| warning.kind == WarningType::NotFound)
+}
+
+/// The screen if there is no etcd cluster.
+pub(super) fn nothing(warnings: &[Warning]) -> Screen {
+    let at_all = "Nothing is backed up: this account and region has no etcd volumes and no recovery points. Check \
+                  --region and --profile";
+    Screen::new(Tone::Bad, not_found(warnings).map_or_else(|| at_all.into(), |one| text!["Not found: ", &one.message]))
+}
 
 /// A screen that begins with what is most urgent. `None` if there is no etcd cluster.
-pub(super) fn verdict(all: &[EtcdClusterStatus], now: Timestamp) -> Option<Screen> {
+pub(super) fn verdict(all: &[EtcdClusterStatus], warnings: &[Warning], now: Timestamp) -> Option<Screen> {
     let EtcdClusterStatus { cluster, etcd_cluster, need, newest, .. } = all.first()?;
     let clusters = |counts: fn(Need) -> bool| {
         all.iter().filter(|one| counts(one.need)).map(|one| one.cluster.as_str()).collect::<BTreeSet<_>>()
@@ -147,6 +152,7 @@ pub(super) fn verdict(all: &[EtcdClusterStatus], now: Timestamp) -> Option<Scree
         (Need::Migrate, _) => format!("{cluster} has recovery points of version 0.1, which do not count."),
         (Need::Compare, _) => format!("{cluster} has other data in etcd than before."),
         (Need::Recount, _) => format!("{cluster} has lost etcd, and none of its snapshots counts."),
+        (Need::Nothing | Need::Deleted, _) if not_found(warnings).is_some() => return Some(nothing(warnings)),
         (Need::Nothing | Need::Deleted, _) => {
             let gone = clusters(|need| need == Need::Deleted);
             let sentence = |names: Vec<&&str>, one: &str, several: &str| match names[..] {

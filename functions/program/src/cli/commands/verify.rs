@@ -65,6 +65,7 @@ impl Command for Verify {
     }
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        session.must_judge = self.exit_code;
         let event = Event {
             snapshot: text(self.snapshot),
             cluster: text(self.which.cluster),

@@ -44,6 +44,7 @@ impl Command for Objects {
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         let wanted = self.wanted();
         let Wanted { files, at, to_at, exit_code, .. } = &wanted;
+        session.must_judge = *exit_code;
         let mut event = wanted.event.clone().or(typed(saved, Event::FIELDS)?);
         let line = |event: &Event| {
             let [db, to_db] = files.each_ref().map(|file| file.as_deref().map(Path::display));
