@@ -148,6 +148,7 @@ impl Transcript {
             (r"02:30:[1-5]\d(\.\d+)?", "02:30:xx"),
             (r"\b[1-9]\d{11}\b", "123456789012"),
             (r"(Z-)[0-9a-z]*[a-z][0-9a-z]{5,}", "${1}xxxxxx"),
+            (r"(etcd-volume-backup-\S+?Z-)\d{6}", "${1}xxxxxx"),
             (r#"("plan":")[^"]+"#, "${1}xxxxxx"),
             (r"/\S*/(before\.db)", "$1"),
         ]

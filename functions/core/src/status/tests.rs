@@ -53,6 +53,15 @@ fn what_is_to_be_done_follows_from_what_is_left() {
     }
 }
 
+#[test]
+fn nobody_is_told_to_take_a_point_while_ebs_copies_one() {
+    let pending = point(SLOT, &[SnapshotState::Pending; 3]).observed();
+    for (now, step) in [("2026-11-23T02:30:00Z", "Wait: "), ("2026-11-23T03:30:00Z", "To take a recovery point")] {
+        let status = look(volumes(&MEMBERS), pending.clone(), now).status(now.parse().expect("a time"));
+        assert!(status.etcd_clusters[0].next_steps[0].what.starts_with(step), "{status:?}");
+    }
+}
+
 /// kops makes a blank volume for a member that has none. The member is as lost as before.
 #[test]
 fn a_volume_that_is_blank_or_being_deleted_has_no_data() {
