@@ -57,7 +57,7 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
                             continue;
                         }
                         Err(refused) => {
-                            assert!(refused.error_message.contains("To undo it, send: "), "{what}: {refused}");
+                            assert!(refused.error_message.contains("To undo it, send this"), "{what}: {refused}");
                             undo = Some(event_in(&refused.error_message));
                         }
                     }
