@@ -1,5 +1,5 @@
 //! Limits for hostile volumes. Memory: the highest use of a process that has examined nothing else. Time: the longest
-//! time without a check whether to continue, because an examination could exceed a deadline by that much.
+//! processor time without a check whether to continue, because an examination could exceed a deadline by that much.
 #![cfg(target_os = "linux")]
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
