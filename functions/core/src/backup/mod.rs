@@ -19,7 +19,7 @@ mod snapshot_tags;
 pub mod migration;
 
 // EC2's limits.
-mod bucket;
+mod token_bucket;
 
 // The answer and the metrics, from the plan and its outcome.
 mod metrics;
@@ -31,7 +31,6 @@ pub(crate) mod tests;
 
 pub use crate::contract::backup::{Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport};
 
-pub use bucket::{Bucket, CallRate, PendingLimit};
 pub use metrics::EtcdClusterMetrics;
 pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
 pub use plan::{BackupPlan, EtcdClusterPlan, MemberPlan, NewSnapshot, Observed, Step, Taken};
@@ -41,3 +40,4 @@ pub use problem::MemberProblem;
 pub use prune::{Deletion, PlannedPoint, PrunePlan, PruneReason};
 pub use report::{Report, cause, report, report_unobserved};
 pub use request::{Request, Settings, Trigger};
+pub use token_bucket::{Bucket, CallRate, PendingLimit};

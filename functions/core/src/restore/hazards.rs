@@ -4,17 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::earlier::under_way;
 use super::kops::claimants;
 use super::membership::{listed, live};
 use super::plan::{EmptiedPlan, MemberPlan, MemberState};
 use super::request::{Allow, RestoreRequest};
 use super::source::{Sources, join};
+use super::under_way::under_way;
 use crate::contract::advice::{Remedy, Text, about, field, valued};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
-use crate::ec2::tags;
 use crate::ec2::volume::Volume;
 use crate::point::lost::{Lost, has_data, is_blank};
 use crate::text;
@@ -201,9 +200,7 @@ fn gone_on(request: &RestoreRequest, volumes: &[Volume]) -> Vec<Refusal> {
     if request.allows(Allow::Attached) {
         return Vec::new();
     }
-    let of_this = |volume: &&Volume| {
-        volume.tags.contains_key(tags::REPLACED_BY) && tags::is(&volume.tags, tags::RESTORE, request.id.as_str())
-    };
+    let of_this = |volume: &&Volume| volume.role().replaced_in(request.id.as_str()).is_some();
     let attached = volumes.iter().filter(of_this).filter(|volume| volume.is_attached());
     let refusal = |volume: &Volume| {
         let message = text![

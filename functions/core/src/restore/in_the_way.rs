@@ -1,10 +1,10 @@
 //! Reasons against a member's restore: restores that are over or under way, and volumes that must not be retired.
 
-use super::earlier::under_way;
 use super::parking::{self, placeholder};
 use super::plan::{MemberPlan, MemberState};
 use super::planner::Planner;
 use super::request::Allow;
+use super::under_way::under_way;
 use crate::contract::advice::{Remedy, about, field, switch};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::ec2::ids::{Lineage, VolumeId};

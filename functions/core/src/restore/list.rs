@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::earlier::under_way;
+use super::under_way::under_way;
 use crate::contract::point::SetReport;
 use crate::contract::restore::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 use crate::contract::warning::Warning;

@@ -3,17 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::earlier::under_way;
 use super::kops::members;
 use super::parking::originals;
 use super::request::RestoreId;
 use super::source::{Sources, join};
+use super::under_way::under_way;
 use crate::contract::advice::{Shell, Step, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::ec2::printable;
-use crate::ec2::tags::{self, Membership, Tags};
+use crate::ec2::tags::{Membership, Tags};
 use crate::ec2::volume::Volume;
 use crate::text;
 
@@ -38,9 +38,7 @@ pub(super) fn is_among(members: &BTreeSet<Member>, name: &str) -> bool {
 
 /// The volumes that this restore has retired, each with the tags that it had.
 fn retired_by<'v>(volumes: &'v [Volume], id: &'v RestoreId) -> impl Iterator<Item = (&'v Volume, Tags)> {
-    let is_old = |volume: &&Volume| {
-        volume.tags.contains_key(tags::REPLACED_BY) && tags::is(&volume.tags, tags::RESTORE, id.as_str())
-    };
+    let is_old = |volume: &&Volume| volume.role().replaced_in(id.as_str()).is_some();
     volumes.iter().filter(is_old).filter_map(|volume| Some((volume, originals(&volume.tags)?)))
 }
 

@@ -7,21 +7,25 @@ mod request;
 
 // The recovery point and the snapshots that it is about.
 mod point;
+mod snapshots;
 mod source;
-mod subject;
 
 // What EC2 lists, what kops' programs make of it, and what earlier restores have done.
-mod earlier;
+mod finished;
 mod kops;
 mod observed;
 mod parking;
+mod restored_volumes;
+mod role;
+mod under_way;
 
 // The plan, the reasons against it, and what the operator should know.
+mod as_shown;
 mod hazards;
 mod in_the_way;
 mod membership;
 mod new_volume;
-mod pins;
+mod paths;
 mod plan;
 mod planner;
 mod progress;
@@ -29,7 +33,9 @@ mod stages;
 mod warnings;
 
 // Between the steps: may the next one be taken, and which tags does it change?
-mod check;
+mod clearance;
+mod cut_over;
+mod done;
 
 // The undo.
 mod undo;
@@ -53,21 +59,23 @@ pub use crate::contract::restore::{
 };
 
 pub use accept::accepts;
-pub use check::{ApplyPhase, Clearance, Done, NewVolumes};
-pub use earlier::{Finished, NextEvents, UnderWay, finished, under_way};
+pub use clearance::{ApplyPhase, Clearance};
+pub use done::Done;
+pub use finished::{Finished, finished};
 pub use kops::{Expected, Generation, acceptance};
 pub use list::list;
 pub use new_volume::NewVolume;
 pub use observed::{DefaultEncryption, Master, Observed, OldEncryption};
 pub use parking::TagChange;
-pub use plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
+pub use plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes, RestorePlan};
 pub use planner::plan;
 pub use report::{report_applied, report_interrupted, report_plan, report_undo};
 pub use request::{
     Allow, Apply, Described, ForeignSnapshots, InvalidRestoreId, NamedSet, Overrides, Pins, Request, RestoreId,
     RestoreRequest, Settings, UndoRequest, WhichPoint, WhichSnapshots,
 };
+pub use snapshots::subject;
 pub(crate) use source::ways_out;
-pub use subject::subject;
+pub use under_way::{NextEvents, UnderWay, under_way};
 pub use undo::plan_undo;
 pub use undo_plan::{UndoMember, UndoPlan};

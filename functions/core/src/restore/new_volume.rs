@@ -165,7 +165,7 @@ pub(super) fn private_tags(id: &RestoreId, lineage: &Lineage, mark: Option<Mark>
 /// The keys of those tags.
 pub(super) const PRIVATE: [&str; 4] = [tags::RESTORE, tags::LINEAGE, tags::STAGE, tags::RESTORED_VOLUMES];
 
-pub(super) fn lineage_value(lineage: &Lineage) -> String {
+fn lineage_value(lineage: &Lineage) -> String {
     format!("{}/{}", lineage.etcd_cluster.name, lineage.member)
 }
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::check::NewVolumes;
 use super::masters::Masters;
 use super::membership::Changed;
 use super::observed::Observed;
+use super::plan::NewVolumes;
 use super::plan::{EmptiedPlan, MemberPlan, RestorePlan};
 use super::request::RestoreRequest;
 use super::source::{RollBack, Sources, join, verify_event};

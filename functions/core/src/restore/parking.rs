@@ -7,6 +7,7 @@
 use jiff::Timestamp;
 
 use super::request::RestoreId;
+use super::role::Role;
 use crate::contract::advice::Text;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::ec2::ids::VolumeId;
@@ -110,7 +111,7 @@ fn retired(
     let interrupted = is_retired_for(tags, restore, replaced_by);
     // If another restore retired the volume, and its undo was interrupted, the volume has only some of its tags. The
     // others stay parked.
-    let before = match originals(tags).filter(|_| is_retired(tags)) {
+    let before = match originals(tags).filter(|_| Role::of(tags).is_retired()) {
         None if interrupted => return Err(TagsError::Unreadable),
         before => before.unwrap_or_default(),
     };
@@ -138,15 +139,16 @@ fn retired(
 
 /// Whether these are the tags of a volume that this restore has retired, or has begun to retire.
 pub(super) fn is_retired_for(tags: &Tags, restore: Option<&RestoreId>, replaced_by: Option<&VolumeId>) -> bool {
-    let is = |key: &str, value: Option<&str>| tags.get(key).map(String::as_str) == value;
-    is_retired(tags)
-        && is(tags::REPLACED_BY, replaced_by.map(VolumeId::as_str))
-        && restore.is_none_or(|id| is(tags::RESTORE, Some(id.as_str())))
-}
-
-/// Whether these are the tags of a volume that has been retired, or whose retirement has begun.
-pub(super) fn is_retired(tags: &Tags) -> bool {
-    tags.contains_key(tags::RETIRED_AT)
+    match Role::of(tags) {
+        Role::Replaced(replaced) => {
+            replaced_by.is_some_and(|new| new.as_str() == replaced.by)
+                && restore.is_none_or(|id| replaced.restore == Some(id.as_str()))
+        }
+        Role::Withdrawn(made) => {
+            replaced_by.is_none() && restore.is_none_or(|id| made.is_some_and(|made| made.restore == id.as_str()))
+        }
+        Role::Live | Role::New(_) => false,
+    }
 }
 
 /// The tags by which kops' programs find a volume.

@@ -18,6 +18,9 @@ use crate::ec2::tags::{self, Tags};
 use crate::point::lost::Lost;
 use crate::raft::set::Set;
 
+/// The new volumes, by member.
+pub type NewVolumes = BTreeMap<Member, VolumeId>;
+
 /// Everything that a restore does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestorePlan {

@@ -1,33 +1,28 @@
 //! Makes the plan from what was observed, the request and `now`, with all reasons against it.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
-use super::accept::PLAN_FIRST;
-use super::earlier::{undo_event, volumes_of_restore};
+use super::as_shown::{changed, pins, retired};
 use super::events::{apply_event, pin, then_event};
 use super::kops::{Generation, claimants, claims};
-use super::membership::{self, Changed};
+use super::membership;
 use super::new_volume::{self, NewVolume, full_tags};
 use super::observed::{self, Observed};
 use super::parking::{self, discovery, is_retired_for, originals, placeholder};
-use super::pins::{changed, pins, retired};
+use super::paths::{Path, half_done, unpinned};
 use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
 use super::progress::{Progress, progress, rivals};
 use super::request::{Allow, Apply, RestoreRequest, Settings, WhichSnapshots};
+use super::snapshots::sources;
 use super::source::{Source, Sources};
 use super::stages::{self, Mark, Stages};
-use super::subject::sources;
-use super::warnings::{self, forecast, left_out, not_found};
+use super::warnings::{forecast, not_found};
 use super::{hazards, next_steps};
-use crate::contract::advice::{Remedy, about};
+use crate::contract::advice::Remedy;
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::Warning;
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
+use crate::ec2::ids::{Lineage, Member, VolumeId};
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::text;
-
-/// How long a plan can be applied. An event that stayed in a console must not retire live volumes months later.
-const PLAN_HOLDS: SignedDuration = SignedDuration::from_hours(24);
 
 /// Decides a restore. The error is a refusal that leaves nothing to plan: the request is invalid, the recovery point
 /// does not exist, or the snapshot does not say what it belongs to.
@@ -55,42 +50,21 @@ pub fn plan(
         refusals.extend(in_the_way);
         members.push(member);
     }
-    let is_later = request.is_later_stage();
-    if let Some(refusal) = Planner::gone(&members).filter(|_| request.apply.is_some() && !is_later) {
-        return Err(refusal);
-    }
-    let is_new = members.iter().any(|member| member.state == MemberState::New);
-    if let Some(unpinned) = unpinned.filter(|_| is_new) {
-        return Err(half_done(unpinned, &observed.volumes, request, &sources.etcd_cluster));
-    }
-    if is_new && !is_later && now.duration_since(request.id.planned()) > PLAN_HOLDS {
-        return Err(Refusal::invalid(about(
-            "id",
-            text![format!("the plan {} is more than a day old; ", request.id), Remedy::plan_again(),],
-        )));
-    }
+    let path = Path::of(request, &members);
+    planner.must_go_on(path, &members, unpinned)?;
     if let Some(error) = refusals.iter().find(|refusal| refusal.kind == RefusalKind::NotOurs) {
         return Err(error.clone());
     }
     let (emptied, in_the_way) = planner.emptied(&members);
     refusals.extend(in_the_way);
-    let mut warnings = observed.warnings.clone();
-    let is_planned = |name: &Member| members.iter().any(|member| member.lineage.member == *name);
-    let lacks_a_snapshot = is_later && !stages.0.iter().flatten().all(is_planned);
-    // What an earlier try has already taken from the snapshots is not checked again.
-    if (is_new && !is_later) || lacks_a_snapshot || members.is_empty() {
-        refusals.extend(sources.refusals.iter().cloned());
-        refusals.extend(of_stages.into_iter().filter(|_| !is_later));
-    }
-    refusals.extend(hazards::not_yet(request, &members, &observed.volumes, now));
-    warnings.extend(sources.warnings.iter().cloned().chain(larger).chain(of_order));
-    if !is_later {
-        warnings.extend(members.iter().filter_map(left_out));
-    }
-    if request.cut_over && !is_later {
-        refusals.extend(planner.against_cut_over());
-        warnings.extend(planner.about_cut_over(&members, &emptied));
-    }
+    let mut warnings = [observed.warnings.clone(), sources.warnings.clone(), Vec::from_iter(larger), of_order].concat();
+    let (against, about) = match path {
+        Path::First => planner.first(&members, &emptied, of_stages),
+        Path::Resumed => planner.resumed(&members, &emptied),
+        Path::SecondStage => (planner.second_stage(&members), Vec::new()),
+    };
+    refusals.extend(against);
+    warnings.extend(about);
     let forecast = forecast(&observed.volumes, if request.cut_over { &members } else { &[] }, &emptied, now);
     warnings.extend(not_found(&sources.etcd_cluster, &forecast).filter(|_| request.cut_over));
     let (steps_before, steps_after) =
@@ -151,45 +125,6 @@ fn hold_to_what_was_shown(
     }));
 }
 
-/// Version 0.1 did not show what an apply would do. Such an apply may only continue a restore that has all its volumes:
-/// it gets this refusal if a volume would have to be made. If its restore never began, that is an error.
-fn unpinned(request: &RestoreRequest, volumes: &[Volume]) -> Result<Option<Refusal>, Refusal> {
-    if request.apply.as_ref().is_none_or(|apply| !apply.pins.are_missing) {
-        return Ok(None);
-    }
-    let refusal = Refusal::invalid(about("snapshots", format!("is missing; {PLAN_FIRST}")));
-    match &request.which {
-        WhichSnapshots::Point { etcd_cluster, .. }
-            if volumes_of_restore(volumes, etcd_cluster, request.id.as_str()).is_empty() =>
-        {
-            Err(refusal)
-        }
-        _ => Ok(Some(refusal)),
-    }
-}
-
-/// A recovery point may have been pruned after its restore began. Then only the volumes matter.
-fn half_done(refusal: Refusal, volumes: &[Volume], request: &RestoreRequest, etcd_cluster: &EtcdClusterId) -> Refusal {
-    let made = volumes_of_restore(volumes, etcd_cluster, request.id.as_str());
-    if made.is_empty() {
-        return refusal;
-    }
-    // Others can write marks too. So an apply only believes the volumes that its plan showed.
-    let is_shown = |volume: &&Volume| request.apply.as_ref().is_none_or(|apply| apply.pins.retire.contains(&volume.id));
-    let shown: Vec<Volume> = volumes.iter().filter(is_shown).cloned().collect();
-    let mut undo = undo_event(etcd_cluster, &made, &shown);
-    if request.apply.as_ref().is_some_and(|apply| apply.pins.are_missing) {
-        // Version 0.1 did not show them. An undo without them finds those that EC2 confirms.
-        undo.old_volumes = None;
-    }
-    let message = text![
-        refusal.message,
-        format!(". But the restore {} has already begun. To undo it, ", request.id),
-        Remedy::send(undo),
-    ];
-    Refusal::new(refusal.kind, message)
-}
-
 pub(super) struct Planner<'a> {
     pub(super) observed: &'a Observed,
     pub(super) request: &'a RestoreRequest,
@@ -203,26 +138,6 @@ pub(super) struct Planner<'a> {
 impl<'a> Planner<'a> {
     pub(super) fn volumes(&self) -> &'a [Volume] {
         &self.observed.volumes
-    }
-
-    /// Why the restored members must not meet the volumes that stay.
-    fn against_cut_over(&self) -> impl Iterator<Item = Refusal> + use<> {
-        let rollback = hazards::rollback(self.volumes(), self.request, self.sources);
-        rollback.into_iter().chain(membership::left_live(self.volumes(), self.sources))
-    }
-
-    /// What the operator should know before the members get the new volumes.
-    fn about_cut_over(&self, members: &[MemberPlan], emptied: &[EmptiedPlan]) -> Vec<Warning> {
-        let (volumes, request, sources) = (self.volumes(), self.request, self.sources);
-        [
-            Vec::from_iter(Changed::of(volumes, &request.id, sources).map(|changed| changed.warning())),
-            warnings::of_encryption(members, sources, request),
-            hazards::warnings(volumes, request, sources),
-            warnings::of_differences(request, sources),
-            warnings::since_the_backup(members, volumes, request),
-            hazards::attached(volumes, request, (members, emptied)),
-        ]
-        .concat()
     }
 
     fn member(&self, source: &Source<'_>) -> Result<(MemberPlan, Vec<Refusal>), Refusal> {

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use super::earlier::is_of_another;
 use super::kops::claims;
-use super::new_volume::{NewVolume, lineage_value};
-use super::parking::{is_retired, originals};
+use super::new_volume::NewVolume;
+use super::parking::originals;
 use super::request::RestoreId;
+use super::restored_volumes::is_of_another;
+use super::role::Made;
 use crate::ec2::ids::{Lineage, VolumeId};
 use crate::ec2::printable;
 use crate::ec2::tags::{self, Tags};
@@ -40,10 +41,9 @@ pub(super) fn progress<'a>(
     let is_as_planned = |volume: &Volume| {
         if with_settings { is_as_planned(volume, planned) } else { volume.snapshot.as_ref() == Some(&planned.snapshot) }
     };
-    let of_this = |volume: &&Volume| tags::is(&volume.tags, tags::RESTORE, id.as_str());
-    let new = |volume: &&Volume| is_new(volume, lineage) && !volume.tags.contains_key(tags::REPLACED_BY);
-    let marked = || volumes.iter().filter(|volume| of_this(volume) && new(volume));
-    let waiting = || marked().filter(|volume| !is_retired(&volume.tags));
+    let is_marked = |made: Made<'_>| made.restore == id.as_str() && made.is_for(lineage);
+    let marked = || volumes.iter().filter(|volume| volume.role().made().is_some_and(is_marked));
+    let waiting = || marked().filter(|volume| !volume.is_retired());
     let mut there = waiting().filter(|volume| !volume.is_leaving());
     let there = (there.next(), there.next());
     if let (Some(one), Some(other)) = there {
@@ -63,11 +63,11 @@ pub(super) fn progress<'a>(
     }
     // When a member gets its volume, the marks of this tool are removed from it. Then the old volume names it.
     let was_of = |volume: &Volume| originals(&volume.tags).is_some_and(|tags| claims(&tags, lineage));
-    let mut old = volumes.iter().filter(|volume| of_this(volume) && is_retired(&volume.tags) && was_of(volume));
-    let replaced_by = old.find_map(|volume| volume.tags.get(tags::REPLACED_BY));
+    let mut old = volumes.iter().filter(|volume| was_of(volume));
+    let replaced_by = old.find_map(|volume| Some(volume.role().replaced_in(id.as_str())?.by));
     if let Some(replaced_by) = replaced_by {
         return match volumes.iter().find(|volume| volume.id.as_str() == replaced_by) {
-            Some(volume) if claims(&volume.tags, lineage) && !is_retired(&volume.tags) => Progress::Live(volume),
+            Some(volume) if claims(&volume.tags, lineage) && !volume.is_retired() => Progress::Live(volume),
             Some(volume) => Progress::Over(format!("its volume {} was undone or its tags were changed", volume.id)),
             None => Progress::Over(format!(
                 "its volume {} is gone, or its tags were changed",
@@ -78,13 +78,12 @@ pub(super) fn progress<'a>(
     // Without an old volume, the new one's snapshot and age show it, because kops makes no volume from a snapshot. A
     // volume that the plan did not show is younger than the plan, even if EC2's clock says otherwise.
     let is_younger = |volume: &Volume| {
-        let may_be = volume.created >= id.earliest() && !is_retired(&volume.tags);
+        let may_be = volume.created >= id.earliest() && !volume.is_retired();
         volume.created >= id.planned() || (may_be && shown.is_some_and(|shown| !shown.contains(&volume.id)))
     };
-    let was_once = |volume: &Volume| claims(&volume.tags, lineage) || (is_retired(&volume.tags) && was_of(volume));
+    let was_once = |volume: &Volume| claims(&volume.tags, lineage) || (volume.is_retired() && was_of(volume));
     let made_since = volumes.iter().filter(|volume| {
-        let is_marked = volume.tags.contains_key(tags::LINEAGE);
-        !is_marked
+        volume.role().made().is_none()
             && is_as_planned(volume)
             && is_younger(volume)
             && !is_of_another(volumes, volume, id.as_str())
@@ -92,7 +91,7 @@ pub(super) fn progress<'a>(
     });
     // A later restore of the same snapshot that was undone leaves a volume that looks the same, but is younger.
     match made_since.min_by_key(|volume| volume.created) {
-        Some(volume) if is_retired(&volume.tags) => Progress::Over(format!("its volume {} was undone", volume.id)),
+        Some(volume) if volume.is_retired() => Progress::Over(format!("its volume {} was undone", volume.id)),
         Some(volume) => Progress::Live(volume),
         None => Progress::None,
     }
@@ -110,7 +109,7 @@ fn is_as_planned(volume: &Volume, planned: &NewVolume) -> bool {
         && settings.iops.is_none_or(|iops| volume.iops == Some(iops))
         && settings.throughput.is_none_or(|throughput| volume.throughput == Some(throughput))
         // Somebody may have written to a volume that was made for inspection. A retired volume has no cluster tag.
-        && (bears_cluster(&volume.tags) == bears_cluster(&planned.tags) || is_retired(&volume.tags))
+        && (bears_cluster(&volume.tags) == bears_cluster(&planned.tags) || volume.is_retired())
 }
 
 /// Why a volume failed, as far as that is known.
@@ -121,11 +120,6 @@ pub(super) fn failed(volume: &Volume) -> String {
     format!("its volume {} is `{}`{key}", volume.id, volume.state)
 }
 
-/// Whether the volume is marked as one that a restore makes, or has made, for the member.
-pub(super) fn is_new(volume: &Volume, lineage: &Lineage) -> bool {
-    tags::is(&volume.tags, tags::LINEAGE, &lineage_value(lineage))
-}
-
 /// The volumes that other restores than `id` are making for the member, each with its restore.
 pub(super) fn rivals<'a>(
     volumes: &'a [Volume],
@@ -133,9 +127,7 @@ pub(super) fn rivals<'a>(
     id: Option<&RestoreId>,
 ) -> impl Iterator<Item = (&'a str, &'a Volume)> {
     volumes.iter().filter_map(move |volume| {
-        let restore = volume.tags.get(tags::RESTORE).filter(|restore| id.is_none_or(|id| *restore != id.as_str()))?;
-        let cluster = tags::is(&volume.tags, tags::CLUSTER, lineage.etcd_cluster.cluster.as_str());
-        let under_way = !is_retired(&volume.tags) && !volume.is_leaving() && volume.state != VolumeState::Error;
-        (cluster && is_new(volume, lineage) && under_way).then_some((restore.as_str(), volume))
+        let (member, Made { restore, .. }) = volume.waits_for()?;
+        (member == *lineage && id.is_none_or(|id| restore != id.as_str())).then_some((restore, volume))
     })
 }

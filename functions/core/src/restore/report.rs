@@ -1,9 +1,10 @@
 //! Makes the answer from a plan and from what was done.
 
-use super::check::{Done, NewVolumes};
+use super::done::Done;
 use super::events::{names, undo_of};
 use super::kops::complaints;
 use super::parking::discovery;
+use super::plan::NewVolumes;
 use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
 use super::undo_plan::{UndoMember, UndoPlan};
 use crate::contract::advice::Steps;

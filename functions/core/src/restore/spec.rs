@@ -1,6 +1,6 @@
 //! What the cluster's spec and Terraform's state must learn about the new volumes.
 
-use super::check::NewVolumes;
+use super::plan::NewVolumes;
 use super::plan::{EmptiedPlan, MemberPlan};
 use super::source::{Sources, join};
 use super::undo_plan::UndoMember;

@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::earlier::{member_of, undo_event, volumes_of_restore};
 use super::kops::{claimants, claims, kops};
 use super::membership::{is_among, listed, live};
-use super::new_volume::lineage_value;
 use super::next_steps;
 use super::observed::Observed;
-use super::parking::{self, TagsError, fits, is_retired, originals};
+use super::parking::{self, TagsError, fits, originals};
 use super::request::UndoRequest;
+use super::restored_volumes::{member_of, undo_event, volumes_of_restore};
 use super::source::join;
 use super::undo_plan::{UndoMember, UndoPlan};
 use crate::contract::advice::{Remedy, about};
@@ -19,7 +18,6 @@ use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
 use crate::ec2::printable;
-use crate::ec2::slot::Slot;
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::Volume;
 use crate::text;
@@ -27,14 +25,14 @@ use crate::text;
 /// Decides an undo.
 pub fn plan_undo(observed: &Observed, request: &UndoRequest) -> Result<UndoPlan, Vec<Refusal>> {
     let mut warnings = observed.warnings.clone();
-    let marked = || observed.volumes.iter().filter(|volume| replaced_by(volume).is_some_and(|new| request.names(new)));
+    let marked = || observed.volumes.iter().filter(|volume| volume.replacement().is_some_and(|new| request.names(new)));
     let Some(named) = &request.old_volumes else {
         let proven = marked().map(|old| is_proven(observed, old).then(|| old.id.clone()));
         // Without any old volume, the member had none, or it is gone. Only the operator knows.
         let has_none = |(member, new): (&Member, &VolumeId)| {
             let lineage = Lineage { etcd_cluster: request.etcd_cluster.clone(), member: member.clone() };
             claimants(&observed.volumes, &lineage).any(|one| one.id == *new)
-                && !marked().any(|old| replaced_by(old).is_some_and(|by| by == new.as_str()))
+                && !marked().any(|old| old.is_replaced_by(new))
         };
         return match proven.collect::<Option<_>>().filter(|_| !request.volumes.iter().any(has_none)) {
             Some(old) => plan_undo(observed, &UndoRequest { old_volumes: Some(old), ..request.clone() }),
@@ -130,8 +128,8 @@ fn hazards(etcd_cluster: &EtcdClusterId, members: &[UndoMember]) -> Vec<Warning>
 /// All members of one restore are undone together: a member that went back in time must not meet one that did not.
 fn left_behind(volumes: &[Volume], request: &UndoRequest, members: &[UndoMember]) -> Option<Refusal> {
     let of_undone = |volume: &&Volume| members.iter().any(|member| member.is_old(&volume.id));
-    let restores: BTreeSet<&String> =
-        volumes.iter().filter(of_undone).filter_map(|volume| volume.tags.get(tags::RESTORE)).collect();
+    let restores: BTreeSet<&str> =
+        volumes.iter().filter(of_undone).filter_map(|volume| volume.role().replaced()?.restore).collect();
     let made: Vec<_> =
         restores.into_iter().map(|restore| volumes_of_restore(volumes, &request.etcd_cluster, restore)).collect();
     let is_named = |volume: &String| request.volumes.values().any(|named| named.as_str() == volume);
@@ -149,7 +147,7 @@ fn joined_since(volumes: &[Volume], etcd_cluster: &EtcdClusterId, members: &[Und
     let old = || volumes.iter().filter(|volume| members.iter().any(|member| member.is_old(&volume.id)));
     let known: BTreeSet<Member> =
         old().filter_map(|volume| listed(&originals(&volume.tags)?, etcd_cluster)).flatten().collect();
-    let retired = old().filter_map(|volume| Slot::parse(volume.tags.get(tags::RETIRED_AT)?)).min();
+    let retired = old().filter_map(|volume| volume.role().replaced()?.at).min();
     let has_joined = |(volume, name): &(&Volume, &str)| {
         let is_undone = members.iter().any(|member| member.new.as_ref() == Some(&volume.id));
         !is_undone
@@ -174,9 +172,7 @@ fn joined_since(volumes: &[Volume], etcd_cluster: &EtcdClusterId, members: &[Und
 
 /// Whether nothing is left of a restored volume: it has replaced no volume, and its member has no other one now.
 fn is_lost(volumes: &[Volume], lineage: &Lineage, new: &VolumeId) -> bool {
-    let is_left = |volume: &Volume| {
-        (volume.id == *new && !volume.is_leaving()) || replaced_by(volume).is_some_and(|by| by == new.as_str())
-    };
+    let is_left = |volume: &Volume| (volume.id == *new && !volume.is_leaving()) || volume.is_replaced_by(new);
     !volumes.iter().any(is_left) && claimants(volumes, lineage).next().is_none()
 }
 
@@ -188,9 +184,7 @@ fn undo_member(
 ) -> Result<(UndoMember, Vec<UndoMember>), Refusal> {
     let not_ours = |why: String| Err(Refusal::new(RefusalKind::NotOurs, about("volumes", format!("{new} {why}"))));
     let volume = volumes.iter().find(|volume| volume.id == *new && !volume.is_leaving());
-    let replaced = volumes
-        .iter()
-        .filter(|volume| old.contains(&volume.id) && replaced_by(volume).is_some_and(|by| by == new.as_str()));
+    let replaced = volumes.iter().filter(|volume| old.contains(&volume.id) && volume.is_replaced_by(new));
     let replaced: Vec<&Volume> = replaced.collect();
     if volume.is_none() && replaced.is_empty() {
         return not_ours(format!(
@@ -198,16 +192,16 @@ fn undo_member(
         ));
     }
     if let Some(volume) = volume {
-        let is_marked = tags::is(&volume.tags, tags::LINEAGE, &lineage_value(&lineage));
+        let is_marked = volume.role().made().is_some_and(|made| made.is_for(&lineage));
         let was = originals(&volume.tags).unwrap_or_default();
         let is_of =
             [&volume.tags, &was].iter().any(|tags| claims(tags, &lineage) || (is_marked && kops(tags, &lineage)));
-        if is_marked && !is_of && !is_retired(&volume.tags) && replaced.is_empty() {
+        if is_marked && !is_of && !volume.is_retired() && replaced.is_empty() {
             let message =
                 format!("{new} was made for inspection and belongs to no member: delete it by hand when you are done");
             return Err(Refusal::new(RefusalKind::NothingToUndo, message));
         }
-        if !is_of && is_retired(&volume.tags) && originals(&volume.tags).is_none() {
+        if !is_of && volume.is_retired() && originals(&volume.tags).is_none() {
             return not_ours(format!(
                 "is retired, and its tags `{}<n>` cannot be read: were they changed? Leave it retired, and check that the \
                  old volume has kops' tags",
@@ -226,7 +220,9 @@ fn undo_member(
     for old in replaced {
         match originals(&old.tags) {
             Some(was) if claims(&was, &lineage) => own.push(old),
-            Some(was) => match of_another_member(&was, &lineage).filter(|_| joins_empty(old)) {
+            Some(was) => match of_another_member(&was, &lineage)
+                .filter(|_| old.role().replaced().is_some_and(|old| old.joins_empty))
+            {
                 Some(other) => emptied.entry(other).or_default().push(old),
                 None => return not_ours(format!("replaced {}, which was not of {lineage}", old.id)),
             },
@@ -238,7 +234,7 @@ fn undo_member(
         lineage,
         new: Some(new.clone()),
         made_from: volume.and_then(|volume| Some((volume.snapshot.clone()?, volume.zone.clone()))),
-        retire: volume.is_some_and(|volume| !(is_retired(&volume.tags) && parking::discovery(&volume.tags).is_empty())),
+        retire: volume.is_some_and(|volume| !(volume.is_retired() && parking::discovery(&volume.tags).is_empty())),
         old: old(own),
     };
     let emptied = emptied.into_iter().map(|(lineage, volumes)| UndoMember {
@@ -249,10 +245,6 @@ fn undo_member(
         old: old(volumes),
     });
     Ok((member, emptied.collect()))
-}
-
-fn joins_empty(volume: &Volume) -> bool {
-    volume.tags.contains_key(tags::JOINS_EMPTY)
 }
 
 /// The other member of the same etcd cluster to which a volume with these tags belongs.
@@ -279,11 +271,6 @@ fn in_the_way(volumes: &[Volume], member: &UndoMember) -> Vec<Refusal> {
     refusals
 }
 
-/// The volume in whose favour this one was retired, according to its tag.
-pub(super) fn replaced_by(volume: &Volume) -> Option<&String> {
-    volume.tags.get(tags::REPLACED_BY).filter(|_| !volume.is_leaving())
-}
-
 /// Everybody who may tag volumes can write the marks of a retired volume. So only volumes that the apply's answer named
 /// get kops' tags back.
 pub(super) fn not_named(etcd_cluster: &EtcdClusterId, volume: &Volume) -> Warning {
@@ -299,7 +286,7 @@ pub(super) fn not_named(etcd_cluster: &EtcdClusterId, volume: &Volume) -> Warnin
 pub(super) fn left_without(volumes: &[Volume], member: &UndoMember) -> Option<Refusal> {
     let new = member.new.as_ref().filter(|_| member.old.is_empty())?;
     let was_of = |volume: &&Volume| originals(&volume.tags).is_some_and(|was| claims(&was, &member.lineage));
-    let mut unnamed = volumes.iter().filter(|volume| replaced_by(volume).is_some_and(|by| by == new.as_str()));
+    let mut unnamed = volumes.iter().filter(|volume| volume.is_replaced_by(new));
     let unnamed = unnamed.find(was_of)?;
     Some(Refusal::invalid(about(
         "old_volumes",
@@ -341,7 +328,7 @@ pub(super) fn old_one_gone(volumes: &[Volume], request: &UndoRequest, members: &
 /// Whether EC2 too shows that a volume was retired in favour of the one that its marks name: that one was made from a
 /// snapshot of it. So an `undo` of version 0.1, which names no old volumes, still works.
 pub(super) fn is_proven(observed: &Observed, old: &Volume) -> bool {
-    let made = observed.volumes.iter().find(|new| replaced_by(old).is_some_and(|by| by == new.id.as_str()));
+    let made = observed.volumes.iter().find(|new| old.is_replaced_by(&new.id));
     let of = made.and_then(|new| observed.snapshots.iter().find(|one| Some(&one.id) == new.snapshot.as_ref()));
     of.is_some_and(|snapshot| snapshot.is_of_account && snapshot.volume == old.id)
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::kops::{Expected, claimants, claims};
-use super::parking::{self, TagChange, is_retired, originals};
+use super::parking::{self, TagChange, originals};
 use super::progress::rivals;
 use super::source::join;
 use crate::contract::advice::{Remedy, Steps, Text};
@@ -135,7 +135,7 @@ impl UndoPlan {
     #[must_use]
     pub fn would_give_back(&self, volumes: &[Volume]) -> Option<TagChange> {
         let is_old = |volume: &&Volume| self.members.iter().any(|member| member.is_old(&volume.id));
-        volumes.iter().filter(is_old).filter(|volume| is_retired(&volume.tags)).find_map(parking::give_back)
+        volumes.iter().filter(is_old).filter(|volume| volume.is_retired()).find_map(parking::give_back)
     }
 
     /// The tag changes that give the old volumes their tags back, each with its member. An error if another volume
@@ -150,7 +150,7 @@ impl UndoPlan {
             if let Some(rival) = member.rival(volumes) {
                 return Err(rival.message);
             }
-            for volume in volumes.iter().filter(|volume| member.is_old(&volume.id) && is_retired(&volume.tags)) {
+            for volume in volumes.iter().filter(|volume| member.is_old(&volume.id) && volume.is_retired()) {
                 let give_back = parking::give_back(volume);
                 let give_back =
                     give_back.ok_or_else(|| format!("the old tags that were saved on {} cannot be read", volume.id))?;

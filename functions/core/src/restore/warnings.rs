@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::check::NewVolumes;
 use super::kops::{acceptance, complaints};
 use super::observed::comparable;
 use super::parking::{self, TagChange, placeholder};
+use super::plan::NewVolumes;
 use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
 use super::request::{Overrides, RestoreRequest};
 use super::source::{Source, Sources, join};

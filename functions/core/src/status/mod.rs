@@ -25,7 +25,6 @@ use crate::backup::{
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::scope::Scope;
 use crate::ec2::slot::Slot;
-use crate::ec2::tags;
 use crate::ec2::volume::Volume;
 use crate::point::lost::Lost;
 use crate::point::retention::KeepReason;
@@ -223,7 +222,7 @@ fn doubtful_of(doubtful: &[Doubtful], etcd_cluster: &EtcdClusterId) -> Vec<Doubt
 /// volumes it really had, because EC2 records them.
 fn believed(volumes: &[Volume], ours: &[OurSnapshot]) -> Vec<Volume> {
     let known: BTreeSet<&VolumeId> = ours.iter().map(|snapshot| &snapshot.volume.id).collect();
-    let is_believed = |volume: &&Volume| !volume.tags.contains_key(tags::REPLACED_BY) || known.contains(&volume.id);
+    let is_believed = |volume: &&Volume| volume.role().replaced().is_none() || known.contains(&volume.id);
     volumes.iter().filter(is_believed).cloned().collect()
 }
 

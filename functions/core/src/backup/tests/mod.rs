@@ -1,7 +1,6 @@
 //! Tests the planner with tables and random input.
 
 mod accepted;
-mod bucket;
 mod closest_set;
 mod discovery;
 pub(crate) mod fixtures;
@@ -20,6 +19,7 @@ mod report_pruning;
 mod rewriting;
 mod slots;
 mod snapshot_tags;
+mod token_bucket;
 mod told;
 mod turns;
 mod verdicts;

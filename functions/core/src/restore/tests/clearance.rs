@@ -1,6 +1,6 @@
 //! Between the steps of an apply: whether the next step may be taken.
 
-use super::super::parking::{discovery, is_retired};
+use super::super::parking::discovery;
 use super::*;
 
 const EACH: [ApplyPhase; 3] = [ApplyPhase::Created, ApplyPhase::Retired, ApplyPhase::Tagged];
@@ -236,7 +236,7 @@ fn withdrawing_makes_this_restores_volumes_nobodys_and_leaves_others_alone() {
     for volume in &withdrawn {
         let is_rival = volume.id.as_str() == "vol-rival";
         assert_eq!(discovery(&volume.tags).is_empty(), !is_rival, "{}", volume.id);
-        assert_eq!(is_retired(&volume.tags), !is_rival);
+        assert_eq!(volume.is_retired(), !is_rival);
         assert!(!volume.id.as_str().starts_with("vol-new-") || !volume.tags.contains_key(tags::REPLACED_BY));
     }
     assert_eq!(plan().withdrawals(&all(), &withdrawn, now()), Vec::new(), "once is enough");

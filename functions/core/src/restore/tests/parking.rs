@@ -4,7 +4,7 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use super::super::parking::{TagsError, discovery, give_back, is_retired, originals, retire};
+use super::super::parking::{TagsError, discovery, give_back, originals, retire};
 use super::*;
 
 /// Texts that would break a careless packing.
@@ -84,7 +84,7 @@ proptest! {
         prop_assert!(count(&parked) <= tags::MOST, "written: {}", count(&parked));
         prop_assert_eq!(originals(&parked.tags), Some(discovery(&before.tags)));
         let retired = parked.changed(&retirement);
-        prop_assert!(is_retired(&retired.tags) && discovery(&retired.tags).is_empty());
+        prop_assert!(retired.is_retired() && discovery(&retired.tags).is_empty());
         prop_assert!(count(&retired) <= tags::MOST, "retired: {}", count(&retired));
         let given = written(retired.clone(), &give_back(&retired).expect("what was parked can be read"));
         prop_assert!(count(&given) <= tags::MOST, "given back: {}", count(&given));

@@ -57,11 +57,17 @@ impl Applying<'_> {
             self.accept(&volumes);
             return Ok(());
         }
+        let volumes = self.make_volumes().await?;
+        if self.plan.cut_over { self.cut_over(volumes).await } else { Ok(()) }
+    }
+
+    /// No member finds them yet.
+    async fn make_volumes(&mut self) -> Result<Vec<Volume>, Interruption> {
         self.create().await?;
-        let volumes = self.wait().await?;
-        if !self.plan.cut_over {
-            return Ok(());
-        }
+        self.wait().await
+    }
+
+    async fn cut_over(&mut self, volumes: Vec<Volume>) -> Result<(), Interruption> {
         let volumes = self.settled(volumes, ApplyPhase::Created).await?;
         let volumes = self.retire(volumes).await?;
         let volumes = self.tag(volumes).await?;

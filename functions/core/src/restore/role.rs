@@ -1,0 +1,127 @@
+//! What a volume is to a restore. No other module reads the marks of restores.
+
+use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, VolumeId};
+use crate::ec2::slot::Slot;
+use crate::ec2::tags::{self, Tags};
+use crate::ec2::volume::{Volume, VolumeState};
+
+/// What a volume's marks say. Everybody who may tag volumes can have written their texts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Role<'a> {
+    /// It has no marks. Its other tags say whether it is a member's.
+    Live,
+    /// A restore has made it, and has not finished giving it to its member.
+    New(Made<'a>),
+    /// A restore has retired it in favour of another volume, or has begun to.
+    Replaced(Replaced<'a>),
+    /// It is retired without a replacement, because the restore that made it was undone or withdrew. If its member had it
+    /// by then, nothing says which restore that was.
+    Withdrawn(Option<Made<'a>>),
+}
+
+/// The marks of a volume that a restore makes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Made<'a> {
+    pub restore: &'a str,
+    pub etcd_cluster: &'a str,
+    pub member: &'a str,
+    /// Whether the restore has several stages, and this volume is of the last one.
+    pub is_of_last_stage: bool,
+    all: Option<&'a str>,
+}
+
+/// The marks of a volume that a restore has replaced.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Replaced<'a> {
+    pub restore: Option<&'a str>,
+    pub at: Option<Slot>,
+    /// The new volume. If the member is to join empty, it is that of another member.
+    pub by: &'a str,
+    pub joins_empty: bool,
+}
+
+impl<'a> Role<'a> {
+    pub(crate) fn of(tags: &'a Tags) -> Self {
+        let mark = |key| tags.get(key).map(String::as_str);
+        let made = || {
+            let (etcd_cluster, member) = mark(tags::LINEAGE)?.split_once('/')?;
+            let stage = mark(tags::STAGE).and_then(|mark| mark.split_once('/'));
+            let is_of_last_stage = stage.is_some_and(|(stage, of)| stage == of);
+            let (restore, all) = (mark(tags::RESTORE)?, mark(tags::RESTORED_VOLUMES));
+            Some(Made { restore, etcd_cluster, member, is_of_last_stage, all })
+        };
+        match (mark(tags::RETIRED_AT), mark(tags::REPLACED_BY)) {
+            (Some(at), Some(by)) => Self::Replaced(Replaced {
+                restore: mark(tags::RESTORE),
+                at: Slot::parse(at),
+                by,
+                joins_empty: mark(tags::JOINS_EMPTY).is_some(),
+            }),
+            (Some(_), None) => Self::Withdrawn(made()),
+            (None, _) => made().map_or(Self::Live, Self::New),
+        }
+    }
+
+    pub(crate) fn is_retired(self) -> bool {
+        matches!(self, Self::Replaced(_) | Self::Withdrawn(_))
+    }
+
+    /// The marks of the restore that made it, also if that has withdrawn.
+    pub(crate) fn made(self) -> Option<Made<'a>> {
+        match self {
+            Self::New(made) | Self::Withdrawn(Some(made)) => Some(made),
+            Self::Live | Self::Replaced(_) | Self::Withdrawn(None) => None,
+        }
+    }
+
+    pub(crate) fn replaced(self) -> Option<Replaced<'a>> {
+        if let Self::Replaced(replaced) = self { Some(replaced) } else { None }
+    }
+
+    /// Its marks, if this restore has replaced it.
+    pub(crate) fn replaced_in(self, restore: &str) -> Option<Replaced<'a>> {
+        self.replaced().filter(|replaced| replaced.restore == Some(restore))
+    }
+}
+
+impl<'a> Made<'a> {
+    pub(crate) fn is_for(self, lineage: &Lineage) -> bool {
+        self.etcd_cluster == lineage.etcd_cluster.name.as_str() && self.member == lineage.member.as_str()
+    }
+
+    /// All volumes of its restore. They are named from the time when the first member gets its volume.
+    pub(crate) fn all(self) -> impl Iterator<Item = &'a str> {
+        self.all.into_iter().flat_map(|all| all.split(','))
+    }
+}
+
+impl Volume {
+    pub(crate) fn role(&self) -> Role<'_> {
+        Role::of(&self.tags)
+    }
+
+    pub(crate) fn is_retired(&self) -> bool {
+        self.role().is_retired()
+    }
+
+    /// The volume in whose favour this one was retired, unless this one is being deleted.
+    pub(crate) fn replacement(&self) -> Option<&str> {
+        self.role().replaced().filter(|_| !self.is_leaving()).map(|replaced| replaced.by)
+    }
+
+    pub(crate) fn is_replaced_by(&self, new: &VolumeId) -> bool {
+        self.replacement() == Some(new.as_str())
+    }
+
+    /// The member for which it waits, if a restore is making it. A volume for inspection names no cluster, and waits for
+    /// nobody.
+    pub(crate) fn waits_for(&self) -> Option<(Lineage, Made<'_>)> {
+        let Role::New(made) = self.role() else { return None };
+        let etcd_cluster = EtcdClusterId {
+            cluster: Cluster::parse(self.tags.get(tags::CLUSTER)?).ok()?,
+            name: EtcdCluster::parse(made.etcd_cluster).ok()?,
+        };
+        let lineage = Lineage { etcd_cluster, member: Member::parse(made.member).ok()? };
+        (!self.is_leaving() && self.state != VolumeState::Error).then_some((lineage, made))
+    }
+}
