@@ -18,7 +18,7 @@ environment = python3 -m venv --without-pip $(@D) && $(UV)/bin/uv pip sync --qui
 # The processors for which `make release` builds.
 ARCHITECTURES := arm64 x86_64
 
-.PHONY: help quick demo tour test check-without-cargo build-tests scenarios unit-tests executables test-long test-console soak pictures tables kubernetes-names check-docs check-python check-links check-template release package audit bench fixtures record keep-rules prove compare-objects pins fmt check-tools \
+.PHONY: help quick demo tour test check-without-cargo build-tests scenarios unit-tests executables test-long test-etcd test-console soak pictures tables kubernetes-names check-docs check-python check-links check-template release package audit bench fixtures record keep-rules prove compare-objects pins fmt check-tools \
 	local-aws stack-tools browser dashboard
 
 help: ## This list
@@ -61,7 +61,7 @@ TEST_THREADS := 8
 # those that once broke a promise, and a few more. Those of `verify` need a machine that does little else, because its
 # deadlines decide what it reads.
 ELECTIONS := raft::tests::model
-LONG := dies_at among_a_million one_point_of_each_period verify_model $(ELECTIONS)
+LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_model $(ELECTIONS)
 
 # The same random inputs each time, so that a change fails only for what it does. `make quick` and `make soak` try others.
 test test-long: export PROPTEST_RNG_SEED = 1
@@ -91,11 +91,21 @@ build-tests:
 	@$(EC2_FIRST) $(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
 
 test-long: check-tools local-aws ## What make test leaves out: functions that die at each call, more random inputs, raft's elections, lints of the tools, links in comments
-	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at among_a_million hostile::
+	$(LINTED) RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked -- dies_at in_any_weather among_a_million hostile::
 	$(LINTED) RUST_TEST_THREADS=1 cargo test --workspace --locked --test scenarios -- model::the_promises
 	$(LINTED) cargo test --workspace --locked --lib
 	$(LINTED) cargo build --workspace --locked --bins
 	$(LINTED) RUSTDOC=$(CURDIR)/infra/rustdoc cargo test --workspace --locked --doc
+
+# ETCD=/path/to/etcd takes another one, with its etcdctl beside it. Otherwise it is that on the PATH, or conda-forge's.
+ETCD ?= $(or $(shell command -v etcd),$(TOOLS)/etcd/bin/etcd)
+
+test-etcd: check-tools local-aws $(ETCD) ## Recoveries with real etcds behind the volumes (needs Linux, e2fsprogs, and etcd or micromamba)
+	$(LINTED) ETCD=$(ETCD) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds
+
+$(TOOLS)/etcd/bin/etcd:
+	@command -v micromamba >/dev/null || { echo "Install etcd (apt-get install etcd-server etcd-client), or micromamba"; exit 1; }
+	micromamba create --quiet --yes --prefix $(TOOLS)/etcd --channel conda-forge etcd=3.4.16
 
 # `make test` repeats these checks only after a change of a file that they read.
 target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
@@ -157,11 +167,12 @@ audit: check-tools $(TOOLS)/bin/cargo-deny $(TOOLS)/bin/cargo-machete ## Licence
 # FLEET=300 takes 12 minutes, because EC2 accepts only five snapshots a second, and half as many beside another caller.
 # BESIDE is the program of another version, which then reads one namespace too.
 FLEET := 40
-bench: check-tools build-bench ## backup against an EC2 with 40 ms latency and limits on calls; verify and export on a volume of 20 GiB, 20 ms a block
+bench: check-tools local-aws stack-tools build-bench ## backup against an EC2 with 40 ms latency and limits on calls; verify and export on a volume of 20 GiB, 20 ms a block
 	@$(EC2_FIRST) cargo build --package etcd-backup --release --locked
 	@$(TARGET)/debug/bench backup $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench fleet $(TARGET)/release/etcd-backup $(FLEET)
 	@$(TARGET)/debug/bench console $(TARGET)/release/etcd-backup
+	@$(TARGET)/debug/bench recover $(abspath $(TARGET))/release/etcd-backup
 	@$(TARGET)/debug/bench verify $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench export $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench objects $(TARGET)/release/etcd-backup

@@ -834,6 +834,9 @@ Outputs:
   ListRecoveryPoints:
     Description: Shows what can be restored; changes nothing
     Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${PlanFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{}' /dev/stdout"
+  RecoverPolicyArn:
+    Description: The permissions that etcd-backup recover needs. Attach it to the role of whoever is on call
+    Value: !GetAtt Roles.Outputs.RecoverPolicyArn
   RestoreRoleArn:
     Description: The role of restore. If a KMS key's policy does not delegate access to IAM, name this role there
     Value: !GetAtt Roles.Outputs.RestoreRoleArn

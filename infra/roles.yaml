@@ -525,7 +525,130 @@ Resources:
             Condition: {"ForAllValues:StringEquals": {events:source: etcd-volume-backup}, "Null": {events:source: "false"}}
             Resource: !If [IsBusArn, !Ref EventBus, !Sub "arn:${AWS::Partition}:events:${AWS::Region}:${AWS::AccountId}:event-bus/${EventBus}"]
 
+  # For people, and attached to no function. It has no name, so that CAPABILITY_IAM is enough. It covers all kops clusters of
+  # the region: a managed policy has 6,144 characters, which is no room for the names in Clusters.
+  RecoverPolicy:
+    Type: AWS::IAM::ManagedPolicy
+    Properties:
+      Description: Lets a person run etcd-backup recover
+      PolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          # These actions support no resource-level permissions.
+          - Sid: Look
+            Effect: Allow
+            Action:
+              - autoscaling:DescribeAutoScalingGroups
+              - autoscaling:DescribeLaunchConfigurations
+              - autoscaling:DescribeScalingActivities
+              - ec2:DescribeImages
+              - ec2:DescribeInstances
+              - ec2:DescribeLaunchTemplateVersions
+              - ec2:DescribeSnapshots
+              - ec2:DescribeVolumes
+              - ec2:GetEbsDefaultKmsKeyId
+              - ec2:GetEbsEncryptionByDefault
+            Resource: "*"
+          - Sid: ReadTheSettings
+            Effect: Allow
+            Action: lambda:GetFunctionConfiguration
+            Resource: !Sub arn:${AWS::Partition}:lambda:${AWS::Region}:${AWS::AccountId}:function:${Prefix}-*
+          - Sid: ResizeTheControlPlane
+            Effect: Allow
+            Action: autoscaling:UpdateAutoScalingGroup
+            Resource:
+              - !Sub arn:${AWS::Partition}:autoscaling:${AWS::Region}:${AWS::AccountId}:autoScalingGroup:*:autoScalingGroupName/*.masters.*
+              - !Sub arn:${AWS::Partition}:autoscaling:${AWS::Region}:${AWS::AccountId}:autoScalingGroup:*:autoScalingGroupName/*.apiservers.*
+            Condition: {"Null": {aws:ResourceTag/KubernetesCluster: "false"}}
+          # Only AWS can write this tag.
+          - Sid: TerminateItsNodes
+            Effect: Allow
+            Action: ec2:TerminateInstances
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:instance/*
+            Condition: {StringLike: {"aws:ResourceTag/aws:autoscaling:groupName": ["*.masters.*", "*.apiservers.*"]}}
+          - Sid: MakeMarkedVolumes
+            Effect: Allow
+            Action: ec2:CreateVolume
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
+            Condition: {"Null": {ec2:ParentSnapshot: "false", aws:RequestTag/etcd-backup/restore: "false"}}
+          - Sid: UseOurSnapshots
+            Effect: Allow
+            Action: [ebs:GetSnapshotBlock, ebs:ListSnapshotBlocks, ec2:CreateVolume]
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
+            Condition: {"Null": {aws:ResourceTag/etcd-backup/cluster: "false"}}
+          - Sid: TagInTheCreateCall
+            Effect: Allow
+            Action: ec2:CreateTags
+            Resource:
+              - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
+              - !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
+            Condition: {StringEquals: {ec2:CreateAction: [CreateSnapshot, CreateVolume]}}
+          - Sid: VolumesOfClusters
+            Effect: Allow
+            Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
+            Condition: {"Null": {aws:ResourceTag/KubernetesCluster: "false"}}
+          - Sid: RetiredVolumes
+            Effect: Allow
+            Action: [ec2:CreateSnapshot, ec2:CreateTags, ec2:DeleteTags]
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}:${AWS::AccountId}:volume/*
+            Condition: {"Null": {aws:ResourceTag/etcd-backup/retired-at: "false"}}
+          - Sid: TakeMarkedSnapshots
+            Effect: Allow
+            Action: ec2:CreateSnapshot
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
+            Condition: {"Null": {aws:RequestTag/etcd-backup/cluster: "false", aws:RequestTag/KubernetesCluster: "true"}}
+          - Sid: WriteTheRecord
+            Effect: Allow
+            Action: ec2:CreateTags
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
+            Condition:
+              "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false", aws:TagKeys: "false"}
+              ForAllValues:StringLike: {aws:TagKeys: etcd-backup/recovery/*}
+          - Sid: DeleteProbes
+            Effect: Allow
+            Action: ec2:DeleteSnapshot
+            Resource: !Sub arn:${AWS::Partition}:ec2:${AWS::Region}::snapshot/*
+            Condition: {"Null": {aws:ResourceTag/etcd-backup/probe: "false", aws:ResourceTag/etcd-backup/recovery-point: "true"}}
+          - !If
+            - HasKeys
+            - Sid: UseTheVolumesKeys
+              Effect: Allow
+              Action: [kms:CreateGrant, kms:Decrypt, kms:DescribeKey, kms:GenerateDataKeyWithoutPlaintext, kms:ReEncryptFrom, kms:ReEncryptTo]
+              Resource: !Ref KmsKeyArns
+              Condition:
+                StringEquals:
+                  kms:ViaService: [!Sub "ebs.${AWS::Region}.amazonaws.com", !Sub "ec2.${AWS::Region}.amazonaws.com"]
+            - !Ref AWS::NoValue
+          - !If
+            - HasStore
+            - Sid: ListWhatControlsEtcdManager
+              Effect: Allow
+              Action: s3:ListBucket
+              Resource: !Sub
+                - arn:${AWS::Partition}:s3:::${Bucket}
+                - {Bucket: !Select [0, !Split ["/", !Ref Stores]]}
+              Condition: {StringLike: {s3:prefix: "*/control/"}}
+            - !Ref AWS::NoValue
+          - !If
+            - HasStore
+            - Sid: ReadItsSpec
+              Effect: Allow
+              Action: s3:GetObject
+              Resource: !Sub arn:${AWS::Partition}:s3:::${Stores}/control/etcd-cluster-spec
+            - !Ref AWS::NoValue
+          - !If
+            - HasStoreKey
+            - Sid: DecryptIt
+              Effect: Allow
+              Action: kms:Decrypt
+              Resource: !Ref StoreKmsKeyArn
+              Condition: {StringLike: {kms:ViaService: s3.*.amazonaws.com}}
+            - !Ref AWS::NoValue
+
 Outputs:
+  RecoverPolicyArn:
+    Value: !Ref RecoverPolicy
   BackupRoleArn:
     Value: !GetAtt BackupRole.Arn
   PlanRoleArn:

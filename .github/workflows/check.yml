@@ -30,6 +30,7 @@ jobs:
           - {target: check-template, minutes: 20}
           - {target: test, minutes: 90}
           - {target: test-long, minutes: 90}
+          - {target: test-etcd, minutes: 60}
           - {target: test-console, minutes: 60}
           - {target: audit, minutes: 20}
     env:
@@ -47,6 +48,8 @@ jobs:
             target
           # We set no restore-keys. Otherwise the files of older dependencies would stay in target for ever.
           key: ${{ matrix.target }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'infra/audit', 'infra/**/requirements*.txt') }}
+      - if: matrix.target == 'test-etcd'
+        run: sudo apt-get update && sudo apt-get install --yes etcd-server etcd-client
       - run: make ${{ matrix.target }}
 
   # Other sites may fail at any time, so this keeps nobody from merging.

@@ -9,7 +9,7 @@ Parameters:
   Trusted:
     Type: CommaDelimitedList
     Default: arn:*:iam::*:role/etcd-volume-backup/*
-    Description: ARNs of the roles to which the policy does not apply. Keep those of the functions, and add those of the operators who pin, copy and delete snapshots by hand. * is a wildcard.
+    Description: ARNs of the roles to which the policy does not apply. Keep those of the functions, and add those of the operators who recover clusters, or pin, copy and delete snapshots by hand. * is a wildcard.
     AllowedPattern: '^arn:[a-z*-]+:iam::([0-9]{12}|\*):role/[A-Za-z0-9+=,.@_/*-]+$'
     ConstraintDescription: give ARNs of roles such as arn:aws:iam::*:role/platform-admin, separated by commas
   Targets:
@@ -63,6 +63,14 @@ Resources:
             Resource: !Sub arn:${AWS::Partition}:ec2:*:*:snapshot/*
             Condition:
               "Null": {aws:ResourceTag/etcd-backup/recovery-point: "false"}
+              ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
+          # A probe of etcd-backup recover is no recovery point, but it has the same secrets.
+          - Sid: TouchProbes
+            Effect: Deny
+            Action: [ebs:*, ec2:*]
+            Resource: !Sub arn:${AWS::Partition}:ec2:*:*:snapshot/*
+            Condition:
+              "Null": {aws:ResourceTag/etcd-backup/probe: "false"}
               ArnNotLike: {aws:PrincipalArn: !Ref Trusted}
           - Sid: TakeDownTheRecycleBin
             Effect: Deny

@@ -90,6 +90,10 @@ class Account:
         self.past = Past()
         # The page size of the current listing, if it is not the usual one.
         self.odd_pages: str | None = None
+        # Its Auto Scaling groups, if a test has asked for some.
+        self.groups: Any = None
+        # How many more changes each process can make, by its session token. It dies before it gets the last answer.
+        self.changes_left: dict[str, int] = {}
 
     def now(self) -> datetime:
         """The account's time in moto's form: UTC without a time zone, in milliseconds like EC2's."""
@@ -104,6 +108,17 @@ class Account:
             if session_token in self.killed:
                 return None
             self.calls.append(call)
+            if self.groups:
+                call["tags_then"] = self.groups.tags_of(map(str, params.values()))
+            is_question = action.startswith(("Describe", "List", "Get", "Head")) or params.get("DryRun") == "true"
+            # This is how one asks Auto Scaling, which has no dry run.
+            is_question |= action == "UpdateAutoScalingGroup" and "MinSize" not in params
+            # A repeated CreateVolume makes nothing.
+            is_question |= any(token == params.get("ClientToken") for _, token in self.client_tokens)
+            if session_token in self.changes_left and not is_question:
+                self.changes_left[session_token] -= 1
+                if self.changes_left[session_token] == 0:
+                    self.killed.add(session_token)
         return call
 
     def take_fault(self, action: str, params: dict[str, Any], body: bytes) -> dict[str, Any]:

@@ -8,6 +8,7 @@ from typing import Any
 from moto.ebs.models import ebs_backends
 from moto.ec2.models import ec2_backends
 
+import autoscaling
 import disks
 import recording
 import resources
@@ -84,6 +85,8 @@ def post_killed(owner: Account, process: dict[str, Any]) -> dict[str, Any]:
 
 def delete_account(owner: Account, _: None) -> dict[str, Any]:
     forget(owner)
+    if owner.groups:
+        owner.groups.members.close()
     for backends in (ebs_backends, ec2_backends):
         backends.pop(owner.id, None)
     return {}
@@ -103,6 +106,9 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("PUT", "weather"): put_weather,
     ("POST", "killed"): post_killed,
     ("GET", "events"): lambda owner, _: owner.events,
+    ("GET", "killed"): lambda owner, _: sorted(owner.killed),
+    ("POST", "changes_left"): lambda owner, left: owner.changes_left.update(left),
+    **autoscaling.ROUTES,
     **disks.ROUTES,
     **resources.ROUTES,
     **recording.ROUTES,

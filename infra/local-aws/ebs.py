@@ -125,7 +125,9 @@ class LocalEBS(EBSResponse):
             raise NotFound("SNAPSHOT_NOT_FOUND", f"The snapshot '{snapshot_id}' does not exist.")
         if snapshot_id not in self.ebs_backend.snapshots:
             taken = EBSSnapshot(self.current_account, of_ec2)
-            if origin := self.ebs_backend.snapshots.get(getattr(of_ec2, "origin", None)):
+            if blocks := getattr(of_ec2, "blocks", None):
+                taken.blocks = dict(blocks)
+            elif origin := self.ebs_backend.snapshots.get(getattr(of_ec2, "origin", None)):
                 taken.blocks = dict(origin.blocks)
             self.ebs_backend.snapshots[snapshot_id] = taken
         return self.ebs_backend.snapshots[snapshot_id]

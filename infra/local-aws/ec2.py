@@ -10,14 +10,15 @@ from moto.ec2.exceptions import EC2ClientError
 from moto.ec2.utils import filter_dict_attribute_mapping, is_tag_filter
 
 import views
-from ec2_call import EC2Call, is_visible
+from ec2_call import is_visible
+from nodes import NodeCalls
 from rules import check_count, check_key, checked_tags, invalid, select
 
 # The volume id of a copied snapshot. Real EC2 says that it is arbitrary and not to be used.
 NO_VOLUME = "vol-ffffffff"
 
 
-class LocalEC2(EC2Call):
+class LocalEC2(NodeCalls):
     # Reading, in pages.
 
     def describe_snapshots(self) -> str:
@@ -48,7 +49,7 @@ class LocalEC2(EC2Call):
         if ids:
             found = self.ec2_backend.get_reservations_by_instance_ids(ids, filters=filters)
         else:
-            found = self.ec2_backend.describe_instances(filters=filters)
+            found = self.ec2_backend.describe_instances(filters=filters) + self._reservations()
         page, token = self._page("instancesSet", found, whole=bool(ids))
         return ActionResult({"Reservations": page, "NextToken": token})
 
@@ -127,8 +128,10 @@ class LocalEC2(EC2Call):
         """Makes moto's completed new snapshot one that has just begun. Returns the caller's view."""
         snapshot.start_time = snapshot.completion_time = self.account.now()
         snapshot.kms_key_id = self._key_arn(snapshot.volume.kms_key_id)
-        # The blocks of a volume are those of its snapshot, as nothing here writes to volumes.
+        # The blocks of a volume are those of its snapshot, unless a member has written to it.
         snapshot.origin = getattr(snapshot.volume, "snapshot_id", None)
+        if self.account.groups:
+            snapshot.blocks = self.account.groups.members.capture(snapshot.volume)
         # We save the current size, because the volume may grow.
         snapshot.volume = SimpleNamespace(id=snapshot.volume.id, size=snapshot.volume.size)
         snapshot.hidden_until = time.monotonic() + self.account.late_seconds
@@ -158,6 +161,8 @@ class LocalEC2(EC2Call):
         backend.default_kms_key_id = backend.default_kms_key_id or self._key_arn(str(uuid4()))
         volume = super().create_volume().result
         volume.create_time = self.account.now()
+        volume.blocks = getattr(source, "blocks", {})
+        volume.restore = self._specified_tags("volume").get("etcd-backup/restore")
         if not self._get_param("KmsKeyId"):
             self._encrypt_by_default(volume, source)
         volume.hidden_until = time.monotonic() + self.account.late_seconds

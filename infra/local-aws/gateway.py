@@ -24,6 +24,7 @@ from moto.events.responses import EventsHandler
 from moto.sqs.responses import SQSResponse
 from moto.sts.responses import TokenResponse
 
+import autoscaling
 from account import Account, account
 from chunked import unpacked
 from ebs import LocalEBS
@@ -93,7 +94,7 @@ def handle(request: Request) -> Answer | None:
         # No stack is deployed here.
         missing = {"X-Amzn-ErrorType": "ResourceNotFoundException"}
         return Answer(404, "application/json", b'{"Type": "User", "Message": "Function not found"}', missing)
-    if service not in SERVICES:
+    if service not in SERVICES and service != "autoscaling":
         return xml_error("UnknownService", f"The local AWS has no {service}.", 404)
 
     if service == "s3":
@@ -167,7 +168,7 @@ def perform(
         owner.odd_pages = effect.get("pages")
         try:
             with owner.past_shown(service, call, effect.get("lag_ms", 0)):
-                answer = ask_moto(request, owner, service)
+                answer = ask(request, owner, service, call["params"])
         finally:
             owner.late_seconds, owner.odd_pages = 0.0, None
         if not error_code(answer):
@@ -184,6 +185,20 @@ def perform(
     if lost:
         return error_answer(request, "InternalError", "An internal error has occurred", int(lost))
     answer.truncated = effect.get("truncated", False)
+    return answer
+
+
+def ask(request: Request, owner: Account, service: str, params: dict[str, Any]) -> Answer:
+    """The account's groups move on before and after each call, so that no state between two calls is missed."""
+    if owner.groups:
+        owner.groups.move_on()
+    if service == "autoscaling":
+        status, text = autoscaling.answer(owner, params)
+        answer = Answer(status, "text/xml", text.encode())
+    else:
+        answer = ask_moto(request, owner, service)
+    if owner.groups:
+        owner.groups.move_on()
     return answer
 
 
@@ -243,6 +258,8 @@ def is_for_ebs(request: Request) -> bool:
 def error_answer(request: Request, code: str, message: str, status: int, reason: str | None = None) -> Answer:
     if "/s3/" in request.headers.get("Authorization", ""):
         return s3_error(code, message, status)
+    if "/autoscaling/" in request.headers.get("Authorization", ""):
+        return Answer(status, "text/xml", autoscaling.error_text(code, message).encode())
     if request.headers.get("X-Amz-Target") or is_for_ebs(request):
         body = json.dumps({"__type": code, "message": message} | ({"Reason": reason} if reason else {}))
         return Answer(status, default_content_type(request), body.encode())

@@ -1,4 +1,4 @@
-"""A local AWS for the tests and the demo: EC2, EBS, EventBridge, S3, SQS and STS on 127.0.0.1.
+"""A local AWS for the tests and the demo: Auto Scaling, EC2, EBS, EventBridge, S3, SQS and STS on 127.0.0.1.
 
     python server.py --port 0 [--until-stdin-closes]
 
@@ -30,6 +30,7 @@ load_once = functools.cache(JSONFileLoader().load_file)
 JSONFileLoader.load_file = lambda _, path: load_once(path)
 
 import control  # noqa: E402
+import etcds  # noqa: E402
 import gateway  # noqa: E402
 from chunked import read_body  # noqa: E402
 from gateway import Answer, Request  # noqa: E402
@@ -99,6 +100,7 @@ class Server(ThreadingMixIn, TCPServer):
 
 def exit_now(*_: object) -> None:
     # There is nothing to save, and threads may be sleeping in an injected delay.
+    etcds.close_all()
     os._exit(0)
 
 

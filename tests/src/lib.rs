@@ -28,6 +28,7 @@ pub mod bucket;
 pub mod changes;
 pub mod contract;
 mod control;
+pub mod control_plane;
 pub mod database;
 pub mod disk;
 pub mod events;

@@ -82,6 +82,9 @@ pub struct Call {
     /// The volume that `CreateVolume` created, or returned for a repeated token, even if the answer was lost.
     #[serde(default)]
     pub made: Option<String>,
+    /// In an account with groups: the tags that the resources that it names had when it arrived.
+    #[serde(default)]
+    pub tags_then: BTreeMap<String, Tags>,
 }
 
 impl Call {

@@ -8,6 +8,7 @@ use tokio::process::Command;
 fn without_ids(text: &str) -> String {
     let text = Regex::new("(vol|snap)-[0-9a-f]{17}").unwrap().replace_all(text, "$1-id");
     let text = Regex::new(r"\d{4}-\d\d-\d\d\s+[\d:]+\s+UTC").unwrap().replace_all(&text, "time");
+    let text = Regex::new(r"\d+m \d\ds").unwrap().replace_all(&text, "duration");
     // A line may end elsewhere after a time of another length.
     Regex::new(r"\s+").unwrap().replace_all(&text, " ").into_owned()
 }

@@ -14,6 +14,7 @@ mod model;
 mod networks;
 mod objects;
 mod readme;
+mod recover;
 mod released;
 mod restore;
 mod restore_model;

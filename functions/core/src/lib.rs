@@ -35,6 +35,7 @@ pub mod export;
 pub mod objects;
 pub mod point;
 pub mod raft;
+pub mod recover;
 pub mod restore;
 pub mod snapshot;
 pub mod status;

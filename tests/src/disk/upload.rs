@@ -11,8 +11,7 @@ use crate::Account;
 impl Account {
     /// Puts a disk into a snapshot. Its blocks are sent only once, because that takes most of the time.
     pub async fn put_disk(&self, snapshot: &str, disk: &Written) {
-        let checksums: Vec<_> = disk.iter().map(|(index, block)| (index, crc32c::crc32c(block))).collect();
-        let named = json!({"id": snapshot, "content": format!("{checksums:?}")});
+        let named = json!({"id": snapshot, "content": content(disk)});
         if disk.is_empty() || self.control.post("disks", &named).await["is_known"] == true {
             return;
         }
@@ -20,6 +19,15 @@ impl Account {
             self.put_block(snapshot, i32::try_from(*index).expect("a volume has fewer"), block).await;
         }
         self.control.put("disks", &named).await;
+    }
+
+    /// Puts a disk onto a volume, in an account with groups.
+    pub(crate) async fn put_disk_onto(&self, volume: &str, disk: &Written) {
+        let carrier = self.ec2().create_snapshot().volume_id(volume).send().await.expect("CreateSnapshot");
+        let carrier = carrier.snapshot_id.expect("an id");
+        self.put_disk(&carrier, disk).await;
+        self.control.put("volume_disks", &json!({"id": volume, "content": content(disk)})).await;
+        self.ec2().delete_snapshot().snapshot_id(carrier).send().await.expect("DeleteSnapshot");
     }
 
     /// Removes every block that was put into a snapshot, because the local AWS keeps them in memory.
@@ -47,4 +55,9 @@ impl Account {
             .await
             .unwrap_or_else(|error| panic!("block {index} of {snapshot}: {error:?}"));
     }
+}
+
+/// The name by which the local AWS knows a disk.
+fn content(disk: &Written) -> String {
+    format!("{:?}", disk.iter().map(|(index, block)| (index, crc32c::crc32c(block))).collect::<Vec<_>>())
 }

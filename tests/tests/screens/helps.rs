@@ -2,9 +2,10 @@
 
 use super::*;
 
-const COMMANDS: [&str; 16] = [
+const COMMANDS: [&str; 17] = [
     "",
     "status",
+    "recover",
     "list",
     "backup",
     "verify",

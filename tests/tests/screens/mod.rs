@@ -5,6 +5,7 @@ mod exports;
 mod following;
 mod helps;
 mod objects;
+mod recoveries;
 mod refusals;
 mod restores;
 mod states;

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex};
 
 use regex_lite::{Captures, Regex};
 use scenarios::Account;
+use scenarios::control_plane::STATE;
 use scenarios::terminal::{Ran, Terminal};
 
 /// The programs whose commands a screen may suggest.
@@ -27,22 +28,27 @@ impl Transcript {
     /// `aws` is the real AWS CLI. `kops` and `terraform` only print what they get.
     pub(super) async fn of(account: &Account) -> Self {
         let scaled = Arc::<Mutex<Vec<String>>>::default();
-        let shell =
-            Terminal::of(account).env("AWS_ENDPOINT_URL_AUTO_SCALING", &auto_scaling(Arc::clone(&scaled)).await);
+        let (shell, stub) = (Terminal::of(account), auto_scaling(Arc::clone(&scaled)).await);
         let (bin, aws) = (shell.file("bin"), scenarios::stack::python().with_file_name("aws"));
         std::fs::create_dir_all(&bin).unwrap();
         std::fs::create_dir_all(shell.file("aside")).unwrap();
         let prints =
             r#"printf '(%s, with the profile "%s", gets:' "${0##*/}" "$AWS_PROFILE"; printf ' [%s]' "$@"; echo ')'"#;
-        for (name, script) in
-            [("aws", format!("exec '{}' \"$@\"", aws.display())), ("kops", prints.into()), ("terraform", prints.into())]
-        {
+        let real = format!("AWS_ENDPOINT_URL_AUTO_SCALING=${{GROUPS_AT:-{stub}}} exec '{}' \"$@\"", aws.display());
+        for (name, script) in [("aws", real), ("kops", prints.into()), ("terraform", prints.into())] {
             std::fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
             std::fs::set_permissions(bin.join(name), std::fs::Permissions::from_mode(0o755)).unwrap();
         }
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
         let shell = shell.env("PATH", &path).env("TZ", "UTC0").env("AWS_DEFAULT_REGION", scenarios::REGION);
         Self { shell, text: String::new(), suggested: Vec::new(), open: BTreeSet::new(), scaled }
+    }
+
+    /// The same beside a cluster that runs. Its groups get the calls to Auto Scaling.
+    pub(super) async fn beside_groups(account: &Account) -> Self {
+        let mut person = Self::of(account).await;
+        person.shell = person.shell.env("GROUPS_AT", account.url()).env("KOPS_STATE_STORE", &format!("s3://{STATE}"));
+        person
     }
 
     /// Says what happens outside the terminal.
@@ -118,6 +124,7 @@ impl Transcript {
             .any(|name| command.starts_with(&format!("etcd-backup {name}")))
             || (command.starts_with("etcd-backup backup") && !command.contains("--dry-run"))
             || (command.starts_with("etcd-backup export") && !command.contains("--mode"))
+            || (command.starts_with("etcd-backup recover") && command.contains("--yes"))
             || command.starts_with("aws ")
             || command.starts_with("etcd-backup backup") && command.ends_with("--invoke");
         if changes && !command.ends_with("--help") {
@@ -146,6 +153,7 @@ impl Transcript {
         [
             (r"\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{8}", "20261123T023010.000Z-xxxxxxxx"),
             (r"02:30:[1-5]\d(\.\d+)?", "02:30:xx"),
+            (r"\dm \d\ds", "xm xxs"),
             (r"\b[1-9]\d{11}\b", "123456789012"),
             (r"(Z-)[0-9a-z]*[a-z][0-9a-z]{5,}", "${1}xxxxxx"),
             (r"(etcd-volume-backup-\S+?Z-)\d{6}", "${1}xxxxxx"),

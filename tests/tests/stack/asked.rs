@@ -8,6 +8,7 @@ use serde_json::{Map, Value, json};
 
 pub(crate) const VOLUME: &str = "arn:aws:ec2:eu-central-1:123456789012:volume/vol-0123456789abcdef0";
 pub(crate) const SNAPSHOT: &str = "arn:aws:ec2:eu-central-1::snapshot/snap-0123456789abcdef0";
+pub(crate) const INSTANCE: &str = "arn:aws:ec2:eu-central-1:123456789012:instance/i-0123456789abcdef0";
 
 /// The account whose calls are recorded.
 pub(crate) const ACCOUNT: &str = "123456789012";
@@ -49,12 +50,26 @@ pub(crate) fn asked(call: &Call, tags_of: impl Fn(&str) -> Tags) -> Vec<Request>
             vec![object(call, "s3:PutObject")]
         }
         "AbortMultipartUpload" => vec![object(call, "s3:AbortMultipartUpload")],
+        "TerminateInstances" => vec![on(INSTANCE, "ec2:TerminateInstances", &of("InstanceId.1"), &Tags::new())],
+        "UpdateAutoScalingGroup" => vec![resizing(param(call, "AutoScalingGroupName"), &of("AutoScalingGroupName"))],
+        looking @ ("DescribeAutoScalingGroups" | "DescribeLaunchConfigurations" | "DescribeScalingActivities") => {
+            vec![on("*", &format!("autoscaling:{looking}"), &Tags::new(), &Tags::new())]
+        }
+        // It is only sent to learn the bucket's region, which S3 also names when it denies the call.
+        "HeadBucket" => Vec::new(),
         "PutEvents" => vec![put_events("default")],
         looking => {
             assert!(looking.starts_with("Describe") || looking.starts_with("GetEbs"), "what does {looking} ask?");
             vec![on("*", &format!("ec2:{looking}"), &Tags::new(), &Tags::new())]
         }
     }
+}
+
+/// A request to resize a group that has these tags.
+pub(crate) fn resizing(group: &str, tags: &Tags) -> Request {
+    let arn =
+        format!("arn:aws:autoscaling:eu-central-1:123456789012:autoScalingGroup:1234:autoScalingGroupName/{group}");
+    on(&arn, "autoscaling:UpdateAutoScalingGroup", tags, &Tags::new())
 }
 
 fn param<'c>(call: &'c Call, name: &str) -> &'c str {

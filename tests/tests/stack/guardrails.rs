@@ -43,6 +43,12 @@ fn attacks() -> Vec<(&'static str, Role, &'static str, Request)> {
         ("deletes a snapshot", csi(), IAM, snapshot("ec2:DeleteSnapshot", &none)),
         ("removes a mark", csi(), IAM, snapshot("ec2:DeleteTags", &point)),
         ("moves a point", csi(), IAM, snapshot("ec2:CreateTags", &point)),
+        (
+            "forges the record of a recovery",
+            csi(),
+            IAM,
+            snapshot("ec2:CreateTags", &mark("etcd-backup/recovery/1/intent/1")),
+        ),
         ("makes it the cluster's", csi(), IAM, snapshot("ec2:CreateTags", &kops)),
         ("shares it", csi(), IAM, snapshot("ec2:ModifySnapshotAttribute", &none)),
         ("forges a snapshot", csi(), "WriteMarks", created(&and(&kops, &ours), "CreateSnapshot")),
@@ -61,6 +67,12 @@ fn attacks() -> Vec<(&'static str, Role, &'static str, Request)> {
         ("copies it", admin(), "TouchSnapshots", snapshot("ec2:CopySnapshot", &none)),
         ("makes a volume of it", admin(), "TouchSnapshots", snapshot("ec2:CreateVolume", &none)),
         ("reads it", admin(), "TouchSnapshots", snapshot("ebs:GetSnapshotBlock", &none)),
+        (
+            "reads a probe",
+            admin(),
+            "TouchProbes",
+            on(SNAPSHOT, "ebs:GetSnapshotBlock", &mark("etcd-backup/probe"), &none),
+        ),
         ("has deleted ones gone at once", admin(), "TakeDownTheRecycleBin", of_rule),
         ("makes snapshots public", admin(), "LetSnapshotsBePublic", public),
     ]

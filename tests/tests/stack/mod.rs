@@ -14,6 +14,7 @@ pub(crate) mod masters;
 mod notifications;
 mod objects_role;
 mod plan_role;
+mod recover_policy;
 mod restore_role;
 mod roles;
 mod schedule;

@@ -17,6 +17,7 @@ use crate::ec2::slot::Slot;
 use crate::ec2::{printable, tags};
 use crate::point::lost::{Lost, has_data, with_data};
 use crate::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::recover::Unfinished;
 use crate::restore::UnderWay;
 use crate::snapshot::provenance::{asked_until, fits};
 use crate::text;
@@ -31,6 +32,9 @@ pub(super) struct Context<'a> {
     /// Newest first.
     pub(super) points: &'a [RecoveryPoint],
     pub(super) restores: &'a [UnderWay],
+    pub(super) recovery: Option<&'a Unfinished>,
+    /// The points that stay because of a recovery.
+    pub(super) recovered: BTreeSet<Slot>,
     pub(super) locked: &'a BTreeSet<SnapshotId>,
     /// Whether the locked snapshots could not be listed.
     pub(super) locks_unknown: bool,
@@ -143,7 +147,11 @@ impl Context<'_> {
             volumes.any(|volume| has_data(volume, before.get(member).copied()))
         };
         let members = found.iter().filter_map(|one| one.member.as_ref());
-        Lost::among(members, has_data).filter(|_| self.restores.is_empty())
+        Lost::among(members, has_data).filter(|_| !self.is_being_restored())
+    }
+
+    pub(super) fn is_being_restored(&self) -> bool {
+        !self.restores.is_empty() || self.recovery.is_some()
     }
 
     /// A warning if the member has another volume than in the newest point that counts, or one without its data.

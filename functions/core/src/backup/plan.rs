@@ -14,6 +14,7 @@ use crate::ec2::slot::Slot;
 use crate::ec2::tags::Tags;
 use crate::ec2::volume::Volume;
 use crate::point::lost::Lost;
+use crate::recover::Unfinished;
 use crate::snapshot::SnapshotState;
 use crate::snapshot::marks::Description;
 use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
@@ -99,6 +100,8 @@ pub struct EtcdClusterPlan {
     pub members: Vec<MemberPlan>,
     /// The members that have lost their data. `None` while a restore is making volumes.
     pub lost: Option<Lost>,
+    /// The recovery that is restoring it.
+    pub recovery: Option<Unfinished>,
     /// What is deleted after every member has its snapshot.
     pub prune: PrunePlan,
     /// The newest point that counts, before this run.

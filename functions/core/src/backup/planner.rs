@@ -22,6 +22,7 @@ use crate::ec2::volume::Volume;
 use crate::point::lost::Lost;
 use crate::point::recovery_point::{RecoveryPoint, group};
 use crate::point::retention::KeepReason;
+use crate::recover::{self, Unfinished};
 use crate::restore::{UnderWay, under_way};
 use crate::snapshot::marks::Named;
 use crate::snapshot::uncounted::{Existing, Uncounted};
@@ -38,6 +39,7 @@ pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Tim
     let Observed { volumes, snapshots, locked, locks_unknown, unreadable: mut warnings } = observed;
     let mut existing = Existing::of(&snapshots);
     existing.names.extend(volumes.iter().filter_map(|volume| Named::by(&volume.tags)?.etcd_cluster()));
+    let records = snapshots.recoveries.clone();
     let mut seen = Seen::of(snapshots, &request.scope);
     warnings.append(&mut seen.warnings);
     let slot = taken_slot(&seen.ours, request).unwrap_or_else(|| request.slot(settings, now));
@@ -48,7 +50,10 @@ pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Tim
         let is_left = || !discovery.etcd_clusters.keys().any(|other| other.cluster == etcd_cluster.cluster);
         request.scope.contains(etcd_cluster) && (one.newest.is_some_and(|newest| is_recent(newest, now)) || is_left())
     });
-    let restores = restores(&volumes, &seen.ours, request, &mut warnings);
+    let mut recoveries = recover::unfinished(&records, &volumes);
+    recoveries.retain(|etcd_cluster, _| request.scope.contains(etcd_cluster));
+    warnings.extend(recoveries.iter().map(|(etcd_cluster, recovery)| recovery.warning(etcd_cluster)));
+    let restores = restores((&volumes, &seen.ours), &recoveries, request, &mut warnings);
     let pending = seen.ours.iter().filter(|snapshot| snapshot.state == SnapshotState::Pending);
     let pending = pending.map(|snapshot| snapshot.id.clone()).collect();
     let mut points = group(std::mem::take(&mut seen.ours));
@@ -68,6 +73,8 @@ pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Tim
             now,
             points: &points,
             restores,
+            recovery: recoveries.get(&etcd_cluster),
+            recovered: recover::kept(&records, &etcd_cluster, &points),
             locked: &locked,
             locks_unknown: locks_unknown.is_some(),
             touched,
@@ -99,16 +106,16 @@ fn is_recent(newest: Timestamp, now: Timestamp) -> bool {
     now.duration_since(newest) < MISSED_FOR
 }
 
-/// The unfinished restores. Each one causes a warning.
+/// The unfinished restores. Each one causes a warning, unless it is part of a recovery.
 fn restores(
-    volumes: &[Volume],
-    ours: &[OurSnapshot],
+    (volumes, ours): (&[Volume], &[OurSnapshot]),
+    recoveries: &BTreeMap<EtcdClusterId, Unfinished>,
     request: &Request,
     warnings: &mut Vec<Warning>,
 ) -> BTreeMap<EtcdClusterId, Vec<UnderWay>> {
     let mut restores: BTreeMap<EtcdClusterId, Vec<UnderWay>> = BTreeMap::new();
     for restore in under_way(volumes).into_iter().filter(|restore| request.scope.contains(&restore.etcd_cluster)) {
-        warnings.push(restore.warning(volumes, ours));
+        warnings.extend(restore.is_by_hand(recoveries).then(|| restore.warning(volumes, ours)));
         restores.entry(restore.etcd_cluster.clone()).or_default().push(restore);
     }
     restores
@@ -187,7 +194,7 @@ impl Context<'_> {
             }
             warnings.push(self.etcd_cluster.warning(WarningType::NotFound, message));
         }
-        let lost = Lost::among(expected.iter().copied(), |_| false).filter(|_| self.restores.is_empty());
+        let lost = Lost::among(expected.iter().copied(), |_| false).filter(|_| !self.is_being_restored());
         let members = expected.into_iter().map(|member| MemberPlan {
             known: true,
             member: Some(member.clone()),
@@ -208,7 +215,12 @@ impl Context<'_> {
         warnings: &mut Vec<Warning>,
     ) -> EtcdClusterPlan {
         let restored_from = self.restores.iter().flat_map(UnderWay::made_from).collect();
-        let protections = Protections { paused, restored_from, locked: self.locked.iter().collect() };
+        let protections = Protections {
+            paused,
+            restored_from,
+            recovered: self.recovered.clone(),
+            locked: self.locked.iter().collect(),
+        };
         let prune = plan_prune(self.points, self.slot, self.settings, &protections);
         let stuck = prune.stuck.iter().map(|why| format!("{}: nothing can be pruned: {why}", self.etcd_cluster));
         warnings.extend(stuck.map(|message| self.etcd_cluster.warning(WarningType::PruningPaused, message)));
@@ -221,6 +233,7 @@ impl Context<'_> {
             etcd_cluster,
             members,
             lost: None,
+            recovery: self.recovery.cloned(),
             prune,
             newest_complete,
             first: self.points.iter().all(is_young).then_some(first),

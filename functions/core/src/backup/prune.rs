@@ -83,6 +83,8 @@ pub(super) struct Protections<'a> {
     pub(super) paused: Option<KeepReason>,
     /// The snapshots from which an unfinished restore has made volumes. Nothing of their points is deleted.
     pub(super) restored_from: BTreeSet<&'a SnapshotId>,
+    /// The points that a recovery has used.
+    pub(super) recovered: BTreeSet<Slot>,
     /// Locked snapshots. Nothing of their points is deleted.
     pub(super) locked: BTreeSet<&'a SnapshotId>,
 }
@@ -115,6 +117,9 @@ pub(super) fn plan_prune(
         }
         if point.snapshots.iter().any(|snapshot| protections.restored_from.contains(&snapshot.id)) {
             reasons.insert(KeepReason::RestoreUnderWay);
+        }
+        if protections.recovered.contains(&point.slot) {
+            reasons.insert(KeepReason::Recovery);
         }
         if point.snapshots.iter().any(|snapshot| protections.locked.contains(&snapshot.id)) {
             reasons.insert(KeepReason::Locked);
@@ -163,11 +168,12 @@ fn why_incomplete_stays(point: &RecoveryPoint, newest_complete: Option<Slot>) ->
 
 /// The snapshots of one point to delete, never pending ones.
 fn deletions(point: &RecoveryPoint, reasons: &BTreeSet<KeepReason>, newest_complete: Option<Slot>) -> Vec<Deletion> {
-    const WHOLE: [KeepReason; 5] = [
+    const WHOLE: [KeepReason; 6] = [
         KeepReason::Pinned,
         KeepReason::Locked,
         KeepReason::ThisRun,
         KeepReason::RestoreUnderWay,
+        KeepReason::Recovery,
         KeepReason::AcceptsMembers,
     ];
     if WHOLE.iter().any(|reason| reasons.contains(reason)) {

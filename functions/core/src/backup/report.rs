@@ -238,7 +238,9 @@ fn advice(plan: &BackupPlan) -> Text {
         let names = printable::first_of(&of.iter().map(ToString::to_string).collect::<Vec<_>>(), 3, ", ");
         text![". If etcd's data is lost ({names}), ", lost.advice(only)]
     });
-    Text::join(said, "")
+    let recoveries: BTreeSet<Text> =
+        plan.etcd_clusters.iter().filter_map(|one| Some(one.recovery.as_ref()?.advice())).collect();
+    Text::join(said.chain(recoveries.into_iter().take(3).map(|advice| text![". ", advice])), "")
 }
 
 /// A member that failed.

@@ -138,6 +138,7 @@ pub(crate) fn in_words(need: Need) -> Markup {
 /// One or two sentences that say what to do.
 pub(crate) fn advice(one: &Surveyed) -> Markup {
     match one.need {
+        Need::FinishRestore if let Some(recovery) = &one.recovery => html! { (prose(&recovery.advice())) "." },
         Need::FinishRestore => {
             let waiting = list(one.restores.iter().flat_map(|restore| restore.waiting.keys()));
             html! {

@@ -175,6 +175,7 @@ fn word(reason: KeepReason) -> &'static str {
         KeepReason::ReplacementData => "first point with new data",
         KeepReason::WouldStayIfSound => "kept as long as a sound point would be",
         KeepReason::ThisRun => "just taken",
+        KeepReason::Recovery => "a recovery has used it",
         KeepReason::RestoreUnderWay => "a restore of it is under way",
         KeepReason::AcceptsMembers => "shows that members were removed on purpose",
         KeepReason::Pending => "being copied",

@@ -278,7 +278,9 @@ fn with_buttons(step: &Step, buttons: &Buttons) -> Markup {
         Piece::Part(Part::Do(Remedy::Undo)) => html! { "press Undo" },
         // The view has its own button to plan again. The dashboard can do none of the others.
         Piece::Part(
-            part @ (Part::Do(Remedy::PlanAgain(_) | Remedy::Again(_) | Remedy::Send(_) | Remedy::WriteCommand)
+            part @ (Part::Do(
+                Remedy::PlanAgain(_) | Remedy::Again(_) | Remedy::Send(_) | Remedy::Recover(_) | Remedy::WriteCommand,
+            )
             | Part::About(_)
             | Part::Field(_)
             | Part::Fields(_)

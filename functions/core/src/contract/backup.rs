@@ -240,6 +240,8 @@ names! {
         ThisRun = "this-run",
         /// A restore has made volumes from it, and is not finished.
         RestoreUnderWay = "restore-under-way",
+        /// `recover` has restored it, or has taken it of a surviving member, less than 30 days before the newest point.
+        Recovery = "recovery",
         /// Its backup accepted a smaller membership, and a point of the seven days before that has more members still
         /// exists.
         AcceptsMembers = "accepts-members",

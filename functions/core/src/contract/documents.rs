@@ -58,6 +58,7 @@ macro_rules! fields {
 fn the_schemas_are_those_of_the_types() {
     let others = [
         ("console-event", read::<console::Event>()),
+        ("recover", written::<super::recover::Answer>()),
         ("status", written::<status::Status>()),
         ("notifications", written::<notification::Notification>()),
     ];

@@ -114,9 +114,18 @@ explained! {
              write the file",
         /// Another command waits in the store.
         CommandPending = "CommandPending" => "Let etcd-manager carry it out, or delete it",
-        /// This `apply` was sent before.
+        /// This `apply` was sent before, or a recovery has ended less than an hour ago.
         AlreadyApplied = "AlreadyApplied" =>
-            "Check whether etcd-manager has restored the backup. If it has not, plan again",
+            "Check whether etcd-manager has restored the backup. If it has not, plan again. For another recovery, add `--again`",
+        /// `recover` found no etcd cluster that has lost its quorum of volumes.
+        NothingLost = "NothingLost" => "Do what the message says. To go back in time, add `--replace`",
+        /// `recover` could not stop the control-plane nodes safely, or could not start new ones.
+        NodesNotReplaceable = "NodesNotReplaceable" => "Correct what the message names, or restore by `plan` and `apply`",
+        /// AWS would deny a call of `recover`.
+        NotPermitted = "NotPermitted" =>
+            "Get [the permissions](../recover.md#permissions), or let the stack restore by `plan` and `apply`",
+        /// Nobody typed the cluster's name.
+        NotConfirmed = "NotConfirmed" => "Type it, or add `--yes`",
         /// No recovery point has such an object.
         NoSuchObject = "NoSuchObject" => "`objects list` shows what there is",
         /// A function cannot answer with so many objects.

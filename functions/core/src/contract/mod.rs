@@ -31,6 +31,7 @@ pub mod nothing;
 pub mod notification;
 pub mod objects;
 pub mod point;
+pub mod recover;
 pub mod restore;
 pub mod status;
 pub mod variable;

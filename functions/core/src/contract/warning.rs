@@ -59,8 +59,10 @@ explained! {
     PruningPaused = "PruningPaused" => "Remove the reason. Until then, the snapshots cost money",
     /// EC2 refused to delete a snapshot, for example because an AMI uses it.
     DeletionRefused = "DeletionRefused" => "Remove what uses it. The next run tries again",
-    /// A restore is not finished: its volumes wait.
-    RestoreUnderWay = "RestoreUnderWay" => "Send one of the events in the message, to continue or to undo it",
+    /// A restore or a recovery is not finished.
+    RestoreUnderWay = "RestoreUnderWay" => "Do what the message says, to continue or to undo it",
+    /// Something about the nodes matters for a recovery: their launch template has changed, or Karpenter runs some.
+    NodesAffected = "NodesAffected" => "Read the message before you confirm",
     /// A snapshot or a backup was not read, so nobody knows whether it is sound.
     NotExamined = "NotExamined" => "Correct what the message names. If there was no time, the next run goes on",
     /// A snapshot's tag does not show what `verify` found now.

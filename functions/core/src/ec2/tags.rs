@@ -25,10 +25,14 @@ pub const ROLE_PREFIX: &str = "k8s.io/role/";
 pub const ROLE_MASTER: &str = "k8s.io/role/master";
 /// For masters: the tag that etcd-manager looks for since kops 1.26.
 pub const ROLE_CONTROL_PLANE: &str = "k8s.io/role/control-plane";
+/// On the group of nodes that run an API server, but no etcd.
+pub const ROLE_API_SERVER: &str = "k8s.io/role/apiserver";
 /// The value of these tags.
 pub const ROLE: &str = "1";
 /// On an instance: its Auto Scaling group.
 pub const AUTO_SCALING_GROUP: &str = "aws:autoscaling:groupName";
+/// The prefix of the tags of an instance that Karpenter has launched.
+pub const KARPENTER_PREFIX: &str = "karpenter.sh/";
 /// The prefix of every tag of this project.
 pub const OURS_PREFIX: &str = "etcd-backup/";
 /// On a snapshot: the kops cluster. Not kops' own tag, which would give the cluster's masters rights over the snapshot.
@@ -51,6 +55,10 @@ pub const TRIGGER: &str = "etcd-backup/trigger";
 pub const KEEP: &str = "etcd-backup/keep";
 /// On a snapshot: what `verify` found.
 pub const VERIFIED: &str = "etcd-backup/verified";
+/// On a snapshot: the prefix of a recovery's [record](crate::recover::Record). Its id follows.
+pub const RECOVERY_PREFIX: &str = "etcd-backup/recovery/";
+/// On a snapshot that only shows whether a member runs: the recovery's id.
+pub const PROBE: &str = "etcd-backup/probe";
 /// On a volume that a restore is making, and on one that it retired: the restore's id.
 pub const RESTORE: &str = "etcd-backup/restore";
 /// On a volume that a restore is making: `<etcd cluster>/<member>`.
@@ -123,8 +131,12 @@ pub fn is_discovery(key: &str) -> bool {
 /// The tags of a volume that its snapshot keeps for a restore: all but AWS's and this tool's own.
 #[must_use]
 pub fn originals(tags: &Tags) -> Tags {
-    let is_original = |key: &str| !key.starts_with(AWS_PREFIX) && !key.starts_with(OURS_PREFIX);
-    tags.iter().filter(|(key, _)| is_original(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
+    those(tags, |key| !key.starts_with(AWS_PREFIX) && !key.starts_with(OURS_PREFIX))
+}
+
+/// The tags whose keys are wanted.
+pub(crate) fn those(tags: &Tags, is_wanted: impl Fn(&str) -> bool) -> Tags {
+    tags.iter().filter(|(key, _)| is_wanted(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
 }
 
 /// How many of the tags count against [`MOST`].
@@ -137,6 +149,24 @@ pub fn count<'a>(keys: impl IntoIterator<Item = &'a String>) -> usize {
 #[must_use]
 pub fn is(tags: &Tags, key: &str, value: &str) -> bool {
     tags.get(key).is_some_and(|found| found == value)
+}
+
+/// Cuts a text into the values of numbered tags, `<prefix>1` and so on.
+pub(crate) fn cut(text: &str, prefix: &str) -> Tags {
+    let mut values = vec![String::new()];
+    let mut units = 0;
+    for character in text.chars() {
+        // Counts UTF-16 units, so that the text fits however EC2 counts.
+        if units + character.len_utf16() > MOST_VALUE {
+            values.push(String::new());
+            units = 0;
+        }
+        units += character.len_utf16();
+        if let Some(last) = values.last_mut() {
+            last.push(character);
+        }
+    }
+    (1..).zip(values).map(|(n, value)| (format!("{prefix}{n}"), value)).collect()
 }
 
 /// The text that was cut into the values of numbered tags, `<prefix>1` and so on. `None` if one is missing, or if a

@@ -141,6 +141,15 @@ pub(super) fn look(etcd_cluster: &EtcdCluster) -> String {
     format!("grep -hE 'image:|reference:' /etc/kubernetes/manifests/etcd-{etcd_cluster}*")
 }
 
+/// Whether etcd-manager keeps data of this version if the spec names that one. If the version goes back, or skips a minor
+/// one, it makes a new etcd cluster from a backup (`UpgradeInPlaceSupported` in `pkg/etcdversions`).
+pub(crate) fn upgrades_in_place(data: &str, spec: &str) -> bool {
+    let both = Version::parse(data).zip(Version::parse(spec));
+    both.is_some_and(|(data, spec)| {
+        data.major == spec.major && matches!(spec.minor.checked_sub(data.minor), Some(0 | 1))
+    })
+}
+
 fn restorer((major, minor): (u32, u32)) -> Option<&'static Restorer> {
     RESTORERS.iter().rev().find(|restorer| restorer.etcd.0 == major && restorer.etcd.1 <= minor)
 }

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::advice::{Shell, Text, field};
+use crate::contract::advice::{Shell, Text};
+use crate::contract::recover::Recover;
 use crate::ec2::ids::{Cluster, Member};
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::point::recovery_point::RecoveryPoint;
@@ -32,11 +33,8 @@ const JOINS: &str = "Wait two minutes: from v3.0.20260531 on (kops 1.35.2), etcd
                      etcd-manager adds it again";
 const JOIN_IN_TURN: &str = "Wait: etcd-manager lets them join one after the other";
 const LEGACY: &str = "With legacy etcd, see docs/restore.md#one-of-three-members-is-lost";
-const RESTORE: &str = "restore the whole etcd cluster (docs/restore.md#the-steps), because too few members for a quorum still have their \
-     volumes. First check that etcd is down: `etcdctl endpoint health --cluster` \
-     (docs/restore.md#etcdctl-on-a-master). If enough members for a quorum are healthy, restore nothing: the volumes \
-     may only lack their tags. Until the restore, run neither `kops update cluster` nor `kops reconcile cluster`: they \
-     would make blank ones. If they already have, plan with ";
+const RESTORE: &str = "restore the whole etcd cluster, because too few members for a quorum still have their volumes. Until \
+                       then, run neither `kops update cluster` nor `kops reconcile cluster`: they would make blank ones";
 
 /// If `verify` has read nothing for so long, it does not tell whether a volume has data.
 const READ_WITHIN: SignedDuration = SignedDuration::from_hours(7 * 24);
@@ -73,7 +71,9 @@ impl Lost {
         if self.leaves_quorum() {
             [vec![NOTHING.into(), LOOK.into()], join_empty(self.members.len(), cluster)].concat()
         } else {
-            vec![text![RESTORE, field("replace")]]
+            let recover = cluster.map(Recover::of).unwrap_or_default();
+            let by_hand = "The way by hand is in docs/restore.md#the-steps";
+            vec![RESTORE.into(), by_hand.into(), text!["To see what a recovery would do, and to confirm it, ", recover]]
         }
     }
 
@@ -161,7 +161,7 @@ mod tests {
             assert!(advice.contains(said), "{members} of {of}, {runs_etcd}: {advice}");
             let restores = said == RESTORE;
             assert_eq!(advice.starts_with("restore nothing, "), !restores, "{members} of {of}: {advice}");
-            assert_eq!(advice.contains("plan with `replace`"), restores, "{members} of {of}: {advice}");
+            assert_eq!(advice.ends_with("run `etcd-backup recover`"), restores, "{members} of {of}: {advice}");
         }
     }
 
@@ -179,7 +179,7 @@ mod tests {
         for step in [lost(1, 3), lost(2, 5), lost(2, 3)]
             .iter()
             .flat_map(|lost| lost.steps(Some(&cluster)))
-            .filter(|step| *step != LEGACY)
+            .filter(|step| !step.starts_with("With legacy") && !step.starts_with("The way by hand"))
         {
             // Its first letter may be large or small.
             assert!(runbook.contains(&step[1..]), "docs/restore.md does not say: {step}");

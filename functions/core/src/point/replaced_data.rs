@@ -94,13 +94,18 @@ pub fn replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
         .collect()
 }
 
-/// A warning about a point whose data replaced others less than thirty days before. It ends when a restore has made new
-/// volumes. The points must be sorted newest first.
+/// The warning about a point's [recent replacement](recent).
 pub(crate) fn warning(
     etcd_cluster: &EtcdClusterId,
     points: &[RecoveryPoint],
     point: &RecoveryPoint,
 ) -> Option<Warning> {
+    recent(points, point).map(|replacement| replacement.warning(etcd_cluster))
+}
+
+/// The replacement, if a point's data replaced others less than thirty days before. It ends when a restore has made new
+/// volumes. The points must be sorted newest first.
+pub(crate) fn recent(points: &[RecoveryPoint], point: &RecoveryPoint) -> Option<Replacement> {
     let is_before = |one: &&Replacement| one.after <= point.slot && point.slot.since(one.after) < KEPT_FOR;
     let replacements = replacements(points);
     let last = replacements.iter().rfind(is_before)?;
@@ -108,7 +113,7 @@ pub(crate) fn warning(
     let volumes = |point: &RecoveryPoint| -> BTreeSet<VolumeId> {
         point.chosen().values().map(|snapshot| snapshot.volume.id.clone()).collect()
     };
-    (!volumes(first).is_disjoint(&volumes(point))).then(|| last.warning(etcd_cluster))
+    (!volumes(first).is_disjoint(&volumes(point))).then(|| last.clone())
 }
 
 fn what(before: &Contents<'_>, after: &Contents<'_>) -> String {

@@ -38,7 +38,7 @@ pub(super) fn kops(tags: &Tags, lineage: &Lineage) -> bool {
 }
 
 /// Whether a volume with these tags claims the member: protokube or etcd-manager would use it, with any role tag.
-pub(super) fn claims(tags: &Tags, lineage: &Lineage) -> bool {
+pub(crate) fn claims(tags: &Tags, lineage: &Lineage) -> bool {
     members(tags, &lineage.etcd_cluster).any(|found| found == lineage.member.as_str())
 }
 
@@ -50,7 +50,7 @@ pub(super) fn members<'a>(tags: &'a Tags, etcd_cluster: &EtcdClusterId) -> impl 
 }
 
 /// The volumes that claim a member. A volume that is being deleted claims nothing.
-pub(super) fn claimants<'a>(volumes: &'a [Volume], lineage: &Lineage) -> impl Iterator<Item = &'a Volume> {
+pub(crate) fn claimants<'a>(volumes: &'a [Volume], lineage: &Lineage) -> impl Iterator<Item = &'a Volume> {
     volumes.iter().filter(move |volume| !volume.is_leaving() && claims(&volume.tags, lineage))
 }
 

@@ -13,6 +13,7 @@ use crate::ec2::scope::Scope;
 use crate::ec2::volume::Volume;
 use crate::point::recovery_point::{RecoveryPoint, group, millis};
 use crate::point::replaced_data;
+use crate::recover;
 use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::snapshot::uncounted::Existing;
 use crate::snapshot::{OurSnapshot, SnapshotState};
@@ -28,9 +29,10 @@ pub fn list(
     now: Timestamp,
 ) -> ListResult {
     let existing = Existing::of(&snapshots);
+    let recoveries = recover::unfinished(&snapshots.recoveries, volumes);
     let (ours, of_doubtful) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
     for restore in under_way(volumes).into_iter().filter(|restore| scope.contains(&restore.etcd_cluster)) {
-        warnings.push(restore.warning(volumes, &ours));
+        warnings.extend(restore.is_by_hand(&recoveries).then(|| restore.warning(volumes, &ours)));
     }
     let points: BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> = group(ours);
     warnings.extend(existing.warnings(scope, &points.keys().collect()));

@@ -18,7 +18,7 @@ use crate::ec2::volume::Volume;
 use crate::text;
 
 /// The live volumes of an etcd cluster, each with the name of the member for which a master would use it.
-pub(super) fn live<'v>(
+pub(crate) fn live<'v>(
     volumes: impl IntoIterator<Item = &'v Volume>,
     etcd_cluster: &EtcdClusterId,
 ) -> impl Iterator<Item = (&'v Volume, &'v str)> {
@@ -27,7 +27,7 @@ pub(super) fn live<'v>(
 }
 
 /// The members that a volume with these tags lists. `None` if that cannot be read.
-pub(super) fn listed(tags: &Tags, etcd_cluster: &EtcdClusterId) -> Option<BTreeSet<Member>> {
+pub(crate) fn listed(tags: &Tags, etcd_cluster: &EtcdClusterId) -> Option<BTreeSet<Member>> {
     Some(Membership::parse(tags.get(&etcd_cluster.etcd_key())?).ok()?.members)
 }
 

@@ -21,6 +21,7 @@ mod under_way;
 
 // The plan, the reasons against it, and what the operator should know.
 mod as_shown;
+mod blueprint;
 mod hazards;
 mod in_the_way;
 mod membership;
@@ -75,7 +76,15 @@ pub use request::{
     RestoreRequest, Settings, UndoRequest, WhichPoint, WhichSnapshots,
 };
 pub use snapshots::subject;
-pub(crate) use source::ways_out;
+pub(crate) use source::{join, ways_out};
+// The steps from which a recovery is made too.
+pub(crate) use blueprint::{Blueprint, blueprints};
+pub(crate) use kops::{claimants, claims};
+pub(crate) use membership::{listed, live};
+pub(crate) use parking::{discovery, give_back, retire};
+pub(crate) use progress::failed;
+pub(crate) use role::Made;
+pub(crate) use spec::{Terraform, larger_in_spec};
 pub use under_way::{NextEvents, UnderWay, under_way};
 pub use undo::plan_undo;
 pub use undo_plan::{UndoMember, UndoPlan};

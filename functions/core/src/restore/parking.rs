@@ -30,7 +30,7 @@ pub struct TagChange {
 
 /// Why a volume's tags cannot be changed as needed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
-pub(super) enum TagsError {
+pub(crate) enum TagsError {
     /// At some step there would be this many tags too many.
     #[error(
         "for a while it would need {needed} tags, and EC2 allows {most}. First remove {over} of its labels",
@@ -65,7 +65,7 @@ pub(super) fn fits<'a>(keys: impl IntoIterator<Item = &'a String>) -> Result<(),
 
 /// Retires a volume, in favour of another one if there is one. If the same restore has already begun to retire it, this
 /// continues, and keeps what was parked then.
-pub(super) fn retire(
+pub(crate) fn retire(
     volume: &Volume,
     restore: Option<&RestoreId>,
     replaced_by: Option<&VolumeId>,
@@ -152,12 +152,12 @@ pub(super) fn is_retired_for(tags: &Tags, restore: Option<&RestoreId>, replaced_
 }
 
 /// The tags by which kops' programs find a volume.
-pub(super) fn discovery(tags: &Tags) -> Tags {
-    tags.iter().filter(|(key, _)| tags::is_discovery(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
+pub(crate) fn discovery(tags: &Tags) -> Tags {
+    tags::those(tags, tags::is_discovery)
 }
 
 /// Gives a retired volume its tags back. `None` if the parked tags cannot be read.
-pub(super) fn give_back(volume: &Volume) -> Option<TagChange> {
+pub(crate) fn give_back(volume: &Volume) -> Option<TagChange> {
     let bookkeeping = |key: &str| {
         [tags::RETIRED_AT, tags::REPLACED_BY, tags::RESTORE, tags::JOINS_EMPTY].contains(&key)
             || key.starts_with(tags::WAS_PREFIX)
@@ -175,24 +175,11 @@ fn pack(originals: &Tags) -> Tags {
         [key.chars().count().to_string(), value.chars().count().to_string(), key.clone() + value].join(":")
     };
     let whole = format!("{};{}", originals.len(), originals.iter().map(each).collect::<String>());
-    let mut values = vec![String::new()];
-    let mut units = 0;
-    for character in whole.chars() {
-        // Counts UTF-16 units, so that the text fits however EC2 counts.
-        if units + character.len_utf16() > tags::MOST_VALUE {
-            values.push(String::new());
-            units = 0;
-        }
-        units += character.len_utf16();
-        if let Some(last) = values.last_mut() {
-            last.push(character);
-        }
-    }
-    (1..).zip(values).map(|(n, value)| (format!("{}{n}", tags::WAS_PREFIX), value)).collect()
+    tags::cut(&whole, tags::WAS_PREFIX)
 }
 
 /// The tags that were removed from a retired volume. `None` if somebody has changed the parked tags.
-pub(super) fn originals(tags: &Tags) -> Option<Tags> {
+pub(crate) fn originals(tags: &Tags) -> Option<Tags> {
     let whole = tags::joined(tags, tags::WAS_PREFIX)?;
     let (count, mut rest) = whole.split_once(';')?;
     let mut originals = Tags::new();

@@ -178,8 +178,7 @@ impl RestorePlan {
 impl MemberPlan {
     /// Those of its tags by which kops' programs find the volume.
     pub(super) fn kops_tags(&self) -> Tags {
-        let kops = self.full.iter().filter(|(key, _)| tags::is_kops(key));
-        kops.map(|(key, value)| (key.clone(), value.clone())).collect()
+        tags::those(&self.full, tags::is_kops)
     }
 
     /// What the programs should find if the member has this volume.

@@ -3,10 +3,11 @@
 use jiff::Timestamp;
 
 use super::as_shown::{changed, pins, retired};
+use super::blueprint::{Blueprint, Drawing};
 use super::events::{apply_event, pin, then_event};
 use super::kops::{Generation, claimants, claims};
 use super::membership;
-use super::new_volume::{self, NewVolume, full_tags};
+use super::new_volume;
 use super::observed::{self, Observed};
 use super::parking::{self, discovery, is_retired_for, originals, placeholder};
 use super::paths::{Path, half_done, unpinned};
@@ -15,7 +16,7 @@ use super::progress::{Progress, progress, rivals};
 use super::request::{Allow, Apply, RestoreRequest, Settings, WhichSnapshots};
 use super::snapshots::sources;
 use super::source::{Source, Sources};
-use super::stages::{self, Mark, Stages};
+use super::stages::{self, Stages};
 use super::warnings::{forecast, not_found};
 use super::{hazards, next_steps};
 use crate::contract::advice::Remedy;
@@ -143,13 +144,9 @@ impl<'a> Planner<'a> {
     fn member(&self, source: &Source<'_>) -> Result<(MemberPlan, Vec<Refusal>), Refusal> {
         let etcd_cluster = &self.sources.etcd_cluster;
         let lineage = Lineage { etcd_cluster: etcd_cluster.clone(), member: source.membership.member.clone() };
-        let mark = Mark::new(self.stages, &lineage.member);
-        let asked = (self.request, self.settings);
-        let mut new = NewVolume::of(source, etcd_cluster, asked, mark, self.observed.encryption.as_ref())
-            .map_err(Refusal::invalid)?;
-        let mut full = full_tags(source, etcd_cluster);
-        full.extend(self.generation.tags(etcd_cluster));
-        let left_out = new.leave_out_labels(&mut full, self.request.cut_over, self.now);
+        let Self { observed, request, settings, stages, generation, now, .. } = *self;
+        let drawing = Drawing { observed, request, settings, stages, generation, now };
+        let Blueprint { new, full, left_out } = drawing.of(source, &lineage)?;
         let is_later = self.request.is_later_stage();
         let shown = self.request.apply.as_ref().map(|apply| &apply.pins.retire);
         let (made, state) = match progress(self.volumes(), &self.request.id, &lineage, (&new, !is_later), shown) {

@@ -113,7 +113,7 @@ fn is_as_planned(volume: &Volume, planned: &NewVolume) -> bool {
 }
 
 /// Why a volume failed, as far as that is known.
-pub(super) fn failed(volume: &Volume) -> String {
+pub(crate) fn failed(volume: &Volume) -> String {
     let key = volume.kms_key.as_ref().map_or(String::new(), |key| {
         format!(" (maybe the KMS key {key} is disabled, or the function's role or EC2 may not use it)")
     });

@@ -92,7 +92,7 @@ pub(super) struct RollBack {
     pub from: i64,
 }
 
-pub(super) fn join<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>) -> String {
+pub(crate) fn join<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>) -> String {
     items.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 

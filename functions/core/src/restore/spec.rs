@@ -55,21 +55,24 @@ impl Growth {
     }
 
     /// The step before kops runs again.
-    pub(super) fn in_spec(&self, EtcdClusterId { cluster, name }: &EtcdClusterId) -> Step {
-        let size = self.size;
-        Step::new(text![
-            "Set `volumeSize: {size}` for each member of `{name}` in the cluster's spec (`etcdClusters`, \
-             `etcdMembers`): ",
-            Shell::kops("edit", cluster, &[]),
-        ])
-        .with("Otherwise `kops update cluster` fails, because it tries to make the volumes smaller")
+    pub(super) fn in_spec(&self, etcd_cluster: &EtcdClusterId) -> Step {
+        larger_in_spec(etcd_cluster, self.size)
     }
+}
+
+/// The step after which kops accepts volumes of this size, in GiB.
+pub(crate) fn larger_in_spec(EtcdClusterId { cluster, name }: &EtcdClusterId, size: u32) -> Step {
+    Step::new(text![
+        "Set `volumeSize: {size}` for each member of `{name}` in the cluster's spec (`etcdClusters`, `etcdMembers`): ",
+        Shell::kops("edit", cluster, &[]),
+    ])
+    .with("Otherwise `kops update cluster` fails, because it tries to make the volumes smaller")
 }
 
 /// What the operator does with Terraform's state before the next apply. Otherwise Terraform gives the retired volumes
 /// their tags back, or makes blank ones.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Terraform {
+pub(crate) struct Terraform {
     /// Whether a tag shows that the cluster uses Terraform.
     is_known: bool,
     restored: Vec<Lineage>,
@@ -78,15 +81,22 @@ pub(super) struct Terraform {
 
 impl Terraform {
     pub(super) fn of(members: &[MemberPlan], emptied: &[EmptiedPlan], volumes: &[Volume]) -> Self {
-        let speaks = |tags: &Tags| {
-            tags.iter().any(|text| [text.0, text.1].iter().any(|text| text.to_ascii_lowercase().contains("terraform")))
-        };
         let is_old = |volume: &&Volume| {
             members.iter().any(|one| one.old.contains(&volume.id) || one.retired.contains(&volume.id))
         };
         let old = volumes.iter().filter(is_old).map(|volume| &volume.tags);
-        let is_known = old.chain(members.iter().map(|one| &one.full)).any(speaks);
+        let is_known = old.chain(members.iter().map(|one| &one.full)).any(Self::is_named_in);
         Self { is_known, restored: members.iter().map(|one| one.lineage.clone()).collect(), emptied: emptied.to_vec() }
+    }
+
+    /// Whether a volume's tags show that Terraform manages it.
+    pub(crate) fn is_named_in(tags: &Tags) -> bool {
+        tags.iter().any(|text| [text.0, text.1].iter().any(|text| text.to_ascii_lowercase().contains("terraform")))
+    }
+
+    /// The commands that put these volumes into its state, in the place of the members' former ones.
+    pub(crate) fn learns<'a>(volumes: impl Iterator<Item = (Lineage, &'a str)>) -> Text {
+        before_terraform(volumes.flat_map(|(lineage, volume)| exchange(&lineage, volume)))
     }
 
     pub(super) fn step(&self, made: &NewVolumes) -> Step {

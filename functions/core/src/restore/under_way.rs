@@ -14,6 +14,7 @@ use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
 use crate::ec2::printable;
 use crate::ec2::volume::Volume;
 use crate::raft::quorum;
+use crate::recover::Unfinished;
 use crate::snapshot::OurSnapshot;
 use crate::text;
 
@@ -84,6 +85,11 @@ impl UnderWay {
             self.how_to_finish(volumes, ours),
         ];
         self.etcd_cluster.warning(WarningType::RestoreUnderWay, message)
+    }
+
+    /// Whether it is no part of one of these recoveries. Those have their own advice: `apply` would start no node.
+    pub(crate) fn is_by_hand(&self, recoveries: &BTreeMap<EtcdClusterId, Unfinished>) -> bool {
+        recoveries.get(&self.etcd_cluster).is_none_or(|recovery| recovery.id != self.id)
     }
 
     /// The snapshots that its waiting volumes were made from.

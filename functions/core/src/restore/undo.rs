@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::kops::{claimants, claims, kops};
+use super::kops::{claimants, claims};
 use super::membership::{is_among, listed, live};
 use super::next_steps;
 use super::observed::Observed;
@@ -194,8 +194,10 @@ fn undo_member(
     if let Some(volume) = volume {
         let is_marked = volume.role().made().is_some_and(|made| made.is_for(&lineage));
         let was = originals(&volume.tags).unwrap_or_default();
-        let is_of =
-            [&volume.tags, &was].iter().any(|tags| claims(tags, &lineage) || (is_marked && kops(tags, &lineage)));
+        let is_of = [&volume.tags, &was].iter().any(|tags| {
+            claims(tags, &lineage)
+                || (is_marked && tags::is(tags, tags::CLUSTER, lineage.etcd_cluster.cluster.as_str()))
+        });
         if is_marked && !is_of && !volume.is_retired() && replaced.is_empty() {
             let message =
                 format!("{new} was made for inspection and belongs to no member: delete it by hand when you are done");

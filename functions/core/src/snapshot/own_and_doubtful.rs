@@ -12,6 +12,7 @@ use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
 use crate::ec2::recorded_volume::RecordedVolume;
 use crate::ec2::slot::Slot;
 use crate::ec2::tags::{self, Membership};
+use crate::recover::Record;
 use crate::snapshot::marks::Named;
 use crate::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
 use crate::snapshot::{OurSnapshot, Snapshot};
@@ -26,6 +27,8 @@ pub struct OwnAndDoubtful {
     pub doubtful: Vec<Doubtful>,
     /// Snapshots that others took or copied, if their tags name an etcd cluster.
     pub others: Vec<Other>,
+    /// The records of recoveries, which are in the tags of our snapshots.
+    pub recoveries: Vec<Record>,
     common: Common,
 }
 
@@ -62,6 +65,7 @@ impl OwnAndDoubtful {
         self.others.extend(other.others);
         self.others.sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
         self.others.dedup_by(|a, b| a.snapshot == b.snapshot);
+        self.recoveries.extend(other.recoveries);
         self.common.lineages.extend(other.common.lineages);
     }
 
@@ -89,6 +93,7 @@ impl OwnAndDoubtful {
             Provenance::Ours(mut one) => {
                 self.common.share(&mut one);
                 self.ours.push(*one);
+                self.recoveries.extend(Record::on(snapshot));
                 return;
             }
             Provenance::Doubtful(mut one) => {

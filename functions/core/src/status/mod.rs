@@ -28,6 +28,7 @@ use crate::ec2::slot::Slot;
 use crate::ec2::volume::Volume;
 use crate::point::lost::Lost;
 use crate::point::retention::KeepReason;
+use crate::recover::Unfinished;
 use crate::restore::{self, Finished, ListedPoint, NextEvents, UnderWay, finished, under_way};
 use crate::snapshot::OurSnapshot;
 use crate::snapshot::marks::etcd_cluster_digest;
@@ -64,7 +65,9 @@ pub struct Surveyed {
     pub points: Vec<SurveyedPoint>,
     /// Snapshots with this tool's marks that cannot be trusted.
     pub doubtful: Vec<DoubtfulSnapshot>,
-    /// Unfinished restores.
+    /// The recovery that is restoring it.
+    pub recovery: Option<Unfinished>,
+    /// Unfinished restores, except for that.
     pub restores: Vec<SurveyedRestore>,
     /// Finished restores that can still be undone.
     pub finished: Vec<Finished>,
@@ -131,11 +134,13 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
     let volumes = &believed(volumes, &snapshots.ours);
     let restores = under_way(volumes);
     let surveyed = |plan: EtcdClusterPlan| {
-        let restores = restores.iter().filter(|restore| restore.etcd_cluster == plan.etcd_cluster);
+        let is_by_hand = |restore: &&UnderWay| plan.recovery.as_ref().is_none_or(|recovery| recovery.id != restore.id);
+        let restores = restores.iter().filter(|restore| restore.etcd_cluster == plan.etcd_cluster).filter(is_by_hand);
         let restores: Vec<SurveyedRestore> =
             restores.map(|restore| unfinished(restore, volumes, &snapshots.ours)).collect();
-        let finished = finished(&plan.etcd_cluster, volumes);
-        let is_under_way = !restores.is_empty() || finished.iter().any(|restore| restore.is_undo_begun);
+        let finished = if plan.recovery.is_some() { Vec::new() } else { finished(&plan.etcd_cluster, volumes) };
+        let is_under_way =
+            plan.recovery.is_some() || !restores.is_empty() || finished.iter().any(|restore| restore.is_undo_begun);
         let names = (plan.etcd_cluster.cluster.to_string(), plan.etcd_cluster.name.to_string());
         let warned = |kind: WarningType| {
             let is_it = |one: &&Warning| {
@@ -166,6 +171,7 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
             points: with_reasons(points.remove(&names).unwrap_or_default(), &plan.prune.points),
             doubtful: doubtful_of(&snapshots.doubtful, &plan.etcd_cluster),
             finished,
+            recovery: plan.recovery,
             restores,
             etcd_cluster: plan.etcd_cluster,
         }

@@ -6,8 +6,9 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{EtcdClusterStatus, Need, Status, Survey, Surveyed, SurveyedMember, survey};
 use crate::backup::{Observed, Settings};
-use crate::contract::advice::{Remedy, Step, Text};
+use crate::contract::advice::{Remedy, Step};
 use crate::contract::point::PointState;
+use crate::contract::recover::Recover;
 use crate::contract::restore::{Event, ListedPoint, Mode};
 use crate::contract::{backup, verify};
 use crate::ec2::ids::Member;
@@ -74,7 +75,10 @@ impl Surveyed {
             members: count(&|_, _| true),
             volumes: count(&|name, one| {
                 let is_waiting = self.restores.iter().any(|restore| one.volume.as_ref() == restore.waiting.get(name));
-                one.volume.is_some() && !is_lost(name) && !is_waiting
+                one.volume.is_some()
+                    && !is_lost(name)
+                    && !is_waiting
+                    && (self.recovery.is_none() || one.wrong.is_none())
             }),
             points: self.points.len(),
             newest: self.newest.map(Slot::time),
@@ -93,11 +97,11 @@ impl Surveyed {
             Need::Restore => {
                 let replace = self.members.iter().any(|member| member.volume.is_some()).then_some(true);
                 let step = Step::new(text![
-                    "Do not run `kops update cluster`: it would make blank volumes. Check that etcd is really down: \
-                     its volumes may only lack their tags. To plan the restore, ",
-                    Remedy::send(Event { replace, ..plan }),
+                    "Do not run `kops update cluster`: it would make blank volumes. To see what a recovery would do, \
+                     and to confirm it, ",
+                    Recover::of(&self.etcd_cluster.cluster),
                 ]);
-                vec![if lost.is_empty() { step } else { step.with(text!["You have to ", Text::join(lost, ". ")]) }]
+                vec![step.with(text!["To restore it by hand instead, ", Remedy::send(Event { replace, ..plan })])]
             }
             Need::Rejoin => {
                 let first = "Restore nothing: the other members are a quorum, with newer data than any snapshot. What \
@@ -146,6 +150,6 @@ impl Surveyed {
         let undos = self.finished.iter().filter(|restore| restore.is_undo_begun).map(|restore| {
             Step::new("Finish the undo that has begun").with(text!["To do that, ", Remedy::send(restore.undo.clone())])
         });
-        restores.chain(undos).collect()
+        self.recovery.iter().map(|recovery| Step::new(recovery.advice())).chain(restores).chain(undos).collect()
     }
 }

@@ -15,7 +15,7 @@ const DIED: &str = "the function ran out of memory or time twice while reading i
      `verify` read it by its id";
 
 /// The member's position, if its etcd is restorable; otherwise what was found.
-pub(super) fn position(found: &Findings) -> Result<Position, PositionUnknown> {
+pub(crate) fn position(found: &Findings) -> Result<Position, PositionUnknown> {
     let position = || {
         Some(Position {
             last: LogEnd { term: found.wal_last_term?, index: found.wal_last_index? },
@@ -31,6 +31,15 @@ pub(super) fn position(found: &Findings) -> Result<Position, PositionUnknown> {
     };
     let known = position().filter(|_| found.verdict.is_restorable());
     known.ok_or(PositionUnknown::Found(found.verdict))
+}
+
+impl Findings {
+    /// As a snapshot's tag says it.
+    pub(crate) fn verified(&self, now: Timestamp) -> Verified {
+        let verified = Verified { full: self.full, position: position(self).ok(), ..Verified::new(self.verdict, now) };
+        let reason = self.reason.as_ref().filter(|_| self.verdict != Verdict::Ok);
+        reason.map_or(verified.clone(), |reason| verified.because(reason))
+    }
 }
 
 /// The result of one examination.
@@ -79,13 +88,7 @@ impl Examination {
     /// `corrupt`, because a deep look may have found damage in a place that a quick look does not read.
     #[must_use]
     pub fn tag(&self, findings: &Findings, now: Timestamp) -> Option<Verified> {
-        if self.keeps_corrupt(findings) {
-            return None;
-        }
-        let (position, full) = (position(findings).ok(), findings.full);
-        let verified = Verified { full, position, ..Verified::new(findings.verdict, now) };
-        let reason = findings.reason.as_ref().filter(|_| findings.verdict != Verdict::Ok);
-        Some(reason.map_or(verified.clone(), |reason| verified.because(reason)))
+        (!self.keeps_corrupt(findings)).then(|| findings.verified(now))
     }
 
     /// Whether a `corrupt` in the snapshot's tag has priority over these findings. Another run may have written it

@@ -65,6 +65,12 @@ impl Place {
         format!("{}/", self.prefix)
     }
 
+    /// The common prefix of the marker, the spec and the commands.
+    #[must_use]
+    pub fn control(&self) -> String {
+        self.key(&format!("{CONTROL}/"))
+    }
+
     fn key(&self, rest: &str) -> String {
         format!("{}/{rest}", self.prefix)
     }

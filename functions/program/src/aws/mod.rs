@@ -1,6 +1,7 @@
 //! The connection to AWS, and nothing else: the clients in the project's own types, what their failures mean, and the
 //! configuration from the environment. It makes no decisions.
 
+pub mod autoscaling;
 pub mod ca_bundle;
 pub mod clients;
 pub mod config;

@@ -1,9 +1,11 @@
 //! Reads a snapshot without a volume or an instance: its blocks as a disk.
 
 mod database;
+mod examine;
 mod local;
 mod source;
 
 pub(crate) use database::{blocking, downloaded_database, examined_database};
+pub(crate) use examine::examined;
 pub(crate) use local::LocalFile;
-pub(crate) use source::{ReadLimits, SnapshotBlocks, bytes_fetched};
+pub(crate) use source::{ReadLimits, bytes_fetched};

@@ -16,7 +16,7 @@ use super::screen::WIDTH;
 Examples:
   etcd-backup status             # Am I safe? If not, it says what to run
   etcd-backup backup --keep      # A recovery point before a risky change
-  etcd-backup plan --at 19:00    # What a restore to that time would do
+  etcd-backup recover            # Brings a lost etcd back. It asks first
 
 -h shows the usual flags of a command, and --help all of them.")]
 pub(super) struct Arguments {
@@ -89,7 +89,7 @@ impl Arguments {
             Err(mut error) => {
                 // Whoever has lost etcd tries this first.
                 if error.get(ContextKind::InvalidSubcommand) == Some(&ContextValue::String("restore".into())) {
-                    let tip = "'status' says what to restore, and 'plan' begins a restore";
+                    let tip = "'recover' restores etcd, and 'status' says whether it must";
                     error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
                 }
                 Err(error)

@@ -45,7 +45,7 @@ impl Session {
     pub(super) async fn choose(&mut self, named: Named<'_>, at: Option<&str>) -> Result<(), Stopped> {
         self.related.asked = self.related.asked.clone().flag("at", at);
         // A time that cannot be read costs no call.
-        at.map(|at| read("at", at, time::now())).transpose()?;
+        at.map(|at| read_time_of("at", at, time::now())).transpose()?;
         let cluster = match named.cluster.take() {
             Some(cluster) => cluster,
             None => self.default_cluster().await?,
@@ -57,7 +57,7 @@ impl Session {
         Ok(())
     }
 
-    async fn default_cluster(&self) -> Result<String, Stopped> {
+    pub(super) async fn default_cluster(&self) -> Result<String, Stopped> {
         if let Some(name) = env::var("KOPS_CLUSTER_NAME").ok().filter(|name| !name.trim().is_empty()) {
             let cluster = Cluster::parse(name.trim()).map_err(|why| format!("KOPS_CLUSTER_NAME: {why}"));
             return cluster.map(|cluster| cluster.to_string()).map_err(Stopped::invalid);
@@ -96,7 +96,7 @@ impl Session {
         if self.options.invoke {
             time::set(now);
         }
-        let time = read(flag, typed, now)?;
+        let time = read_time_of(flag, typed, now)?;
         if time > now {
             self.spinner.note(&format!("Is the time zone right? {typed} is {}.", moment(time, now)));
         }
@@ -135,7 +135,8 @@ pub(super) fn now_of(point: &ListedPoint) -> Timestamp {
     point.recovery_point.checked_add(SignedDuration::from_secs(point.age_seconds)).unwrap_or_else(|_| time::now())
 }
 
-fn read(flag: &str, typed: &str, now: Timestamp) -> Result<Timestamp, Stopped> {
+/// The time that a person has typed after a flag.
+pub(super) fn read_time_of(flag: &str, typed: &str, now: Timestamp) -> Result<Timestamp, Stopped> {
     // A container often has no time zone. The C library then takes UTC too.
     let zone = TimeZone::try_system().ok().or_else(|| env::var_os("TZ").is_none().then_some(TimeZone::UTC));
     read_time(typed, now, zone.as_ref()).map_err(|why| Stopped::invalid(about(flag, format!("`{typed}` {why}"))))

@@ -75,6 +75,7 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::PlanChanged
         | Kind::RestoreInProgress
         | Kind::AlreadyApplied
+        | Kind::NothingLost
         | Kind::AlreadyExported => {
             screen.otherwise("To see how things stand", Line::status(cluster));
         }
@@ -88,6 +89,9 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::EtcdManagerUnknown
         | Kind::CommandPending
         | Kind::StoreNotEtcdManagers
+        | Kind::NodesNotReplaceable
+        | Kind::NotPermitted
+        | Kind::NotConfirmed
         | Kind::TooLittleTime
         | Kind::AnswerTooLong => screen.otherwise("When that is corrected", asked.clone()),
     }

@@ -3,7 +3,8 @@
 use std::fmt::Display;
 use std::path::Path;
 
-use etcd_backup_core::contract::advice::{Fields, Request, quoted};
+use etcd_backup_core::contract::advice::{Fields, Request, fields, quoted};
+use etcd_backup_core::contract::recover::Recover;
 use etcd_backup_core::contract::{export, objects, restore};
 use serde_json::{Value, json};
 
@@ -30,6 +31,8 @@ pub(super) enum Stack {
     IfDeployed,
     /// Only the stack's function may do it.
     Always,
+    /// No function can do it.
+    Never,
 }
 
 impl Line {
@@ -79,6 +82,11 @@ impl Line {
         };
         flags.0.remove("mode");
         Self { flags, ..line }
+    }
+
+    /// `recover` with these flags.
+    pub(super) fn recover(flags: &Recover) -> Self {
+        Self { flags: fields(flags), stack: Stack::Never, ..Self::new("recover") }
     }
 
     /// The help of a command. It needs no other flag.

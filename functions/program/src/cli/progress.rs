@@ -46,6 +46,9 @@ impl Spinner {
 impl Sink for Spinner {
     fn progress(&self, progress: Progress<'_>) {
         let message = shown(&progress.to_string());
+        if let Progress::Passed(..) = progress {
+            return self.note(&message);
+        }
         if self.is_log && !matches!(progress, Progress::Doing(_)) && self.bar.message() != message {
             self.note(&message);
         }

@@ -70,6 +70,14 @@ impl Suggester<'_> {
         let changed = |line: Option<&Line>, fields| line.map(|line| line.clone().with(fields));
         let (words, title, line) = match remedy {
             Remedy::Send(request) => return Worded::Command("run", self.command(&Line::of((**request).clone()))),
+            Remedy::Recover(flags) => {
+                // Who has left out the check once would be refused again.
+                let mut line = Line::recover(flags);
+                line.flags.0.extend(
+                    asked.flags.0.get_key_value("skip_store_check").map(|(name, it)| (name.clone(), it.clone())),
+                );
+                return Worded::Command("run", self.command(&line));
+            }
             Remedy::Again(fields) if fields.0.is_empty() => {
                 ("run the same command again".to_owned(), "The same command", Some(asked.clone()))
             }
@@ -97,7 +105,12 @@ impl Suggester<'_> {
             return format!("etcd-backup {} --help", line.command);
         }
         let Options { profile, region, name_prefix, invoke, .. } = self.options;
-        let invokes = *invoke || line.stack == Stack::Always || (line.stack == Stack::IfDeployed && self.has_stack);
+        let invokes = match line.stack {
+            Stack::AsNow => *invoke,
+            Stack::IfDeployed => *invoke || self.has_stack,
+            Stack::Always => true,
+            Stack::Never => false,
+        };
         // A deployed function has its own settings.
         let is_taken = |name: &str| !invokes && Arguments::has_flag(Some(&line.command), &flag_of(name));
         let settings = self.settings.iter().filter(|(name, _)| is_taken(name)).map(|(name, it)| with_value(name, it));

@@ -20,7 +20,7 @@ impl Sink for Log {
     fn progress(&self, progress: Progress<'_>) {
         match progress {
             Progress::Doing(_) => debug!("{progress}"),
-            Progress::Waiting(_) => info!("{progress}"),
+            Progress::Waiting(_) | Progress::Passed(..) => info!("{progress}"),
             Progress::Did(of, _) => info!(cluster = %of.cluster, etcd_cluster = %of.name, "{progress}"),
         }
     }

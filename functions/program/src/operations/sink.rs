@@ -29,6 +29,8 @@ pub(crate) enum Progress<'a> {
     Waiting(&'a str),
     /// It has changed this in an etcd cluster.
     Did(&'a EtcdClusterId, &'a str),
+    /// It has finished a part of its work, in this many seconds.
+    Passed(&'a str, i64),
 }
 
 impl Progress<'_> {
@@ -40,6 +42,7 @@ impl fmt::Display for Progress<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Doing(what) | Self::Did(_, what) => f.write_str(what),
+            Self::Passed(what, seconds) => write!(f, "{what:<48}{:>3}m {:02}s", seconds / 60, seconds % 60),
             Self::Waiting(why) => write!(f, "Waiting: {why}"),
         }
     }

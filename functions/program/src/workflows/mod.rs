@@ -1,3 +1,4 @@
 //! What takes several operations.
 
+pub(crate) mod recover;
 pub(crate) mod trial;

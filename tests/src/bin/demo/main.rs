@@ -7,12 +7,9 @@
 use std::panic;
 use std::process::ExitCode;
 
-use jiff::{SignedDuration, Timestamp};
 use scenarios::terminal::{Ran, Terminal};
-use scenarios::{Account, Disk, Kops, LocalAws};
-use serde_json::Value;
-
-const MEMBERS: [&str; 3] = ["a", "b", "c"];
+use scenarios::{Kops, LocalAws};
+use serde_json::json;
 
 #[tokio::main]
 async fn main() -> ExitCode {
@@ -23,54 +20,28 @@ async fn main() -> ExitCode {
 
 async fn demo() {
     let account = LocalAws::account();
-    let mut cluster = Kops::cluster("k8s.example.com").etcd(["main"]).create(&account).await;
-    let shell = Terminal::of(&account).beside_this();
+    let cluster = Kops::cluster("k8s.example.com").etcd(["main"]).create(&account).await.start().await;
+    cluster.change_groups("master-", json!({"shutdown_seconds": 2, "boot_seconds": 2})).await;
+    let shell = cluster.terminal().beside_this();
 
     println!("# A kops cluster on a local AWS. Its etcd has three members, each on a volume.");
     run(&shell, "etcd-backup backup", 0).await;
-    for snapshot in account.snapshots().await {
-        let (member, _) = snapshot.tags["etcd-backup/member"].split_once('/').expect("a member and its list");
-        account.put_disk(&snapshot.id, &Disk::fixture(&format!("member-{member}")).bytes).await;
-    }
 
     println!("\n# Can etcd start from these snapshots? They are read without any volume.");
     run(&shell, "etcd-backup verify", 0).await;
 
-    println!("\n# Somebody deletes all three volumes. Each screen names the next command.");
-    let mut masters = Vec::new();
-    for member in MEMBERS {
-        let zone = cluster.get("main", member).zone.clone();
-        masters.push((member, cluster.master(&zone).await));
-        cluster.lose("main", member).await;
-    }
+    println!("\n# Somebody deletes all three volumes.");
+    cluster.lose("main", &["a", "b", "c"]).await;
     let lost = run(&shell, "etcd-backup status", 1).await;
-    let plan = run(&shell, lost.next_command(), 0).await;
-    println!("\n# The control-plane nodes are stopped.");
-    let first = run(&shell, plan.next_command(), 0).await;
-
-    println!("\n# The nodes start with the first two volumes, and these members get healthy.");
-    let applied =
-        std::fs::read(shell.file("plan-main-k8s.example.com.applied.json")).expect("the apply has saved its result");
-    attach(&account, &serde_json::from_slice(&applied).expect("JSON"), &masters).await;
-    let second = run(&shell, first.next_command(), 0).await;
-    run(&shell, second.next_command(), 0).await;
+    run(&shell, &format!("{} --yes", lost.next_command()), 0).await;
+    run(&shell, "etcd-backup status", 0).await;
 }
 
 /// Runs a command that must end with this exit code, and shows all that it writes.
 async fn run(shell: &Terminal, command: &str, code: i32) -> Ran {
     println!("\n$ {command}");
-    let ran = shell.line(command).await;
-    print!("{}{}", ran.out, ran.err);
+    let ran = shell.line(&format!("{command} 2>&1")).await;
+    print!("{}", ran.out);
     assert!(ran.code == code, "it ended with {}", ran.code);
     ran
-}
-
-/// Attaches the volumes of the first stage to their masters, as if that had happened two minutes ago.
-async fn attach(account: &Account, applied: &Value, masters: &[(&str, String)]) {
-    account.clock(&(Timestamp::now() - SignedDuration::from_mins(2)).to_string()).await;
-    for member in applied["members"].as_array().expect("members").iter().filter(|member| member["stage"] == 1) {
-        let master = masters.iter().find(|(of, _)| member["member"] == *of).expect("a master for each member");
-        account.attach(member["new_volume"].as_str().expect("a volume"), &master.1, "/dev/xvdu").await;
-    }
-    account.real_clock().await;
 }

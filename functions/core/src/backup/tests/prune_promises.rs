@@ -69,7 +69,7 @@ proptest! {
     ) {
         let ids: Vec<&SnapshotId> = points.iter().flat_map(|point| &point.snapshots).map(|one| &one.id).collect();
         let (locked, restored) = (*locked.get(&ids), *restored.get(&ids));
-        let protections = Protections { locked: [locked].into(), restored_from: [restored].into(), paused: None };
+        let protections = Protections { locked: [locked].into(), restored_from: [restored].into(), ..Protections::default() };
         let settings = Settings::keeping(policy);
         let Pruned { plan, left, .. } = pruned_beside(&protections, &points, slot, &settings.clone().at_most(max));
         let is_protected = |point: &&RecoveryPoint| {

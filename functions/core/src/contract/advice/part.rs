@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::shell::Shell;
 use super::text::Text;
+use crate::contract::recover::Recover;
 use crate::contract::{backup, export, fields as event, objects, restore, verify};
 
 /// A part of a message.
@@ -40,6 +41,8 @@ pub enum Part {
 pub enum Remedy {
     /// This request. It ends its sentence.
     Send(Box<Request>),
+    /// The command `recover`. It ends its sentence.
+    Recover(Box<Recover>),
     /// The same request once more, with these fields if there are any.
     Again(Fields),
     /// A new plan of the same restore, with these fields if there are any.
@@ -180,6 +183,12 @@ impl From<Remedy> for Part {
     }
 }
 
+impl From<Recover> for Part {
+    fn from(command: Recover) -> Self {
+        Self::Do(Remedy::Recover(Box::new(command)))
+    }
+}
+
 impl From<Fields> for Part {
     fn from(fields: Fields) -> Self {
         Self::Fields(fields)
@@ -223,6 +232,7 @@ impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Send(request) => write!(f, "send this to the `{}` function: {request}", request.function()),
+            Self::Recover(command) => write!(f, "run `{command}`"),
             Self::Again(fields) if fields.0.is_empty() => f.write_str("send the same event again"),
             Self::Again(fields) => write!(f, "send the event with {fields}"),
             Self::PlanAgain(fields) if fields.0.is_empty() => f.write_str("plan again"),

@@ -7,12 +7,14 @@ mod backup;
 mod export;
 mod reader;
 mod restore;
+mod store;
 mod verify;
 
 pub use backup::BackupConfig;
 pub use export::ExportConfig;
 pub use reader::{Configuration, InvalidConfiguration, Shared, from_env};
 pub use restore::{Modes, RestoreConfig};
+pub use store::StoreConfig;
 pub use verify::VerifyConfig;
 
 #[cfg(test)]

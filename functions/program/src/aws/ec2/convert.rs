@@ -5,6 +5,7 @@ use aws_smithy_types::DateTime;
 use etcd_backup_core::ec2::ids::{InstanceId, SnapshotId, VolumeId, Zone};
 use etcd_backup_core::ec2::tags::{AUTO_SCALING_GROUP, Tags};
 use etcd_backup_core::ec2::volume::{Volume, VolumeState};
+use etcd_backup_core::recover::{Instance, InstanceState};
 use etcd_backup_core::restore::Master;
 use etcd_backup_core::snapshot::{Snapshot, SnapshotState};
 use jiff::Timestamp;
@@ -23,14 +24,14 @@ pub(super) fn volume(volume: &types::Volume) -> Result<Volume, String> {
         encrypted: volume.encrypted().unwrap_or(false),
         kms_key: volume.kms_key_id().map(str::to_owned),
         snapshot: volume.snapshot_id().and_then(|id| SnapshotId::parse(id).ok()),
-        attached_to: volume.attachments().iter().filter_map(instance).collect(),
+        attached_to: volume.attachments().iter().filter_map(holder).collect(),
         attached_since: volume.attachments().iter().find_map(attached_since),
         created: volume.create_time().and_then(time).ok_or_else(|| missing("a creation time"))?,
         tags: tags(volume.tags()),
     })
 }
 
-fn instance(attachment: &types::VolumeAttachment) -> Option<InstanceId> {
+fn holder(attachment: &types::VolumeAttachment) -> Option<InstanceId> {
     let detached = attachment.state() == Some(&types::VolumeAttachmentState::Detached);
     attachment.instance_id().filter(|_| !detached).and_then(|id| InstanceId::parse(id).ok())
 }
@@ -40,17 +41,32 @@ fn attached_since(attachment: &types::VolumeAttachment) -> Option<Timestamp> {
     attachment.attach_time().filter(|_| is_attached).and_then(time)
 }
 
-pub(super) fn master(instance: &types::Instance) -> Result<Master, String> {
+pub(super) fn instance(instance: &types::Instance) -> Result<Instance, String> {
     let id = instance.instance_id().ok_or("an instance without an id")?;
+    let missing = |what: &str| format!("instance {id} without {what}");
     let zone = instance.placement().and_then(types::Placement::availability_zone);
-    let tags = tags(instance.tags());
-    Ok(Master {
-        instance: InstanceId::parse(id).map_err(|error| error.to_string())?,
-        zone: zone.and_then(|zone| Zone::parse(zone).ok()).ok_or_else(|| format!("instance {id} without a zone"))?,
-        group: tags.get(AUTO_SCALING_GROUP).cloned(),
-        is_terminated: instance.state().and_then(types::InstanceState::name)
-            == Some(&types::InstanceStateName::Terminated),
+    let deleted = |mapping: &types::InstanceBlockDeviceMapping| {
+        let ebs = mapping.ebs().filter(|ebs| ebs.delete_on_termination() == Some(true))?;
+        Some((VolumeId::parse(ebs.volume_id()?).ok()?, mapping.device_name()?.to_owned()))
+    };
+    Ok(Instance {
+        id: InstanceId::parse(id).map_err(|error| error.to_string())?,
+        zone: zone.and_then(|zone| Zone::parse(zone).ok()).ok_or_else(|| missing("a zone"))?,
+        state: match instance.state().and_then(types::InstanceState::name) {
+            Some(types::InstanceStateName::Terminated) => InstanceState::Terminated,
+            Some(types::InstanceStateName::ShuttingDown) => InstanceState::ShuttingDown,
+            _ => InstanceState::Alive,
+        },
+        launched: instance.launch_time().and_then(time).unwrap_or_default(),
+        deletes: instance.block_device_mappings().iter().filter_map(deleted).collect(),
+        tags: tags(instance.tags()),
     })
+}
+
+pub(super) fn master(shown: &types::Instance) -> Result<Master, String> {
+    let Instance { id, zone, state, mut tags, .. } = instance(shown)?;
+    let is_terminated = state == InstanceState::Terminated;
+    Ok(Master { instance: id, zone, group: tags.remove(AUTO_SCALING_GROUP), is_terminated })
 }
 
 pub(super) fn snapshot(snapshot: &types::Snapshot, is_of_account: bool) -> Result<Snapshot, String> {

@@ -4,6 +4,7 @@ mod client;
 mod clock;
 mod convert;
 mod encryption;
+mod instances;
 mod list;
 mod read;
 mod write;

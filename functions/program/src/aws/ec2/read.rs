@@ -1,16 +1,15 @@
-//! Lists volumes, snapshots and masters. Each list contains all pages.
+//! Lists volumes and snapshots. Each list contains all pages.
 
 use std::collections::BTreeSet;
 
-use aws_sdk_ec2::types::{Filter, Reservation, Snapshot as Shown};
+use aws_sdk_ec2::types::{Filter, Snapshot as Shown};
 use etcd_backup_core::backup::NewSnapshot;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::ids::{Cluster, EtcdClusterId, SnapshotId};
+use etcd_backup_core::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
 use etcd_backup_core::ec2::scope::{ClusterSet, Scope};
 use etcd_backup_core::ec2::slot::Slot;
 use etcd_backup_core::ec2::tags;
 use etcd_backup_core::ec2::volume::Volume;
-use etcd_backup_core::restore::Master;
 use etcd_backup_core::snapshot::Snapshot;
 use etcd_backup_core::snapshot::marks::Description;
 use etcd_backup_core::snapshot::own_and_doubtful::OwnAndDoubtful;
@@ -98,29 +97,41 @@ impl Ec2 {
         }
     }
 
-    /// Lists the masters of a cluster, running or not. EC2 lists a terminated one for about an hour.
-    pub async fn masters(&self, cluster: &Cluster, _permit: &Permit) -> Result<Listed<Vec<Master>>, Failure> {
-        let filters = vec![
-            filter(&format!("tag:{}", tags::CLUSTER), [cluster.to_string()]),
-            tag_key([tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE_MASTER.to_owned()]),
-        ];
-        let (mut masters, mut unreadable) = (Vec::new(), Vec::new());
-        let mut token = None;
-        loop {
-            let call = self.client.describe_instances().set_filters(Some(filters.clone()));
-            let page = call.max_results(500).set_next_token(token).send().await;
-            let page = page.map_err(|error| Failure::of("DescribeInstances", &error))?;
-            for instance in page.reservations().iter().flat_map(Reservation::instances) {
-                match convert::master(instance) {
-                    Ok(master) => masters.push(master),
-                    Err(what) => unreadable.push(ignored(&what)),
-                }
-            }
-            token = next(page.next_token());
-            if token.is_none() {
-                return Ok((masters, unreadable));
-            }
+    /// Lists all volumes that matter for a recovery: as [`Self::volumes_around`], but for every etcd cluster. One that
+    /// cannot be read is an error, because a member might find it.
+    pub async fn volumes_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Volume>, Failure> {
+        let by_key = self.all_volumes(vec![tag_key([any_etcd_key(), format!("{}*", tags::OURS_PREFIX)])]);
+        let by_name = self.all_volumes(vec![filter(&format!("tag:{}", tags::NAME), [format!("*.etcd-*.{cluster}")])]);
+        let (by_key, by_name) = tokio::try_join!(Box::pin(by_key), Box::pin(by_name))?;
+        Ok(unique([by_key, by_name].concat()))
+    }
+
+    /// Lists those of these volumes that exist.
+    pub async fn volumes_by_id(&self, ids: impl IntoIterator<Item = &VolumeId>) -> Result<Vec<Volume>, Failure> {
+        let mut volumes = Vec::new();
+        for ids in ids.into_iter().map(ToString::to_string).collect::<Vec<_>>().chunks(MOST_FILTER_VALUES) {
+            volumes.extend(self.all_volumes(vec![filter("volume-id", ids.to_vec())]).await?);
         }
+        Ok(volumes)
+    }
+
+    async fn all_volumes(&self, filters: Vec<Filter>) -> Result<Vec<Volume>, Failure> {
+        let (volumes, unreadable) = self.volumes(filters).await?;
+        unreadable.first().map_or(Ok(volumes), |one| Err(Failure::unreadable("DescribeVolumes", one.message.as_str())))
+    }
+
+    /// Lists this account's recovery points and probes of a cluster.
+    pub async fn snapshots_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Snapshot>, Failure> {
+        Ok(self.snapshots(vec![filter(&format!("tag:{}", tags::SNAPSHOT_CLUSTER), [cluster.to_string()])]).await?.0)
+    }
+
+    /// Lists only those that a recovery has written to: they change while it runs.
+    pub async fn snapshots_of_recoveries(&self, cluster: &Cluster) -> Result<Vec<Snapshot>, Failure> {
+        let of_cluster = filter(&format!("tag:{}", tags::SNAPSHOT_CLUSTER), [cluster.to_string()]);
+        Ok(self
+            .snapshots(vec![of_cluster, tag_key([tags::PROBE.to_owned(), format!("{}*", tags::RECOVERY_PREFIX)])])
+            .await?
+            .0)
     }
 
     /// One snapshot of this account.
@@ -304,7 +315,7 @@ fn readable(shown: &[Shown]) -> Listed<Vec<Snapshot>> {
 }
 
 /// The warning about an entry that could not be read.
-fn ignored(what: &str) -> Warning {
+pub(super) fn ignored(what: &str) -> Warning {
     Warning::new(WarningType::AnswerIncomplete, format!("{what} is ignored"))
 }
 
@@ -322,7 +333,7 @@ pub(super) fn unique(mut volumes: Vec<Volume>) -> Vec<Volume> {
 }
 
 /// EC2 ends a listing with no token or an empty one.
-fn next(token: Option<&str>) -> Option<String> {
+pub(super) fn next(token: Option<&str>) -> Option<String> {
     token.filter(|token| !token.is_empty()).map(str::to_owned)
 }
 
@@ -351,10 +362,10 @@ fn any_etcd_key() -> String {
     format!("{}*", tags::ETCD_PREFIX)
 }
 
-fn tag_key(keys: impl IntoIterator<Item = String>) -> Filter {
+pub(super) fn tag_key(keys: impl IntoIterator<Item = String>) -> Filter {
     filter("tag-key", keys)
 }
 
-fn filter(name: &str, values: impl IntoIterator<Item = String>) -> Filter {
+pub(super) fn filter(name: &str, values: impl IntoIterator<Item = String>) -> Filter {
     Filter::builder().name(name).set_values(Some(values.into_iter().collect())).build()
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use aws_sdk_ec2::config::Builder;
 use aws_sdk_ec2::config::retry::RetryConfig;
+use aws_sdk_ec2::operation::create_snapshot::builders::CreateSnapshotFluentBuilder;
 use aws_sdk_ec2::operation::create_volume::builders::CreateVolumeFluentBuilder;
 use aws_sdk_ec2::types::{ResourceType, Tag, TagSpecification, VolumeType};
 use etcd_backup_core::backup::{NewSnapshot, Taken};
@@ -15,25 +16,21 @@ use super::client::{Ec2, Permit};
 use super::convert;
 use crate::aws::failure::{Failure, Meaning};
 
+const CREATE_SNAPSHOT: &str = "CreateSnapshot";
 const CREATE_VOLUME: &str = "CreateVolume";
 
 impl Ec2 {
     /// Takes a snapshot, and writes these of its tags in the same call. There is only one attempt: `CreateSnapshot` has
     /// no client token, so a repeated call makes a second snapshot.
     pub async fn create_snapshot(&self, new: &NewSnapshot, tags: &Tags, _permit: &Permit) -> Result<Taken, Failure> {
-        const CALL: &str = "CreateSnapshot";
-        let tags =
-            TagSpecification::builder().resource_type(ResourceType::Snapshot).set_tags(Some(sdk_tags(tags))).build();
-        let call = self.client.create_snapshot().volume_id(new.volume.as_str());
-        let answer = call
-            .description(new.description.to_string())
-            .tag_specifications(tags)
-            .customize()
-            .config_override(one_attempt())
-            .send()
-            .await
-            .map_err(|error| Failure::of(CALL, &error))?;
-        let missing = |what| Failure::unreadable(CALL, what);
+        self.take_snapshot(&new.volume, &new.description.to_string(), tags).await
+    }
+
+    /// The same with any description.
+    pub async fn take_snapshot(&self, volume: &VolumeId, description: &str, tags: &Tags) -> Result<Taken, Failure> {
+        let call = self.snapshot_of(volume, description, tags).customize().config_override(one_attempt());
+        let answer = call.send().await.map_err(|error| Failure::of(CREATE_SNAPSHOT, &error))?;
+        let missing = |what| Failure::unreadable(CREATE_SNAPSHOT, what);
         Ok(Taken {
             snapshot: answer
                 .snapshot_id()
@@ -42,6 +39,21 @@ impl Ec2 {
             state: convert::snapshot_state(answer.state()),
             started: answer.start_time().and_then(convert::time).ok_or_else(|| missing("no start time"))?,
         })
+    }
+
+    /// Whether a policy would allow that.
+    pub async fn would_take_snapshot(&self, volume: &VolumeId, description: &str, tags: &Tags) -> Result<(), Failure> {
+        let tried = self.snapshot_of(volume, description, tags).dry_run(true).send().await;
+        would(tried.map_err(|error| Failure::of(CREATE_SNAPSHOT, &error)))
+    }
+
+    fn snapshot_of(&self, volume: &VolumeId, description: &str, tags: &Tags) -> CreateSnapshotFluentBuilder {
+        let tags = TagSpecification::builder().resource_type(ResourceType::Snapshot).set_tags(Some(sdk_tags(tags)));
+        self.client
+            .create_snapshot()
+            .volume_id(volume.as_str())
+            .description(description)
+            .tag_specifications(tags.build())
     }
 
     /// Deletes a snapshot. It succeeds if the snapshot is already gone. There is only one attempt, so that the caller
@@ -74,6 +86,16 @@ impl Ec2 {
         let answer = self.creation_of(new).send().await.map_err(|error| Failure::of(CREATE_VOLUME, &error))?;
         let id = answer.volume_id().and_then(|id| VolumeId::parse(id).ok());
         id.ok_or_else(|| Failure::unreadable(CREATE_VOLUME, "no volume id"))
+    }
+
+    /// The same, but without the volume's labels if a policy of the organisation refuses one. The volume matters more.
+    pub async fn create_volume_anyhow(&self, new: &NewVolume, permit: &Permit) -> Result<VolumeId, Failure> {
+        match self.create_volume(new, permit).await {
+            Err(denied) if denied.meaning == Meaning::Denied && !new.labels.is_empty() => {
+                self.create_volume(&new.without_labels(), permit).await
+            }
+            created => created,
+        }
     }
 
     /// Whether EC2 would make this volume. This is a dry run, which checks policies, but not quotas.
@@ -185,7 +207,7 @@ fn one_attempt() -> Builder {
 }
 
 /// EC2 answers a successful dry run with an error that says so.
-fn would<T>(tried: Result<T, Failure>) -> Result<(), Failure> {
+pub(super) fn would<T>(tried: Result<T, Failure>) -> Result<(), Failure> {
     match tried {
         Ok(_) | Err(Failure { meaning: Meaning::DryRunAccepted, .. }) => Ok(()),
         Err(failure) => Err(failure),

@@ -3,6 +3,7 @@
 //! These are the codes that the functions' calls can get, according to the documentation of each service:
 //! [EC2](https://docs.aws.amazon.com/ec2/latest/devguide/errors-overview.html), [EBS direct
 //! APIs](https://docs.aws.amazon.com/ebs/latest/userguide/error-retries.html),
+//! [Auto Scaling](https://docs.aws.amazon.com/autoscaling/ec2/APIReference/API_UpdateAutoScalingGroup.html),
 //! [S3](https://docs.aws.amazon.com/AmazonS3/latest/API/ErrorResponses.html),
 //! [EventBridge](https://docs.aws.amazon.com/eventbridge/latest/APIReference/API_PutEvents.html). KMS errors arrive
 //! through these services.
@@ -25,6 +26,10 @@ pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Op
         "PreconditionFailed" => (Meaning::Exists, None),
         "InvalidSnapshot.NotFound"
         | "InvalidVolume.NotFound"
+        | "InvalidAMIID.NotFound"
+        | "InvalidAMIID.Unavailable"
+        | "InvalidLaunchTemplateId.NotFound"
+        | "InvalidLaunchTemplateId.VersionNotFound"
         | "ResourceNotFoundException"
         | "NoSuchKey"
         | "NoSuchUpload"
@@ -105,6 +110,8 @@ fn passing(code: &str) -> Option<Meaning> {
         | "InvalidState"
         | "IncorrectModificationState"
         | "ConcurrentTagAccess"
+        | "ScalingActivityInProgress"
+        | "ResourceContention"
         | "InsufficientVolumeCapacity"
         | "InsufficientCapacity"
         | "InvalidPaginationToken"

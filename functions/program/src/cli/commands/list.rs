@@ -112,7 +112,8 @@ fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResu
     }
     screen.warn(warnings);
     // The warning about an unfinished restore has its commands.
-    let is_told = etcd_clusters.first().is_some_and(|first| first.need == Need::FinishRestore);
+    let is_told = etcd_clusters.first().is_some_and(|first| first.need == Need::FinishRestore)
+        && warnings.iter().any(|warning| warning.kind == WarningType::RestoreUnderWay);
     if !is_told && !status::next_step(&mut screen, etcd_clusters) {
         let is_alone = recovery_points.iter().all(|point| point.cluster == recovery_points[0].cluster);
         let newest =

@@ -7,6 +7,7 @@ mod export;
 mod list;
 mod objects;
 mod plan;
+mod recover;
 pub(super) mod restored;
 mod status;
 mod trial;
@@ -68,6 +69,7 @@ macro_rules! commands {
 
 commands! {
     Status(status::Status),
+    Recover(recover::Recover),
     List(list::List),
     Backup(backup::Backup),
     Verify(verify::Verify),

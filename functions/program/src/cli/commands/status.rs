@@ -142,7 +142,7 @@ pub(super) fn verdict(all: &[EtcdClusterStatus], warnings: &[Warning], now: Time
         (Need::FinishRestore, _) => format!("{cluster} has a restore that is not finished."),
         (Need::Restore, _) => match all.iter().filter(|one| (&one.cluster, &one.need) == (cluster, need)).count() {
             1 => format!("{cluster} has lost etcd."),
-            lost => format!("{cluster} has lost {lost} etcd clusters. Each needs a restore of its own."),
+            lost => format!("{cluster} has lost {lost} etcd clusters."),
         },
         (Need::Rejoin, _) => format!("{cluster} has lost a part of etcd, but still has a quorum."),
         (Need::Mend, _) => format!("{cluster} cannot be backed up completely."),

@@ -1,20 +1,15 @@
 //! Examines snapshots one after the other. Each is read with many calls at once.
 
-use std::sync::Arc;
-
 use etcd_backup_core::verify::{Examination, ExaminationOutcome};
-use etcd_backup_etcd::{Depth, Unreadable, examine};
+use etcd_backup_etcd::{Depth, Unreadable};
 use tokio::time::Instant;
 use tracing::info;
 
-use crate::blocks::{ReadLimits, SnapshotBlocks};
+use crate::blocks::examined;
 use crate::operations::Run;
 use crate::operations::sink::Progress;
 use crate::operations::verify::Verify;
 use crate::operations::verify::marks;
-
-/// The most bytes of blocks that are kept in memory.
-const MEMORY: usize = 96 << 20;
 
 /// Reads these snapshots in order, and adds their outcomes to those of the run. A sweep leaves what it cannot read
 /// before its deadline to the next one. As long as none has succeeded, each may use only half of a sweep's remaining
@@ -59,14 +54,10 @@ fn half(end: Instant) -> Instant {
 
 async fn one(verify: &Verify, examination: &Examination, until: Instant) -> Result<ExaminationOutcome, Unreadable> {
     let started = Instant::now();
-    let bounds = ReadLimits { concurrency: verify.ec2.concurrency(), memory: MEMORY, deadline: until };
-    let source = SnapshotBlocks::open(&verify.ebs, &examination.snapshot, bounds).await?;
     let depth = if examination.deep { Depth::Deep } else { Depth::Shallow };
-    let disk = Arc::new(source.clone());
-    let findings = tokio::task::spawn_blocking(move || examine(disk, depth)).await;
-    source.close();
-    let findings = findings.map_err(|panicked| Unreadable::for_good(panicked.to_string()))??;
-    let (blocks_read, took) = (source.blocks_read(), started.elapsed());
+    let (findings, blocks_read) =
+        examined(&verify.ebs, &examination.snapshot, depth, (verify.ec2.concurrency(), until)).await?;
+    let took = started.elapsed();
     info!(
         snapshot = %examination.snapshot,
         lineage = %examination.lineage,

@@ -17,6 +17,7 @@ mod fleet;
 mod many;
 mod measured;
 mod objects;
+mod recover;
 mod verify;
 
 use std::process::ExitCode;
@@ -35,11 +36,12 @@ async fn main() -> ExitCode {
         ["many", binary, ref before @ ..] if before.len() <= 1 => {
             many::bench(binary, before.first().copied()).map_err(|error| error.to_string())
         }
+        ["recover", binary] => recover::bench(binary).await,
         ["verify", binary] => verify::bench(binary).await,
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
         _ => Err(
-            "usage: bench backup|console|objects|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, bench many PROGRAM [OTHER], or bench export \
+            "usage: bench backup|console|objects|recover|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, bench many PROGRAM [OTHER], or bench export \
                   PROGRAM DISK, with a larger disk"
                 .to_owned(),
         ),

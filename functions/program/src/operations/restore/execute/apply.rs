@@ -102,16 +102,7 @@ impl Applying<'_> {
         self.calls.check_time()?;
         let missing = self.plan.members.iter().filter(|member| member.made.is_none());
         let creating = missing.map(|member| async {
-            let create = async {
-                let permit = self.calls.permit().await;
-                match self.calls.ec2.create_volume(&member.new, &permit).await {
-                    // A policy of the organisation may refuse a label. The volume matters more.
-                    Err(denied) if denied.meaning == Meaning::Denied && !member.new.labels.is_empty() => {
-                        self.calls.ec2.create_volume(&member.new.without_labels(), &permit).await
-                    }
-                    created => created,
-                }
-            };
+            let create = async { self.calls.ec2.create_volume_anyhow(&member.new, &self.calls.permit().await).await };
             (&member.lineage.member, self.calls.call(create).await)
         });
         let mut failures = Vec::new();

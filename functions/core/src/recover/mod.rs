@@ -1,0 +1,41 @@
+//! Decides a recovery: all etcd clusters of a cluster come back, and its control-plane nodes are replaced.
+//!
+//! [`propose`] checks everything, and says what would happen. From then on, [`next`] makes the next action from what is
+//! observed and the [`Record`]. It remembers nothing, so any machine can go on after any call.
+
+// What is known.
+mod history;
+mod observed;
+mod probe;
+mod record;
+
+// Whether it may begin, and what it would do.
+mod loss;
+mod point;
+mod propose;
+mod propose_undo;
+mod store;
+
+// The way there, and back.
+mod action;
+mod course;
+mod health;
+mod nodes;
+mod proof;
+mod volumes;
+
+mod report;
+#[cfg(test)]
+mod tests;
+
+pub use crate::contract::recover::{Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way};
+pub use action::{Action, Call, Next, Phase};
+pub use course::{Job, next};
+pub use history::Unfinished;
+pub(crate) use history::{kept, unfinished};
+pub use nodes::group_names;
+pub use observed::{Group, GroupMember, Instance, InstanceState, Launch, Observed, Settings, Store};
+pub use probe::NewSnapshot;
+pub use propose::{Proposal, Proposed, Request, by_hand, propose};
+pub use record::{Record, Size};
+pub use report::{ended, refused, stopped};

@@ -1,0 +1,221 @@
+//! What AWS shows of a cluster, as far as a recovery needs it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::record::{Record, Size};
+use crate::contract::findings::Findings;
+use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, InstanceId, SnapshotId, VolumeId, Zone};
+use crate::ec2::tags::{self, Tags};
+use crate::ec2::volume::Volume;
+use crate::export::Control;
+use crate::raft::Position;
+use crate::restore::{self, DefaultEncryption, live};
+use crate::snapshot::Snapshot;
+use crate::{backup, verify};
+
+/// The settings of the functions whose work a recovery does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Settings {
+    /// For the volumes.
+    pub restore: restore::Settings,
+    /// For the snapshots.
+    pub backup: backup::Settings,
+}
+
+/// Everything that is known about one cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Observed {
+    /// The cluster.
+    pub cluster: Cluster,
+    /// Volumes with an etcd tag or a mark of a restore, and those that [snapshots and records name](Self::named_volumes).
+    pub volumes: Vec<Volume>,
+    /// This account's snapshots of the cluster: recovery points and probes.
+    pub snapshots: Vec<Snapshot>,
+    /// EBS's default for encryption, if it could be read.
+    pub encryption: Option<DefaultEncryption>,
+    /// The Auto Scaling groups with the cluster's tag.
+    pub groups: Vec<Group>,
+    /// The instances of groups that have [the names of the control plane's](super::group_names).
+    pub nodes: Vec<Instance>,
+    /// The instances with the cluster's tag. They are only shown, and never touched.
+    pub instances: Vec<Instance>,
+    /// What each group of the control plane would launch.
+    pub launches: BTreeMap<String, Launch>,
+    /// The store of each etcd cluster, or why it cannot be read. Empty if the stores are not checked.
+    pub stores: BTreeMap<EtcdCluster, Result<Store, String>>,
+    /// What was read in snapshots.
+    pub found: BTreeMap<SnapshotId, Findings>,
+    /// The volumes that EC2 has named in its responses to this run, by their snapshots. Tags could be forged.
+    pub created: BTreeMap<SnapshotId, VolumeId>,
+    /// Volumes of which EC2 took no snapshot, although this run has asked. The recovery can do without these.
+    pub not_snapshotted: BTreeSet<VolumeId>,
+}
+
+/// An Auto Scaling group.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Group {
+    /// Its name.
+    pub name: String,
+    /// Its tags.
+    pub tags: Tags,
+    /// Its zones.
+    pub zones: BTreeSet<Zone>,
+    /// Its minimum and its desired capacity.
+    pub size: Size,
+    /// Its maximum.
+    pub max: u32,
+    /// Its suspended processes.
+    pub suspended: BTreeSet<String>,
+    /// The instances that it lists.
+    pub members: Vec<GroupMember>,
+    /// Why its last launch failed, if it still lacks an instance.
+    pub failure: Option<String>,
+}
+
+/// An instance, as its group lists it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GroupMember {
+    /// The instance.
+    pub id: InstanceId,
+    /// Whether the group terminates it. A lifecycle hook keeps it listed for minutes after its end.
+    pub is_leaving: bool,
+    /// The version of the launch template that it was started from.
+    pub template_version: Option<String>,
+}
+
+/// What a group would launch.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Launch {
+    /// An instance, from this version of its launch template, if it has one.
+    Possible(Option<String>),
+    /// Nothing: its launch template or launch configuration is gone.
+    TemplateGone,
+    /// Nothing: this image is gone.
+    ImageGone(String),
+}
+
+/// An EC2 instance.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Instance {
+    /// Its id.
+    pub id: InstanceId,
+    /// Its zone.
+    pub zone: Zone,
+    /// Its state.
+    pub state: InstanceState,
+    /// When it was last started.
+    pub launched: Timestamp,
+    /// The volumes that its termination would delete, with their devices.
+    pub deletes: BTreeMap<VolumeId, String>,
+    /// Its tags.
+    pub tags: Tags,
+}
+
+/// How far an instance is from its end.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum InstanceState {
+    /// It runs, or could run again.
+    Alive,
+    /// It is being terminated, and may still run.
+    ShuttingDown,
+    /// It has ended for good.
+    Terminated,
+}
+
+/// What decides what etcd-manager does when it starts.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Store {
+    /// Its place: `s3://…`.
+    pub place: String,
+    /// Its bucket.
+    pub bucket: String,
+    /// The marker and the commands.
+    pub control: Control,
+    /// The number of members and the version of etcd in its spec, or why that cannot be read.
+    pub spec: Result<(usize, String), String>,
+}
+
+impl Instance {
+    /// Its group. Only AWS can write this tag.
+    pub(super) fn group(&self) -> Option<&str> {
+        self.tags.get(tags::AUTO_SCALING_GROUP).map(String::as_str)
+    }
+}
+
+impl Observed {
+    /// Nothing is known yet.
+    #[must_use]
+    pub fn of(cluster: Cluster) -> Self {
+        Self {
+            cluster,
+            volumes: Vec::new(),
+            snapshots: Vec::new(),
+            encryption: None,
+            groups: Vec::new(),
+            nodes: Vec::new(),
+            instances: Vec::new(),
+            launches: BTreeMap::new(),
+            stores: BTreeMap::new(),
+            found: BTreeMap::new(),
+            created: BTreeMap::new(),
+            not_snapshotted: BTreeSet::new(),
+        }
+    }
+
+    /// The volumes that may matter although they have lost their tags.
+    #[must_use]
+    pub fn named_volumes(&self) -> BTreeSet<VolumeId> {
+        let of_snapshots = self.snapshots.iter().map(|snapshot| snapshot.volume.clone());
+        of_snapshots.chain(self.records().iter().flat_map(Record::volumes).cloned()).collect()
+    }
+
+    /// The etcd clusters that have volumes or recovery points.
+    #[must_use]
+    pub fn etcd_clusters(&self) -> BTreeSet<EtcdCluster> {
+        let of_points = self.snapshots.iter().filter_map(Snapshot::ours).map(|ours| ours.lineage.etcd_cluster.clone());
+        of_points.filter(|one| one.cluster == self.cluster).map(|one| one.name).chain(self.with_volumes()).collect()
+    }
+
+    /// The etcd clusters for which a control-plane node would find a volume.
+    pub(super) fn with_volumes(&self) -> BTreeSet<EtcdCluster> {
+        let named = self.volumes.iter().flat_map(|volume| tags::etcd_tags(&volume.tags));
+        let named: BTreeSet<EtcdCluster> = named.filter_map(|(name, _)| EtcdCluster::parse(name).ok()).collect();
+        named.into_iter().filter(|name| self.live(name).next().is_some()).collect()
+    }
+
+    /// The volumes that a control-plane node would use for the etcd cluster, each with its member's name.
+    pub(super) fn live(&self, name: &EtcdCluster) -> impl Iterator<Item = (&Volume, &str)> + use<'_> {
+        live(&self.volumes, &self.id_of(name)).collect::<Vec<_>>().into_iter()
+    }
+
+    pub(super) fn id_of(&self, name: &EtcdCluster) -> EtcdClusterId {
+        EtcdClusterId { cluster: self.cluster.clone(), name: name.clone() }
+    }
+
+    /// The volume, unless it is gone or going.
+    pub(super) fn volume(&self, id: &VolumeId) -> Option<&Volume> {
+        self.volumes.iter().find(|volume| volume.id == *id && !volume.is_leaving())
+    }
+
+    pub(super) fn snapshot(&self, id: &SnapshotId) -> Option<&Snapshot> {
+        self.snapshots.iter().find(|snapshot| snapshot.id == *id)
+    }
+
+    /// The records of the cluster's recoveries.
+    #[must_use]
+    pub fn records(&self) -> Vec<Record> {
+        self.snapshots.iter().flat_map(Record::on).filter(|record| record.cluster == self.cluster).collect()
+    }
+
+    /// Where the member of a snapshot stood, if it was read and has a restorable etcd.
+    pub(super) fn position(&self, snapshot: &SnapshotId) -> Option<Position> {
+        verify::position(self.found.get(snapshot)?).ok()
+    }
+
+    /// The same for a restore.
+    pub(super) fn for_restore(&self, volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> restore::Observed {
+        restore::Observed { volumes, snapshots, encryption: self.encryption.clone(), ..restore::Observed::default() }
+    }
+}

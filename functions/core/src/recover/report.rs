@@ -1,0 +1,212 @@
+//! The result of `recover`, with the steps that are left for this cluster.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::course::Job;
+use super::health::members;
+use super::nodes::Nodes;
+use super::observed::{Instance, InstanceState, Observed};
+use super::record::{Entry, Mark, Record};
+use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool};
+use crate::contract::error::Refusal;
+use crate::contract::objects;
+use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Recover, Way};
+use crate::contract::warning::Warning;
+use crate::ec2::ids::{Cluster, EtcdCluster, VolumeId};
+use crate::ec2::volume::Volume;
+use crate::restore::{Terraform, claimants, join, larger_in_spec};
+use crate::snapshot::Snapshot;
+use crate::text;
+
+/// The result of a request that was refused.
+#[must_use]
+pub fn refused(cluster: &Cluster, way: Way, refusals: Vec<Refusal>) -> Answer {
+    Answer {
+        outcome: Outcome::Refused,
+        cluster: cluster.to_string(),
+        way,
+        id: None,
+        began: None,
+        ended: None,
+        loses_since: None,
+        etcd_clusters: Vec::new(),
+        groups: Vec::new(),
+        down_seconds: None,
+        refusals,
+        stopped: None,
+        warnings: Vec::new(),
+        next_steps: Steps::default(),
+    }
+}
+
+pub(super) fn planned(
+    observed: &Observed,
+    record: &Record,
+    (has_begun, touches_nodes): (bool, bool),
+    warnings: Vec<Warning>,
+) -> Answer {
+    let answer = about(Outcome::Planned, observed, record);
+    Answer {
+        id: answer.id.filter(|_| has_begun || record.way() == Way::Back),
+        began: answer.began.filter(|_| has_begun),
+        groups: answer.groups.into_iter().filter(|_| touches_nodes && !record.has(Mark::Started)).collect(),
+        warnings,
+        ..answer
+    }
+}
+
+/// The result of a run that stopped on the way.
+#[must_use]
+pub fn stopped(observed: &Observed, job: &Job, why: Text) -> Answer {
+    let (records, cluster) = (observed.records(), &observed.cluster);
+    let Some(record) = records.iter().find(|record| record.id == job.id) else {
+        return Answer { outcome: Outcome::Stopped, stopped: Some(why), ..refused(cluster, job.way, Vec::new()) };
+    };
+    let is_down = record.has(Mark::Down) && !record.has(Mark::Started) && !record.has(Mark::Ended);
+    let state = is_down.then(|| Step::new("The control-plane nodes stay down until you go on"));
+    let is_open = !record.has(Mark::Ended) || job.way != record.way();
+    let may_undo = record.way() == Way::Forward && job.way == Way::Forward && is_open && !record.has(Mark::Proven);
+    let undo = may_undo.then(|| Step::new(text!["To take the recovery back, ", Recover::going(cluster, Way::Back)]));
+    let way = job.way.max(record.way());
+    let go_on = match record.contradiction(&observed.volumes) {
+        None if is_open => text!["To go on, from any machine, ", Recover::going(cluster, way)],
+        _ => text!["To begin anew, ", Remedy::again()],
+    };
+    let next_steps = [state, undo, Some(Step::new(go_on))].into_iter().flatten().collect();
+    Answer { stopped: Some(why), next_steps, ..about(Outcome::Stopped, observed, record) }
+}
+
+/// The result of a recovery or an undo that has ended.
+#[must_use]
+pub fn ended(observed: &Observed, record: &Record) -> Answer {
+    let (outcome, next_steps) = match &record.undo {
+        Some(undo) if !undo.returns || !record.has(Mark::Down) => {
+            (Outcome::Withdrawn, unused(observed, record).into_iter().collect())
+        }
+        Some(_) => (Outcome::Undone, steps(observed, record)),
+        None => (Outcome::Recovered, steps(observed, record)),
+    };
+    Answer { next_steps, ..about(outcome, observed, record) }
+}
+
+fn about(outcome: Outcome, observed: &Observed, record: &Record) -> Answer {
+    let when = |mark| record.when(record.way(), mark);
+    let names: BTreeSet<EtcdCluster> =
+        observed.with_volumes().into_iter().chain(record.intent.etcd.keys().cloned()).collect();
+    let mut etcd_clusters: Vec<_> = names.iter().map(|name| etcd_cluster(observed, record, name)).collect();
+    etcd_clusters.sort_by_key(|one| (one.change, one.etcd_cluster != "main"));
+    Answer {
+        outcome,
+        id: Some(record.id.to_string()),
+        began: Some(record.began()),
+        ended: when(Mark::Ended),
+        loses_since: record.when(Way::Forward, Mark::Started).filter(|_| record.way() == Way::Back),
+        etcd_clusters,
+        groups: Nodes { observed, record }.report(),
+        down_seconds: when(Mark::Quorum)
+            .zip(when(Mark::Down))
+            .map(|(up, down)| up.duration_since(down).as_secs().max(0)),
+        ..refused(&record.cluster, record.way(), Vec::new())
+    }
+}
+
+fn etcd_cluster(observed: &Observed, record: &Record, name: &EtcdCluster) -> EtcdClusterReport {
+    let (restored, entries) = (record.intent.etcd.get(name), record.entries_of(name));
+    let (change, members, volumes) = match restored.map(|restored| &restored.survivors) {
+        Some(Some(survivors)) => (Change::Restore, entries.len(), survivors.len()),
+        Some(None) => (
+            Change::RollBack,
+            entries.len(),
+            entries.iter().filter(|entry| entry.old.iter().any(|id| observed.volume(id).is_some())).count(),
+        ),
+        None => (Change::Restart, members(observed, name).len(), observed.live(name).count()),
+    };
+    let proven = record.marks.get(&(record.way(), Mark::Proven));
+    let member = |one: &String| Some(one.strip_prefix(name.as_str())?.strip_prefix('/')?.to_owned());
+    EtcdClusterReport {
+        etcd_cluster: name.to_string(),
+        change,
+        recovery_point: restored.map(|restored| restored.point),
+        members,
+        volumes,
+        unproven: proven.map(|proven| proven.but.iter().filter_map(member).collect()),
+        new_volumes: entries.iter().filter_map(|entry| entry.new).map(ToString::to_string).collect(),
+        old_volumes: entries.iter().flat_map(|entry| entry.old).map(ToString::to_string).collect(),
+    }
+}
+
+/// The most important step comes last, and ends the screen.
+fn steps(observed: &Observed, record: &Record) -> Steps {
+    let is_forward = record.way() == Way::Forward;
+    let larger = record.intent.etcd.iter().filter(|_| is_forward);
+    let larger = larger.filter_map(|(name, restored)| Some(larger_in_spec(&observed.id_of(name), restored.size?)));
+    let steps = unused(observed, record).into_iter().chain(survivors(observed, record).filter(|_| is_forward));
+    steps.chain(larger).chain([terraform(observed, record)]).chain(workers(observed, record)).collect()
+}
+
+/// The volumes that no member uses any more.
+fn unused(observed: &Observed, record: &Record) -> Option<Step> {
+    let retired: Vec<&VolumeId> =
+        record.volumes().filter(|id| observed.volume(id).is_some_and(Volume::is_retired)).collect();
+    let may_undo = record.way() == Way::Forward && record.has_old_quorum(&observed.volumes);
+    let when = if may_undo { "When you no longer want --undo, delete" } else { "Delete" };
+    (!retired.is_empty()).then(|| Step::new(format!("{when} the retired volumes: {}", join(retired))))
+}
+
+fn survivors<'a>(observed: &'a Observed, record: &'a Record) -> impl Iterator<Item = Step> + 'a {
+    let taken = observed.snapshots.iter().filter_map(Snapshot::ours).filter(|ours| ours.request == record.id.as_str());
+    taken.map(|ours| {
+        let read = objects::Event { mode: Some(objects::Mode::List), snapshot: Some(ours.id.to_string()), ..objects::Event::default() };
+        Step::new(text![
+            format!("Member {} of {} had survived with newer data. Its snapshot stays for 30 days, and `export` can save it. To look into it, ", ours.lineage.member, ours.lineage.etcd_cluster.name),
+            Remedy::send(read),
+        ])
+    })
+}
+
+/// Terraform would give the retired volumes their tags back, or make blank ones.
+fn terraform(observed: &Observed, record: &Record) -> Step {
+    let entries: Vec<_> = record.entries().collect();
+    let live = |entry: &Entry<'_>| claimants(&observed.volumes, &entry.lineage).next();
+    let learns =
+        Terraform::learns(entries.iter().filter_map(|entry| Some((entry.lineage.clone(), live(entry)?.id.as_str()))));
+    if entries.iter().filter_map(live).any(|volume| Terraform::is_named_in(&volume.tags)) {
+        return Step::new(text!["Terraform's state has other volumes. ", learns]);
+    }
+    Step::new("If Terraform manages this cluster, its state must learn the volumes. --verbose shows how").with(learns)
+}
+
+/// etcd's revisions go back, so a client that watches from a later one misses changes (kubernetes#107457). A kubelet
+/// registers only when it starts, so a node that the data do not know stays unknown, and stops a rolling update.
+fn workers(observed: &Observed, record: &Record) -> Vec<Step> {
+    let cluster = &record.cluster;
+    // Only the API servers watch `events`.
+    let Some(point) =
+        record.intent.etcd.iter().filter(|(name, _)| name.as_str() != "events").map(|(_, one)| one.point).min()
+    else {
+        return Vec::new();
+    };
+    let known_until: Timestamp =
+        record.when(Way::Forward, Mark::Down).filter(|_| record.way() == Way::Back).unwrap_or(point);
+    let is_worker = |one: &Instance| {
+        observed.groups.iter().any(|group| one.group() == Some(&group.name) && group.short_name(cluster).is_none())
+    };
+    let is_unknown = |one: &&Instance| {
+        let is_younger = one.launched >= known_until
+            && record.when(record.way(), Mark::Down).is_some_and(|down| one.launched.as_second() <= down.as_second());
+        one.state == InstanceState::Alive && is_younger && is_worker(one)
+    };
+    let unknown: Vec<&str> = observed.instances.iter().filter(is_unknown).map(|one| one.id.as_str()).collect();
+    let unknown = (!unknown.is_empty()).then(|| {
+        let terminate = Shell::new(Tool::Aws, ["ec2", "terminate-instances", "--instance-ids"].iter().chain(&unknown));
+        Step::new(text!["Terminate the nodes that are younger than etcd's data. Kubernetes does not know them, and their groups replace them: ", terminate])
+    });
+    let roll = Shell::kops("rolling-update", cluster, &["--instance-group-roles", "node", "--force", "--yes"]);
+    let roll = Step::new(text![
+        "Replace the worker nodes. They remember other revisions of etcd, and would miss changes: ",
+        roll
+    ]);
+    unknown.into_iter().chain([roll]).collect()
+}

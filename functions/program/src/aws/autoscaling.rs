@@ -1,0 +1,120 @@
+//! Auto Scaling, in the project's own types.
+
+use aws_config::SdkConfig;
+use aws_sdk_autoscaling::Client;
+use aws_sdk_autoscaling::types::{AutoScalingGroup, Filter, Instance, ScalingActivityStatusCode};
+use etcd_backup_core::ec2::ids::{Cluster, InstanceId, Zone};
+use etcd_backup_core::ec2::tags;
+use etcd_backup_core::recover::{Group, GroupMember, Size};
+
+use crate::aws::failure::Failure;
+
+const UPDATE: &str = "UpdateAutoScalingGroup";
+
+/// The client.
+#[derive(Debug, Clone)]
+pub struct AutoScaling(Client);
+
+/// What a group launches its instances from.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LaunchSource {
+    /// A launch template.
+    Template {
+        /// Its id.
+        id: String,
+        /// A number, `$Latest` or `$Default`.
+        version: String,
+    },
+    /// A launch configuration, as kops made them up to 1.18.
+    Configuration(String),
+}
+
+impl AutoScaling {
+    /// Wraps the SDK's client.
+    #[must_use]
+    pub fn new(config: &SdkConfig) -> Self {
+        Self(Client::new(config))
+    }
+
+    /// The groups with the cluster's tag. One that cannot be read is an error, because it might run an etcd.
+    pub async fn groups(&self, cluster: &Cluster) -> Result<Vec<(Group, Option<LaunchSource>)>, Failure> {
+        const CALL: &str = "DescribeAutoScalingGroups";
+        let filter = Filter::builder().name(format!("tag:{}", tags::CLUSTER)).values(cluster.as_str()).build();
+        let mut pages = self.0.describe_auto_scaling_groups().filters(filter).max_records(100).into_paginator().send();
+        let mut groups = Vec::new();
+        while let Some(page) = pages.try_next().await.map_err(|error| Failure::of(CALL, &error))? {
+            for shown in page.auto_scaling_groups() {
+                let group =
+                    group(shown).ok_or_else(|| Failure::unreadable(CALL, "a group without a name or a size"))?;
+                groups.push((group, launch_source(shown)));
+            }
+        }
+        groups.sort_by(|a, b| a.0.name.cmp(&b.0.name));
+        Ok(groups)
+    }
+
+    /// Why the group's latest activity failed, if it did.
+    pub async fn failure(&self, group: &str) -> Result<Option<String>, Failure> {
+        let listed = self.0.describe_scaling_activities().auto_scaling_group_name(group).max_records(1).send().await;
+        let listed = listed.map_err(|error| Failure::of("DescribeScalingActivities", &error))?;
+        let failed = listed.activities().first().filter(|one| {
+            matches!(one.status_code(), Some(ScalingActivityStatusCode::Failed | ScalingActivityStatusCode::Cancelled))
+        });
+        Ok(failed.and_then(|one| one.status_message()).map(str::to_owned))
+    }
+
+    /// The image of a launch configuration. `None` if the configuration is gone.
+    pub async fn image_of(&self, configuration: &str) -> Result<Option<String>, Failure> {
+        let listed = self.0.describe_launch_configurations().launch_configuration_names(configuration).send().await;
+        let listed = listed.map_err(|error| Failure::of("DescribeLaunchConfigurations", &error))?;
+        Ok(listed.launch_configurations().first().and_then(|one| one.image_id()).map(str::to_owned))
+    }
+
+    /// Sets a group's size. This is safe to repeat.
+    pub async fn resize(&self, group: &str, size: Size, max: Option<u32>) -> Result<(), Failure> {
+        let number = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
+        let call = self.0.update_auto_scaling_group().auto_scaling_group_name(group);
+        let call = call.min_size(number(size.min)).desired_capacity(number(size.desired)).set_max_size(max.map(number));
+        call.send().await.map(drop).map_err(|error| Failure::of(UPDATE, &error))
+    }
+
+    /// Whether the caller may resize a group. Auto Scaling has no dry run, so this is an update that names no change.
+    pub async fn would_resize(&self, group: &str) -> Result<(), Failure> {
+        let updated = self.0.update_auto_scaling_group().auto_scaling_group_name(group).send().await;
+        updated.map(drop).map_err(|error| Failure::of(UPDATE, &error))
+    }
+}
+
+fn group(shown: &AutoScalingGroup) -> Option<Group> {
+    let number = |number: Option<i32>| u32::try_from(number?).ok();
+    let tags =
+        shown.tags().iter().filter_map(|tag| Some((tag.key()?.to_owned(), tag.value().unwrap_or_default().to_owned())));
+    Some(Group {
+        name: shown.auto_scaling_group_name()?.to_owned(),
+        tags: tags.collect(),
+        zones: shown.availability_zones().iter().filter_map(|zone| Zone::parse(zone).ok()).collect(),
+        size: Size { min: number(shown.min_size())?, desired: number(shown.desired_capacity())? },
+        max: number(shown.max_size())?,
+        suspended: shown.suspended_processes().iter().filter_map(|one| one.process_name()).map(str::to_owned).collect(),
+        members: shown.instances().iter().map(member).collect::<Option<_>>()?,
+        failure: None,
+    })
+}
+
+fn member(shown: &Instance) -> Option<GroupMember> {
+    Some(GroupMember {
+        id: InstanceId::parse(shown.instance_id()?).ok()?,
+        // `Terminating`, `Terminating:Wait`, `Terminating:Proceed` and `Terminated`.
+        is_leaving: shown.lifecycle_state().is_some_and(|state| state.as_str().starts_with("Terminat")),
+        template_version: shown.launch_template().and_then(|template| template.version()).map(str::to_owned),
+    })
+}
+
+fn launch_source(shown: &AutoScalingGroup) -> Option<LaunchSource> {
+    let mixed = || shown.mixed_instances_policy()?.launch_template()?.launch_template_specification();
+    let Some(template) = shown.launch_template().or_else(mixed) else {
+        return shown.launch_configuration_name().map(|name| LaunchSource::Configuration(name.to_owned()));
+    };
+    let version = template.version().unwrap_or("$Default").to_owned();
+    Some(LaunchSource::Template { id: template.launch_template_id()?.to_owned(), version })
+}

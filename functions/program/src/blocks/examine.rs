@@ -1,0 +1,29 @@
+//! Examines the etcd in a snapshot.
+
+use std::sync::Arc;
+
+use etcd_backup_core::contract::findings::Findings;
+use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_etcd::{Depth, Unreadable, examine};
+use tokio::time::Instant;
+
+use super::source::{ReadLimits, SnapshotBlocks};
+use crate::aws::ebs::Ebs;
+
+/// The most bytes of blocks that are kept in memory.
+const MEMORY: usize = 96 << 20;
+
+/// What is in a snapshot, and how many blocks were read for that.
+pub(crate) async fn examined(
+    ebs: &Ebs,
+    snapshot: &SnapshotId,
+    depth: Depth,
+    (concurrency, deadline): (usize, Instant),
+) -> Result<(Findings, u64), Unreadable> {
+    let source = SnapshotBlocks::open(ebs, snapshot, ReadLimits { concurrency, memory: MEMORY, deadline }).await?;
+    let disk = Arc::new(source.clone());
+    let findings = tokio::task::spawn_blocking(move || examine(disk, depth)).await;
+    source.close();
+    let findings = findings.map_err(|panicked| Unreadable::for_good(panicked.to_string()))??;
+    Ok((findings, source.blocks_read()))
+}

@@ -1,0 +1,235 @@
+//! A recovery: it looks, lets the core decide, does that, and looks again.
+
+mod calls;
+mod look;
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_core::ec2::ids::{Cluster, SnapshotId, VolumeId};
+use etcd_backup_core::recover::{
+    self, Action, Answer, Call, Job, Next, Observed, Phase, Proposal, Proposed, Request, Settings, Way,
+};
+use etcd_backup_core::restore::RestoreId;
+use etcd_backup_core::text;
+use etcd_backup_etcd::etcd_manager::Template;
+use jiff::{SignedDuration, Timestamp};
+use tokio::time::{Instant, sleep};
+
+use crate::aws::autoscaling::AutoScaling;
+use crate::aws::clients::SdkConfig;
+use crate::aws::ebs::Ebs;
+use crate::aws::ec2::Ec2;
+use crate::aws::failure::Failure;
+use crate::aws::s3::S3;
+use crate::operations::sink::{Progress, Sink};
+
+/// The pause between two looks while the recovery keeps the API down, and at other times.
+const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
+/// How long EC2's listings may lag behind a change.
+const LAG: Duration = Duration::from_secs(30);
+/// How long a call is repeated that fails for now, or has no effect.
+const REPEATED_FOR: SignedDuration = SignedDuration::from_mins(15);
+
+/// One run for one cluster.
+pub(crate) struct Recovery<'a> {
+    ec2: Ec2,
+    ebs: Ebs,
+    auto_scaling: AutoScaling,
+    /// `None` if they are not checked.
+    stores: Option<(S3, Template)>,
+    settings: Settings,
+    sink: &'a dyn Sink,
+    pub(crate) observed: Observed,
+    /// The snapshots that this run has taken, until EC2 lists them.
+    unlisted: BTreeMap<SnapshotId, Instant>,
+    /// How often an optional snapshot of a volume has failed.
+    tries: BTreeMap<VolumeId, u32>,
+    /// The optional calls that were given up.
+    left_out: Vec<(Call, Failure)>,
+}
+
+/// What has happened in a row since some time: the same action, or a failure.
+struct Streak<T>(Option<(T, Timestamp)>);
+
+impl<T: PartialEq> Streak<T> {
+    /// For how long it has happened already. `None` the first time.
+    fn again(&mut self, what: T, now: Timestamp) -> Option<SignedDuration> {
+        match &self.0 {
+            Some((before, since)) if *before == what => Some(now.duration_since(*since)),
+            _ => {
+                self.0 = Some((what, now));
+                None
+            }
+        }
+    }
+}
+
+impl<'a> Recovery<'a> {
+    pub(crate) async fn new(
+        sdk: &SdkConfig,
+        cluster: Cluster,
+        (settings, concurrency): (Settings, u32),
+        store: Option<Template>,
+        sink: &'a dyn Sink,
+    ) -> Self {
+        let stores = match store {
+            Some(store) => Some((S3::for_bucket(sdk, store.bucket()).await, store)),
+            None => None,
+        };
+        Self {
+            ec2: Ec2::new(sdk, concurrency),
+            ebs: Ebs::new(sdk),
+            auto_scaling: AutoScaling::new(sdk),
+            stores,
+            settings,
+            sink,
+            observed: Observed::of(cluster),
+            unlisted: BTreeMap::new(),
+            tries: BTreeMap::new(),
+            left_out: Vec::new(),
+        }
+    }
+
+    /// Looks at everything, and reads the snapshots that decide. It changes nothing.
+    pub(crate) async fn propose(&mut self, request: &Request) -> Result<Proposed, Failure> {
+        self.sink.progress(Progress::LISTING);
+        self.survey().await?;
+        loop {
+            let id = RestoreId::new(self.ec2.now(), fastrand::u32(..));
+            match recover::propose(&self.observed, request, &self.settings, &id) {
+                Proposed::Read(snapshots) => {
+                    self.sink.progress(Progress::Doing("Reading a recovery point"));
+                    self.read(&snapshots).await?;
+                }
+                proposed => return Ok(proposed),
+            }
+        }
+    }
+
+    /// Does what the operator has confirmed, until it has ended or has to stop.
+    pub(crate) async fn run(&mut self, Proposal { record, answer, begin, .. }: Proposal) -> Answer {
+        let mut job = Job { id: record.id, way: answer.way, since: self.ec2.now() };
+        let mut answer = match self.drive(&begin, &mut job).await {
+            Err(why) => recover::stopped(&self.observed, &job, why),
+            Ok(()) => match self.observed.records().iter().find(|record| record.id == job.id) {
+                Some(record) => recover::ended(&self.observed, record),
+                None => recover::stopped(&self.observed, &job, "its record is gone".into()),
+            },
+        };
+        answer.warnings.extend(self.left_out.iter().map(|(call, failure)| match call {
+            Call::Snapshot(new) => {
+                Warning::new(WarningType::NotExamined, format!("{} got no snapshot: {failure}", new.volume))
+            }
+            _ => Warning::new(
+                WarningType::LabelsRefused,
+                format!("a new volume has other labels than the old one: {failure}"),
+            ),
+        }));
+        answer
+    }
+
+    async fn drive(&mut self, begin: &[Call], job: &mut Job) -> Result<(), Text> {
+        for call in begin {
+            self.make(std::slice::from_ref(call)).await.map_err(|failure| failure.message)?;
+        }
+        let (mut actions, mut failures) = (Streak(None), Streak(None));
+        let mut phase: Option<(Phase, Timestamp)> = None;
+        loop {
+            let before = phase.map_or(Phase::Prepare, |(phase, _)| phase);
+            let done = match self.decide(job, before).await {
+                Ok(Next { action: Action::Done, .. }) => {
+                    self.enter(&mut phase, None, job.way);
+                    return Ok(());
+                }
+                Ok(Next { action: Action::Stop(why, probes), .. }) => {
+                    self.try_out(&probes.into_iter().map(Call::Delete).collect::<Vec<_>>()).await;
+                    return Err(why);
+                }
+                Ok(Next { phase: now_in, action }) => {
+                    self.enter(&mut phase, Some(now_in), job.way);
+                    let repeated = actions.again(action.clone(), self.ec2.now());
+                    if repeated.is_some() && !matches!(action, Action::Wait { .. }) {
+                        sleep(PAUSES.0).await;
+                        if repeated > Some(REPEATED_FOR) && failures.0.is_none() {
+                            return Err(
+                                "AWS accepts a change, and does not show it. Does something else undo it?".into()
+                            );
+                        }
+                    }
+                    self.act(action, job, now_in).await
+                }
+                Err(failure) => Err(failure),
+            };
+            let Err(failure) = done else {
+                failures = Streak(None);
+                continue;
+            };
+            // A second operator may have been faster. Then the next look leads to another action.
+            let lasts = failures.again(failure.meaning, self.ec2.now());
+            if lasts > Some(REPEATED_FOR) || (lasts.is_some() && !failure.is_passing()) {
+                return Err(failure.message);
+            }
+            self.sink.progress(Progress::Waiting(&failure.message));
+            sleep(PAUSES.0).await;
+        }
+    }
+
+    /// The stores matter only until the nodes start.
+    async fn decide(&mut self, job: &Job, phase: Phase) -> Result<Next, Failure> {
+        self.look(phase <= Phase::CutOver).await?;
+        let known = &self.observed.snapshots;
+        self.unlisted.retain(|id, taken| taken.elapsed() < LAG && known.iter().all(|one| one.id != *id));
+        Ok(match self.unlisted.keys().next() {
+            Some(snapshot) => {
+                Next { phase, action: Action::Wait { why: text!["EC2 does not list {snapshot} yet"], help: None } }
+            }
+            None => recover::next(&self.observed, job, &self.settings, self.ec2.now()),
+        })
+    }
+
+    async fn act(&mut self, action: Action, job: &mut Job, phase: Phase) -> Result<(), Failure> {
+        match action {
+            Action::Read(snapshots) => self.read(&snapshots).await?,
+            Action::Call { asked, optional, needed } => {
+                self.ask(&asked).await?;
+                self.try_out(&optional).await;
+                self.make(&needed).await?;
+            }
+            Action::Wait { why, .. } => {
+                self.sink.progress(Progress::Waiting(&why));
+                sleep(if matches!(phase, Phase::Stop | Phase::CutOver) { PAUSES.0 } else { PAUSES.1 }).await;
+            }
+            Action::Adopt(other) => job.id = other,
+            Action::Stop(..) | Action::Done => {}
+        }
+        Ok(())
+    }
+
+    /// Tells that a phase has ended, and that another one begins.
+    fn enter(&self, phase: &mut Option<(Phase, Timestamp)>, next: Option<Phase>, way: Way) {
+        if phase.map(|(phase, _)| phase) == next {
+            return;
+        }
+        let now = self.ec2.now();
+        if let Some((passed, since)) = phase {
+            self.sink.progress(Progress::Passed(in_words(*passed, way), now.duration_since(*since).as_secs().max(0)));
+        }
+        *phase = next.map(|next| (next, now));
+        next.inspect(|next| self.sink.progress(Progress::Doing(in_words(*next, way))));
+    }
+}
+
+fn in_words(phase: Phase, way: Way) -> &'static str {
+    match (phase, way) {
+        (Phase::Prepare, Way::Forward) => "Make the new volumes",
+        (Phase::Prepare, Way::Back) => "Check the old volumes",
+        (Phase::Stop, _) => "Stop the control-plane nodes",
+        (Phase::CutOver, _) => "Give the members their volumes",
+        (Phase::Start, _) => "Start new nodes, until etcd has a quorum",
+        (Phase::Join, _) => "Let the other members join",
+        (Phase::CleanUp, _) => "Delete the probes",
+    }
+}

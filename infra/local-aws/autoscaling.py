@@ -1,0 +1,200 @@
+"""The calls of Auto Scaling, and what tests can do to groups without AWS calls."""
+
+from collections.abc import Callable
+from typing import Any
+from uuid import uuid4
+from xml.sax.saxutils import escape
+
+from moto.ec2.models import ec2_backends
+
+from account import Account
+from disks import DISKS
+from etcds import Etcds
+from groups import Group, Groups, Node
+from members import Members
+from rules import as_text
+
+NAMESPACE = "http://autoscaling.amazonaws.com/doc/2011-01-01/"
+Params = dict[str, str]
+
+
+class Invalid(Exception):
+    """Auto Scaling's `ValidationError`."""
+
+
+def answer(owner: Account, params: Params) -> tuple[int, str]:
+    action = params["Action"]
+    try:
+        result = element(f"{action}Result", CALLS[action](owner.groups.all if owner.groups else {}, params))
+    except Invalid as error:
+        return 400, error_text("ValidationError", str(error))
+    return 200, f'<{action}Response xmlns="{NAMESPACE}">{result}</{action}Response>'
+
+
+def error_text(code: str, message: str) -> str:
+    error = element("Error", {"Type": "Sender", "Code": code, "Message": message})
+    return f'<ErrorResponse xmlns="{NAMESPACE}">{error}<RequestId>{uuid4()}</RequestId></ErrorResponse>'
+
+
+def element(name: str, value: Any) -> str:
+    if value is None:
+        return ""
+    if isinstance(value, list):
+        content = "".join(element("member", each) for each in value)
+    elif isinstance(value, dict):
+        content = "".join(element(key, each) for key, each in value.items())
+    else:
+        content = escape(as_text(value))
+    return f"<{name}>{content}</{name}>"
+
+
+def listed(params: Params, name: str) -> list[str]:
+    return [value for key, value in params.items() if key.startswith(f"{name}.member.")]
+
+
+def named(groups: dict[str, Group], params: Params) -> Group:
+    if params["AutoScalingGroupName"] not in groups:
+        raise Invalid(f"AutoScalingGroup name not found - {params['AutoScalingGroupName']}")
+    return groups[params["AutoScalingGroupName"]]
+
+
+def describe_groups(groups: dict[str, Group], params: Params) -> dict[str, Any]:
+    found = list(groups.values())
+    if name := params.get("Filters.member.1.Name"):
+        values = listed(params, "Filters.member.1.Values")
+        found = [group for group in found if group.tags.get(name.removeprefix("tag:")) in values]
+    # Small pages, so that a client has to follow them.
+    first = int(params.get("NextToken", 0))
+    token = first + 4 if len(found) > first + 4 else None
+    return {"AutoScalingGroups": [view(group) for group in found[first:token]], "NextToken": token}
+
+
+def view(group: Group) -> dict[str, Any]:
+    def template(version: Any) -> dict[str, Any] | None:
+        return None if group.has_launch_configuration else {"LaunchTemplateId": f"lt-{group.name}", "Version": version}
+
+    def instance(node: Node) -> dict[str, Any]:
+        state = "InService" if node.leaves_at is None else "Terminating:Wait"
+        shown = {"InstanceId": node.id, "AvailabilityZone": node.zone, "LifecycleState": state}
+        return shown | {"ProtectedFromScaleIn": group.protected, "LaunchTemplate": template(node.template_version)}
+
+    return {
+        "AutoScalingGroupName": group.name,
+        "LaunchConfigurationName": group.name if group.has_launch_configuration else None,
+        "LaunchTemplate": template("$Latest"),
+        "MinSize": group.min,
+        "MaxSize": group.max,
+        "DesiredCapacity": group.desired,
+        "AvailabilityZones": group.zones,
+        "Instances": [instance(node) for node in group.listed()],
+        "SuspendedProcesses": [{"ProcessName": name} for name in group.suspended],
+        "Tags": [{"Key": key, "Value": value} for key, value in group.tags.items()],
+    }
+
+
+def update_group(groups: dict[str, Group], params: Params) -> None:
+    """A new minimum or maximum moves the desired capacity, unless the call names one (the API reference)."""
+    group = named(groups, params)
+    least, most = int(params.get("MinSize", group.min)), int(params.get("MaxSize", group.max))
+    desired = int(params.get("DesiredCapacity", min(max(group.desired, least), most)))
+    if not least <= desired <= most:
+        raise Invalid(f"Desired capacity:{desired} must be between the specified min size:{least} and max size:{most}")
+    group.min, group.max, group.desired = least, most, desired
+
+
+def describe_activities(groups: dict[str, Group], params: Params) -> dict[str, Any]:
+    group = named(groups, params)
+    failed = {"StatusCode": "Failed", "StatusMessage": f"{group.launch_fails}. Launching EC2 instance failed."}
+    return {"Activities": [failed if group.failed else {"StatusCode": "Successful"}]}
+
+
+def describe_configurations(groups: dict[str, Group], params: Params) -> dict[str, Any]:
+    found = [groups[name] for name in listed(params, "LaunchConfigurationNames") if groups[name].template_version]
+    return {"LaunchConfigurations": [{"LaunchConfigurationName": one.name, "ImageId": f"ami-{one.name}"} for one in found]}
+
+
+def resume_processes(groups: dict[str, Group], params: Params) -> None:
+    group = named(groups, params)
+    group.suspended = [name for name in group.suspended if name not in listed(params, "ScalingProcesses")]
+
+
+CALLS: dict[str, Callable[[dict[str, Group], Params], Any]] = {
+    "DescribeAutoScalingGroups": describe_groups,
+    "DescribeLaunchConfigurations": describe_configurations,
+    "DescribeScalingActivities": describe_activities,
+    "ResumeProcesses": resume_processes,
+    "UpdateAutoScalingGroup": update_group,
+}
+
+
+def put_members(owner: Account, asked: dict[str, Any]) -> None:
+    """Lets the account have groups. `etcd` is the path of a real one, or nothing for simulated members."""
+    members = Etcds(asked["etcd"]) if asked.get("etcd") else Members()
+    owner.groups = Groups(owner, ec2_backends[owner.id][asked["region"]], members)
+
+
+def post_groups(owner: Account, group: dict[str, Any]) -> None:
+    owner.groups.all[group["name"]] = Group(**group)
+    owner.groups.move_on()
+
+
+def patch_groups(owner: Account, patch: dict[str, Any]) -> None:
+    """Changes the groups whose names begin so."""
+    for group in [group for name, group in owner.groups.all.items() if name.startswith(patch["name"])]:
+        for name, value in patch["set"].items():
+            if name == "is_gone":
+                del owner.groups.all[group.name]
+            elif name == "node_tags":
+                group.nodes[-1].tags = group.nodes[-1].tags | value
+            elif name == "deletes_volumes":
+                for mapping in (each for node in group.nodes for each in node.block_device_mapping.values()):
+                    mapping.delete_on_termination = value
+            else:
+                getattr(group, name)
+                setattr(group, name, value)
+    owner.groups.move_on()
+
+
+def get_groups(owner: Account, _: None) -> dict[str, Any]:
+    owner.groups.move_on()
+
+    def shown(group: Group) -> dict[str, Any]:
+        nodes = [{"id": one.id, "state": one.state, "volumes": [it.id for it in one.volumes.values()]} for one in group.nodes]
+        return {"min": group.min, "max": group.max, "desired": group.desired, "nodes": nodes}
+
+    groups = {name: shown(group) for name, group in owner.groups.all.items()}
+    return {"groups": groups, "mixed": owner.groups.mixed, "outages": owner.groups.outages}
+
+
+def put_volume_disks(owner: Account, disk: dict[str, str]) -> None:
+    """Puts a disk that was sent for a snapshot onto a volume, or none."""
+    owner.groups.backend.volumes[disk["id"]].blocks = DISKS[disk["content"]] if disk["content"] else {}
+
+
+def post_captured(owner: Account, ids: dict[str, str]) -> None:
+    backend = owner.groups.backend
+    backend.snapshots[ids["snapshot"]].blocks = owner.groups.members.capture(backend.volumes[ids["volume"]])
+
+
+def put_silent(owner: Account, members: list[str]) -> None:
+    owner.groups.members.silent = members
+    owner.groups.move_on()
+
+
+def post_lost(owner: Account, volume_id: str) -> None:
+    owner.groups.lose(volume_id)
+    owner.groups.move_on()
+
+
+ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
+    ("PUT", "members"): put_members,
+    ("POST", "groups"): post_groups,
+    ("PATCH", "groups"): patch_groups,
+    ("GET", "groups"): get_groups,
+    ("PUT", "volume_disks"): put_volume_disks,
+    ("POST", "captured"): post_captured,
+    ("PUT", "silent"): put_silent,
+    ("POST", "lost"): post_lost,
+    ("POST", "etcd/writes"): lambda owner, asked: owner.groups.members.write(**asked),
+    ("POST", "etcd/state"): lambda owner, asked: owner.groups.members.state(**asked),
+}

@@ -1,0 +1,174 @@
+"""Real etcds behind attached volumes, on loopback.
+
+A mounted volume is a folder. `mke2fs -d` makes a snapshot's blocks from it, and `debugfs` the folder of a restored volume
+from these blocks, so nothing needs root. There is no etcd-manager: an etcd starts on a blank volume only while the cluster
+is new, as etcd-manager does when the store has no marker yet.
+"""
+
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+import time
+from base64 import b64encode
+from pathlib import Path
+from typing import Any
+
+from moto.ebs.models import Block
+
+from members import BLOCK_SIZE, Members, Running, block
+
+DATA = "var/etcd/data"
+# Room for the two files of 64 MB that etcd allocates for its WAL, and for what it needs at its start.
+IMAGE_BYTES = 512 << 20
+PATH = os.environ.get("PATH", "") + ":/usr/sbin:/sbin"
+PORTS = itertools.count(20_000)
+# An address of the loopback network that no other local AWS uses.
+HOST = f"127.{1 + (os.getpid() >> 16)}.{os.getpid() >> 8 & 255}.{os.getpid() & 255}"
+ALL: list["Etcds"] = []
+
+
+class Etcds(Members):
+    def __init__(self, program: str):
+        super().__init__()
+        self.program, self.is_new = program, True
+        self.folder = Path(tempfile.mkdtemp(prefix="local-aws-etcds-"))
+        self.processes: dict[str, tuple[Running, subprocess.Popen[bytes]]] = {}
+        self.ports: dict[tuple[str, str, str], tuple[int, int]] = {}
+        ALL.append(self)
+
+    def close(self) -> None:
+        self.run([])
+        shutil.rmtree(self.folder, ignore_errors=True)
+
+    def run(self, running: list[Running]) -> None:
+        wanted = {one.volume.id: one for one in running if f"{one.name}/{one.member}" not in self.silent and not one.is_lost}
+        for volume_id in self.processes.keys() - wanted.keys():
+            _, process = self.processes.pop(volume_id)
+            process.kill()
+            process.wait()
+        for volume_id in wanted.keys() - self.processes.keys():
+            if self.is_new or (self.mounted(wanted[volume_id].volume) / DATA).exists():
+                self.processes[volume_id] = wanted[volume_id], self.start(wanted[volume_id])
+
+    def url(self, one: Running, member: str, which: int) -> str:
+        ports = self.ports.setdefault((*one.key, member), (next(PORTS), next(PORTS)))
+        return f"http://{HOST}:{ports[which]}"
+
+    def start(self, one: Running) -> subprocess.Popen[bytes]:
+        client, peer = (self.url(one, one.member, which) for which in (0, 1))
+        members = ",".join(f"{name}={self.url(one, name, 1)}" for name in one.volume.member_of[2].split(","))
+        command = [
+            self.program, "--name", one.member, "--data-dir", str(self.mounted(one.volume) / DATA),
+            "--listen-client-urls", client, "--advertise-client-urls", client,
+            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+            "--initial-cluster", members, "--initial-cluster-token", one.name,
+        ]  # fmt: skip
+        with (self.folder / f"{one.volume.id}.log").open("ab") as log:
+            return subprocess.Popen(command, stdout=log, stderr=log, env={})
+
+    def mounted(self, volume: Any) -> Path:
+        folder = self.folder / volume.id
+        if not folder.exists():
+            folder.mkdir()
+            if blocks := getattr(volume, "blocks", None):
+                with tempfile.NamedTemporaryFile(dir=self.folder) as image:
+                    image.truncate(IMAGE_BYTES)
+                    for index, one in blocks.items():
+                        os.pwrite(image.fileno(), one.block_data, index * BLOCK_SIZE)
+                    run("debugfs", "-R", f"rdump var {folder}", image.name)
+        return folder
+
+    def capture(self, volume: Any) -> dict[int, Block]:
+        """The volume as a power failure would leave it. Its etcd stands still while the files are copied."""
+        process = self.processes.get(volume.id, (None, None))[1]
+        with tempfile.NamedTemporaryFile(dir=self.folder) as image:
+            image.truncate(IMAGE_BYTES)
+            if process:
+                process.send_signal(signal.SIGSTOP)
+            try:
+                run("mke2fs", "-q", "-F", "-t", "ext4", "-b", "4096", "-d", str(self.mounted(volume)), image.name)
+            finally:
+                if process:
+                    process.send_signal(signal.SIGCONT)
+            return written(image.fileno())
+
+    def call(self, one: Running, path: str, body: dict[str, Any], seconds: float = 60) -> dict[str, Any]:
+        """etcd's answer. A member without a leader gives none, so this tries again until the time is up."""
+        end = time.monotonic() + seconds
+        while True:
+            connection = http.client.HTTPConnection(self.url(one, one.member, 0).removeprefix("http://"), timeout=3)
+            with contextlib.closing(connection), contextlib.suppress(OSError, http.client.HTTPException):
+                connection.request("POST", path, json.dumps(body))
+                answer = connection.getresponse()
+                if answer.status == 200:
+                    return json.loads(answer.read())
+            if time.monotonic() > end:
+                raise ValueError(f"{one.name}/{one.member} does not answer {path}")
+            time.sleep(0.1)
+
+    def of(self, name: str) -> list[Running]:
+        return sorted((one for one, _ in self.processes.values() if one.name == name), key=lambda one: one.member)
+
+    def write(self, name: str, prefix: str, count: int) -> None:
+        for nth in range(count):
+            self.call(self.of(name)[0], "/v3/kv/put", {"key": text(f"{prefix}/{nth}"), "value": text("written")})
+        # From now on, the store has its marker.
+        self.is_new = False
+
+    def state(self, name: str, prefixes: list[str]) -> dict[str, Any]:
+        """Writes through each member. Then: how many keys with each prefix it has, and its `hashkv`."""
+        members, revision = self.of(name), None
+        for one in members:
+            revision = self.call(one, "/v3/kv/put", {"key": text("health"), "value": text(one.member)})["header"]["revision"]
+
+        def count(one: Running, prefix: str) -> int:
+            asked = {"key": text(f"{prefix}/"), "range_end": text(f"{prefix}0"), "count_only": True}
+            return int(self.call(one, "/v3/kv/range", asked).get("count", 0))
+
+        keys = {one.member: [count(one, prefix) for prefix in prefixes] for one in members}
+        # A hash covers only what has reached the database, which etcd commits ten times a second.
+        for _ in range(50):
+            hashes = {one.member: self.hash(one, revision) for one in members}
+            if len(set(hashes.values())) <= 1:
+                break
+            time.sleep(0.1)
+        return {"keys": keys, "hashes": hashes}
+
+    def hash(self, one: Running, revision: Any) -> int:
+        etcdctl = str(Path(self.program).with_name("etcdctl"))
+        said = run(etcdctl, "--endpoints", self.url(one, one.member, 0), "-w", "json", "endpoint", "hashkv", f"--rev={revision}")
+        return json.loads(said)[0]["HashKV"]["hash"]
+
+
+def close_all() -> None:
+    for etcds in ALL:
+        etcds.close()
+
+
+def text(value: str) -> str:
+    return b64encode(value.encode()).decode()
+
+
+def run(*command: str) -> str:
+    done = subprocess.run(command, capture_output=True, text=True, env={"PATH": PATH}, check=False)
+    if done.returncode:
+        raise ValueError(f"{command}: {done.stderr}")
+    return done.stdout
+
+
+def written(image: int) -> dict[int, Block]:
+    """The blocks of an image that are not all zeros."""
+    blocks, at = {}, 0
+    with contextlib.suppress(OSError):
+        while True:
+            index = os.lseek(image, at, os.SEEK_DATA) // BLOCK_SIZE
+            data, at = os.pread(image, BLOCK_SIZE, index * BLOCK_SIZE), (index + 1) * BLOCK_SIZE
+            if data != bytes(BLOCK_SIZE):
+                blocks[index] = block(data)
+    return blocks

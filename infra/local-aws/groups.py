@@ -1,0 +1,184 @@
+"""Auto Scaling groups and their instances, as the user guides of Auto Scaling and EC2 describe them.
+
+moto ignores lifecycle hooks and suspended processes, and ends an instance at once. Here a group moves on whenever its
+account gets a call:
+- It launches what its desired capacity lacks, unless `Launch` is suspended. An instance that is being terminated does not
+  count. A failed launch is an activity with a message.
+- It scales in after its lifecycle hook, and never takes a protected instance.
+- EC2 terminates any instance, also a protected one. The group notices that by its health check, and lists the instance
+  until its hook has ended.
+- A control-plane node attaches the volumes that have its cluster's tags, one of each etcd cluster, and looks for no other
+  (etcd-manager `pkg/volumes/mounter.go`). They are detached when it has ended.
+"""
+
+import time
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from datetime import datetime
+from types import SimpleNamespace
+from typing import Any
+
+from moto.ec2.models.elastic_block_store import VolumeAttachment
+from moto.ec2.utils import random_instance_id
+
+from members import Members, Running, is_restored
+
+ETCD = "k8s.io/etcd/"
+GROUP = "aws:autoscaling:groupName"
+
+
+@dataclass
+class Node:
+    id: str
+    zone: str
+    tags: dict[str, str]
+    launch_time: datetime
+    template_version: int
+    boots_at: float
+    state: str = "running"
+    # When EC2 will have terminated it, and when its group will no longer list it.
+    ends_at: float | None = None
+    leaves_at: float | None = None
+    block_device_mapping: dict[str, Any] = field(default_factory=dict)
+    # The volume of each etcd cluster.
+    volumes: dict[str, Any] = field(default_factory=dict)
+
+
+@dataclass
+class Group:
+    name: str
+    tags: dict[str, str]
+    zones: list[str]
+    min: int = 1
+    max: int = 1
+    desired: int = 1
+    hook_seconds: float = 0
+    boot_seconds: float = 0
+    shutdown_seconds: float = 0
+    protected: bool = False
+    suspended: list[str] = field(default_factory=list)
+    # Why no instance can be launched.
+    launch_fails: str | None = None
+    # `None`: the launch template is gone.
+    template_version: int | None = 1
+    has_launch_configuration: bool = False
+    image_is_gone: bool = False
+    deletes_volumes: bool = False
+    nodes: list[Node] = field(default_factory=list)
+    failed: bool = False
+
+    def listed(self) -> list[Node]:
+        return [node for node in self.nodes if node.leaves_at is None or node.leaves_at > time.monotonic()]
+
+    def shut_down(self, node: Node) -> None:
+        if node.state == "running":
+            node.state, node.ends_at = "shutting-down", time.monotonic() + self.shutdown_seconds
+
+
+class Groups:
+    """The groups of an account, in one region."""
+
+    def __init__(self, owner: Any, backend: Any, members: Members):
+        self.owner, self.backend, self.members = owner, backend, members
+        self.all: dict[str, Group] = {}
+        self.running: list[Running] = []
+        # Each time that members of one etcd cluster have run beside each other although they must not.
+        self.mixed: list[list[str]] = []
+        # When the nodes of `main` lost their quorum, and when they had one again.
+        self.outages: list[list[float | None]] = []
+
+    def nodes(self) -> list[tuple[Group, Node]]:
+        return [(group, node) for group in self.all.values() for node in group.nodes]
+
+    def tags_of(self, names: Iterable[str]) -> dict[str, dict[str, str]]:
+        """The tags of those of these names that are resources."""
+        own = {name: group.tags for name, group in self.all.items()} | {node.id: node.tags for _, node in self.nodes()}
+        return {name: dict(tags) for name in names if (tags := own.get(name) or self.backend.tags.get(name))}
+
+    def move_on(self) -> None:
+        for group in self.all.values():
+            self.scale(group)
+            for node in group.nodes:
+                if node.state == "shutting-down" and time.monotonic() >= (node.ends_at or 0):
+                    self.end(node)
+                if node.state == "running" and time.monotonic() >= node.boots_at and "k8s.io/role/master" in group.tags:
+                    self.attach(group, node)
+        running = [Running(name, volume) for _, node in self.nodes() for name, volume in node.volumes.items()]
+        if [one.volume.id for one in running] != [one.volume.id for one in self.running]:
+            self.running = running
+            self.watch()
+        self.members.run(running)
+        self.time_the_outage()
+
+    def scale(self, group: Group) -> None:
+        now = time.monotonic()
+        replaces = not {"HealthCheck", "ReplaceUnhealthy", "Terminate"} & set(group.suspended)
+        for node in group.nodes:
+            if node.leaves_at is None and node.state != "running" and replaces:
+                node.leaves_at = now + group.hook_seconds
+        staying = [node for node in group.nodes if node.leaves_at is None]
+        if not group.protected and "Terminate" not in group.suspended:
+            for node in staying[group.desired :]:
+                node.leaves_at = now + group.hook_seconds
+        for node in group.nodes:
+            if node.leaves_at is not None and now >= node.leaves_at:
+                group.shut_down(node)
+        if "Launch" not in group.suspended:
+            for _ in range(group.desired - len(staying)):
+                group.failed = group.launch_fails is not None
+                if not group.failed:
+                    tags, version = group.tags | {GROUP: group.name}, group.template_version or 0
+                    boots_at = now + group.boot_seconds
+                    group.nodes.append(Node(random_instance_id(), group.zones[0], tags, self.owner.now(), version, boots_at))
+
+    def attach(self, group: Group, node: Node) -> None:
+        for volume in self.backend.volumes.values():
+            tags = self.backend.tags.get(volume.id, {})
+            name = next((key.removeprefix(ETCD) for key in tags if key.startswith(ETCD)), None)
+            is_own = tags.get("KubernetesCluster") == node.tags["KubernetesCluster"] and "k8s.io/role/master" in tags
+            is_free = not volume.attachment and not getattr(volume, "forced_state", None)
+            if name and name not in node.volumes and is_own and is_free and volume.zone.name == node.zone:
+                device = f"/dev/xvd{'uvwxyz'[len(node.volumes)]}"
+                volume.attachment = VolumeAttachment(volume, node, device, "attached")
+                volume.attachment.attach_time = self.owner.now()
+                node.block_device_mapping[device] = SimpleNamespace(
+                    volume_id=volume.id, delete_on_termination=group.deletes_volumes
+                )
+                # A retired volume has no tags that would say this.
+                volume.member_of = (node.tags["KubernetesCluster"], *tags[ETCD + name].split("/"))
+                node.volumes[name] = volume
+
+    def end(self, node: Node) -> None:
+        for mapping in node.block_device_mapping.values():
+            self.backend.volumes[mapping.volume_id].attachment = None
+            if mapping.delete_on_termination:
+                del self.backend.volumes[mapping.volume_id]
+        node.state, node.volumes, node.block_device_mapping = "terminated", {}, {}
+
+    def lose(self, volume_id: str) -> None:
+        """Deletes a volume, also under a running node. That node does not look for another."""
+        volume = self.backend.volumes.pop(volume_id)
+        for _, node in self.nodes():
+            node.block_device_mapping = {at: it for at, it in node.block_device_mapping.items() if it.volume_id != volume_id}
+        volume.is_lost = True
+
+    def watch(self) -> None:
+        """A member on a volume from a snapshot must not run beside one whose volume is older than that."""
+        for one in self.running:
+            for other in self.running:
+                is_older = other.volume.create_time < one.volume.create_time and not other.is_lost
+                if one.key == other.key and is_restored(one.volume) and is_older and not self.are_twins(one, other):
+                    self.mixed.append([one.volume.id, other.volume.id])
+
+    def are_twins(self, one: Running, other: Running) -> bool:
+        """Whether one restore has made both volumes."""
+        return getattr(one.volume, "restore", None) == getattr(other.volume, "restore", None)
+
+    def time_the_outage(self) -> None:
+        serving = [one for one in self.running if one.name == "main" and one.volume.attachment.instance.state == "running"]
+        is_up = bool(serving) and len(serving) > serving[0].size // 2
+        is_down = bool(self.outages) and self.outages[-1][1] is None
+        if is_up and is_down:
+            self.outages[-1][1] = time.time()
+        if not is_up and not is_down:
+            self.outages.append([time.time(), None])

@@ -1,0 +1,182 @@
+"""The etcd members behind attached volumes. These are simulated: only their logs change."""
+
+import struct
+from base64 import b64encode
+from collections import defaultdict
+from dataclasses import dataclass
+from hashlib import sha256
+from typing import Any
+
+from moto.ebs.models import Block
+
+BLOCK_SIZE = 524_288
+# The first record of a WAL: a frame of 4 bytes with 4 of padding, of the type `crc`.
+WAL_BEGINS = bytes.fromhex("04000000000000840804")
+ENTRY, HARD_STATE = 2, 3
+PAGE, REWRITTEN = 4096, 20
+
+
+@dataclass
+class Running:
+    """A volume that a node has mounted."""
+
+    name: str
+    volume: Any
+
+    @property
+    def key(self) -> tuple[str, str]:
+        return self.volume.member_of[0], self.name
+
+    @property
+    def member(self) -> str:
+        return self.volume.member_of[1]
+
+    @property
+    def size(self) -> int:
+        return len(self.volume.member_of[2].split(","))
+
+    @property
+    def is_lost(self) -> bool:
+        return getattr(self.volume, "is_lost", False)
+
+
+def is_restored(volume: Any) -> bool:
+    return bool(volume.snapshot_id)
+
+
+def block(data: bytes) -> Block:
+    return Block(data, b64encode(sha256(data).digest()).decode(), "SHA256", len(data))
+
+
+class Members:
+    """Whenever the members of an etcd cluster change and are a quorum, they elect a leader, who writes an entry of a new
+    term to each log. Without a quorum a member only raises its own term, as etcd does without pre-vote.
+
+    The first members of an etcd cluster count as running already. A member that lags does not get the entries that it
+    lacks, so a point that is taken after an election may contradict itself."""
+
+    def __init__(self) -> None:
+        # Members that start no etcd, as `<etcd cluster>/<member>`.
+        self.silent: list[str] = []
+        self.formed: set[tuple[str, str]] = set()
+        self.seen: dict[tuple[str, str], list[str]] = {}
+
+    def run(self, running: list[Running]) -> None:
+        clusters = defaultdict(list)
+        for one in running:
+            if f"{one.name}/{one.member}" not in self.silent and not one.is_lost:
+                clusters[one.key].append(one)
+        for key in clusters.keys() | self.seen.keys():
+            now = sorted(one.volume.id for one in clusters[key])
+            if now != self.seen.get(key):
+                has_grown = bool(set(now) - set(self.seen.get(key, [])))
+                self.seen[key] = now
+                if has_grown and key in self.formed:
+                    elect(clusters[key])
+                if now and len(now) == clusters[key][0].size:
+                    self.formed.add(key)
+
+    def close(self) -> None:
+        """Ends what runs."""
+
+    def capture(self, volume: Any) -> dict[int, Block]:
+        """What a snapshot of the volume has."""
+        return getattr(volume, "blocks", {})
+
+
+def elect(members: list[Running]) -> None:
+    logs = [Log(one.volume) for one in members if getattr(one.volume, "blocks", None)]
+    term = 1 + max((log.term for log in logs), default=0)
+    has_quorum = len(logs) > members[0].size // 2
+    for log in logs:
+        if has_quorum:
+            log.append(ENTRY, {2: term, 3: log.index + 1})
+        log.append(HARD_STATE, {1: term, 3: log.commit})
+        log.save()
+    # etcd-manager lets a member with a blank volume join, and the leader sends it its data.
+    for one in members:
+        if has_quorum and not getattr(one.volume, "blocks", None):
+            one.volume.blocks = logs[0].volume.blocks
+
+
+class Log:
+    """The end of the WAL in a volume's blocks (etcd `server/storage/wal`). The file must be in one piece.
+
+    The file system has initialised only the pages that were synced. To make room in these, the last entries are first
+    written again without their data."""
+
+    def __init__(self, volume: Any):
+        self.volume = volume
+        if hasattr(volume, "wal_end"):
+            self.at, self.end, self.crc, self.term, self.index, self.commit = volume.wal_end
+            return
+        (_, before), *last = records_of(volume.blocks)
+        self.crc, self.at, self.end = before[2], last[0][0], last[-1][0] - PAGE
+        self.write(bytes(last[-1][0] + PAGE - self.at))
+        for _, record in last:
+            self.append(record[1], {number: value for number, value in message(record[3]).items() if isinstance(value, int)})
+
+    def append(self, kind: int, fields: dict[int, int]) -> None:
+        data = b"".join(varint(number << 3) + varint(value) for number, value in fields.items())
+        self.crc = crc32c(data, self.crc)
+        record = b"\x08" + varint(kind) + b"\x10" + varint(self.crc) + b"\x1a" + varint(len(data)) + data
+        padding = -len(record) % 8
+        frame = struct.pack("<Q", len(record) | ((0x80 | padding) << 56 if padding else 0)) + record + bytes(padding)
+        assert self.at + len(frame) < self.end, "this volume has no room for another election"
+        self.write(frame)
+        self.at += len(frame)
+        if kind == ENTRY:
+            self.index = fields[3]
+        else:
+            self.term, self.commit = fields[1], fields[3]
+
+    def write(self, data: bytes) -> None:
+        index, within = divmod(self.at, BLOCK_SIZE)
+        old = self.volume.blocks[index].block_data
+        assert within + len(data) <= BLOCK_SIZE
+        self.volume.blocks = self.volume.blocks | {index: block(old[:within] + data + old[within + len(data) :])}
+
+    def save(self) -> None:
+        self.volume.wal_end = self.at, self.end, self.crc, self.term, self.index, self.commit
+
+
+def records_of(blocks: dict[int, Block]) -> list[tuple[int, dict[int, Any]]]:
+    """The last records of the WAL, each with its place on the volume."""
+    first = next(index for index in sorted(blocks) if WAL_BEGINS in blocks[index].block_data)
+    count = next(count for count in range(len(blocks) + 1) if first + count not in blocks)
+    data = b"".join(blocks[first + nth].block_data for nth in range(count)) + bytes(8)
+    at, frames = data.index(WAL_BEGINS), []
+    while header := struct.unpack_from("<Q", data, at)[0]:
+        frames.append((at, header & (2**56 - 1)))
+        at += 8 + frames[-1][1] + (header >> 56 & 7)
+    return [(first * BLOCK_SIZE + at, message(data[at + 8 : at + 8 + size])) for at, size in frames[-REWRITTEN - 1 :]]
+
+
+def message(data: bytes) -> dict[int, Any]:
+    """The fields of a protobuf message that has only numbers and bytes."""
+    fields: dict[int, Any] = {}
+    at = 0
+    while at < len(data):
+        key, at = read_varint(data, at)
+        value, at = read_varint(data, at)
+        fields[key >> 3] = data[at : at + value] if key & 7 == 2 else value
+        at += value if key & 7 == 2 else 0
+    return fields
+
+
+def read_varint(data: bytes, at: int) -> tuple[int, int]:
+    end = next(end for end in range(at, len(data)) if data[end] < 0x80) + 1
+    return sum((byte & 0x7F) << 7 * nth for nth, byte in enumerate(data[at:end])), end
+
+
+def varint(value: int) -> bytes:
+    return bytes([value]) if value < 0x80 else bytes([value & 0x7F | 0x80]) + varint(value >> 7)
+
+
+def crc32c(data: bytes, crc: int) -> int:
+    crc ^= 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc ^ 0xFFFFFFFF

@@ -1,0 +1,67 @@
+"""EC2's calls about the instances of groups, and about what these are launched from."""
+
+from typing import Any
+
+from moto.core.responses import ActionResult, EmptyResult
+from moto.ec2.exceptions import EC2ClientError
+
+import views
+from ec2_call import EC2Call
+from groups import Group, Node
+from rules import select
+
+
+class NodeCalls(EC2Call):
+    def _nodes(self) -> list[tuple[Group, Node]]:
+        return self.account.groups.nodes() if self.account.groups else []
+
+    def _group(self, name: str) -> Group | None:
+        return self.account.groups.all.get(name) if self.account.groups else None
+
+    def _reservations(self) -> list[dict[str, Any]]:
+        """The nodes that match the call's filters, which must be about tags."""
+        nodes = [node for _, node in self._nodes()]
+        found = select(nodes, self._get_param("Filters", []), {}, {node.id: node.tags for node in nodes}) if nodes else []
+        return [{"Instances": [shown(node)]} for node in found]
+
+    def terminate_instances(self) -> ActionResult:
+        ids = self._get_param("InstanceIds", [])
+        found = [(group, node) for group, node in self._nodes() if node.id in ids]
+        if not found:
+            return super().terminate_instances()
+        self.error_on_dryrun()
+        for group, node in found:
+            group.shut_down(node)
+        return ActionResult({"TerminatingInstances": [{"InstanceId": node.id} for _, node in found]})
+
+    def modify_instance_attribute(self) -> ActionResult:
+        [node] = [node for _, node in self._nodes() if node.id == self._get_param("InstanceId")]
+        for mapping in self._get_param("BlockDeviceMappings", []):
+            node.block_device_mapping[mapping["DeviceName"]].delete_on_termination = mapping["Ebs"]["DeleteOnTermination"]
+        return EmptyResult()
+
+    def describe_launch_template_versions(self) -> str:
+        group = self._group(self._get_param("LaunchTemplateId").removeprefix("lt-"))
+        if not group or group.template_version is None:
+            raise EC2ClientError("InvalidLaunchTemplateId.NotFound", "The specified launch template does not exist.")
+        version = {"versionNumber": group.template_version, "launchTemplateData": {"imageId": f"ami-{group.name}"}}
+        return views.response("DescribeLaunchTemplateVersions", launchTemplateVersionSet=[version])
+
+    def describe_images(self) -> str:
+        groups = [self._group(image.removeprefix("ami-")) for image in self._get_param("ImageIds", [])]
+        found = [{"imageId": f"ami-{one.name}", "imageState": "available"} for one in groups if one and not one.image_is_gone]
+        return views.response("DescribeImages", imagesSet=found)
+
+
+def shown(node: Node) -> dict[str, Any]:
+    return {
+        "InstanceId": node.id,
+        "Placement": {"AvailabilityZone": node.zone},
+        "State": {"Name": node.state},
+        "LaunchTime": node.launch_time,
+        "BlockDeviceMappings": [
+            {"DeviceName": device, "Ebs": {"VolumeId": one.volume_id, "DeleteOnTermination": one.delete_on_termination}}
+            for device, one in node.block_device_mapping.items()
+        ],
+        "Tags": [{"Key": key, "Value": value} for key, value in node.tags.items()],
+    }

@@ -1,0 +1,91 @@
+//! The process dies after each of its calls that change something. A death after a question leaves the same behind as one
+//! after the change before it. Nobody has a file.
+
+use futures::{StreamExt, stream};
+
+use super::*;
+
+/// Each run dies after its first change, so the next one goes on from every state there is.
+async fn step_by_step(account: &Account, shell: &Terminal, command: &str) -> usize {
+    let mut runs = 0;
+    while account.dying(shell, command, 1).await {
+        runs += 1;
+        assert!(runs < 100, "it makes no progress");
+    }
+    runs
+}
+
+#[tokio::test]
+async fn a_roll_back_and_its_undo_go_on_if_each_run_dies_at_its_first_change() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["events", "main"]).await;
+    let before = live(&plane).await;
+    assert!(step_by_step(&account, &shell, "recover --replace --yes").await > 40);
+    succeeds(&shell, "--replace", "recovered").await;
+    assert!(is_restored(&account, &plane, "main").await);
+    assert_eq!((has_ended_well(&account, &plane).await, account.volumes().await.len()), (1, 9));
+    assert!(step_by_step(&account, &shell, "recover --undo --yes").await > 40);
+    succeeds(&shell, "--undo", "undone").await;
+    assert_eq!((live(&plane).await, has_ended_well(&account, &plane).await), (before, 2));
+}
+
+#[tokio::test]
+async fn a_loss_is_recovered_if_each_run_dies_at_its_first_change() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    plane.lose("main", &["b", "c"]).await;
+    later(&account, 5).await;
+    assert!(step_by_step(&account, &shell, "recover --yes").await > 25);
+    succeeds(&shell, "", "recovered").await;
+    assert!(is_restored(&account, &plane, "main").await);
+    assert_eq!((has_ended_well(&account, &plane).await, account.snapshots().await.len()), (1, 4));
+}
+
+/// Tries the first change, the second, and so on, until a run ends before it has made so many. Returns how many it makes.
+pub(super) async fn at_each_change(one: impl AsyncFn(usize) -> bool) -> usize {
+    stream::iter(1..).map(|nth| one(nth)).buffered(3).take_while(|has_died| std::future::ready(*has_died)).count().await
+}
+
+#[tokio::test]
+async fn a_roll_back_that_dies_at_any_change_can_be_undone() {
+    let changes = at_each_change(async |nth| {
+        let account = LocalAws::account();
+        let (plane, shell) = running(&account, &["main"]).await;
+        let before = live(&plane).await;
+        let has_died = account.dying(&shell, "recover --replace --yes", nth).await;
+        let ran = shell.run("recover --undo --yes").await;
+        assert_eq!((ran.code, live(&plane).await), (0, before), "{nth}: {ran:?}");
+        assert!(has_ended_well(&account, &plane).await <= 2, "{nth}");
+        account.close().await;
+        has_died
+    });
+    assert!(changes.await > 30);
+}
+
+#[tokio::test]
+async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_it_is_proven() {
+    let changes = at_each_change(async |nth| {
+        let account = LocalAws::account();
+        let (plane, shell) = running(&account, &["main"]).await;
+        plane.lose("main", &["b", "c"]).await;
+        later(&account, 5).await;
+        let before = live(&plane).await;
+        let has_died = account.dying(&shell, "recover --yes", nth).await;
+        let ran = shell.run("recover --undo --yes").await;
+        let is_proven = account
+            .snapshots()
+            .await
+            .iter()
+            .flat_map(|one| one.tags.keys())
+            .any(|key| key.ends_with("/recover-proven"));
+        if is_proven {
+            assert!(ran.code == 1 && is_restored(&account, &plane, "main").await, "{nth}: {ran:?}");
+        } else {
+            assert_eq!((ran.code, live(&plane).await), (0, before), "{nth}: {ran:?}");
+            has_ended_well(&account, &plane).await;
+        }
+        account.close().await;
+        has_died
+    });
+    assert!(changes.await > 25);
+}

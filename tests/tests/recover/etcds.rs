@@ -1,0 +1,141 @@
+//! Recoveries with real etcds behind the volumes. `make test-etcd` installs one, and runs these.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use super::*;
+
+const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
+
+/// A cluster with 30 keys in each etcd cluster, then a recovery point, and then 5 keys more.
+async fn real<'a>(account: &'a Account, members: usize, etcd: &[&str]) -> (ControlPlane<'a>, Terminal) {
+    let program = PathBuf::from(std::env::var_os("ETCD").expect("`make test-etcd` names the program"));
+    let version = std::process::Command::new(&program).arg("--version").output().unwrap().stdout;
+    let version = String::from_utf8(version).unwrap().split_whitespace().nth(2).unwrap().to_owned();
+    let kops = Kops::cluster(CLUSTER).etcd(etcd.iter().copied()).members(NAMES[..members].iter().copied());
+    let plane = kops.create(account).await.start_real(&program, &version).await;
+    plane.change_groups("master-", json!({"shutdown_seconds": 1})).await;
+    for name in etcd {
+        plane.write(name, "before", 30).await;
+        plane.state_of(name, &[]).await;
+    }
+    let shell = plane.terminal();
+    // The members are snapshotted one after the other while writes go on, so their logs differ.
+    tokio::join!(shell.answer("backup"), plane.write(etcd[0], "meanwhile", 100));
+    for name in etcd {
+        plane.write(name, "after", 5).await;
+    }
+    (plane, shell)
+}
+
+/// Every member takes a write, has the same `hashkv`, and has so many keys from before the point, after it, and since the
+/// recovery.
+async fn all_have(plane: &ControlPlane<'_>, etcd: &str, members: usize, keys: [u32; 3]) {
+    let state = plane.state_of(etcd, &["before", "after", "since"]).await;
+    for member in &NAMES[..members] {
+        assert_eq!(state["keys"][member], json!(keys), "{etcd}: {state}");
+        assert!(
+            state["hashes"][member].is_number() && state["hashes"][member] == state["hashes"]["a"],
+            "{etcd}: {state}"
+        );
+    }
+}
+
+async fn all_volumes_are_lost(members: usize, etcd: &[&str]) {
+    let account = LocalAws::account();
+    let (plane, shell) = real(&account, members, etcd).await;
+    for name in etcd {
+        plane.lose(name, &NAMES[..members]).await;
+    }
+    succeeds(&shell, "", "recovered").await;
+    for name in etcd {
+        all_have(&plane, name, members, [30, 0, 0]).await;
+    }
+    assert_eq!(has_ended_well(&account, &plane).await, 1);
+    account.close().await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn one_member_comes_back() {
+    all_volumes_are_lost(1, &["main", "events"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn three_members_come_back() {
+    all_volumes_are_lost(3, &["main", "events"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn five_members_come_back() {
+    all_volumes_are_lost(5, &["main"]).await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn blank_volumes_that_kops_made_are_replaced() {
+    let account = LocalAws::account();
+    let (plane, shell) = real(&account, 3, &["main"]).await;
+    plane.lose("main", &ALL).await;
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    plane.kops_update().await;
+    plane.change_groups("master-", json!({"min": 0, "desired": 0, "hook_seconds": 0, "shutdown_seconds": 0})).await;
+    plane.kops_update().await;
+    shell.answer("backup").await;
+    succeeds(&shell, "", "recovered").await;
+    all_have(&plane, "main", 3, [30, 0, 0]).await;
+    assert_eq!(has_ended_well(&account, &plane).await, 2);
+    account.close().await;
+}
+
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn a_roll_back_and_its_undo() {
+    let account = LocalAws::account();
+    let (plane, shell) = real(&account, 3, &["main", "events"]).await;
+    succeeds(&shell, "--replace", "recovered").await;
+    plane.write("main", "since", 7).await;
+    all_have(&plane, "main", 3, [30, 0, 7]).await;
+    all_have(&plane, "events", 3, [30, 5, 0]).await;
+    succeeds(&shell, "--undo", "undone").await;
+    for name in ["main", "events"] {
+        all_have(&plane, name, 3, [30, 5, 0]).await;
+    }
+    assert_eq!(has_ended_well(&account, &plane).await, 2);
+    account.close().await;
+}
+
+/// A first stage of one member runs for 15 s, and raises its term with each election that it loses.
+#[tokio::test]
+#[ignore = "needs etcd"]
+async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_never_starts_is_named() {
+    let account = LocalAws::account();
+    let (plane, shell) = real(&account, 3, &["main"]).await;
+    // A point in which each log is longer than the one before: a, b, c.
+    let slot = Timestamp::now().strftime("%FT%TZ").to_string();
+    for (member, snapshot) in plane.kops.past_point("main", &slot).await {
+        plane.capture(plane.kops.volume("main", &member), &snapshot).await;
+        plane.write("main", &format!("past-{member}"), 20).await;
+    }
+    plane.lose("main", &ALL).await;
+    plane.silence(&["main/a", "main/c"]).await;
+    account.forget_calls().await;
+    let (ran, ()) = tokio::join!(shell.run("recover --yes"), async {
+        account.until_called("ListSnapshotBlocks", 3 + 4).await;
+        assert_eq!(plane.live("main", "a").await, None);
+        plane.silence(&["main/a"]).await;
+        while plane.live("main", "a").await.is_none() {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+        }
+        later(&account, 21).await;
+    });
+    assert!(ran.code == 1 && ran.words().contains("member a of main has not joined the others"), "{ran:?}");
+    plane.silence(&[]).await;
+    all_have(&plane, "main", 3, [30, 5, 0]).await;
+    later(&account, 22).await;
+    succeeds(&shell, "", "recovered").await;
+    assert_eq!(has_ended_well(&account, &plane).await, 1);
+    account.close().await;
+}

@@ -1,0 +1,197 @@
+//! Others act while a recovery runs: a second operator, kops, Terraform, an intruder, and AWS itself.
+
+use scenarios::weather::{SPEED, Sort};
+use scenarios::{RawVolume, Weather};
+
+use super::*;
+
+/// Runs a recovery until its record has this mark, and kills it there.
+pub(crate) async fn killed_at(account: &Account, shell: &Terminal, flags: &str, mark: &str) {
+    let rule = account.on_next("CreateTags").with_text(&format!("/{mark}"));
+    rule.answered_after(std::time::Duration::from_mins(1)).await;
+    let is_marked = async {
+        while !account
+            .snapshots()
+            .await
+            .iter()
+            .flat_map(|one| one.tags.keys())
+            .any(|key| key.contains(&format!("/{mark}")))
+        {
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    };
+    shell.killed(&format!("recover {flags} --yes"), is_marked).await;
+}
+
+async fn waiting(account: &Account) -> Vec<scenarios::observed::Volume> {
+    let mut volumes = account.volumes().await;
+    volumes
+        .retain(|one| one.tags.contains_key("etcd-backup/lineage") && !one.tags.contains_key("etcd-backup/retired-at"));
+    volumes.sort_by_key(|one| one.zone.clone());
+    volumes
+}
+
+#[tokio::test]
+async fn two_operators_at_once_recover_once() {
+    for is_lost in [true, false] {
+        let account = LocalAws::account();
+        let (plane, shell) = running(&account, &["main"]).await;
+        // A node takes its time, as on AWS. Otherwise one operator could be through before the other's call arrives.
+        plane.change_groups("master-", json!({"shutdown_seconds": 3})).await;
+        plane.lose("main", if is_lost { &ALL } else { &[] }).await;
+        // Neither sees the other's record before she writes her own.
+        account
+            .on_next("CreateTags")
+            .with_text("/intent/")
+            .times(2)
+            .done_after(std::time::Duration::from_secs(4))
+            .await;
+        let flags = if is_lost { "" } else { "--replace" };
+        let (one, other) = tokio::join!(succeeds(&shell, flags, "recovered"), succeeds(&shell, flags, "recovered"));
+        assert_eq!(one["id"], other["id"]);
+        assert_eq!(has_ended_well(&account, &plane).await, 1);
+    }
+}
+
+#[tokio::test]
+async fn a_recovery_stops_when_somebody_undoes_it() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    let before = live(&plane).await;
+    plane.silence(&["main/c"]).await;
+    let (first, ()) = tokio::join!(recover(&shell, "--replace", "stopped"), async {
+        account.until_called("ListSnapshotBlocks", 5).await;
+        killed_at(&account, &shell, "--undo", "undo/").await;
+    });
+    assert_eq!(first["stopped"]["message"], "somebody has begun to undo this recovery");
+    assert_eq!(recover(&shell, "", "refused").await["refusals"][0]["type"], "RestoreInProgress");
+    plane.silence(&[]).await;
+    succeeds(&shell, "--undo", "undone").await;
+    assert_eq!((live(&plane).await, has_ended_well(&account, &plane).await), (before, 2));
+}
+
+/// kops finds no volume of a lost member, and the minimum of a stopped group is not its own.
+#[tokio::test]
+async fn kops_does_no_harm_if_it_runs_after_a_recovery_dies_at_any_change() {
+    let moments = async |nth: usize| {
+        let account = LocalAws::account();
+        let (plane, shell) = running(&account, &["main"]).await;
+        plane.lose("main", &["b", "c"]).await;
+        later(&account, 5).await;
+        let has_died = account.dying(&shell, "recover --yes", nth).await;
+        later(&account, 6).await;
+        plane.kops_update().await;
+        succeeds(&shell, "", "recovered").await;
+        assert!(has_ended_well(&account, &plane).await <= 2, "{nth}");
+        for member in ["b", "c"] {
+            assert!(
+                account.volume(&plane.live("main", member).await.unwrap()).await.unwrap().snapshot.is_some(),
+                "{nth}"
+            );
+        }
+        account.close().await;
+        has_died
+    };
+    assert!(super::deaths::at_each_change(moments).await > 25);
+}
+
+#[tokio::test]
+async fn an_old_volume_that_terraform_has_tagged_again_is_retired_again() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    killed_at(&account, &shell, "--replace", "recover-started").await;
+    let old = plane.kops.get("main", "a");
+    account.tag(&old.id, &old.tags).await;
+    succeeds(&shell, "", "recovered").await;
+    assert!(is_restored(&account, &plane, "main").await);
+    assert_eq!(has_ended_well(&account, &plane).await, 1);
+}
+
+#[tokio::test]
+async fn a_new_volume_that_somebody_has_attached_or_tagged_is_never_used() {
+    for attaches in [true, false] {
+        let account = LocalAws::account();
+        let (plane, shell) = running(&account, &["main"]).await;
+        let before = live(&plane).await;
+        killed_at(&account, &shell, "--replace", "volumes/").await;
+        let new = waiting(&account).await.remove(1);
+        if attaches {
+            account.attach(&new.id, &account.run_instance(&new.zone).await, "/dev/xvdu").await;
+        } else {
+            account.tag(&new.id, &plane.kops.get("main", "b").tags).await;
+        }
+        account.forget_calls().await;
+        let ran = shell.run("recover --yes").await;
+        assert!(ran.code == 1 && ran.words().starts_with("Refused: somebody else has"), "{ran:?}");
+        assert!(account.writes().await.is_empty());
+        assert_eq!(shell.line(&format!("{} --yes", ran.next_command())).await.code, 0, "{ran:?}");
+        assert_eq!(live(&plane).await, before);
+    }
+}
+
+/// A control-plane node may make volumes with its cluster's tag, and any others.
+#[tokio::test]
+async fn a_volume_with_forged_marks_is_not_adopted() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    assert!(account.dying(&shell, "recover --replace --yes", 2).await);
+    let made = waiting(&account).await.remove(0);
+    let forged = RawVolume::in_zone(&made.zone).tags(&made.tags).create(&account).await;
+    succeeds(&shell, "", "recovered").await;
+    assert!(!live(&plane).await.contains(&Some(forged)));
+    has_ended_well(&account, &plane).await;
+}
+
+#[tokio::test]
+async fn a_command_that_appears_in_the_store_keeps_the_nodes_down() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["events", "main"]).await;
+    plane.change_groups("master-", json!({"shutdown_seconds": 3})).await;
+    let command = plane.control("events", "2026-11-23T03:00:00Z-000000/_command.json");
+    let (stopped, ()) = tokio::join!(recover(&shell, "--replace", "stopped"), async {
+        account.until_called("TerminateInstances", 1).await;
+        plane.state.put(&command, "{}").await;
+    });
+    assert!(stopped["stopped"]["message"].as_str().unwrap().contains("a command waits"), "{stopped}");
+    assert!(plane.groups().await.groups.values().all(|group| group.desired == 0));
+    plane.state.delete(&command).await;
+    succeeds(&shell, "", "recovered").await;
+    assert_eq!(has_ended_well(&account, &plane).await, 1);
+}
+
+#[tokio::test]
+async fn a_record_whose_volume_has_failed_is_void_and_the_next_recovery_knows_the_sizes() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    plane
+        .add_group(
+            "api.apiservers",
+            &["k8s.io/role/apiserver"],
+            json!({"zones": ["eu-central-1a"], "desired": 2, "max": 2}),
+        )
+        .await;
+    killed_at(&account, &shell, "--replace", "recover-cut").await;
+    account.delete_volume(&waiting(&account).await[1].id).await;
+    assert_eq!(recover(&shell, "", "refused").await["refusals"][0]["type"], "NothingLost");
+    succeeds(&shell, "--replace", "recovered").await;
+    assert_eq!(has_ended_well(&account, &plane).await, 1);
+    assert_eq!(plane.groups().await.groups[&format!("api.apiservers.{CLUSTER}")].desired, 2);
+}
+
+#[tokio::test]
+async fn a_roll_back_happens_once_in_any_weather() {
+    for sort in Sort::ALL {
+        let account = LocalAws::account();
+        let (plane, shell) = running(&account, &["main"]).await;
+        account.weather(Weather { seed: 1, sort }).await;
+        let shell = shell.env("AWS_SESSION_TOKEN", "in bad weather").faster(SPEED);
+        let mut tries = Vec::new();
+        while tries.last().is_none_or(|ran: &Ran| ran.code != 0) {
+            assert!(tries.len() < 8, "{sort:?}: {tries:#?}");
+            tries.push(shell.run("recover --replace --yes").await);
+        }
+        account.fine_weather().await;
+        assert!(is_restored(&account, &plane, "main").await, "{sort:?}");
+        assert_eq!(has_ended_well(&account, &plane).await, 1, "{sort:?}");
+    }
+}

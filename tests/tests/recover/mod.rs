@@ -1,0 +1,101 @@
+//! `etcd-backup recover`, on clusters whose groups, nodes and members the local AWS runs.
+
+mod deaths;
+mod etcds;
+mod flows;
+pub(crate) mod interference;
+mod others;
+mod refusals;
+
+use jiff::{SignedDuration, Timestamp};
+use scenarios::control_plane::ControlPlane;
+use scenarios::terminal::{Ran, Terminal};
+use scenarios::{Account, Kops, LocalAws, tags};
+use serde_json::{Value, json};
+
+use crate::etcds::CLUSTER;
+
+pub(crate) const ALL: [&str; 3] = ["a", "b", "c"];
+
+/// A running cluster with three simulated members for each of these etcd clusters, and a recovery point.
+pub(crate) async fn running<'a>(account: &'a Account, etcd: &[&str]) -> (ControlPlane<'a>, Terminal) {
+    let plane = Kops::cluster(CLUSTER).etcd(etcd.iter().copied()).create(account).await.start().await;
+    let shell = plane.terminal();
+    shell.answer("backup").await;
+    (plane, shell)
+}
+
+/// Sets the account's clock ahead, and stops it there.
+async fn later(account: &Account, minutes: i64) {
+    account.clock(&(Timestamp::now() + SignedDuration::from_mins(minutes)).to_string()).await;
+}
+
+/// Runs `recover` with these flags, and returns its result, which must have this outcome.
+async fn recover(shell: &Terminal, flags: &str, outcome: &str) -> Value {
+    result(&shell.run(&format!("recover {flags} --yes --json")).await, outcome)
+}
+
+fn result(ran: &Ran, outcome: &str) -> Value {
+    let answer: Value = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{ran:?}"));
+    assert_eq!(answer["outcome"], outcome, "{answer}");
+    answer
+}
+
+/// The same for a run after which every member runs.
+async fn succeeds(shell: &Terminal, flags: &str, outcome: &str) -> Value {
+    let ran = shell.run(&format!("recover {flags} --yes --json")).await;
+    let answer = result(&ran, outcome);
+    assert_eq!(ran.code, 0, "{answer}");
+    answer
+}
+
+/// The volumes that the members find, by etcd cluster and member.
+async fn live(plane: &ControlPlane<'_>) -> Vec<Option<String>> {
+    let mut live = Vec::new();
+    for volume in plane.kops.volumes() {
+        live.push(plane.live(&volume.etcd, &volume.member).await);
+    }
+    live
+}
+
+/// What must be true after every recovery and every undo. Returns how often the control-plane nodes were replaced.
+async fn has_ended_well(account: &Account, plane: &ControlPlane<'_>) -> usize {
+    let groups = plane.groups().await;
+    assert_eq!(groups.mixed, Vec::<[String; 2]>::new(), "a restored member has run beside an old one");
+    let masters: Vec<_> =
+        groups.groups.iter().filter(|(name, _)| name.starts_with("master-") && name.ends_with(CLUSTER)).collect();
+    let mut mounted = Vec::new();
+    for (name, group) in &masters {
+        assert_eq!((group.min, group.desired, group.max), (1, 1, 1), "{name}");
+        let (last, before) = group.nodes.split_last().unwrap();
+        assert!(last.state == "running" && before.iter().all(|node| node.state == "terminated"), "{name}: {group:?}");
+        assert_eq!(group.nodes.len(), masters[0].1.nodes.len(), "{groups:?}");
+        mounted.extend(last.volumes.clone());
+    }
+    for volume in live(plane).await.into_iter().flatten() {
+        assert!(mounted.contains(&volume), "{volume}: {groups:?}");
+        let tags = account.volume(&volume).await.unwrap().tags;
+        assert!(plane.kops.volumes().any(|one| one.tags == tags), "it has other tags than kops wrote: {tags:?}");
+    }
+    for volume in account.volumes().await.iter().filter(|one| !mounted.contains(&one.id)) {
+        assert_ne!(
+            volume.tags.get("KubernetesCluster").map(String::as_str),
+            Some(CLUSTER),
+            "it is left over: {volume:?}"
+        );
+    }
+    let probes: Vec<_> =
+        account.snapshots().await.into_iter().filter(|one| one.tags.contains_key("etcd-backup/probe")).collect();
+    assert!(probes.is_empty(), "{probes:?}");
+    masters[0].1.nodes.len() - 1
+}
+
+/// Whether each member of the etcd cluster has a volume from a snapshot.
+async fn is_restored(account: &Account, plane: &ControlPlane<'_>, etcd: &str) -> bool {
+    let mut all = true;
+    for volume in plane.kops.volumes().filter(|volume| volume.etcd == etcd) {
+        let Some(live) = plane.live(etcd, &volume.member).await else { return false };
+        all &= account.volume(&live).await.unwrap().snapshot.is_some();
+    }
+    all
+}

@@ -1,0 +1,89 @@
+//! `recover`: for how long a roll-back keeps the API down, beside the runbook's commands as a script.
+
+use std::time::Duration;
+
+use scenarios::{Kops, LocalAws, REGION};
+use serde_json::json;
+
+use crate::backup::LATENCY;
+use crate::measured::print_targets;
+
+/// How long a node takes to shut down, and to boot, in seconds.
+const SHUTDOWN: f64 = 20.0;
+const BOOT: f64 = 20.0;
+
+/// Steps 2 to 7 of docs/restore.md, by somebody who needs no time to read or type.
+const RUNBOOK: &str = r#"set -e
+resize() { for member in a b c; do
+    aws autoscaling update-auto-scaling-group --auto-scaling-group-name "master-$member.masters.k8s.example.com" \
+        --min-size "$1" --desired-capacity "$1"
+done; }
+etcd-backup verify
+etcd-backup plan --replace
+resize 0
+aws ec2 wait volume-available --volume-ids $OLD
+etcd-backup plan --replace --save plan.json
+etcd-backup apply plan.json --save applied.json
+aws s3 ls --recursive "$KOPS_STATE_STORE/k8s.example.com/backups/etcd/main/control/"
+resize 1
+"#;
+
+/// Returns whether the target is met.
+pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
+    println!(
+        "recover: a roll-back of three members. A node shuts down in {SHUTDOWN} s and boots in {BOOT} s; a call takes {LATENCY:?}."
+    );
+    let recover = "etcd-backup recover --replace --yes";
+    // Each mostly waits, so they run at once.
+    let (ours, script, ours_with_hook, script_with_hook) = tokio::try_join!(
+        outage(binary, recover, 0),
+        outage(binary, RUNBOOK, 0),
+        outage(binary, recover, 300),
+        outage(binary, RUNBOOK, 300)
+    )?;
+    for (what, ours, script) in
+        [("no lifecycle hook", ours, script), ("the hook of kops since 1.28", ours_with_hook, script_with_hook)]
+    {
+        println!("{what:<30} recover {ours:>5.1} s, runbook {script:>5.1} s: {:.2} times as long", script / ours);
+    }
+    let own = ours.max(ours_with_hook) - SHUTDOWN - BOOT;
+    Ok(print_targets(&[("ms down without waiting for a node", 15_000.0, own * 1000.0)]))
+}
+
+/// The seconds from the shutdown of a quorum of nodes, until a quorum of new ones has its volumes. The API still answers
+/// while a lifecycle hook holds the nodes, so that time does not count.
+async fn outage(binary: &str, commands: &str, hook_seconds: u32) -> Result<f64, String> {
+    let account = LocalAws::account();
+    let plane = Kops::cluster("k8s.example.com").create(&account).await.start().await;
+    let old: Vec<&str> = plane.kops.volumes().filter(|one| one.etcd == "main").map(|one| one.id.as_str()).collect();
+    let aws = scenarios::stack::python().with_file_name("");
+    let path = format!("{}:{}", aws.display(), std::env::var("PATH").unwrap_or_default());
+    let shell = plane
+        .terminal()
+        .at(binary.into())
+        .env("PATH", &path)
+        .env("AWS_DEFAULT_REGION", REGION)
+        .env("OLD", &old.join(" "));
+    shell.answer("backup").await;
+    plane
+        .change_groups(
+            "master-",
+            json!({"hook_seconds": hook_seconds, "shutdown_seconds": SHUTDOWN, "boot_seconds": BOOT}),
+        )
+        .await;
+    account.on_next("*").always().answered_after(LATENCY).await;
+    let before = plane.groups().await.outages.len();
+    let watch = async {
+        loop {
+            if let Some((down, Some(up))) = plane.groups().await.outages.get(before) {
+                return Ok(up - down);
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let run = async {
+        let ran = shell.line(commands).await;
+        if ran.code == 0 { Ok(()) } else { Err(format!("{commands}: {ran:?}")) }
+    };
+    Ok(tokio::try_join!(watch, run)?.0)
+}
