@@ -88,6 +88,7 @@ def view(group: Group) -> dict[str, Any]:
         "AvailabilityZones": group.zones,
         "Instances": [instance(node) for node in group.listed()],
         "SuspendedProcesses": [{"ProcessName": name} for name in group.suspended],
+        "WarmPoolConfiguration": {"MinSize": 0, "PoolState": "Stopped"} if group.has_warm_pool else None,
         "Tags": [{"Key": key, "Value": value} for key, value in group.tags.items()],
     }
 
@@ -118,7 +119,13 @@ def resume_processes(groups: dict[str, Group], params: Params) -> None:
     group.suspended = [name for name in group.suspended if name not in listed(params, "ScalingProcesses")]
 
 
+def delete_warm_pool(groups: dict[str, Group], params: Params) -> dict[str, Any]:
+    named(groups, params).has_warm_pool = False
+    return {}
+
+
 CALLS: dict[str, Callable[[dict[str, Group], Params], Any]] = {
+    "DeleteWarmPool": delete_warm_pool,
     "DescribeAutoScalingGroups": describe_groups,
     "DescribeLaunchConfigurations": describe_configurations,
     "DescribeScalingActivities": describe_activities,

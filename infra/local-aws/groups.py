@@ -57,6 +57,7 @@ class Group:
     shutdown_seconds: float = 0
     protected: bool = False
     suspended: list[str] = field(default_factory=list)
+    has_warm_pool: bool = False
     # Why no instance can be launched.
     launch_fails: str | None = None
     # `None`: the launch template is gone.

@@ -194,7 +194,8 @@ async fn the_commands_of_the_runbook_restore_a_lost_etcd_cluster_in_stages() {
 
 #[test]
 fn who_has_the_runbooks_policy_may_look_and_not_restore() {
-    let policies = blocks(&pages()).into_iter().filter(|block| block["Statement"].is_array());
+    let policies =
+        blocks(include_str!("../../docs/restore.md")).into_iter().filter(|block| block["Statement"].is_array());
     let [policy] = <[Value; 1]>::try_from(policies.collect::<Vec<_>>()).unwrap();
     let looker = Role::named("on-call", policy);
     for (function, properties) in Stack::by_default().all("AWS::Lambda::Function") {

@@ -63,7 +63,7 @@ async fn a_roll_back_that_dies_at_any_change_can_be_undone() {
 }
 
 #[tokio::test]
-async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_it_is_proven() {
+async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_it_has_a_quorum() {
     let changes = at_each_change(async |nth| {
         let account = LocalAws::account();
         let (plane, shell) = running(&account, &["main"]).await;
@@ -72,14 +72,16 @@ async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_i
         let before = live(&plane).await;
         let has_died = account.dying(&shell, "recover --yes", nth).await;
         let ran = shell.run("recover --undo --yes").await;
-        let is_proven = account
+        let has_quorum = account
             .snapshots()
             .await
             .iter()
             .flat_map(|one| one.tags.keys())
-            .any(|key| key.ends_with("/recover-proven"));
-        if is_proven {
-            assert!(ran.code == 1 && is_restored(&account, &plane, "main").await, "{nth}: {ran:?}");
+            .any(|key| key.ends_with("/recover-quorum"));
+        if has_quorum {
+            assert!(ran.code == 1 && ran.out.starts_with("Refused"), "{nth}: {ran:?}");
+            succeeds(&shell, "", "recovered").await;
+            assert!(is_restored(&account, &plane, "main").await, "{nth}");
         } else {
             assert_eq!((ran.code, live(&plane).await), (0, before), "{nth}: {ran:?}");
             has_ended_well(&account, &plane).await;

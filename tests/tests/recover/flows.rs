@@ -14,6 +14,7 @@ async fn all_lost_etcd_clusters_come_back_at_once_and_nothing_else_is_touched() 
         )
         .await;
     plane.add_group("nodes", &["k8s.io/role/node"], json!({"zones": ["eu-central-1a"]})).await;
+    plane.add_group("bastions", &["k8s.io/role/bastion"], json!({"zones": ["eu-central-1a"]})).await;
     // A worker's own tags must not get it terminated, nor keep a control-plane node alive.
     plane
         .change_groups("nodes", json!({"node_tags": {"k8s.io/role/master": "1", "k8s.io/role/control-plane": "1"}}))
@@ -113,18 +114,6 @@ async fn a_roll_back_happens_once_and_can_be_undone() {
 }
 
 #[tokio::test]
-async fn another_roll_back_follows_only_if_it_is_asked_for_again() {
-    let account = LocalAws::account();
-    let (plane, shell) = running(&account, &["main"]).await;
-    succeeds(&shell, "--replace", "recovered").await;
-    let first = live(&plane).await;
-    succeeds(&shell, "--replace --again", "recovered").await;
-    assert_ne!(live(&plane).await, first);
-    succeeds(&shell, "--undo", "undone").await;
-    assert_eq!((live(&plane).await, has_ended_well(&account, &plane).await), (first, 3));
-}
-
-#[tokio::test]
 async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
@@ -200,29 +189,10 @@ async fn an_etcd_cluster_that_was_not_restored_and_does_not_run_is_named() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["events", "main"]).await;
     plane.silence(&["events/c"]).await;
-    let (ran, ()) = tokio::join!(shell.run("recover --replace --yes --json"), async {
-        // Three sources, three probes of events before the start, and then one of each member.
-        account.until_called("ListSnapshotBlocks", 12).await;
-        later(&account, 21).await;
-    });
+    let ran = overdue(&account, &shell, "--replace --json", ("recover-quorum", 21)).await;
     let answer = result(&ran, "recovered");
     assert_eq!((ran.code, &answer["etcd_clusters"][1]["unproven"]), (1, &json!(["c"])));
     assert_eq!(has_ended_well(&account, &plane).await, 1);
-}
-
-#[tokio::test]
-async fn old_volumes_without_an_etcd_keep_the_undo_from_stopping_anything() {
-    let account = LocalAws::account();
-    let (plane, shell) = running(&account, &["main"]).await;
-    let old = live(&plane).await;
-    succeeds(&shell, "--replace", "recovered").await;
-    account.delete_volume(old[0].as_ref().unwrap()).await;
-    plane.wipe(old[1].as_ref().unwrap()).await;
-    let stopped = recover(&shell, "--undo", "stopped").await;
-    assert!(stopped["stopped"]["message"].as_str().unwrap().contains("too few of the old volumes"), "{stopped}");
-    assert_eq!(has_ended_well(&account, &plane).await, 1);
-    account.delete_volume(old[1].as_ref().unwrap()).await;
-    assert_eq!(recover(&shell, "--undo", "refused").await["refusals"][0]["type"], "NothingToUndo");
 }
 
 /// Python's `pty` gives the program a terminal.

@@ -9,18 +9,7 @@ use super::*;
 pub(crate) async fn killed_at(account: &Account, shell: &Terminal, flags: &str, mark: &str) {
     let rule = account.on_next("CreateTags").with_text(&format!("/{mark}"));
     rule.answered_after(std::time::Duration::from_mins(1)).await;
-    let is_marked = async {
-        while !account
-            .snapshots()
-            .await
-            .iter()
-            .flat_map(|one| one.tags.keys())
-            .any(|key| key.contains(&format!("/{mark}")))
-        {
-            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        }
-    };
-    shell.killed(&format!("recover {flags} --yes"), is_marked).await;
+    shell.killed(&format!("recover {flags} --yes"), until_marked(account, mark)).await;
 }
 
 async fn waiting(account: &Account) -> Vec<scenarios::observed::Volume> {
@@ -107,6 +96,23 @@ async fn an_old_volume_that_terraform_has_tagged_again_is_retired_again() {
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
+/// The node that waits for the second stage takes it.
+#[tokio::test]
+async fn an_old_volume_that_a_node_has_attached_again_is_retired_before_that_node_is_replaced() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    killed_at(&account, &shell, "--replace", "recover-quorum").await;
+    let old = plane.kops.get("main", "a");
+    account.tag(&old.id, &old.tags).await;
+    let ran = shell.run("recover --yes").await;
+    let terminate = ran.out.lines().find(|line| line.starts_with("aws ec2 terminate-instances"));
+    let aws = scenarios::stack::python().with_file_name("aws");
+    let terminate = terminate.unwrap_or_else(|| panic!("{ran:?}")).replacen("aws", aws.to_str().unwrap(), 1);
+    assert_eq!(shell.line(&format!("{terminate} --region {}", scenarios::REGION)).await.code, 0);
+    succeeds(&shell, "", "recovered").await;
+    assert!(is_restored(&account, &plane, "main").await);
+}
+
 #[tokio::test]
 async fn a_new_volume_that_somebody_has_attached_or_tagged_is_never_used() {
     for attaches in [true, false] {
@@ -172,7 +178,7 @@ async fn a_record_whose_volume_has_failed_is_void_and_the_next_recovery_knows_th
         .await;
     killed_at(&account, &shell, "--replace", "recover-cut").await;
     account.delete_volume(&waiting(&account).await[1].id).await;
-    assert_eq!(recover(&shell, "", "refused").await["refusals"][0]["type"], "NothingLost");
+    assert_eq!(recover(&shell, "", "refused").await["refusals"][0]["type"], "RestoreInProgress");
     succeeds(&shell, "--replace", "recovered").await;
     assert_eq!(has_ended_well(&account, &plane).await, 1);
     assert_eq!(plane.groups().await.groups[&format!("api.apiservers.{CLUSTER}")].desired, 2);

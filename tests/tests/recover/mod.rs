@@ -6,9 +6,11 @@ mod flows;
 pub(crate) mod interference;
 mod others;
 mod refusals;
+mod undo;
 
 use jiff::{SignedDuration, Timestamp};
 use scenarios::control_plane::ControlPlane;
+use scenarios::observed::Snapshot;
 use scenarios::terminal::{Ran, Terminal};
 use scenarios::{Account, Kops, LocalAws, tags};
 use serde_json::{Value, json};
@@ -28,6 +30,25 @@ pub(crate) async fn running<'a>(account: &'a Account, etcd: &[&str]) -> (Control
 /// Sets the account's clock ahead, and stops it there.
 async fn later(account: &Account, minutes: i64) {
     account.clock(&(Timestamp::now() + SignedDuration::from_mins(minutes)).to_string()).await;
+}
+
+/// Waits until a record has this mark.
+async fn until_marked(account: &Account, mark: &str) {
+    let has_it = |snapshot: &Snapshot| snapshot.tags.keys().any(|key| key.contains(&format!("/{mark}")));
+    while !account.snapshots().await.iter().any(has_it) {
+        tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+    }
+}
+
+/// Runs `recover` until it waits in the phase after this mark, and then sets the clock to this minute.
+async fn overdue(account: &Account, shell: &Terminal, flags: &str, (mark, minute): (&str, i64)) -> Ran {
+    let arguments = format!("recover {flags} --yes");
+    let pass = async {
+        until_marked(account, mark).await;
+        account.until_called("DescribeVolumes", account.calls("DescribeVolumes").await.len() + 2).await;
+        later(account, minute).await;
+    };
+    tokio::join!(shell.run(&arguments), pass).0
 }
 
 /// Runs `recover` with these flags, and returns its result, which must have this outcome.

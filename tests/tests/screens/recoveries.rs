@@ -70,19 +70,27 @@ async fn each_refusal_has_the_command_that_helps() {
     let mut person = Transcript::beside_groups(&account).await;
     let mut follow = async |what: &str| {
         person.note(what);
-        assert_eq!(person.run("recover --replace --dry-run").await.code, 1);
+        assert_eq!(person.run("recover --replace --dry-run").await.code, 1, "{what}");
         person.follow_all("aws ").await;
         assert_eq!(person.shell.run("recover --replace --dry-run").await.code, 0, "{what}");
     };
     plane.state.put(&plane.control("main", "2026-11-23T02:20:00Z-000000/_command.json"), "{}").await;
     plane.change_groups("master-a", json!({"suspended": ["Launch", "AZRebalance"]})).await;
     follow("A command waits, and a group is suspended.").await;
+    plane
+        .add_group(
+            "api.apiservers",
+            &["k8s.io/role/apiserver"],
+            json!({"zones": ["eu-central-1a"], "has_warm_pool": true}),
+        )
+        .await;
+    follow("A group has a warm pool.").await;
     plane.change_groups("master-b", json!({"deletes_volumes": true})).await;
     follow("A volume would go with its node.").await;
     let b = plane.kops.get("main", "b");
     account.untag(&b.id, &["KubernetesCluster", "k8s.io/etcd/main"]).await;
     follow("A volume has lost tags.").await;
-    for (snapshot, labels) in snapshots.iter().zip(26..) {
+    for (snapshot, labels) in snapshots.iter().zip(32..) {
         account.tag(snapshot, &(0..labels).map(|nth| (format!("label-{nth:02}"), String::new())).collect()).await;
     }
     follow("The snapshots have many labels.").await;

@@ -27,6 +27,8 @@ async fn etcd_is_lost_and_comes_back_in_two_stages() {
         cluster.lose("main", member).await;
     }
     person.run("status").await;
+    person.note("These snapshots have verdicts, but no files. So `recover` names the way by hand.");
+    person.follow().await;
     person.follow().await;
     person.follow_all("aws ").await;
     person.follow().await;

@@ -27,6 +27,9 @@ pub struct Recover {
     /// Whether an etcd cluster that has its volumes goes back in time.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub replace: bool,
+    /// Whether it follows a recovery that has just ended, or that gets no leader.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub again: bool,
     /// Whether the last recovery is taken back.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub undo: bool,
@@ -49,14 +52,14 @@ impl Recover {
 /// The whole command. No name in it needs quotes.
 impl fmt::Display for Recover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { cluster, etcd_cluster, at, replace, undo } = self;
+        let Self { cluster, etcd_cluster, at, replace, again, undo } = self;
         f.write_str("etcd-backup recover")?;
         for (flag, value) in
             [("cluster", cluster), ("etcd-cluster", etcd_cluster), ("at", &at.map(|at| at.to_string()))]
         {
             value.iter().try_for_each(|value| write!(f, " --{flag} {value}"))?;
         }
-        [("replace", replace), ("undo", undo)]
+        [("replace", replace), ("again", again), ("undo", undo)]
             .iter()
             .filter(|(_, is_set)| **is_set)
             .try_for_each(|(flag, _)| write!(f, " --{flag}"))
@@ -121,7 +124,7 @@ names! {
         Recovered = "recovered",
         /// etcd runs on its old volumes again.
         Undone = "undone",
-        /// A half-done recovery was given up. The cluster is as it was found.
+        /// A half-done recovery was given up. An etcd cluster without a quorum of old volumes is lost.
         Withdrawn = "withdrawn",
     }
 }
@@ -140,6 +143,8 @@ pub struct EtcdClusterReport {
     pub members: usize,
     /// How many of them had a volume with their data.
     pub volumes: usize,
+    /// Whether a quorum of the volumes that it had before the recovery is left, with their data.
+    pub has_old_quorum: bool,
     /// The members that no probe has shown to run. `null` until the end.
     pub unproven: Option<Vec<String>>,
     /// The volumes that the recovery has made.

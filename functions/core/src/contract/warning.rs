@@ -63,6 +63,10 @@ explained! {
     RestoreUnderWay = "RestoreUnderWay" => "Do what the message says, to continue or to undo it",
     /// Something about the nodes matters for a recovery: their launch template has changed, or Karpenter runs some.
     NodesAffected = "NodesAffected" => "Read the message before you confirm",
+    /// `recover --undo` cannot give back all that one might expect.
+    UndoLimited = "UndoLimited" => "Read the message before you confirm",
+    /// A recovery or its undo had ended before this run, which only reports it.
+    AlreadyEnded = "AlreadyEnded" => "Nothing",
     /// A snapshot or a backup was not read, so nobody knows whether it is sound.
     NotExamined = "NotExamined" => "Correct what the message names. If there was no time, the next run goes on",
     /// A snapshot's tag does not show what `verify` found now.

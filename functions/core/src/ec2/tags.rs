@@ -27,6 +27,8 @@ pub const ROLE_MASTER: &str = "k8s.io/role/master";
 pub const ROLE_CONTROL_PLANE: &str = "k8s.io/role/control-plane";
 /// On the group of nodes that run an API server, but no etcd.
 pub const ROLE_API_SERVER: &str = "k8s.io/role/apiserver";
+/// kops writes it on the groups of workers.
+pub const ROLE_NODE: &str = "k8s.io/role/node";
 /// The value of these tags.
 pub const ROLE: &str = "1";
 /// On an instance: its Auto Scaling group.

@@ -34,8 +34,10 @@ pub struct Job {
     pub id: RestoreId,
     /// The direction that the operator has confirmed.
     pub way: Way,
-    /// When she did. Each run waits anew.
+    /// When she did.
     pub since: Timestamp,
+    /// The phase in which this run is, and since when. Each run waits anew.
+    pub phase: Option<(Phase, Timestamp)>,
 }
 
 /// Decides the next action.
@@ -50,8 +52,8 @@ pub fn next(observed: &Observed, job: &Job, settings: &Settings, now: Timestamp)
         return Next { phase: Phase::Prepare, action };
     };
     let course = Course { observed, record, job, settings, now };
-    let (phase, began) = course.phase();
-    let is_overdue = now.duration_since(began.max(job.since)) > PATIENCE;
+    let phase = course.phase();
+    let is_overdue = job.phase.is_some_and(|(known, since)| known == phase && now.duration_since(since) > PATIENCE);
     let action = match course.due(&records, is_overdue) {
         Ok(()) => Action::Done,
         Err(Action::Wait { why, help }) if is_overdue => {
@@ -72,8 +74,7 @@ struct Course<'a> {
 }
 
 impl<'a> Course<'a> {
-    /// The phase, and when it began.
-    fn phase(self) -> (Phase, Timestamp) {
+    fn phase(self) -> Phase {
         let phases = [
             (Mark::Proven, Phase::CleanUp),
             (Mark::Quorum, Phase::Join),
@@ -81,8 +82,8 @@ impl<'a> Course<'a> {
             (Mark::Cut, Phase::CutOver),
             (Mark::Down, Phase::Stop),
         ];
-        let reached = phases.into_iter().find_map(|(mark, phase)| Some((phase, self.record.when(self.job.way, mark)?)));
-        reached.unwrap_or((Phase::Prepare, self.job.since))
+        let reached = phases.into_iter().find(|(mark, _)| self.record.when(self.job.way, *mark).is_some());
+        reached.map_or(Phase::Prepare, |(_, phase)| phase)
     }
 
     fn due(self, records: &[Record], is_overdue: bool) -> Due {
@@ -169,6 +170,10 @@ impl<'a> Course<'a> {
     /// Reads the old volumes before anything else changes: if etcd cannot run on them, the restored one must go on.
     fn begin_undo(self) -> Due {
         let Self { observed, record, job, settings, now } = self;
+        let is_too_late = !record.can_be_undone(&observed.volumes);
+        stop_if(
+            is_too_late.then_some("etcd runs on the new volumes by now, and too few old ones are left for an undo"),
+        )?;
         let returns = record.has_old_quorum(&observed.volumes);
         let before = Probes { observed, record, way: Way::Back, taken: Taken::Before };
         let since = job.since.checked_sub(BASELINE_HOLDS).unwrap_or(job.since);

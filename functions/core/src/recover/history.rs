@@ -3,19 +3,19 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
-use super::record::{Entry, Mark, Record};
+use super::record::{Entry, Mark, Record, Restored};
 use crate::contract::advice::Text;
 use crate::contract::recover::{Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, EtcdClusterId, VolumeId};
+use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, VolumeId};
 use crate::ec2::slot::Slot;
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::point::recovery_point::RecoveryPoint;
 use crate::point::replaced_data::KEPT_FOR;
 use crate::raft::quorum;
-use crate::restore::{claimants, failed};
+use crate::restore::{claimants, failed, join};
 use crate::text;
 
 /// The record that is not ended. If two operators began at once, the one that has come to the nodes wins, and otherwise
@@ -45,13 +45,47 @@ impl Record {
         Way::ALL.iter().any(|way| self.when(*way, Mark::Down).is_some())
     }
 
-    /// Whether each restored etcd cluster had its data on the old volumes, and a quorum of these still exists.
-    pub(super) fn has_old_quorum(&self, volumes: &[Volume]) -> bool {
-        self.intent.etcd.iter().all(|(name, restored)| {
+    /// The restored etcd clusters that cannot run on their old volumes: they were lost, or too few of these are left.
+    pub(super) fn without_old_quorum(&self, volumes: &[Volume]) -> Vec<&EtcdCluster> {
+        let lacks = |(name, restored): &(&EtcdCluster, &Restored)| {
             let entries = self.entries_of(name);
             let left = entries.iter().filter(|entry| entry.old.iter().any(|old| usable(volumes, old).is_some()));
-            restored.survivors.is_none() && left.count() >= quorum(entries.len())
-        })
+            restored.survivors.is_some() || left.count() < quorum(entries.len())
+        };
+        self.intent.etcd.iter().filter(lacks).map(|(name, _)| name).collect()
+    }
+
+    pub(super) fn has_old_quorum(&self, volumes: &[Volume]) -> bool {
+        self.without_old_quorum(volumes).is_empty()
+    }
+
+    /// Once the restored etcd has had a quorum, it may be all that there is. Then it is never only withdrawn.
+    pub(super) fn can_be_undone(&self, volumes: &[Volume]) -> bool {
+        self.has_old_quorum(volumes) || !(self.has(Mark::Quorum) || self.has(Mark::Ended))
+    }
+
+    /// Why a roll-back that has stopped the nodes cannot start them again, if its undo can.
+    pub(super) fn stuck(&self, volumes: &[Volume]) -> Option<String> {
+        let is_down = self.has(Mark::Down) && !self.has(Mark::Quorum) && !self.has(Mark::Ended);
+        match self.contradiction(volumes)? {
+            Contradiction::Gone(why) if is_down && self.way() == Way::Forward && self.has_old_quorum(volumes) => {
+                Some(why)
+            }
+            _ => None,
+        }
+    }
+
+    /// The recovery that may help if etcd does not run after this one: to the point before its own, or after its undo to the
+    /// newest one.
+    pub(super) fn successor(&self) -> Recover {
+        let point = self.intent.etcd.values().map(|one| one.point).min().filter(|_| self.way() == Way::Forward);
+        Recover {
+            etcd_cluster: Some(join(self.intent.etcd.keys()).replace(' ', "")),
+            at: point.and_then(|point| point.checked_sub(SignedDuration::from_secs(1)).ok()),
+            replace: true,
+            again: true,
+            ..Recover::of(&self.cluster)
+        }
     }
 
     pub(super) fn contradiction(&self, volumes: &[Volume]) -> Option<Contradiction> {
@@ -117,24 +151,37 @@ pub struct Unfinished {
     cluster: Cluster,
     way: Way,
     began: Timestamp,
+    /// Why only an undo can end it.
+    stuck: Option<String>,
 }
 
 /// The recoveries that are under way, for each etcd cluster that they restore.
 pub(crate) fn unfinished(records: &[Record], volumes: &[Volume]) -> BTreeMap<EtcdClusterId, Unfinished> {
     let clusters: BTreeSet<&Cluster> = records.iter().map(|record| &record.cluster).collect();
     let open = clusters.into_iter().filter_map(|name| open(records.iter().filter(|record| record.cluster == *name)));
-    let open = open.filter(|record| record.contradiction(volumes).is_none());
-    open.flat_map(|record| record.entries().map(|entry| (entry.lineage.etcd_cluster, Unfinished::of(record)))).collect()
+    let open = open.filter(|record| record.contradiction(volumes).is_none() || record.stuck(volumes).is_some());
+    let each = |record: &Record| {
+        let unfinished = Unfinished::of(record, volumes);
+        record.entries().map(|entry| (entry.lineage.etcd_cluster, unfinished.clone())).collect::<Vec<_>>()
+    };
+    open.flat_map(each).collect()
 }
 
 impl Unfinished {
-    pub(super) fn of(record: &Record) -> Self {
-        Self { id: record.id.to_string(), cluster: record.cluster.clone(), way: record.way(), began: record.began() }
+    pub(super) fn of(record: &Record, volumes: &[Volume]) -> Self {
+        let (id, cluster) = (record.id.to_string(), record.cluster.clone());
+        Self { id, cluster, way: record.way(), began: record.began(), stuck: record.stuck(volumes) }
     }
 
     /// What is under way, and how to go on.
     #[must_use]
     pub fn advice(&self) -> Text {
+        if let Some(why) = &self.stuck {
+            return text![
+                "A recovery has stopped the control-plane nodes, and cannot go on: {why}. To start them on the old volumes, ",
+                Recover::going(&self.cluster, Way::Back),
+            ];
+        }
         let what = if self.way == Way::Back { "The undo of a recovery" } else { "A recovery" };
         text![
             format!("{what} began at {}, and is not finished. To go on from any machine, ", Slot::at(self.began)),

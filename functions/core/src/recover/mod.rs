@@ -13,7 +13,9 @@ mod record;
 mod loss;
 mod point;
 mod propose;
+mod propose_new;
 mod propose_undo;
+mod ready;
 mod store;
 
 // The way there, and back.
@@ -38,4 +40,4 @@ pub use observed::{Group, GroupMember, Instance, InstanceState, Launch, Observed
 pub use probe::NewSnapshot;
 pub use propose::{Proposal, Proposed, Request, by_hand, propose};
 pub use record::{Record, Size};
-pub use report::{ended, refused, stopped};
+pub use report::{ended, refused, repeated, stopped};

@@ -180,6 +180,15 @@ impl<'a> Nodes<'a> {
                     resume
                 ]);
             }
+            // kops allows a pool for API servers (`ValidateInstanceGroup`). It is filled up to the group's maximum.
+            if group.has_warm_pool {
+                let delete = ["autoscaling", "delete-warm-pool", "--auto-scaling-group-name", name, "--force-delete"];
+                against.push(text![
+                    "{name} cannot be stopped, because its warm pool would launch instances. Delete the pool, which kops \
+                     makes again at its next update: ",
+                    Shell::new(Tool::Aws, delete)
+                ]);
+            }
             against.extend(match launches.get(name) {
                 Some(Launch::TemplateGone) => {
                     Some(text!["{name} cannot launch an instance: its launch template is gone"])

@@ -68,6 +68,8 @@ pub struct Group {
     pub max: u32,
     /// Its suspended processes.
     pub suspended: BTreeSet<String>,
+    /// Whether it keeps instances ready beside those that it needs.
+    pub has_warm_pool: bool,
     /// The instances that it lists.
     pub members: Vec<GroupMember>,
     /// Why its last launch failed, if it still lacks an instance.

@@ -5,10 +5,11 @@ use jiff::Timestamp;
 use super::observed::Observed;
 use super::propose::{Halt, by_hand_for};
 use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::findings::Findings;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::ec2::slot::Slot;
-use crate::ec2::tags;
+use crate::ec2::{printable, tags};
 use crate::point::recovery_point::{RecoveryPoint, group};
 use crate::point::replaced_data::{self, KEPT_FOR, Replacement};
 use crate::raft::verdict::{self, Verdict};
@@ -74,8 +75,18 @@ impl<'a> Points<'a> {
     pub(super) fn chosen(&self, at: Option<Timestamp>) -> Result<&RecoveryPoint, Halt> {
         self.restorable(at)?.ok_or_else(|| {
             let until = at.map(|at| format!(" up to {}", Slot::at(at))).unwrap_or_default();
+            let newest = self.up_to(at).next().map(RecoveryPoint::chosen).unwrap_or_default();
+            let why = newest.iter().filter(|(_, one)| one.position().is_none()).find_map(|(member, one)| {
+                let Findings { verdict, reason, .. } = self.observed.found.get(&one.id)?;
+                let reason = reason.as_ref().map(|it| format!(": {}", printable::sentence(it.trim_end_matches('.'))));
+                Some(format!(
+                    "In the newest, member {member} has the verdict {verdict}{}. ",
+                    reason.unwrap_or_default()
+                ))
+            });
             let message = text![
                 format!("{} has no complete recovery point{until} in which all members can start. ", self.etcd_cluster),
+                why.unwrap_or_default(),
                 by_hand_for(&self.etcd_cluster, None),
             ];
             Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).into()

@@ -40,14 +40,15 @@ pub(super) fn undo(proposing: &Proposing<'_>) -> Result<Proposed, Halt> {
         _ if record.way() == Way::Back => return proposing.ready(record.clone(), Vec::new(), Vec::new(), Vec::new()),
         _ => {}
     }
-    let returns = record.has_old_quorum(&observed.volumes);
-    // When all members are proven, only the probes are left.
-    if !returns && (record.has(Mark::Proven) || record.has(Mark::Ended)) {
+    if !record.can_be_undone(&observed.volumes) {
+        let names = join(record.without_old_quorum(&observed.volumes));
         return nothing(text![
-            "too few of the old volumes are left with their data, so etcd could not run on them. To go back to another \
-             recovery point, add --at to --replace"
+            "too few of the old volumes of {names} are left with their data, so etcd could not run on them. To go back to \
+             the recovery point before, ",
+            record.successor(),
         ]);
     }
+    let returns = record.has_old_quorum(&observed.volumes);
     for (name, restored) in record.intent.etcd.iter().filter(|_| record.has(Mark::Ended)) {
         let now = members(observed, name);
         if now.iter().any(|member| !restored.members.contains_key(member)) {

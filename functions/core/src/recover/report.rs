@@ -13,8 +13,10 @@ use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool};
 use crate::contract::error::Refusal;
 use crate::contract::objects;
 use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Recover, Way};
-use crate::contract::warning::Warning;
+use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdCluster, VolumeId};
+use crate::ec2::slot::Slot;
+use crate::ec2::tags;
 use crate::ec2::volume::Volume;
 use crate::restore::{Terraform, claimants, join, larger_in_spec};
 use crate::snapshot::Snapshot;
@@ -45,8 +47,11 @@ pub(super) fn planned(
     observed: &Observed,
     record: &Record,
     (has_begun, touches_nodes): (bool, bool),
-    warnings: Vec<Warning>,
+    mut warnings: Vec<Warning>,
 ) -> Answer {
+    if !has_begun {
+        warnings.extend(earlier(observed, record).into_iter().chain(mixed(record).filter(|_| record.undo.is_none())));
+    }
     let answer = about(Outcome::Planned, observed, record);
     Answer {
         id: answer.id.filter(|_| has_begun || record.way() == Way::Back),
@@ -67,14 +72,21 @@ pub fn stopped(observed: &Observed, job: &Job, why: Text) -> Answer {
     let is_down = record.has(Mark::Down) && !record.has(Mark::Started) && !record.has(Mark::Ended);
     let state = is_down.then(|| Step::new("The control-plane nodes stay down until you go on"));
     let is_open = !record.has(Mark::Ended) || job.way != record.way();
-    let may_undo = record.way() == Way::Forward && job.way == Way::Forward && is_open && !record.has(Mark::Proven);
+    let volumes = &observed.volumes;
+    let is_forward = record.way() == Way::Forward && job.way == Way::Forward;
+    let may_undo = is_forward && is_open && !record.has(Mark::Proven) && record.can_be_undone(volumes);
     let undo = may_undo.then(|| Step::new(text!["To take the recovery back, ", Recover::going(cluster, Way::Back)]));
-    let way = job.way.max(record.way());
-    let go_on = match record.contradiction(&observed.volumes) {
-        None if is_open => text!["To go on, from any machine, ", Recover::going(cluster, way)],
-        _ => text!["To begin anew, ", Remedy::again()],
+    let has_no_leader = record.has(Mark::Started) && !record.has(Mark::Quorum) && !record.has(Mark::Ended);
+    let other = has_no_leader
+        .then(|| Step::new(text!["If etcd cannot start on these volumes, restore other data: ", record.successor()]));
+    let go_on = match record.contradiction(volumes) {
+        None if is_open => {
+            Some(text!["To go on, from any machine, ", Recover::going(cluster, job.way.max(record.way()))])
+        }
+        _ if record.stuck(volumes).is_some() => None,
+        _ => Some(text!["To begin anew, ", Remedy::again()]),
     };
-    let next_steps = [state, undo, Some(Step::new(go_on))].into_iter().flatten().collect();
+    let next_steps = [state, other, undo, go_on.map(Step::new)].into_iter().flatten().collect();
     Answer { stopped: Some(why), next_steps, ..about(Outcome::Stopped, observed, record) }
 }
 
@@ -88,7 +100,45 @@ pub fn ended(observed: &Observed, record: &Record) -> Answer {
         Some(_) => (Outcome::Undone, steps(observed, record)),
         None => (Outcome::Recovered, steps(observed, record)),
     };
-    Answer { next_steps, ..about(outcome, observed, record) }
+    let warnings = earlier(observed, record).filter(|_| outcome == Outcome::Undone).into_iter().collect();
+    Answer { warnings, next_steps, ..about(outcome, observed, record) }
+}
+
+/// The same for a run that came after the end.
+#[must_use]
+pub fn repeated(observed: &Observed, record: &Record) -> Answer {
+    let mut answer = ended(observed, record);
+    let message = "this had ended before you ran the command. Nothing was changed now";
+    answer.warnings.insert(0, Warning::new(WarningType::AlreadyEnded, message));
+    answer
+}
+
+/// An undo goes back one recovery. The warning, if this one replaces the volumes of another that could be undone.
+fn earlier(observed: &Observed, record: &Record) -> Option<Warning> {
+    let is_replaced = |entry: Entry<'_>| record.entries().any(|own| entry.new.is_some_and(|new| own.old.contains(new)));
+    let earlier = observed.records().into_iter().find(|other| {
+        other.way() == Way::Forward && other.entries().any(is_replaced) && other.has_old_quorum(&observed.volumes)
+    })?;
+    let (time, old) = (Slot::at(earlier.began()), join(earlier.entries().flat_map(|entry| entry.old)));
+    let message = match record.way() {
+        Way::Forward => format!(
+            "after this recovery, you can no longer undo that of {time}. To get back to the data from before it, use --undo now"
+        ),
+        Way::Back => format!(
+            "the old volumes are those that the recovery of {time} made. The data from before it are on {old} \
+             (docs/restore.md#inspect-a-volume)"
+        ),
+    };
+    Some(Warning::new(WarningType::UndoLimited, message))
+}
+
+/// The warning that a roll-back cannot be undone, because a lost etcd cluster is restored with it.
+fn mixed(record: &Record) -> Option<Warning> {
+    let (lost, back): (Vec<_>, Vec<_>) = record.intent.etcd.iter().partition(|(_, one)| one.survivors.is_some());
+    let [lost, back] = [lost, back].map(|some| join(some.into_iter().map(|(name, _)| name)));
+    let message =
+        format!("{lost} is lost, so you cannot undo this, also not for {back}. To be able to, restore {lost} first");
+    (!lost.is_empty() && !back.is_empty()).then(|| Warning::new(WarningType::UndoLimited, message))
 }
 
 fn about(outcome: Outcome, observed: &Observed, record: &Record) -> Answer {
@@ -131,6 +181,7 @@ fn etcd_cluster(observed: &Observed, record: &Record, name: &EtcdCluster) -> Etc
         recovery_point: restored.map(|restored| restored.point),
         members,
         volumes,
+        has_old_quorum: !record.without_old_quorum(&observed.volumes).contains(&name),
         unproven: proven.map(|proven| proven.but.iter().filter_map(member).collect()),
         new_volumes: entries.iter().filter_map(|entry| entry.new).map(ToString::to_string).collect(),
         old_volumes: entries.iter().flat_map(|entry| entry.old).map(ToString::to_string).collect(),
@@ -151,16 +202,24 @@ fn unused(observed: &Observed, record: &Record) -> Option<Step> {
     let retired: Vec<&VolumeId> =
         record.volumes().filter(|id| observed.volume(id).is_some_and(Volume::is_retired)).collect();
     let may_undo = record.way() == Way::Forward && record.has_old_quorum(&observed.volumes);
-    let when = if may_undo { "When you no longer want --undo, delete" } else { "Delete" };
-    (!retired.is_empty()).then(|| Step::new(format!("{when} the retired volumes: {}", join(retired))))
+    let when = if may_undo { "When you no longer want --undo" } else { "When you no longer need their data" };
+    (!retired.is_empty()).then(|| Step::new(format!("{when}, delete the retired volumes: {}", join(retired))))
 }
 
 fn survivors<'a>(observed: &'a Observed, record: &'a Record) -> impl Iterator<Item = Step> + 'a {
     let taken = observed.snapshots.iter().filter_map(Snapshot::ours).filter(|ours| ours.request == record.id.as_str());
     taken.map(|ours| {
-        let read = objects::Event { mode: Some(objects::Mode::List), snapshot: Some(ours.id.to_string()), ..objects::Event::default() };
+        let read = objects::Event {
+            mode: Some(objects::Mode::List),
+            snapshot: Some(ours.id.to_string()),
+            ..objects::Event::default()
+        };
         Step::new(text![
-            format!("Member {} of {} had survived with newer data. Its snapshot stays for 30 days, and `export` can save it. To look into it, ", ours.lineage.member, ours.lineage.etcd_cluster.name),
+            format!(
+                "Member {} of {} had survived with newer data. Its snapshot stays for 30 days, and \
+                 `export` can save it. To look into it, ",
+                ours.lineage.member, ours.lineage.etcd_cluster.name
+            ),
             Remedy::send(read),
         ])
     })
@@ -191,7 +250,7 @@ fn workers(observed: &Observed, record: &Record) -> Vec<Step> {
     let known_until: Timestamp =
         record.when(Way::Forward, Mark::Down).filter(|_| record.way() == Way::Back).unwrap_or(point);
     let is_worker = |one: &Instance| {
-        observed.groups.iter().any(|group| one.group() == Some(&group.name) && group.short_name(cluster).is_none())
+        observed.groups.iter().any(|group| one.group() == Some(&group.name) && group.tags.contains_key(tags::ROLE_NODE))
     };
     let is_unknown = |one: &&Instance| {
         let is_younger = one.launched >= known_until
@@ -201,7 +260,11 @@ fn workers(observed: &Observed, record: &Record) -> Vec<Step> {
     let unknown: Vec<&str> = observed.instances.iter().filter(is_unknown).map(|one| one.id.as_str()).collect();
     let unknown = (!unknown.is_empty()).then(|| {
         let terminate = Shell::new(Tool::Aws, ["ec2", "terminate-instances", "--instance-ids"].iter().chain(&unknown));
-        Step::new(text!["Terminate the nodes that are younger than etcd's data. Kubernetes does not know them, and their groups replace them: ", terminate])
+        Step::new(text![
+            "Terminate the nodes that are younger than etcd's data. Kubernetes does not know them, and their \
+             groups replace them: ",
+            terminate
+        ])
     });
     let roll = Shell::kops("rolling-update", cluster, &["--instance-group-roles", "node", "--force", "--yes"]);
     let roll = Step::new(text![

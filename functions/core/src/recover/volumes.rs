@@ -13,6 +13,7 @@ use super::observed::{Observed, Settings};
 use super::probe::NewSnapshot;
 use super::record::{Entry, Mark, Record};
 use crate::backup::{self, Trigger};
+use crate::contract::advice::{Shell, Tool};
 use crate::contract::recover::Way;
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
 use crate::ec2::scope::Scope;
@@ -24,6 +25,7 @@ use crate::restore::{
     claimants, claims, discovery, give_back, join, retire,
 };
 use crate::snapshot::Snapshot;
+use crate::text;
 
 /// The restore of one etcd cluster. Attached volumes are no obstacle, because the recovery stops their nodes.
 pub(super) fn request(id: &RestoreId, etcd_cluster: EtcdClusterId, point: Slot) -> RestoreRequest {
@@ -147,7 +149,8 @@ impl<'a> Volumes<'a> {
                 (false, false) => return None,
             };
             Some(format!(
-                "somebody else has {what}, the new volume of {}. It cannot be trusted any more: undo this recovery, and begin another",
+                "somebody else has {what}, the new volume of {}. It cannot be trusted any more: undo \
+                 this recovery, and begin another",
                 entry.lineage
             ))
         };
@@ -186,13 +189,19 @@ impl<'a> Volumes<'a> {
         self.retire_all(others.into_values())
     }
 
-    /// Terraform gives retired volumes their tags back. No restored member may meet one that runs on them.
+    /// Terraform gives retired volumes their tags back. No restored member may meet one that runs on them. They are retired
+    /// first, or the node that replaces the terminated one would attach them again.
     pub(super) fn keep_old_ones_retired(self) -> Due {
-        let attached = self.old_ones().find(|(_, old)| old.is_attached());
-        stop_if(attached.map(|(entry, Volume { id, attached_to, .. })| {
-            format!("{id}, the old volume of {}, is attached to {}. Terminate that instance at once: an etcd on it must not meet the restored members", entry.lineage, join(attached_to))
-        }))?;
-        self.retire_all(self.old_ones().map(|(entry, old)| (old, entry.new)))
+        self.retire_all(self.old_ones().map(|(entry, old)| (old, entry.new)))?;
+        let attached =
+            self.old_ones().find_map(|(entry, old)| Some((entry.lineage, &old.id, old.attached_to.first()?)));
+        stop_if(attached.map(|(lineage, id, node)| {
+            text![
+                "{id}, the old volume of {lineage}, is attached to {node}. An etcd on it must not meet the restored members. \
+                 Terminate that instance at once: ",
+                Shell::new(Tool::Aws, ["ec2", "terminate-instances", "--instance-ids", node.as_str()]),
+            ]
+        }))
     }
 
     /// Gives the members of a stage their new volumes. If kops has made a blank one for a waiting member, etcd-manager may

@@ -96,6 +96,8 @@ fn group(shown: &AutoScalingGroup) -> Option<Group> {
         size: Size { min: number(shown.min_size())?, desired: number(shown.desired_capacity())? },
         max: number(shown.max_size())?,
         suspended: shown.suspended_processes().iter().filter_map(|one| one.process_name()).map(str::to_owned).collect(),
+        // Its only status is `PendingDelete`.
+        has_warm_pool: shown.warm_pool_configuration().is_some_and(|pool| pool.status().is_none()),
         members: shown.instances().iter().map(member).collect::<Option<_>>()?,
         failure: None,
     })

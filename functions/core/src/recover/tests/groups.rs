@@ -25,6 +25,7 @@ fn a_group_needs_the_name_the_role_and_the_cluster_that_kops_gives_it() {
             size: Size::default(),
             max: 1,
             suspended: [].into(),
+            has_warm_pool: false,
             members: Vec::new(),
             failure: None,
         };

@@ -68,11 +68,12 @@ impl Command for List {
             let unknown = Refusal::new(RefusalKind::NoSuchRecoveryPoint, &answer.warnings[0].message);
             return Err(Stopped::from(unknown).after(Done::Other(json)));
         }
-        Ok(Shown::Result { screen: screen(&answer, &session.related.asked), json, is_trouble })
+        Ok(Shown::Result { screen: screen(&answer, session), json, is_trouble })
     }
 }
 
-fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResult, asked: &Line) -> Screen {
+fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResult, session: &Session) -> Screen {
+    let asked = &session.related.asked;
     let now = recovery_points.first().map_or_else(time::now, now_of);
     let Some(mut screen) = status::verdict(etcd_clusters, warnings, now).or_else(|| {
         let found = format!("{} found. The volumes were not checked", count(recovery_points.len(), "recovery point"));
@@ -114,7 +115,7 @@ fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResu
     // The warning about an unfinished restore has its commands.
     let is_told = etcd_clusters.first().is_some_and(|first| first.need == Need::FinishRestore)
         && warnings.iter().any(|warning| warning.kind == WarningType::RestoreUnderWay);
-    if !is_told && !status::next_step(&mut screen, etcd_clusters) {
+    if !is_told && !status::next_step(&mut screen, etcd_clusters, session) {
         let is_alone = recovery_points.iter().all(|point| point.cluster == recovery_points[0].cluster);
         let newest =
             recovery_points.iter().filter(|point| is_usable(point)).min_by_key(|point| point.etcd_cluster != "main");

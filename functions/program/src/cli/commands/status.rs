@@ -102,7 +102,7 @@ fn screen(status::Status { at, etcd_clusters, warnings }: &status::Status, sessi
         if etcd_clusters.iter().any(|one| one.need.is_any()) {
             screen.otherwise("Then look again", asked.clone());
         }
-    } else if !next_step(&mut screen, etcd_clusters) {
+    } else if !next_step(&mut screen, etcd_clusters, session) {
         match warnings.len() {
             0 => screen.command("To see the recovery points", Line { command: "list".into(), ..asked.clone() }),
             some => screen.command(format!("To see {}", count(some, "warning")), asked.clone().switch("verbose")),
@@ -185,12 +185,13 @@ pub(super) fn volumes(EtcdClusterStatus { need, volumes, members, .. }: &EtcdClu
 }
 
 /// Ends the screen with the first step of the most urgent etcd cluster. `false` if nobody has to act.
-pub(super) fn next_step(screen: &mut Screen, all: &[EtcdClusterStatus]) -> bool {
+pub(super) fn next_step(screen: &mut Screen, all: &[EtcdClusterStatus], session: &Session) -> bool {
     let is_due = |one: &&EtcdClusterStatus| one.need.is_any() || all.iter().all(|one| one.need == Need::Deleted);
     let Some((one, step)) = all.iter().filter(is_due).find_map(|one| Some((one, one.next_steps.first()?))) else {
         return false;
     };
-    screen.say(&step.what);
+    // Who may only invoke functions cannot run `recover`, and needs the way by hand.
+    screen.say(if session.options.invoke && one.need == Need::Restore { step.whole() } else { step.what.clone() });
     let status = Line::status(Some(&one.cluster));
     if one.next_steps.len() > 1 || !step.details.is_empty() {
         screen.otherwise("To see how", status.switch("verbose"));

@@ -111,7 +111,7 @@ impl<'a> Recovery<'a> {
 
     /// Does what the operator has confirmed, until it has ended or has to stop.
     pub(crate) async fn run(&mut self, Proposal { record, answer, begin, .. }: Proposal) -> Answer {
-        let mut job = Job { id: record.id, way: answer.way, since: self.ec2.now() };
+        let mut job = Job { id: record.id, way: answer.way, since: self.ec2.now(), phase: None };
         let mut answer = match self.drive(&begin, &mut job).await {
             Err(why) => recover::stopped(&self.observed, &job, why),
             Ok(()) => match self.observed.records().iter().find(|record| record.id == job.id) {
@@ -136,12 +136,11 @@ impl<'a> Recovery<'a> {
             self.make(std::slice::from_ref(call)).await.map_err(|failure| failure.message)?;
         }
         let (mut actions, mut failures) = (Streak(None), Streak(None));
-        let mut phase: Option<(Phase, Timestamp)> = None;
         loop {
-            let before = phase.map_or(Phase::Prepare, |(phase, _)| phase);
+            let before = job.phase.map_or(Phase::Prepare, |(phase, _)| phase);
             let done = match self.decide(job, before).await {
                 Ok(Next { action: Action::Done, .. }) => {
-                    self.enter(&mut phase, None, job.way);
+                    self.enter(job, None);
                     return Ok(());
                 }
                 Ok(Next { action: Action::Stop(why, probes), .. }) => {
@@ -149,7 +148,7 @@ impl<'a> Recovery<'a> {
                     return Err(why);
                 }
                 Ok(Next { phase: now_in, action }) => {
-                    self.enter(&mut phase, Some(now_in), job.way);
+                    self.enter(job, Some(now_in));
                     let repeated = actions.again(action.clone(), self.ec2.now());
                     if repeated.is_some() && !matches!(action, Action::Wait { .. }) {
                         sleep(PAUSES.0).await;
@@ -209,7 +208,8 @@ impl<'a> Recovery<'a> {
     }
 
     /// Tells that a phase has ended, and that another one begins.
-    fn enter(&self, phase: &mut Option<(Phase, Timestamp)>, next: Option<Phase>, way: Way) {
+    fn enter(&self, job: &mut Job, next: Option<Phase>) {
+        let (phase, way) = (&mut job.phase, job.way);
         if phase.map(|(phase, _)| phase) == next {
             return;
         }

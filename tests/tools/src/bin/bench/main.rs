@@ -40,11 +40,9 @@ async fn main() -> ExitCode {
         ["verify", binary] => verify::bench(binary).await,
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
-        _ => Err(
-            "usage: bench backup|console|objects|recover|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, bench many PROGRAM [OTHER], or bench export \
-                  PROGRAM DISK, with a larger disk"
-                .to_owned(),
-        ),
+        _ => Err("usage: bench backup|console|objects|recover|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, \
+             bench many PROGRAM [OTHER], or bench export PROGRAM DISK, with a larger disk"
+            .to_owned()),
     };
     match met {
         Ok(true) => ExitCode::SUCCESS,

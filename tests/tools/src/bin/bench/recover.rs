@@ -31,7 +31,8 @@ resize 1
 /// Returns whether the target is met.
 pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     println!(
-        "recover: a roll-back of three members. A node shuts down in {SHUTDOWN} s and boots in {BOOT} s; a call takes {LATENCY:?}."
+        "recover: a roll-back of three members. A node shuts down in {SHUTDOWN} s and boots in {BOOT} s; \
+         a call takes {LATENCY:?}."
     );
     let recover = "etcd-backup recover --replace --yes";
     // Each mostly waits, so they run at once.

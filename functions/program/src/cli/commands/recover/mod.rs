@@ -5,7 +5,7 @@ mod screen;
 use std::io::{self, IsTerminal, Write};
 
 use clap::Args;
-use etcd_backup_core::contract::advice::{Remedy, Text, fields};
+use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::restore;
 use etcd_backup_core::ec2::ids::{Cluster, EtcdCluster};
@@ -53,7 +53,7 @@ pub(crate) struct Recover {
     /// Takes an etcd that has its volumes back in time
     #[arg(long)]
     replace: bool,
-    /// Begins another recovery, although one has ended less than an hour ago
+    /// Begins another recovery, although one has ended less than an hour ago, or its etcd does not start
     #[arg(long, hide_short_help = true)]
     again: bool,
     /// Takes the last recovery back
@@ -118,16 +118,11 @@ impl Recover {
             etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
             at: None,
             replace: self.replace,
+            again: self.again,
             undo: self.undo,
         };
-        let mut asked = Line::recover(&flags).flag("at", self.at.as_ref());
-        asked.flags.0.extend(
-            fields(&json!({"again": self.again, "skip_store_check": self.skip_store_check}))
-                .0
-                .into_iter()
-                .filter(|(_, is_set)| is_set == true),
-        );
-        session.related.asked = asked;
+        let asked = Line::recover(&flags).flag("at", self.at.as_ref());
+        session.related.asked = if self.skip_store_check { asked.switch("skip_store_check") } else { asked };
         if session.options.invoke {
             let why =
                 "--invoke: no function may stop nodes, so a recovery needs your own permissions. Leave that out, and ";
@@ -210,7 +205,7 @@ impl Recover {
                     Err(failure) => Err(self.refused(recovery, not_permitted(failure, Some(&proposal))?)),
                 }
             }
-            Ok(Proposed::Ended(record)) => Err(recover::ended(&recovery.observed, &record)),
+            Ok(Proposed::Ended(record)) => Err(recover::repeated(&recovery.observed, &record)),
             Ok(Proposed::Refused(_)) if recovery.observed.etcd_clusters().is_empty() => {
                 // A list knows the names that are alike.
                 let listed = session

@@ -31,6 +31,7 @@ pub(super) fn of(answer: &Answer, asked: &Line, in_full: bool, now: Timestamp) -
 pub(super) fn proposal(answer: &Answer, now: Timestamp) -> Screen {
     let Answer { cluster, way, began, .. } = answer;
     let (lost, back) = (names(answer, Change::Restore), names(answer, Change::RollBack));
+    let left = without_old_quorum(answer);
     let verdict = match (way, began) {
         (Way::Forward, Some(began)) => {
             format!("{cluster} has a recovery that began {}. This goes on with it.", age(*began, now))
@@ -38,8 +39,8 @@ pub(super) fn proposal(answer: &Answer, now: Timestamp) -> Screen {
         (Way::Back, Some(began)) => {
             format!("{cluster} has an undo that began {}. This goes on with it.", age(*began, now))
         }
-        (Way::Back, None) if lost.is_empty() => format!("This takes the recovery of {cluster} back."),
-        (Way::Back, None) => format!("This withdraws the recovery of {cluster}. etcd stays lost."),
+        (Way::Back, None) if left.is_empty() => format!("This takes the recovery of {cluster} back."),
+        (Way::Back, None) => format!("This withdraws the recovery of {cluster}, and leaves {left} lost."),
         (Way::Forward, None) if back.is_empty() => format!("{cluster} has lost etcd. This restores {lost}."),
         (Way::Forward, None) => format!("This takes {back} of {cluster} back in time."),
     };
@@ -56,7 +57,7 @@ fn consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
     let volumes = if answer.began.is_some() || answer.way == Way::Back { "OLD VOLUMES" } else { "VOLUMES" };
     screen.table(None, ["ETCD", volumes, "GETS THE DATA OF"], answer.etcd_clusters.iter().map(row));
     let loses = match (answer.way, answer.loses_since) {
-        (Way::Forward, _) if names(answer, Change::Restore).is_empty() => {
+        (Way::Forward, _) if without_old_quorum(answer).is_empty() => {
             Some("What was written since is lost, unless you take this back with --undo.".to_owned())
         }
         (Way::Forward, _) => Some("What was written since is lost.".to_owned()),
@@ -75,8 +76,8 @@ fn consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
             some => format!(" and {}", count(some, "API server node")),
         };
         format!(
-            "It replaces {}{more}, and no worker. The Kubernetes API is down meanwhile. Pause whatever runs `kops update cluster` \
-             or `terraform apply`.",
+            "It replaces {}{more}, and no worker. The Kubernetes API is down meanwhile. Pause whatever runs \
+             `kops update cluster` or `terraform apply`.",
             count(nodes(true), "control-plane node")
         )
     });
@@ -99,14 +100,22 @@ fn data(answer: &Answer, one: &EtcdClusterReport, now: Timestamp) -> String {
     match (one.recovery_point, answer.way) {
         (None, _) => "its own volumes, as now".to_owned(),
         (Some(point), Way::Forward) => moment(point, now),
-        (Some(_), Way::Back) => "its old volumes".to_owned(),
+        (Some(_), Way::Back) if one.has_old_quorum => "its old volumes".to_owned(),
+        (Some(_), Way::Back) => "nothing: it is lost".to_owned(),
     }
 }
 
 /// `main and events`.
+fn those(answer: &Answer, counts: impl Fn(&&EtcdClusterReport) -> bool) -> String {
+    answer.etcd_clusters.iter().filter(counts).map(|one| one.etcd_cluster.as_str()).collect::<Vec<_>>().join(" and ")
+}
+
 fn names(answer: &Answer, change: Change) -> String {
-    let names = answer.etcd_clusters.iter().filter(|one| one.change == change).map(|one| one.etcd_cluster.as_str());
-    names.collect::<Vec<_>>().join(" and ")
+    those(answer, |one| one.change == change)
+}
+
+fn without_old_quorum(answer: &Answer) -> String {
+    those(answer, |one| !one.has_old_quorum)
 }
 
 fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
@@ -133,12 +142,15 @@ fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
     let earlier = answer.ended.filter(|ended| now.duration_since(*ended).as_mins() >= 2);
     let when = earlier.map(|ended| format!(" {}", age(ended, now))).unwrap_or_default();
     let runs = if answer.is_success() { "runs again" } else { "has started, but not all members are proven to run" };
+    let lost = without_old_quorum(answer);
     let verdict = match answer.outcome {
-        Outcome::Withdrawn => format!("Withdrawn{when}: {cluster} is as the recovery found it."),
+        Outcome::Withdrawn if lost.is_empty() => format!("Withdrawn{when}: {cluster} is as the recovery found it."),
+        Outcome::Withdrawn => format!("Withdrawn{when}: {cluster} has lost {lost}, and no recovery is under way."),
         Outcome::Undone => format!("Undone{when}: etcd of {cluster} {runs}."),
         _ => format!("Recovered{when}: etcd of {cluster} {runs}."),
     };
-    let mut screen = Screen::new(if answer.is_success() { Tone::Good } else { Tone::Attention }, verdict);
+    let is_good = answer.is_success() && (answer.outcome != Outcome::Withdrawn || lost.is_empty());
+    let mut screen = Screen::new(if is_good { Tone::Good } else { Tone::Attention }, verdict);
     if answer.outcome != Outcome::Withdrawn {
         let row = |one: &EtcdClusterReport| {
             let unproven = one.unproven.clone().unwrap_or_default();
@@ -154,8 +166,8 @@ fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
         let down = answer.down_seconds.unwrap_or_default();
         let also = if names(answer, Change::Restore).is_empty() { "" } else { ", and before that since the loss" };
         screen.say(format!(
-            "The API was down for about {}m {:02}s{also}. Snapshots show that a new leader has written to each proven member's \
-             log. They do not show that Kubernetes works: check `kubectl get nodes`.",
+            "The API was down for about {}m {:02}s{also}. Snapshots show that a new leader has written to each \
+             proven member's log. They do not show that Kubernetes works: check `kubectl get nodes`.",
             down / 60,
             down % 60
         ));
