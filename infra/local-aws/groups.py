@@ -97,6 +97,9 @@ class Groups:
         return {name: dict(tags) for name in names if (tags := own.get(name) or self.backend.tags.get(name))}
 
     def move_on(self) -> None:
+        # A real node boots for longer than a listing lags, so it never acts on the tags of before its launch.
+        if self.owner.past.is_shown:
+            return
         for group in self.all.values():
             self.scale(group)
             for node in group.nodes:

@@ -23,6 +23,7 @@ class State:
 class Past:
     def __init__(self) -> None:
         self.states: list[State] = []
+        self.is_shown = False
 
     def keep(self, backend: Any) -> None:
         """Saves the state before a change."""
@@ -41,8 +42,10 @@ class Past:
         now = {name: getattr(backend, name) for name in (*LISTED, "tags")}
         for name, value in {**state.listed, "tags": state.tags}.items():
             setattr(backend, name, value)
+        self.is_shown = True
         try:
             yield
         finally:
+            self.is_shown = False
             for name, value in now.items():
                 setattr(backend, name, value)

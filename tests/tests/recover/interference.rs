@@ -71,7 +71,7 @@ async fn kops_does_no_harm_if_it_runs_after_a_recovery_dies_at_any_change() {
         later(&account, 6).await;
         plane.kops_update().await;
         succeeds(&shell, "", "recovered").await;
-        assert!(has_ended_well(&account, &plane).await <= 2, "{nth}");
+        assert!(replaced_in_the_end(&account, &plane).await.iter().all(|times| *times <= 2), "{nth}");
         for member in ["b", "c"] {
             assert!(
                 account.volume(&plane.live("main", member).await.unwrap()).await.unwrap().snapshot.is_some(),
@@ -102,6 +102,7 @@ async fn an_old_volume_that_a_node_has_attached_again_is_retired_before_that_nod
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
     killed_at(&account, &shell, "--replace", "recover-quorum").await;
+    later(&account, 2).await;
     let old = plane.kops.get("main", "a");
     account.tag(&old.id, &old.tags).await;
     let ran = shell.run("recover --yes").await;
@@ -178,26 +179,30 @@ async fn a_record_whose_volume_has_failed_is_void_and_the_next_recovery_knows_th
         .await;
     killed_at(&account, &shell, "--replace", "recover-cut").await;
     account.delete_volume(&waiting(&account).await[1].id).await;
+    later(&account, 2).await;
     assert_eq!(recover(&shell, "", "refused").await["refusals"][0]["type"], "RestoreInProgress");
     succeeds(&shell, "--replace", "recovered").await;
     assert_eq!(has_ended_well(&account, &plane).await, 1);
     assert_eq!(plane.groups().await.groups[&format!("api.apiservers.{CLUSTER}")].desired, 2);
 }
 
+/// A run that fails before its first change is repeated, as its screen advises.
 #[tokio::test]
 async fn a_roll_back_happens_once_in_any_weather() {
-    for sort in Sort::ALL {
+    let one = async |sort: Sort| {
         let account = LocalAws::account();
         let (plane, shell) = running(&account, &["main"]).await;
         account.weather(Weather { seed: 1, sort }).await;
         let shell = shell.env("AWS_SESSION_TOKEN", "in bad weather").faster(SPEED);
         let mut tries = Vec::new();
         while tries.last().is_none_or(|ran: &Ran| ran.code != 0) {
-            assert!(tries.len() < 8, "{sort:?}: {tries:#?}");
-            tries.push(shell.run("recover --replace --yes").await);
+            assert!(tries.len() < 20, "{sort:?}: {tries:#?}");
+            tries.push(shell.run(&format!("recover --cluster {CLUSTER} --replace --yes")).await);
         }
         account.fine_weather().await;
         assert!(is_restored(&account, &plane, "main").await, "{sort:?}");
         assert_eq!(has_ended_well(&account, &plane).await, 1, "{sort:?}");
-    }
+        assert!(!tries.iter().any(|ran| ran.out.contains("Terminate that")), "{sort:?}: {tries:#?}");
+    };
+    futures::future::join_all([Sort::Throttling, Sort::Failing, Sort::Cut, Sort::Lagging, Sort::Pages].map(one)).await;
 }

@@ -79,8 +79,15 @@ async fn live(plane: &ControlPlane<'_>) -> Vec<Option<String>> {
     live
 }
 
-/// What must be true after every recovery and every undo. Returns how often the control-plane nodes were replaced.
+/// Returns how often the control-plane nodes were replaced, which must be the same in all groups.
 async fn has_ended_well(account: &Account, plane: &ControlPlane<'_>) -> usize {
+    let each = replaced_in_the_end(account, plane).await;
+    assert!(each.iter().all(|times| *times == each[0]), "{each:?}");
+    each[0]
+}
+
+/// What must be true after every recovery and every undo. Returns how often each group's node was replaced.
+async fn replaced_in_the_end(account: &Account, plane: &ControlPlane<'_>) -> Vec<usize> {
     let groups = plane.groups().await;
     assert_eq!(groups.mixed, Vec::<[String; 2]>::new(), "a restored member has run beside an old one");
     let masters: Vec<_> =
@@ -90,7 +97,6 @@ async fn has_ended_well(account: &Account, plane: &ControlPlane<'_>) -> usize {
         assert_eq!((group.min, group.desired, group.max), (1, 1, 1), "{name}");
         let (last, before) = group.nodes.split_last().unwrap();
         assert!(last.state == "running" && before.iter().all(|node| node.state == "terminated"), "{name}: {group:?}");
-        assert_eq!(group.nodes.len(), masters[0].1.nodes.len(), "{groups:?}");
         mounted.extend(last.volumes.clone());
     }
     for volume in live(plane).await.into_iter().flatten() {
@@ -108,7 +114,7 @@ async fn has_ended_well(account: &Account, plane: &ControlPlane<'_>) -> usize {
     let probes: Vec<_> =
         account.snapshots().await.into_iter().filter(|one| one.tags.contains_key("etcd-backup/probe")).collect();
     assert!(probes.is_empty(), "{probes:?}");
-    masters[0].1.nodes.len() - 1
+    masters.iter().map(|(_, group)| group.nodes.len() - 1).collect()
 }
 
 /// Whether each member of the etcd cluster has a volume from a snapshot.

@@ -115,6 +115,7 @@ async fn a_roll_back_that_has_stopped_the_nodes_and_lost_a_volume_leads_to_its_u
     killed_at(&account, &shell, "--replace", "recover-started").await;
     account.delete_volume(&plane.live("main", "b").await.unwrap()).await;
     account.delete_volume(&plane.live("main", "c").await.unwrap()).await;
+    later(&account, 2).await;
     let undo = "etcd-backup recover --cluster k8s.example.com --undo";
     for asked in ["status", "recover --yes", "recover --replace --yes"] {
         assert_eq!(shell.run(asked).await.next_command(), undo, "{asked}");
@@ -132,6 +133,7 @@ async fn data_that_were_rolled_back_do_not_return_unasked() {
     shell.answer("backup").await;
     succeeds(&shell, &format!("--replace --at {good}"), "recovered").await;
     plane.lose("main", &ALL).await;
+    later(&account, 7).await;
     let ran = shell.run("recover --yes").await;
     assert!(ran.words().contains("data that the last recovery has discarded"), "{ran:?}");
     assert!(ran.next_command().contains(&good), "{ran:?}");

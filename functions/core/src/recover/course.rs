@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::action::{Action, Call, Due, Next, Phase, call_all, stop_if, try_all};
 use super::health::{Health, Watched};
-use super::history::{self, Contradiction};
+use super::history::{self, Contradiction, LAG};
 use super::nodes::{self, Nodes};
 use super::observed::{Observed, Settings};
 use super::probe::{self, Probes, Taken};
@@ -22,8 +22,6 @@ use crate::text;
 /// How long a phase waits. A lifecycle hook and a load balancer can hold a node for ten minutes, and a new one needs about
 /// five to start etcd.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(20);
-/// How long EC2's listings may lag behind a change.
-const LAG: SignedDuration = SignedDuration::from_secs(30);
 /// A probe of an undo that never began counts for this long. Somebody may have used the old volume since.
 const BASELINE_HOLDS: SignedDuration = SignedDuration::from_hours(1);
 
@@ -132,16 +130,15 @@ impl<'a> Course<'a> {
     }
 
     fn agree_with_the_volumes(self) -> Due {
-        let is_unlisted =
-            |entry: Entry<'_>| entry.new.is_some_and(|new| self.observed.volumes.iter().all(|one| one.id != *new));
-        let may_be_late = self.now.duration_since(self.job.since) <= LAG * 2;
-        match self.record.contradiction(&self.observed.volumes) {
-            Some(Contradiction::Gone(_)) if may_be_late && self.record.entries().any(is_unlisted) => {
-                Err(Action::wait("EC2 does not list all new volumes yet"))
-            }
-            Some(Contradiction::Gone(why) | Contradiction::Overtaken(why)) => Err(Action::stop(why)),
-            None => Ok(()),
+        let Self { observed, record, job, now, .. } = self;
+        if record.is_newer_than(&observed.volumes, job.since, now) {
+            return Err(Action::wait("EC2 does not list all new volumes yet"));
         }
+        stop_if(
+            record
+                .contradiction(&observed.volumes)
+                .map(|(Contradiction::Gone(why) | Contradiction::Overtaken(why))| why),
+        )
     }
 
     fn forward(self) -> Due {

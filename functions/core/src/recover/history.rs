@@ -18,6 +18,9 @@ use crate::raft::quorum;
 use crate::restore::{claimants, failed, join};
 use crate::text;
 
+/// How long EC2's listings may lag behind a change.
+pub const LAG: SignedDuration = SignedDuration::from_mins(1);
+
 /// The record that is not ended. If two operators began at once, the one that has come to the nodes wins, and otherwise
 /// the earlier one.
 pub(super) fn open<'r>(records: impl IntoIterator<Item = &'r Record>) -> Option<&'r Record> {
@@ -88,6 +91,19 @@ impl Record {
         }
     }
 
+    /// Whether this listing may only be too old to have all new volumes. They were made after `since`.
+    pub(super) fn is_newer_than(&self, volumes: &[Volume], since: Timestamp, now: Timestamp) -> bool {
+        let is_unlisted = |new: &VolumeId| volumes.iter().all(|one| one.id != *new);
+        let made = self.when(Way::Forward, Mark::Down).unwrap_or(since);
+        self.made.iter().flatten().any(is_unlisted) && now.duration_since(made) <= LAG
+    }
+
+    /// Whether a node has attached the volume since the cut-over. An old listing may still show an earlier attachment.
+    pub(super) fn is_attached_anew(&self, volume: &Volume) -> bool {
+        let since = volume.attached_since.zip(self.when(Way::Forward, Mark::Cut));
+        since.is_some_and(|(attached, cut)| attached.as_second() > cut.as_second())
+    }
+
     pub(super) fn contradiction(&self, volumes: &[Volume]) -> Option<Contradiction> {
         let each = || self.intent.etcd.keys().map(|name| self.entries_of(name));
         let overtaken = each().find_map(|entries| self.overtaken(&entries, volumes)).map(Contradiction::Overtaken);
@@ -111,8 +127,14 @@ impl Record {
             return Some(format!("{} now has {}, which another restore made", entry.lineage, volume.id));
         }
         let has_old = |entry: &&Entry<'_>| claimants(volumes, &entry.lineage).any(|one| entry.old.contains(&one.id));
+        // A listing from before the recovery has neither sign.
+        let has_sign = |entry: &Entry<'_>| {
+            let is_new = |one: &Volume| Some(&one.id) == entry.new;
+            volumes.iter().any(|one| is_new(one) || (entry.old.contains(&one.id) && self.is_attached_anew(one)))
+        };
         let is_back = self.way() == Way::Forward
             && self.has(Mark::Cut)
+            && entries.iter().any(has_sign)
             && entries.iter().filter(has_old).count() >= quorum(entries.len())
             && entries.iter().all(|entry| kept_new(entry, volumes).is_none());
         is_back.then(|| "the members have their old volumes again".to_owned())

@@ -33,7 +33,7 @@ mod tests;
 pub use crate::contract::recover::{Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way};
 pub use action::{Action, Call, Next, Phase};
 pub use course::{Job, next};
-pub use history::Unfinished;
+pub use history::{LAG, Unfinished};
 pub(crate) use history::{kept, unfinished};
 pub use nodes::group_names;
 pub use observed::{Group, GroupMember, Instance, InstanceState, Launch, Observed, Settings, Store};

@@ -127,14 +127,16 @@ impl Proposing<'_> {
         let Self { observed, request, .. } = self;
         let snapshots = as_read(observed, self.now);
         let last = history::last(&self.records);
-        let valid = last.filter(|record| !record.is_given_up() && record.contradiction(&observed.volumes).is_none());
+        let is_early = |record: &Record| record.is_newer_than(&observed.volumes, record.id.planned(), self.now);
+        let fits_the_volumes = |record: &Record| is_early(record) || record.contradiction(&observed.volumes).is_none();
+        let valid = last.filter(|record| !record.is_given_up() && fits_the_volumes(record));
         let is_retired =
             |entry: Entry<'_>| entry.old.iter().filter_map(|id| observed.volume(id)).any(Volume::is_retired);
         // Retired volumes look lost, but have the newest data.
         let needs_undo = |record: &&Record| {
             record.stuck(&observed.volumes).is_some() && (!request.replace || record.entries().any(is_retired))
         };
-        if let Some(record) = last.filter(needs_undo).filter(|_| !request.again) {
+        if let Some(record) = last.filter(needs_undo).filter(|_| valid.is_none() && !request.again) {
             let message =
                 text!["the last recovery is not finished. ", Unfinished::of(record, &observed.volumes).advice()];
             return Err(Refusal::new(RefusalKind::RestoreInProgress, message).into());

@@ -77,8 +77,9 @@ pub fn stopped(observed: &Observed, job: &Job, why: Text) -> Answer {
     let may_undo = is_forward && is_open && !record.has(Mark::Proven) && record.can_be_undone(volumes);
     let undo = may_undo.then(|| Step::new(text!["To take the recovery back, ", Recover::going(cluster, Way::Back)]));
     let has_no_leader = record.has(Mark::Started) && !record.has(Mark::Quorum) && !record.has(Mark::Ended);
-    let other = has_no_leader
-        .then(|| Step::new(text!["If etcd cannot start on these volumes, restore other data: ", record.successor()]));
+    let other = has_no_leader.then(|| {
+        Step::new(text!["To restore other data, if etcd cannot start on these volumes, ", record.successor()])
+    });
     let go_on = match record.contradiction(volumes) {
         None if is_open => {
             Some(text!["To go on, from any machine, ", Recover::going(cluster, job.way.max(record.way()))])

@@ -193,8 +193,10 @@ impl<'a> Volumes<'a> {
     /// first, or the node that replaces the terminated one would attach them again.
     pub(super) fn keep_old_ones_retired(self) -> Due {
         self.retire_all(self.old_ones().map(|(entry, old)| (old, entry.new)))?;
-        let attached =
-            self.old_ones().find_map(|(entry, old)| Some((entry.lineage, &old.id, old.attached_to.first()?)));
+        let attached = self
+            .old_ones()
+            .filter(|(_, old)| self.record.is_attached_anew(old))
+            .find_map(|(entry, old)| Some((entry.lineage, &old.id, old.attached_to.first()?)));
         stop_if(attached.map(|(lineage, id, node)| {
             text![
                 "{id}, the old volume of {lineage}, is attached to {node}. An etcd on it must not meet the restored members. \

@@ -1,6 +1,7 @@
 //! Makes the calls that the core has decided on, and remembers what EC2's listings may not show yet.
 
 use etcd_backup_core::ec2::ids::{SnapshotId, VolumeId};
+use etcd_backup_core::ec2::tags;
 use etcd_backup_core::recover::{Call, NewSnapshot};
 use etcd_backup_core::restore::TagChange;
 use futures::future::join_all;
@@ -88,7 +89,11 @@ impl Recovery<'_> {
                 (Call::Create(new), Ok(Made::Volume(volume))) => {
                     self.observed.created.insert(new.snapshot.clone(), volume);
                 }
-                (_, Ok(Made::Snapshot(snapshot))) => drop(self.unlisted.insert(snapshot, Instant::now())),
+                (Call::Snapshot(new), Ok(Made::Snapshot(snapshot))) => {
+                    self.probes.extend(new.tags.contains_key(tags::PROBE).then(|| snapshot.clone()));
+                    self.unlisted.insert(snapshot, Instant::now());
+                }
+                (Call::Delete(probe), _) => drop(self.probes.remove(probe)),
                 (Call::Record(anchor, tags), _) => {
                     let known = self.observed.snapshots.iter_mut().filter(|one| one.id == *anchor);
                     known.for_each(|anchor| anchor.tags.extend(tags.clone()));

@@ -3,7 +3,7 @@
 mod calls;
 mod look;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use etcd_backup_core::contract::advice::Text;
@@ -28,8 +28,8 @@ use crate::operations::sink::{Progress, Sink};
 
 /// The pause between two looks while the recovery keeps the API down, and at other times.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
-/// How long EC2's listings may lag behind a change.
-const LAG: Duration = Duration::from_secs(30);
+/// How often the snapshots that a proposal could not read are read again. One block that fails ends a reading.
+const READ_AGAIN: u32 = 5;
 /// How long a call is repeated that fails for now, or has no effect.
 const REPEATED_FOR: SignedDuration = SignedDuration::from_mins(15);
 
@@ -45,6 +45,8 @@ pub(crate) struct Recovery<'a> {
     pub(crate) observed: Observed,
     /// The snapshots that this run has taken, until EC2 lists them.
     unlisted: BTreeMap<SnapshotId, Instant>,
+    /// The probes that this run has taken and not deleted. An old listing may lack them at the end.
+    probes: BTreeSet<SnapshotId>,
     /// How often an optional snapshot of a volume has failed.
     tries: BTreeMap<VolumeId, u32>,
     /// The optional calls that were given up.
@@ -88,6 +90,7 @@ impl<'a> Recovery<'a> {
             sink,
             observed: Observed::of(cluster),
             unlisted: BTreeMap::new(),
+            probes: BTreeSet::new(),
             tries: BTreeMap::new(),
             left_out: Vec::new(),
         }
@@ -97,12 +100,16 @@ impl<'a> Recovery<'a> {
     pub(crate) async fn propose(&mut self, request: &Request) -> Result<Proposed, Failure> {
         self.sink.progress(Progress::LISTING);
         self.survey().await?;
+        let mut failed = 0;
         loop {
             let id = RestoreId::new(self.ec2.now(), fastrand::u32(..));
             match recover::propose(&self.observed, request, &self.settings, &id) {
                 Proposed::Read(snapshots) => {
                     self.sink.progress(Progress::Doing("Reading a recovery point"));
-                    self.read(&snapshots).await?;
+                    match self.read(&snapshots).await {
+                        Err(failure) if failure.is_passing() && failed < READ_AGAIN => failed += 1,
+                        read => read?,
+                    }
                 }
                 proposed => return Ok(proposed),
             }
@@ -123,6 +130,9 @@ impl<'a> Recovery<'a> {
             Call::Snapshot(new) => {
                 Warning::new(WarningType::NotExamined, format!("{} got no snapshot: {failure}", new.volume))
             }
+            Call::Delete(probe) => {
+                Warning::new(WarningType::DeletionRefused, format!("the probe {probe} is left: {failure}"))
+            }
             _ => Warning::new(
                 WarningType::LabelsRefused,
                 format!("a new volume has other labels than the old one: {failure}"),
@@ -140,6 +150,7 @@ impl<'a> Recovery<'a> {
             let before = job.phase.map_or(Phase::Prepare, |(phase, _)| phase);
             let done = match self.decide(job, before).await {
                 Ok(Next { action: Action::Done, .. }) => {
+                    self.try_out(&self.probes.iter().cloned().map(Call::Delete).collect::<Vec<_>>()).await;
                     self.enter(job, None);
                     return Ok(());
                 }
@@ -180,7 +191,8 @@ impl<'a> Recovery<'a> {
     async fn decide(&mut self, job: &Job, phase: Phase) -> Result<Next, Failure> {
         self.look(phase <= Phase::CutOver).await?;
         let known = &self.observed.snapshots;
-        self.unlisted.retain(|id, taken| taken.elapsed() < LAG && known.iter().all(|one| one.id != *id));
+        self.unlisted
+            .retain(|id, taken| taken.elapsed() < recover::LAG.unsigned_abs() && known.iter().all(|one| one.id != *id));
         Ok(match self.unlisted.keys().next() {
             Some(snapshot) => {
                 Next { phase, action: Action::Wait { why: text!["EC2 does not list {snapshot} yet"], help: None } }
