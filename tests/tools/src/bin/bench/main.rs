@@ -36,7 +36,7 @@ async fn main() -> ExitCode {
         ["many", binary, ref before @ ..] if before.len() <= 1 => {
             many::bench(binary, before.first().copied()).map_err(|error| error.to_string())
         }
-        ["recover", binary] => recover::bench(binary).await,
+        ["recover", binary] => Box::pin(recover::bench(binary)).await,
         ["verify", binary] => verify::bench(binary).await,
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
