@@ -643,7 +643,11 @@ Resources:
               Effect: Allow
               Action: kms:Decrypt
               Resource: !Ref StoreKmsKeyArn
-              Condition: {StringLike: {kms:ViaService: s3.*.amazonaws.com}}
+              Condition:
+                StringEquals:
+                  kms:ViaService: !Sub
+                    - s3.${Region}.amazonaws.com
+                    - {Region: !If [IsStoreElsewhere, !Ref StoreRegion, !Ref AWS::Region]}
             - !Ref AWS::NoValue
 
 Outputs:

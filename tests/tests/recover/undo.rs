@@ -53,7 +53,7 @@ async fn a_roll_back_beside_a_loss_says_that_it_cannot_be_undone() {
 }
 
 #[tokio::test]
-async fn without_old_volumes_an_etcd_that_has_had_a_quorum_is_never_withdrawn() {
+async fn without_old_volumes_an_etcd_with_a_proven_quorum_is_never_withdrawn() {
     for (mark, flags, verdict) in [
         (
             "recover-started",
@@ -73,6 +73,10 @@ async fn without_old_volumes_an_etcd_that_has_had_a_quorum_is_never_withdrawn() 
         let ran = shell.run(&format!("recover {flags}")).await;
         assert!(ran.words().starts_with(verdict) && !ran.out.contains("  its old volumes"), "{ran:?}");
         assert!(account.writes().await.is_empty());
+        assert_eq!(ran.words().contains("the restored etcd may be running by now"), ran.code == 0, "{ran:?}");
+        if ran.code != 0 {
+            assert_eq!(shell.line(&format!("{} --dry-run", ran.next_command())).await.code, 0, "{ran:?}");
+        }
     }
 }
 
@@ -120,22 +124,43 @@ async fn a_roll_back_that_has_stopped_the_nodes_and_lost_a_volume_leads_to_its_u
     for asked in ["status", "recover --yes", "recover --replace --yes"] {
         assert_eq!(shell.run(asked).await.next_command(), undo, "{asked}");
     }
+    assert_eq!(warnings(&succeeds(&shell, "--replace --again --dry-run", "planned").await), ["UndoLimited"]);
     succeeds(&shell, "--undo", "undone").await;
     assert_eq!((live(&plane).await, has_ended_well(&account, &plane).await), (before, 1));
 }
 
 #[tokio::test]
-async fn data_that_were_rolled_back_do_not_return_unasked() {
+async fn if_that_undo_finds_no_etcd_on_the_old_volumes_it_leads_to_another_recovery() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
-    let good = shell.answer("list").await["recovery_points"][0]["recovery_point"].as_str().unwrap().to_owned();
-    later(&account, 5).await;
-    shell.answer("backup").await;
-    succeeds(&shell, &format!("--replace --at {good}"), "recovered").await;
-    plane.lose("main", &ALL).await;
-    later(&account, 7).await;
-    let ran = shell.run("recover --yes").await;
-    assert!(ran.words().contains("data that the last recovery has discarded"), "{ran:?}");
-    assert!(ran.next_command().contains(&good), "{ran:?}");
-    assert_eq!(shell.line(&format!("{} --yes", ran.next_command())).await.code, 0);
+    let old = live(&plane).await;
+    killed_at(&account, &shell, "--replace", "recover-started").await;
+    for member in ["b", "c"] {
+        account.delete_volume(&plane.live("main", member).await.unwrap()).await;
+    }
+    for volume in old.iter().flatten() {
+        plane.wipe(volume).await;
+    }
+    later(&account, 2).await;
+    let other = shell.line(&command(&shell.run("recover --undo --yes").await, "--again")).await;
+    assert!(other.code == 0 && is_restored(&account, &plane, "main").await, "{other:?}");
+}
+
+#[tokio::test]
+async fn data_that_a_recovery_has_discarded_do_not_return_unasked() {
+    for (flag, lost) in [("--replace", &[][..]), ("", &ALL)] {
+        let account = LocalAws::account();
+        let (plane, shell) = running(&account, &["main"]).await;
+        let good = shell.answer("list").await["recovery_points"][0]["recovery_point"].as_str().unwrap().to_owned();
+        later(&account, 5).await;
+        shell.answer("backup").await;
+        plane.lose("main", lost).await;
+        succeeds(&shell, &format!("{flag} --at {good}"), "recovered").await;
+        plane.lose("main", &ALL).await;
+        later(&account, 7).await;
+        let ran = shell.run("recover --yes").await;
+        assert!(ran.words().contains("data that the last recovery has discarded"), "{ran:?}");
+        assert!(ran.next_command().contains(&good), "{ran:?}");
+        assert_eq!(shell.line(&format!("{} --dry-run", ran.next_command())).await.code, 0);
+    }
 }

@@ -62,7 +62,7 @@ impl Record {
         self.without_old_quorum(volumes).is_empty()
     }
 
-    /// Once the restored etcd has had a quorum, it may be all that there is. Then it is never only withdrawn.
+    /// Once a quorum of the restored etcd is proven, it may be all that there is. Then it is never only withdrawn.
     pub(super) fn can_be_undone(&self, volumes: &[Volume]) -> bool {
         self.has_old_quorum(volumes) || !(self.has(Mark::Quorum) || self.has(Mark::Ended))
     }
@@ -78,17 +78,20 @@ impl Record {
         }
     }
 
-    /// The recovery that may help if etcd does not run after this one: to the point before its own, or after its undo to the
-    /// newest one.
-    pub(super) fn successor(&self) -> Recover {
-        let point = self.intent.etcd.values().map(|one| one.point).min().filter(|_| self.way() == Way::Forward);
-        Recover {
-            etcd_cluster: Some(join(self.intent.etcd.keys()).replace(' ', "")),
-            at: point.and_then(|point| point.checked_sub(SignedDuration::from_secs(1)).ok()),
-            replace: true,
-            again: true,
-            ..Recover::of(&self.cluster)
-        }
+    /// Whether any of the old volumes is retired.
+    pub(super) fn has_retired(&self, volumes: &[Volume]) -> bool {
+        self.entries().flat_map(|entry| entry.old).filter_map(|old| usable(volumes, old)).any(Volume::is_retired)
+    }
+
+    /// The oldest of the points that it restores.
+    pub(super) fn point(&self) -> Option<Timestamp> {
+        self.intent.etcd.values().map(|one| one.point).min()
+    }
+
+    /// The command for another recovery of the same etcd clusters.
+    pub(super) fn again(&self, at: Option<Timestamp>) -> Recover {
+        let etcd_cluster = Some(join(self.intent.etcd.keys()).replace(' ', ""));
+        Recover { etcd_cluster, at, replace: true, again: true, ..Recover::of(&self.cluster) }
     }
 
     /// Whether this listing may only be too old to have all new volumes. They were made after `since`.

@@ -29,6 +29,7 @@ mod volumes;
 mod report;
 #[cfg(test)]
 mod tests;
+mod undo_limits;
 
 pub use crate::contract::recover::{Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way};
 pub use action::{Action, Call, Next, Phase};

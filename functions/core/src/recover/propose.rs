@@ -9,14 +9,13 @@ use super::history::{self, Unfinished};
 use super::observed::{Observed, Settings};
 use super::point::{Points, as_read};
 use super::propose_undo::undo;
-use super::record::{Entry, Mark, Record, Restored};
+use super::record::{Mark, Record, Restored};
 use crate::contract::advice::{Fields, Remedy, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Answer, Recover, Way};
 use crate::contract::restore::{Event, Mode};
 use crate::ec2::ids::{EtcdCluster, EtcdClusterId, SnapshotId};
 use crate::ec2::slot::Slot;
-use crate::ec2::volume::Volume;
 use crate::restore::RestoreId;
 use crate::snapshot::Snapshot;
 use crate::text;
@@ -130,11 +129,9 @@ impl Proposing<'_> {
         let is_early = |record: &Record| record.is_newer_than(&observed.volumes, record.id.planned(), self.now);
         let fits_the_volumes = |record: &Record| is_early(record) || record.contradiction(&observed.volumes).is_none();
         let valid = last.filter(|record| !record.is_given_up() && fits_the_volumes(record));
-        let is_retired =
-            |entry: Entry<'_>| entry.old.iter().filter_map(|id| observed.volume(id)).any(Volume::is_retired);
         // Retired volumes look lost, but have the newest data.
         let needs_undo = |record: &&Record| {
-            record.stuck(&observed.volumes).is_some() && (!request.replace || record.entries().any(is_retired))
+            record.stuck(&observed.volumes).is_some() && (!request.replace || record.has_retired(&observed.volumes))
         };
         if let Some(record) = last.filter(needs_undo).filter(|_| valid.is_none() && !request.again) {
             let message =

@@ -170,20 +170,17 @@ impl Proposing<'_> {
         let EtcdClusterId { cluster, name } = &points.etcd_cluster;
         let is_in_point = |id: &VolumeId| point.chosen().values().any(|one| one.volume.id == *id);
         let kept_until = |record: &Record| {
-            let (entries, restored) = (record.entries_of(name), record.intent.etcd.get(name)?.point);
-            match record.way() {
-                Way::Forward => (entries.iter().flat_map(|entry| entry.old).any(is_in_point)
-                    && restored < point.slot.time())
-                .then_some(restored),
-                Way::Back => record
-                    .when(Way::Forward, Mark::Down)
-                    .filter(|_| entries.iter().filter_map(|entry| entry.new).any(is_in_point)),
+            let (restored, down) = (record.intent.etcd.get(name)?.point, record.when(Way::Forward, Mark::Down)?);
+            if record.way() == Way::Back {
+                return record.entries().filter_map(|entry| entry.new).any(is_in_point).then_some(down);
             }
+            let was_chosen = record.intent.replace || record.intent.at.is_some();
+            let is_before = point.chosen().values().all(|one| one.started.as_second() <= down.as_second());
+            (was_chosen && restored < point.slot.time() && is_before).then_some(restored)
         };
-        let Some(kept) = history::last(&self.records).filter(|record| record.has(Mark::Started)).and_then(kept_until)
-        else {
-            return Ok(());
-        };
+        let of_it =
+            self.records.iter().filter(|record| record.has(Mark::Started) && record.intent.etcd.contains_key(name));
+        let Some(kept) = of_it.max_by_key(|record| &record.id).and_then(kept_until) else { return Ok(()) };
         let Request { replace, again, .. } = *self.request;
         let to =
             |at| Recover { etcd_cluster: Some(name.to_string()), at: Some(at), replace, again, ..Recover::of(cluster) };

@@ -42,11 +42,12 @@ pub(super) fn undo(proposing: &Proposing<'_>) -> Result<Proposed, Halt> {
     }
     if !record.can_be_undone(&observed.volumes) {
         let names = join(record.without_old_quorum(&observed.volumes));
-        return nothing(text![
-            "too few of the old volumes of {names} are left with their data, so etcd could not run on them. To go back to \
-             the recovery point before, ",
-            record.successor(),
-        ]);
+        let why =
+            text!["too few of the old volumes of {names} are left with their data, so etcd could not run on them"];
+        let before = record.again(record.when(Way::Forward, Mark::Down));
+        let instead =
+            record.intent.replace.then(|| text!["To restore the last point from before the roll-back, ", before]);
+        return nothing(why.and(instead));
     }
     let returns = record.has_old_quorum(&observed.volumes);
     for (name, restored) in record.intent.etcd.iter().filter(|_| record.has(Mark::Ended)) {

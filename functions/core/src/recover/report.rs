@@ -2,20 +2,21 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::course::Job;
 use super::health::members;
 use super::nodes::Nodes;
 use super::observed::{Instance, InstanceState, Observed};
+use super::point::Points;
 use super::record::{Entry, Mark, Record};
+use super::undo_limits;
 use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool};
 use crate::contract::error::Refusal;
 use crate::contract::objects;
 use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdCluster, VolumeId};
-use crate::ec2::slot::Slot;
 use crate::ec2::tags;
 use crate::ec2::volume::Volume;
 use crate::restore::{Terraform, claimants, join, larger_in_spec};
@@ -50,7 +51,7 @@ pub(super) fn planned(
     mut warnings: Vec<Warning>,
 ) -> Answer {
     if !has_begun {
-        warnings.extend(earlier(observed, record).into_iter().chain(mixed(record).filter(|_| record.undo.is_none())));
+        warnings.extend(undo_limits::before(observed, record));
     }
     let answer = about(Outcome::Planned, observed, record);
     Answer {
@@ -76,10 +77,8 @@ pub fn stopped(observed: &Observed, job: &Job, why: Text) -> Answer {
     let is_forward = record.way() == Way::Forward && job.way == Way::Forward;
     let may_undo = is_forward && is_open && !record.has(Mark::Proven) && record.can_be_undone(volumes);
     let undo = may_undo.then(|| Step::new(text!["To take the recovery back, ", Recover::going(cluster, Way::Back)]));
-    let has_no_leader = record.has(Mark::Started) && !record.has(Mark::Quorum) && !record.has(Mark::Ended);
-    let other = has_no_leader.then(|| {
-        Step::new(text!["To restore other data, if etcd cannot start on these volumes, ", record.successor()])
-    });
+    let other = other_data(observed, record, job.way)
+        .map(|again| Step::new(text!["To restore other data, if etcd cannot start on these volumes, ", again]));
     let go_on = match record.contradiction(volumes) {
         None if is_open => {
             Some(text!["To go on, from any machine, ", Recover::going(cluster, job.way.max(record.way()))])
@@ -89,6 +88,22 @@ pub fn stopped(observed: &Observed, job: &Job, why: Text) -> Answer {
     };
     let next_steps = [state, other, undo, go_on.map(Step::new)].into_iter().flatten().collect();
     Answer { stopped: Some(why), next_steps, ..about(Outcome::Stopped, observed, record) }
+}
+
+/// The recovery that may help if a run in this direction gets etcd no leader.
+fn other_data(observed: &Observed, record: &Record, way: Way) -> Option<Recover> {
+    if record.stuck(&observed.volumes).is_some() {
+        return (way == Way::Back).then(|| record.again(record.point()));
+    }
+    if !record.has(Mark::Started) || record.has(Mark::Quorum) || record.has(Mark::Ended) {
+        return None;
+    }
+    if record.way() == Way::Back {
+        return Some(record.again(None));
+    }
+    let before = record.point()?.checked_sub(SignedDuration::from_secs(1)).ok();
+    let has_one = |name| Points::of(observed, &observed.snapshots, name).up_to(before).next().is_some();
+    record.intent.etcd.keys().all(has_one).then(|| record.again(before))
 }
 
 /// The result of a recovery or an undo that has ended.
@@ -101,7 +116,7 @@ pub fn ended(observed: &Observed, record: &Record) -> Answer {
         Some(_) => (Outcome::Undone, steps(observed, record)),
         None => (Outcome::Recovered, steps(observed, record)),
     };
-    let warnings = earlier(observed, record).filter(|_| outcome == Outcome::Undone).into_iter().collect();
+    let warnings = undo_limits::earlier(observed, record).filter(|_| outcome == Outcome::Undone).into_iter().collect();
     Answer { warnings, next_steps, ..about(outcome, observed, record) }
 }
 
@@ -112,34 +127,6 @@ pub fn repeated(observed: &Observed, record: &Record) -> Answer {
     let message = "this had ended before you ran the command. Nothing was changed now";
     answer.warnings.insert(0, Warning::new(WarningType::AlreadyEnded, message));
     answer
-}
-
-/// An undo goes back one recovery. The warning, if this one replaces the volumes of another that could be undone.
-fn earlier(observed: &Observed, record: &Record) -> Option<Warning> {
-    let is_replaced = |entry: Entry<'_>| record.entries().any(|own| entry.new.is_some_and(|new| own.old.contains(new)));
-    let earlier = observed.records().into_iter().find(|other| {
-        other.way() == Way::Forward && other.entries().any(is_replaced) && other.has_old_quorum(&observed.volumes)
-    })?;
-    let (time, old) = (Slot::at(earlier.began()), join(earlier.entries().flat_map(|entry| entry.old)));
-    let message = match record.way() {
-        Way::Forward => format!(
-            "after this recovery, you can no longer undo that of {time}. To get back to the data from before it, use --undo now"
-        ),
-        Way::Back => format!(
-            "the old volumes are those that the recovery of {time} made. The data from before it are on {old} \
-             (docs/restore.md#inspect-a-volume)"
-        ),
-    };
-    Some(Warning::new(WarningType::UndoLimited, message))
-}
-
-/// The warning that a roll-back cannot be undone, because a lost etcd cluster is restored with it.
-fn mixed(record: &Record) -> Option<Warning> {
-    let (lost, back): (Vec<_>, Vec<_>) = record.intent.etcd.iter().partition(|(_, one)| one.survivors.is_some());
-    let [lost, back] = [lost, back].map(|some| join(some.into_iter().map(|(name, _)| name)));
-    let message =
-        format!("{lost} is lost, so you cannot undo this, also not for {back}. To be able to, restore {lost} first");
-    (!lost.is_empty() && !back.is_empty()).then(|| Warning::new(WarningType::UndoLimited, message))
 }
 
 fn about(outcome: Outcome, observed: &Observed, record: &Record) -> Answer {
