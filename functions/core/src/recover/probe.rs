@@ -3,16 +3,18 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::action::{Action, Due};
 use super::observed::{Observed, Settings};
 use super::record::Record;
 use crate::contract::recover::Way;
 use crate::ec2::ids::{SnapshotId, VolumeId};
-use crate::ec2::slot::CLOCKS_DIFFER;
 use crate::ec2::tags::{self, Tags};
 use crate::snapshot::{Snapshot, SnapshotState};
+
+/// By how much a record's times may be ahead of EC2's. They are estimated from its last response.
+const AHEAD: SignedDuration = SignedDuration::from_mins(1);
 
 /// A snapshot to take.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -64,7 +66,7 @@ impl<'a> Probes<'a> {
         let is_one = |one: &&Snapshot| {
             one.is_of_account
                 && one.volume == *volume
-                && since.duration_since(one.started) <= CLOCKS_DIFFER
+                && since.duration_since(one.started) <= AHEAD
                 && one.description == description
                 && !one.tags.keys().any(|key| tags::gives_rights(key))
         };
