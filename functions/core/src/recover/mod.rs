@@ -1,6 +1,6 @@
 //! Decides a recovery: all etcd clusters of a cluster come back, and its control-plane nodes are replaced.
 //!
-//! [`propose`] checks everything, and says what would happen. From then on, [`next`] makes the next action from what is
+//! [`propose()`] checks everything, and says what would happen. From then on, [`next`] makes the next action from what is
 //! observed and the [`Record`]. It remembers nothing, so any machine can go on after any call.
 
 // What is known.
