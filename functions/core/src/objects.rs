@@ -34,7 +34,7 @@ pub struct Request {
 #[must_use]
 pub fn accepts(mode: Mode, field: &str) -> bool {
     match field {
-        "mode" | "cluster" | "etcd_cluster" | "namespace" | "kind" | "name" | "etcd_prefix" => true,
+        "mode" | "cluster" | "etcd_cluster" | "namespace" | "kind" | "name" | "selector" | "etcd_prefix" => true,
         "recovery_point" | "snapshot" => mode != Mode::Find,
         "secrets" | "as_stored" => mode == Mode::Get,
         "to" | "to_snapshot" => mode == Mode::Diff,
@@ -72,7 +72,7 @@ impl Request {
             (Mode::Diff, to, snapshot) if !has_other_file => Some(which(event, clusters, (to, snapshot))?),
             _ => None,
         };
-        if mode == Mode::Find && event.name.is_none() {
+        if mode == Mode::Find && event.name.is_none() && event.selector.is_none() {
             return Err(about("name", "is missing; it is the name of the object to find"));
         }
         let before = event.before.as_deref().map(|time| {
@@ -153,7 +153,7 @@ pub fn not_found(etcd_cluster: &EtcdClusterId, before: Option<Timestamp>, read: 
 pub fn steps_to_get(find: &Event, source: &Source, found: &[Named]) -> Steps {
     let recovery_point = Some(source.recovery_point.to_string());
     let get = Event { mode: Some(Mode::Get), recovery_point, before: None, ..find.clone() };
-    let all = Event { namespace: None, kind: None, name: None, ..get.clone() };
+    let all = Event { namespace: None, kind: None, name: None, selector: None, ..get.clone() };
     let is_namespace = |one: &&Named| one.api_version == "v1" && one.kind == "Namespace";
     let is_definition = |one: &&Named| one.api_version.starts_with("apiextensions.k8s.io/");
     let mut steps = Vec::new();

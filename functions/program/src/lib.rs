@@ -6,6 +6,7 @@
 pub mod aws;
 mod blocks;
 mod cli;
+mod kubernetes;
 mod lambda;
 mod operations;
 mod workflows;

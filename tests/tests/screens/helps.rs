@@ -2,10 +2,11 @@
 
 use super::*;
 
-const COMMANDS: [&str; 17] = [
+const COMMANDS: [&str; 18] = [
     "",
     "status",
     "recover",
+    "undelete",
     "list",
     "backup",
     "verify",

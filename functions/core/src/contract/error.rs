@@ -121,11 +121,13 @@ explained! {
         NothingLost = "NothingLost" => "Do what the message says. To go back in time, add `--replace`",
         /// `recover` could not stop the control-plane nodes safely, or could not start new ones.
         NodesNotReplaceable = "NodesNotReplaceable" => "Correct what the message names, or restore by `plan` and `apply`",
-        /// AWS would deny a call of `recover`.
+        /// AWS would deny a call of `recover`, or Kubernetes one of `undelete`.
         NotPermitted = "NotPermitted" =>
-            "Get [the permissions](../recover.md#permissions), or let the stack restore by `plan` and `apply`",
-        /// Nobody typed the cluster's name.
-        NotConfirmed = "NotConfirmed" => "Type it, or add `--yes`",
+            "Get the permissions for [`recover`](../recover.md#permissions) or for [`undelete`](../undelete.md#permissions)",
+        /// Nobody has confirmed what `recover` or `undelete` would do.
+        NotConfirmed = "NotConfirmed" => "Answer its question, or add `--yes`",
+        /// `undelete` would write into another cluster than the snapshot's.
+        OtherCluster = "OtherCluster" => "Correct `--context`, or add `--other-cluster`",
         /// No recovery point has such an object.
         NoSuchObject = "NoSuchObject" => "`objects list` shows what there is",
         /// A function cannot answer with so many objects.

@@ -26,6 +26,8 @@ event! {
         kind: String = "all",
         /// Only objects with this name.
         name: String = "all",
+        /// Only objects with these labels, as for `kubectl -l`: `app=shop,tier!=cache`.
+        selector: String = "all",
         /// The API server's `--etcd-prefix`, such as `/registry`. You need it if several API servers share the etcd.
         etcd_prefix: String = "the only one",
         /// Also returns Secrets, with their contents.

@@ -51,7 +51,8 @@ pub fn list(texts: &[String]) -> String {
 }
 
 /// The first `most` of these texts, and how many more there are. The texts must be safe to show.
-pub(crate) fn first_of(texts: &[String], most: usize, separator: &str) -> String {
+#[must_use]
+pub fn first_of(texts: &[String], most: usize, separator: &str) -> String {
     let more = texts.len().saturating_sub(most);
     let first = texts[..texts.len() - more].join(separator);
     if more == 0 { first } else { format!("{first}{separator}and {more} more") }

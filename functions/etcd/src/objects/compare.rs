@@ -7,16 +7,24 @@ use etcd_backup_core::contract::warning::Warning;
 
 use super::head::fingerprint;
 use super::index::{Group, Index};
-use super::manifest::left_out;
 use super::notes::nothing;
-use super::object::{Identity, Kind};
+use super::object::{Identity, Kind, Stored};
+use super::origin::{is_automatic, left_out};
+use super::rules::Rule;
 use crate::fault::Fault;
 
 /// The objects that people made in a database, each with a number for its content. Status is no part of that.
 pub struct Contents {
     groups: Vec<Group>,
     /// By their keys without the prefix, which a cluster may have changed.
-    objects: HashMap<Box<[u8]>, (usize, u64)>,
+    objects: HashMap<Box<[u8]>, Content>,
+}
+
+struct Content {
+    group: u32,
+    fingerprint: u64,
+    /// Whether the cluster made it itself. It counts only if the other database has one that a person has changed.
+    is_automatic: bool,
 }
 
 impl Index {
@@ -44,7 +52,11 @@ impl Index {
         for (key, entry) in self.objects().filter(|(key, entry)| is_named || left_out(&self.head(key, entry)).is_none())
         {
             let key = key.strip_prefix(self.prefix.as_bytes()).unwrap_or(key);
-            objects.insert(key.into(), (entry.group as usize, fingerprint(&self.value(entry)?)));
+            let (kind, value) = (&self.group(entry).kind, self.value(entry)?);
+            let is_automatic = !is_named
+                && kind.is(Rule::PartlyOfCluster)
+                && Stored::read(&value).is_ok_and(|stored| is_automatic(kind, &stored.object));
+            objects.insert(key.into(), Content { group: entry.group, fingerprint: fingerprint(&value), is_automatic });
         }
         Ok(Contents { groups: self.groups, objects })
     }
@@ -55,14 +67,16 @@ impl Index {
 pub fn diff(old: Contents, mut new: Contents, mut warnings: Vec<Warning>) -> Differences {
     warnings.extend((old.objects.is_empty() && new.objects.is_empty()).then(nothing));
     let (mut removed, mut changed) = (Vec::new(), Vec::new());
-    for (key, (group, print)) in old.objects {
+    for (key, then) in old.objects {
+        let identity = || old.groups[then.group as usize].identity(&key);
         match new.objects.remove(&key) {
-            None => removed.push(old.groups[group].identity(&key)),
-            Some((_, now)) if now != print => changed.push(old.groups[group].identity(&key)),
-            Some(_) => {}
+            now if then.is_automatic && now.as_ref().is_none_or(|now| now.is_automatic) => {}
+            None => removed.push(identity()),
+            Some(now) => changed.extend((now.fingerprint != then.fingerprint).then(identity)),
         }
     }
-    let added = new.objects.into_iter().map(|(key, (group, _))| new.groups[group].identity(&key)).collect();
+    let added = new.objects.into_iter().filter(|(_, now)| !now.is_automatic);
+    let added = added.map(|(key, now)| new.groups[now.group as usize].identity(&key)).collect();
     let named = |mut objects: Vec<Identity>| {
         objects.sort_unstable();
         objects.into_iter().map(Named::from).collect()

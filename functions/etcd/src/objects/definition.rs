@@ -3,6 +3,8 @@
 
 use serde_json::{Map, Value, json};
 
+use super::origin::items;
+
 pub(super) const STORED: &str = "apiextensions.k8s.io/v1beta1";
 const ACCEPTED: &str = "apiextensions.k8s.io/v1";
 
@@ -66,6 +68,13 @@ pub(super) fn keep_unknown_fields(definition: &mut Map<String, Value>) -> bool {
         version.insert("schema".to_owned(), json!({"openAPIV3Schema": root}));
     }
     true
+}
+
+/// Whether the objects of this version have the subresource `status`, in either form of the definition.
+pub(super) fn has_status(definition: &Value, api_version: &str) -> bool {
+    let (spec, name) = (&definition["spec"], api_version.rsplit('/').next());
+    let version = items(&spec["versions"]).iter().find(|version| version["name"].as_str() == name);
+    version.into_iter().chain([spec]).any(|part| part["subresources"]["status"].is_object())
 }
 
 /// A part without a type must say it too, and a list needs a schema for its items.

@@ -4,11 +4,13 @@ use etcd_backup_core::contract::warning::Warning;
 use serde_json::{Map, Value};
 
 use super::head::Head;
-use super::index::{Entry, Index};
-use super::manifest::{Loss, left_out, left_out_by_content, manifest, rank};
+use super::index::Index;
+use super::manifest::{Keep, is_retained, manifest, volume_of};
 use super::notes::{Note, Notes, nothing};
 use super::object::{Kind, Stored};
-use super::{keys, names};
+use super::origin::{items, left_out, left_out_by_content};
+use super::walk::Entry;
+use super::{definition, keys, names};
 use crate::fault::Fault;
 
 /// What an operator gets of the objects that were found.
@@ -37,22 +39,36 @@ impl Index {
         if places.is_empty() {
             return Ok(vec![nothing()]);
         }
-        let ranks: Vec<usize> = self.groups.iter().map(|group| rank(&group.kind)).collect();
+        let ranks: Vec<_> = self.groups.iter().map(|group| group.kind.rank()).collect();
         places.sort_unstable_by_key(|at| {
             entries.get_index(*at).map(|(key, entry)| {
                 let group = self.group(entry);
                 (ranks[entry.group as usize], &group.kind, &group.folder.namespace, keys::split(key).1, key)
             })
         });
-        let mut notes = Notes::default();
+        let (mut notes, mut last_kind) = (Notes::default(), None);
         for (key, entry) in places.into_iter().filter_map(|at| entries.get_index(at)) {
-            let head = self.head(key, entry);
-            let name = || if is_known(&head) { head.identity.to_string() } else { String::from_utf8_lossy(key).into() };
-            if let Some(object) = self.object(&head, entry, form, &mut |note| notes.add(note, name()))? {
+            let (head, kind) = (self.head(key, entry), &self.group(entry).kind);
+            let name = || if kind.is_known() { head.identity.to_string() } else { String::from_utf8_lossy(key).into() };
+            // The objects of a kind follow each other, so its definition is read once.
+            let status = match last_kind {
+                Some((last, status)) if last == kind => status,
+                _ => last_kind.insert((kind, self.has_plain_status(entry)?)).1,
+            };
+            let keep = Keep { status, ..Keep::default() };
+            if let Some(Value::Object(object)) =
+                self.object(&head, entry, (form, keep), &mut |note| notes.add(note, kind, name()))?
+            {
                 take(object)?;
             }
         }
         Ok(notes.warnings())
+    }
+
+    /// Whether it is a custom object whose status is a field like any other, which no controller may write again.
+    fn has_plain_status(&self, entry: &Entry) -> Result<bool, Fault> {
+        let group = self.group(entry);
+        Ok(self.definition(&group.folder)?.is_some_and(|it| !definition::has_status(&it, &group.kind.api_version)))
     }
 
     /// The object, unless it is left out. If its head shows that, it is not even read.
@@ -60,55 +76,44 @@ impl Index {
         &self,
         head: &Head,
         entry: &Entry,
-        form: Form,
+        (form, mut keep): (Form, Keep),
         note: &mut dyn FnMut(Note),
-    ) -> Result<Option<Object>, Fault> {
+    ) -> Result<Option<Value>, Fault> {
         let kind = &head.identity.kind;
         let is_chosen = form.as_stored || self.wanted.name.is_some();
         if head.is_leaving && !head.is_owned {
             note(Note::Leaving);
         }
-        if kind.kind == "Secret" && !form.secrets {
-            note(Note::Secret);
-            return Ok(None);
-        }
-        if let Some(why) = left_out(head).filter(|_| !is_chosen) {
-            if kind.built_in() == "PersistentVolumeClaim" {
-                note(Note::Lost(Loss::VolumeData));
-            }
-            note(Note::LeftOut(why));
-            return Ok(None);
-        }
-        let read = match Stored::read(&self.value(entry)?) {
-            // Without metadata it has no head that says so.
-            Stored::Object(object, _) if object["kind"] == "Secret" && !form.secrets => Err(Note::Secret),
-            Stored::Object(object, unknown) => match left_out_by_content(kind, &object).filter(|_| !is_chosen) {
-                Some(why) => Err(Note::LeftOut(why)),
-                None => Ok((object, unknown)),
-            },
-            Stored::Unknown(kind) => Err(Note::UnknownKind(kind)),
-            Stored::Encrypted(by) => Err(Note::Encrypted(by)),
-            Stored::TooDeep(levels) => Err(Note::TooDeep(levels)),
-            Stored::Malformed | Stored::Other => Err(Note::Malformed),
+        let read = match left_out(head).filter(|_| !is_chosen) {
+            _ if kind.kind == "Secret" && !form.secrets => Err(Note::Secret),
+            Some(why) => Err(Note::LeftOut(why)),
+            None => self.stored(entry)?.map_err(Note::Unread),
         };
-        let Ok((object, unknown)) = read.map_err(&mut *note) else { return Ok(None) };
+        let read = read.and_then(|stored| match left_out_by_content(kind, &stored.object).filter(|_| !is_chosen) {
+            // Without metadata it has no head that says so.
+            _ if stored.object["kind"] == "Secret" && !form.secrets => Err(Note::Secret),
+            Some(why) => Err(Note::LeftOut(why)),
+            None => Ok(stored),
+        });
+        let Ok(Stored { object, unknown }) = read.map_err(&mut *note) else { return Ok(None) };
         unknown.into_iter().map(Note::UnknownField).for_each(&mut *note);
         if form.as_stored {
             return Ok(Some(object));
         }
-        let (object, loss) = manifest(kind, object);
+        if let Some(name) = volume_of(&object).filter(|_| kind.built_in() == "PersistentVolumeClaim") {
+            keep.volume = self.volume(name)?.is_none_or(|volume| is_retained(&volume));
+        }
+        if ["managedFields", "ownerReferences"].iter().any(|list| !items(&object["metadata"][list]).is_empty()) {
+            note(Note::Managed);
+        }
+        let (object, loss) = manifest(kind, object, keep);
         loss.map(Note::Lost).into_iter().chain(obstacles(kind, &object, entry)).for_each(note);
         Ok(Some(object))
     }
 }
 
-/// Whether the object itself has said what it is, and not only its key.
-fn is_known(head: &Head) -> bool {
-    !head.identity.kind.api_version.is_empty()
-}
-
 /// Why a plain `kubectl apply` may refuse a manifest.
-fn obstacles(kind: &Kind, manifest: &Object, entry: &Entry) -> impl Iterator<Item = Note> + use<> {
+fn obstacles(kind: &Kind, manifest: &Value, entry: &Entry) -> impl Iterator<Item = Note> + use<> {
     /// kubectl copies the object into an annotation, and an object has room for 256 KiB of them.
     const LARGE: usize = 250_000;
     /// JSON has names where protobuf has numbers, but it is never this many times as long.

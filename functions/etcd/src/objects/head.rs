@@ -27,12 +27,13 @@ pub struct Head {
 struct Json {
     api_version: String,
     kind: String,
-    metadata: Metadata,
+    metadata: Brief,
 }
 
+/// The part of the metadata that is read of each version of each object.
 #[derive(Deserialize, Default)]
 #[serde(rename_all = "camelCase", default)]
-struct Metadata {
+struct Brief {
     name: String,
     namespace: Option<String>,
     owner_references: Vec<Owner>,
@@ -42,42 +43,58 @@ struct Metadata {
 #[derive(Deserialize, Default)]
 #[serde(default)]
 struct Owner {
+    uid: String,
     controller: Option<bool>,
 }
 
 impl Head {
-    /// Reads the metadata of a stored object. In protobuf, every object has them in field 1, also one of an unknown
-    /// kind.
+    /// Reads the metadata of a stored object.
     pub(super) fn read(value: &[u8]) -> Option<Self> {
-        let (kind, metadata) = if let Some((kind, raw)) = opened(value) {
-            let metadata = fields(raw).find_map(|field| field.ok().filter(|(number, _)| *number == 1));
-            (kind, of_protobuf(protobuf::bytes(metadata?.1).ok()?).ok()?)
-        } else {
-            value.first().filter(|byte| **byte == b'{')?;
-            let Json { api_version, kind, metadata } = serde_json::from_slice(value).ok()?;
-            (Kind { api_version, kind }, metadata)
-        };
-        let Metadata { name, namespace, owner_references, deletion_timestamp } = metadata;
+        let (kind, Brief { name, namespace, owner_references, deletion_timestamp }) = brief(value)?;
         let is_owned = owner_references.iter().any(|owner| owner.controller == Some(true));
         let namespace = namespace.filter(|namespace| !namespace.is_empty());
         Some(Self { identity: Identity { kind, namespace, name }, is_owned, is_leaving: deletion_timestamp.is_some() })
     }
 }
 
+/// The ids of a stored object's owners.
+pub(super) fn owners(value: &[u8]) -> impl Iterator<Item = String> + use<> {
+    brief(value).into_iter().flat_map(|(_, brief)| brief.owner_references).map(|owner| owner.uid)
+}
+
+fn brief(value: &[u8]) -> Option<(Kind, Brief)> {
+    if let Some((kind, raw)) = opened(value) {
+        return Some((kind, of_protobuf(metadata_of(raw)?).ok()?));
+    }
+    value.first().filter(|byte| **byte == b'{')?;
+    let Json { api_version, kind, metadata } = serde_json::from_slice(value).ok()?;
+    Some((Kind { api_version, kind }, metadata))
+}
+
+/// In protobuf, every object has its metadata in field 1, also one of an unknown kind.
+pub(super) fn metadata_of(object: &[u8]) -> Option<&[u8]> {
+    protobuf::bytes(fields(object).find_map(|field| field.ok().filter(|(number, _)| *number == 1))?.1).ok()
+}
+
 /// `ObjectMeta` and `OwnerReference` of `k8s.io/apimachinery/pkg/apis/meta/v1`.
-fn of_protobuf(metadata: &[u8]) -> Result<Metadata, Malformed> {
-    let mut read = Metadata::default();
+fn of_protobuf(metadata: &[u8]) -> Result<Brief, Malformed> {
+    let mut read = Brief::default();
     for field in fields(metadata) {
         let text = |value| protobuf::bytes(value).map(|bytes| String::from_utf8_lossy(bytes).into_owned());
         match field? {
             (1, name) => read.name = text(name)?,
             (3, namespace) => read.namespace = Some(text(namespace)?),
             (9, _) => read.deletion_timestamp = Some(IgnoredAny),
-            (13, owner) => {
-                let controller =
-                    fields(protobuf::bytes(owner)?).find_map(|field| field.ok().filter(|(number, _)| *number == 6));
-                read.owner_references
-                    .push(Owner { controller: controller.map(|(_, value)| value == protobuf::Value::Number(1)) });
+            (13, reference) => {
+                let mut owner = Owner::default();
+                for field in fields(protobuf::bytes(reference)?).flatten() {
+                    match field {
+                        (4, uid) => owner.uid = text(uid)?,
+                        (6, switch) => owner.controller = Some(switch == protobuf::Value::Number(1)),
+                        _ => {}
+                    }
+                }
+                read.owner_references.push(owner);
             }
             _ => {}
         }

@@ -1,22 +1,25 @@
 //! Finds objects in a database. It is sorted by revision, not by name, so every page is read once. The index keeps only
 //! where each object stands, and its value is read again when it is needed.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::btree_map::Entry::{Occupied, Vacant};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use etcd_backup_core::ec2::printable;
-use indexmap::{IndexMap, IndexSet};
+use indexmap::IndexMap;
 use serde::Deserialize;
+use serde_json::Value;
 
 use super::head::Head;
-use super::keys::{self, DEFINITIONS, Folder, Prefixes};
-use super::object::{Identity, Kind, Stored, is_object, may_be_of_core};
+use super::keys::{self, DEFINITIONS, Folder, VOLUMES};
+use super::metadata::Metadata;
+use super::object::{Identity, Kind, NoObject, Stored};
+use super::walk::{Entry, Seen, Walk, checksum, key_and_value};
 use super::wanted::{Names, Wanted};
 use crate::bbolt::{Bucket, Db};
 use crate::blocks::Unreadable;
-use crate::fault::{Fault, broken};
+use crate::fault::Fault;
 use crate::files::File;
-use crate::protobuf::{self, fields};
-use crate::store::SHORTEST_REVISION;
 
 /// Why there is no index.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -31,7 +34,7 @@ pub enum NoIndex {
 
 /// The objects of a database that are meant, each in its newest version.
 pub struct Index {
-    file: Box<dyn File>,
+    file: Arc<dyn File>,
     bucket: Bucket,
     pub(super) wanted: Wanted,
     /// The prefix of the API server. Empty if none is known.
@@ -39,6 +42,8 @@ pub struct Index {
     /// There are few, so that each of a million objects needs only a number.
     pub(super) groups: Vec<Group>,
     pub(super) entries: IndexMap<Box<[u8]>, Entry>,
+    /// All definitions and volumes, meant or not. They say what becomes of a custom object, and of a claim.
+    context: IndexMap<Box<[u8]>, Entry>,
     /// What the operator should know about the whole database.
     pub doubts: Vec<String>,
     /// Whether the database has any key, meant or not.
@@ -53,90 +58,8 @@ pub(super) struct Group {
     pub(super) folder: Folder,
 }
 
-/// The newest version of a key.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Entry {
-    /// Where etcd's `KeyValue` stands, its length, and its checksum.
-    pub(super) offset: u64,
-    length: u32,
-    checksum: u32,
-    /// The length of the value in it.
-    pub(super) bytes: u32,
-    pub(super) group: u32,
-    revision: [u8; SHORTEST_REVISION],
-    is_deleted: bool,
-    pub(super) is_owned: bool,
-    pub(super) is_leaving: bool,
-}
-
-/// A folder, with the kind and the namespace that the objects in it have named. `None` for what is no object.
-type Seen = Option<(String, Option<(Kind, Option<String>)>)>;
-
-/// What a walk through the database collects.
-#[derive(Default)]
-struct Walk {
-    entries: IndexMap<Box<[u8]>, Entry>,
-    groups: IndexSet<Seen>,
-    prefixes: Prefixes,
-    /// The folders from which the prefixes have learnt.
-    folders: HashSet<Box<[u8]>>,
-    has_keys: bool,
-}
-
-impl Walk {
-    fn visit(&mut self, wanted: &Wanted, at: &[u8], pair: &[u8], offset: u64) -> Result<(), Fault> {
-        let revision = at.first_chunk().copied().ok_or_else(|| broken("a key that is no revision"))?;
-        let (key, value) = key_and_value(pair)?;
-        let folder = keys::split(key).0;
-        self.has_keys = true;
-        if may_be_of_core(value) && !self.folders.contains(folder) {
-            self.prefixes.learn(&String::from_utf8_lossy(folder), Head::read(value).as_ref());
-            self.folders.insert(folder.into());
-        }
-        let may_define = wanted.kind.is_some() && folder.ends_with(DEFINITIONS.as_bytes());
-        if !(wanted.may_be(key) || may_define) || self.entries.get(key).is_some_and(|newer| newer.revision >= revision)
-        {
-            return Ok(());
-        }
-        let head = Head::read(value);
-        let (is_owned, is_leaving) = head.as_ref().map_or((false, false), |head| (head.is_owned, head.is_leaving));
-        let named = head.map(|head| (head.identity.kind, head.identity.namespace));
-        let seen = (named.is_some() || is_object(value)).then(|| (String::from_utf8_lossy(folder).into_owned(), named));
-        let small = |number: usize| u32::try_from(number).map_err(|_| broken("more than a database can have"));
-        let entry = Entry {
-            offset,
-            length: small(pair.len())?,
-            checksum: checksum(pair),
-            bytes: small(value.len())?,
-            group: small(self.groups.insert_full(seen).0)?,
-            revision,
-            is_deleted: at.len() > SHORTEST_REVISION,
-            is_owned,
-            is_leaving,
-        };
-        self.entries.insert(key.into(), entry);
-        Ok(())
-    }
-}
-
-/// Reads etcd's `mvccpb.KeyValue`. That of a deletion has no value.
-fn key_and_value(pair: &[u8]) -> Result<(&[u8], &[u8]), Fault> {
-    let (mut key, mut value) = (None, &[][..]);
-    for field in fields(pair) {
-        match field {
-            Ok((1, protobuf::Value::Bytes(bytes))) => key = Some(bytes),
-            Ok((5, protobuf::Value::Bytes(bytes))) => value = bytes,
-            Ok(_) => {}
-            Err(_) => return Err(broken("a revision that cannot be read")),
-        }
-    }
-    Ok((key.ok_or_else(|| broken("a revision without a key"))?, value))
-}
-
-fn checksum(pair: &[u8]) -> u32 {
-    let mut sum = flate2::Crc::new();
-    sum.update(pair);
-    sum.sum()
+fn is_context(key: &[u8]) -> bool {
+    [DEFINITIONS, VOLUMES].iter().any(|end| keys::split(key).0.ends_with(end.as_bytes()))
 }
 
 fn changed() -> Fault {
@@ -148,12 +71,40 @@ fn changed() -> Fault {
 impl Index {
     /// Reads a database.
     pub fn of(file: Box<dyn File>, wanted: &Wanted) -> Result<Self, NoIndex> {
+        Self::of_keys(file.into(), wanted, &|key| wanted.may_be(key))
+    }
+
+    /// Reads the database again, for all objects in some folders.
+    pub(super) fn among(&self, is_kept: impl Fn(&Folder) -> bool) -> Result<Self, NoIndex> {
+        let prefix = Some(self.prefix.clone()).filter(|prefix| !prefix.is_empty());
+        let all = Wanted { prefix, keys: self.wanted.keys.clone(), ..Wanted::default() };
+        Self::of_keys(Arc::clone(&self.file), &all, &|key| self.folder_of(key).is_some_and(|folder| is_kept(&folder)))
+    }
+
+    /// Reads the database again, and passes on each version of each of the API server's objects.
+    pub(super) fn each_version(&self, mut visit: impl FnMut(Folder, &[u8])) -> Result<(), Fault> {
+        Db::open(self.file.as_ref())?.each(&self.bucket, |_, pair, _| {
+            let (key, value) = key_and_value(pair)?;
+            if let Some(folder) = self.folder_of(key) {
+                visit(folder, &self.wanted.keys.open(key, value));
+            }
+            Ok(())
+        })
+    }
+
+    fn folder_of(&self, key: &[u8]) -> Option<Folder> {
+        let folder = String::from_utf8_lossy(keys::split(key).0);
+        keys::below(&self.prefix, &folder).map(|_| Folder::of_unknown(&folder, &self.prefix))
+    }
+
+    fn of_keys(file: Arc<dyn File>, wanted: &Wanted, may_be: &dyn Fn(&[u8]) -> bool) -> Result<Self, NoIndex> {
         let (db, mut walk) = (Db::open(file.as_ref())?, Walk::default());
+        let is_kept = |key: &[u8]| may_be(key) || is_context(key);
         let bucket = db.bucket("key").and_then(|bucket| {
             let other =
                 || Fault::Unsupported("it is a database of bbolt, but not of etcd: it has no bucket `key`".into());
             let bucket = bucket.ok_or_else(other)?;
-            db.each(&bucket, |at, pair, offset| walk.visit(wanted, at, pair, offset)).map(|()| bucket)
+            db.each(&bucket, |at, pair, offset| walk.visit(is_kept, &wanted.keys, at, pair, offset)).map(|()| bucket)
         });
         let bucket = if db.has_changed() { Err(changed()) } else { bucket }?;
         let weakness = db.weakness.map(|why| format!("{why}, so the last transaction of the database may be missing"));
@@ -174,31 +125,29 @@ impl Index {
         let doubts = weakness.into_iter().chain(absent).collect();
         let groups = groups.into_iter().map(|seen| Group::of(seen, &prefixes)).collect();
         let prefix = chosen.as_deref().or(prefixes.first().copied()).unwrap_or_default().to_owned();
-        let mut index = Self { file, bucket, wanted: wanted.clone(), prefix, groups, entries, doubts, has_keys };
+        let context = entries.iter().filter(|(key, entry)| is_context(key) && !entry.is_deleted);
+        let context = context.map(|(key, entry)| (key.clone(), *entry)).collect();
+        let wanted = wanted.clone();
+        let mut index = Self { file, bucket, wanted, prefix, groups, entries, context, doubts, has_keys };
         index.keep_meant(&prefixes, chosen.as_deref())?;
+        if index.wanted.needs_metadata() {
+            index.keep_fitting()?;
+        }
         Ok(index)
     }
 
     /// The walk has kept more, because the prefixes and the definitions were not known until its end.
     fn keep_meant(&mut self, prefixes: &BTreeSet<&str>, chosen: Option<&str>) -> Result<(), Fault> {
-        let mut defined = IndexMap::<String, Names>::new();
-        for key in
-            self.groups.iter().filter_map(|group| group.folder.definition()).filter(|_| self.wanted.kind.is_some())
-        {
-            if let Some(entry) = self.entries.get(key.as_bytes()).filter(|_| !defined.contains_key(&key)) {
-                defined.insert(key, self.names(entry)?);
-            }
+        // A kind has a group in each namespace, and its definition may be large.
+        let mut known = BTreeMap::new();
+        let mut meant = Vec::new();
+        for Group { kind, folder } in &self.groups {
+            meant.push(match known.entry((kind, &folder.prefix, &folder.group, &folder.resource)) {
+                _ if kind.kind.is_empty() => self.wanted.is_everything(),
+                Occupied(is_meant) => *is_meant.get(),
+                Vacant(place) => *place.insert(self.is_kind(kind, folder)?),
+            });
         }
-        let none = Names::default();
-        let is_meant = |group: &Group| {
-            let names = group.folder.definition().and_then(|key| defined.get(&key)).unwrap_or(&none);
-            if group.is_of_objects() {
-                self.wanted.is_kind(&group.kind, &group.folder, names)
-            } else {
-                self.wanted.is_everything()
-            }
-        };
-        let meant: Vec<bool> = self.groups.iter().map(is_meant).collect();
         let is_chosen = |key: &[u8]| {
             chosen.is_none_or(|chosen| {
                 let key = String::from_utf8_lossy(key);
@@ -215,10 +164,49 @@ impl Index {
         Ok(())
     }
 
-    /// The names in the definition of a custom resource.
-    fn names(&self, entry: &Entry) -> Result<Names, Fault> {
-        let Stored::Object(definition, _) = Stored::read(&self.value(entry)?) else { return Ok(Names::default()) };
-        Ok(definition.get("spec").and_then(|spec| Names::deserialize(&spec["names"]).ok()).unwrap_or_default())
+    /// Keeps the objects whose metadata fit.
+    fn keep_fitting(&mut self) -> Result<(), Fault> {
+        let (mut fit, mut unread) = (Vec::new(), Vec::new());
+        for (key, entry) in &self.entries {
+            let (metadata, object) = (Metadata::read(&self.value(entry)?), self.group(entry).identity(key));
+            unread.extend(metadata.is_none().then(|| object.to_string()));
+            fit.push(metadata.is_some_and(|metadata| self.wanted.fits(&object, &metadata)));
+        }
+        if !unread.is_empty() {
+            let which = printable::list(&unread);
+            self.doubts.push(format!(
+                "these are encrypted or damaged, so they were not selected, whatever their labels are: {which}"
+            ));
+        }
+        let mut fit = fit.into_iter();
+        self.entries.retain(|_, _| fit.next() == Some(true));
+        Ok(())
+    }
+
+    /// Whether the objects of this kind are meant, by any of its names.
+    pub(super) fn is_kind(&self, kind: &Kind, folder: &Folder) -> Result<bool, Fault> {
+        let definition = if self.wanted.kind.is_some() { self.definition(folder)? } else { None };
+        let names = definition.and_then(|definition| Names::deserialize(&definition["spec"]["names"]).ok());
+        Ok(self.wanted.is_kind(kind, folder, &names.unwrap_or_default()))
+    }
+
+    /// The definition of the custom objects in this folder.
+    pub(super) fn definition(&self, folder: &Folder) -> Result<Option<Value>, Fault> {
+        folder.definition().map_or(Ok(None), |key| self.of_context(&key))
+    }
+
+    /// The volume with this name.
+    pub(super) fn volume(&self, name: &str) -> Result<Option<Value>, Fault> {
+        self.of_context(&format!("{}{VOLUMES}/{name}", self.prefix))
+    }
+
+    fn of_context(&self, key: &str) -> Result<Option<Value>, Fault> {
+        let Some(entry) = self.context.get(key.as_bytes()) else { return Ok(None) };
+        Ok(self.stored(entry)?.ok().map(|stored| stored.object))
+    }
+
+    pub(super) fn stored(&self, entry: &Entry) -> Result<Result<Stored, NoObject>, Fault> {
+        Ok(Stored::read(&self.value(entry)?))
     }
 
     /// Reads a value again.
@@ -228,7 +216,8 @@ impl Index {
         if checksum(&pair) != entry.checksum {
             return Err(changed());
         }
-        Ok(key_and_value(&pair)?.1.to_vec())
+        let (key, value) = key_and_value(&pair)?;
+        Ok(self.wanted.keys.open(key, value).into_owned())
     }
 
     pub(super) fn group(&self, entry: &Entry) -> &Group {

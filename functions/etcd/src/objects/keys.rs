@@ -63,7 +63,7 @@ impl Folder {
     }
 
     /// The folder of an object that cannot be read, below this prefix.
-    fn of_unknown(folder: &str, prefix: &str) -> Self {
+    pub(super) fn of_unknown(folder: &str, prefix: &str) -> Self {
         let rest = below(prefix, folder).unwrap_or_default();
         // A group of custom resources has a dot, and no resource has one.
         let of_group = rest.split_once('/').filter(|(group, _)| group.contains('.'));
@@ -91,6 +91,9 @@ impl Folder {
 
 /// How the folder of the definitions of custom resources ends.
 pub(super) const DEFINITIONS: &str = "/apiextensions.k8s.io/customresourcedefinitions";
+
+/// The same for the volumes.
+pub(super) const VOLUMES: &str = "/persistentvolumes";
 
 /// The prefixes of the API servers that share a database. Only objects of the core group count: an aggregated API server,
 /// such as `openshift-apiserver`, has a prefix of its own, but belongs to the same cluster.

@@ -1,35 +1,35 @@
-//! Makes out of a stored object what `kubectl apply` takes: without what the cluster makes itself.
+//! Makes out of a stored object what an API server takes for a new one.
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
+use super::addresses::Allocated;
 use super::definition;
-use super::head::Head;
-use super::object::{Identity, Kind};
+use super::metadata::MARK;
+use super::object::Kind;
+use super::origin::{is_set_by_client, is_token, is_token_of, items};
 
-/// What an operator should know about an object before she applies it.
+/// What an operator should know about an object before it is created again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Loss {
     /// The data of a volume do not come back with its claim.
     VolumeData,
+    /// A claim waits until somebody frees its volume.
+    Binding,
     /// A load balancer or a port of the nodes may be another one.
     Address,
     /// The schema of a definition had to be changed.
     Schema,
 }
 
-/// Why an object is not in the answer.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum LeftOut {
-    /// Its owner makes it again.
-    Owned,
-    /// Every cluster makes it itself.
-    MadeByCluster,
-    /// A Job or a Pod that has done its work, and would do it again.
-    Finished,
+/// What stays in an object, although the cluster has written it.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Keep {
+    pub(super) status: bool,
+    /// The volume of a claim.
+    pub(super) volume: bool,
+    /// The addresses that a Service happened to get, and the revision of a Deployment or a ReplicaSet.
+    pub(super) numbers: bool,
 }
-
-/// The kinds that a cluster writes by itself, all the time.
-const OF_CLUSTER: [&str; 6] = ["Event", "Endpoints", "EndpointSlice", "IPAddress", "Lease", "RangeAllocation"];
 
 /// What the API server and controllers write into the metadata.
 const METADATA: [&str; 9] = [
@@ -45,9 +45,10 @@ const METADATA: [&str; 9] = [
     "uid",
 ];
 const ANNOTATIONS: [&str; 7] = [
-    "deployment.kubernetes.io/revision",
+    MARK,
     // Kubernetes deletes the token of a ServiceAccount that has another id now.
     "kubernetes.io/service-account.uid",
+    // A claim with this one, whose volume is not bound to it, turns `Lost`.
     "pv.kubernetes.io/bind-completed",
     "pv.kubernetes.io/bound-by-controller",
     "volume.beta.kubernetes.io/storage-provisioner",
@@ -59,142 +60,134 @@ const FINALIZERS: [&str; 2] = ["foregroundDeletion", "orphan"];
 /// The labels by which a Job finds its Pods. The API server refuses those of another Job.
 const OF_JOB: [&str; 2] = ["batch.kubernetes.io/controller-uid", "controller-uid"];
 
-/// The kinds that others need, in the order in which they are applied. All others come after them.
-const FIRST: [&str; 17] = [
-    "Namespace",
-    "CustomResourceDefinition",
-    "StorageClass",
-    "PriorityClass",
-    "RuntimeClass",
-    "LimitRange",
-    "NetworkPolicy",
-    "ServiceAccount",
-    "Secret",
-    "ConfigMap",
-    "PersistentVolume",
-    "PersistentVolumeClaim",
-    "ClusterRole",
-    "ClusterRoleBinding",
-    "Role",
-    "RoleBinding",
-    "Service",
-];
-/// The kinds that make the API server refuse other objects, until a server or a controller has caught up.
-const LAST: [&str; 4] =
-    ["APIService", "MutatingWebhookConfiguration", "ResourceQuota", "ValidatingWebhookConfiguration"];
-
-/// The place of a kind in the order in which `kubectl apply` must take them.
-pub(super) fn rank(kind: &Kind) -> usize {
-    let kind = kind.built_in();
-    let first = FIRST.iter().position(|first| *first == kind);
-    first.unwrap_or(FIRST.len() + usize::from(LAST.contains(&kind)))
-}
-
-/// Why this object should not be applied, if its head shows that.
-pub(super) fn left_out(head: &Head) -> Option<LeftOut> {
-    let Identity { kind, name, .. } = &head.identity;
-    let is_of_cluster = match kind.built_in() {
-        "ConfigMap" => name == "kube-root-ca.crt",
-        "ServiceAccount" => name == "default",
-        kind => OF_CLUSTER.contains(&kind),
-    };
-    if is_of_cluster { Some(LeftOut::MadeByCluster) } else { head.is_owned.then_some(LeftOut::Owned) }
-}
-
-/// Why it should not be applied, if only its type or its status shows that.
-pub(super) fn left_out_by_content(kind: &Kind, object: &Map<String, Value>) -> Option<LeftOut> {
-    let status = object.get("status").unwrap_or(&Value::Null);
-    let has_ended = |state: &Value| ["Complete", "Succeeded", "Failed"].iter().any(|end| state == end);
-    let mut conditions = status["conditions"].as_array().into_iter().flatten();
-    match kind.built_in() {
-        "Secret" if is_token(object) => Some(LeftOut::MadeByCluster),
-        "Job" if conditions.any(|one| one["status"] == "True" && has_ended(&one["type"])) => Some(LeftOut::Finished),
-        "Pod" if has_ended(&status["phase"]) => Some(LeftOut::Finished),
-        _ => None,
-    }
-}
-
 /// The object as a person would have written it, and what does not come back with it.
-pub(super) fn manifest(kind: &Kind, mut object: Map<String, Value>) -> (Map<String, Value>, Option<Loss>) {
-    object.remove("status");
-    if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.retain(|name, _| !METADATA.contains(&name.as_str()));
-        retain(metadata, "annotations", |name, _| !ANNOTATIONS.contains(&name));
-        if let Some(Value::Array(finalizers)) = metadata.get_mut("finalizers") {
-            finalizers.retain(|one| !FINALIZERS.iter().any(|of_deletion| one == of_deletion));
-        }
+pub(super) fn manifest(kind: &Kind, mut object: Value, keep: Keep) -> (Value, Option<Loss>) {
+    let loss = of_kind(kind, &mut object, keep);
+    if !keep.status {
+        remove(&mut object, "", &["status"]);
+    }
+    if !keep.numbers {
+        remove(&mut object, "/metadata/annotations", &["deployment.kubernetes.io/revision"]);
+    }
+    remove(&mut object, "/metadata", &METADATA);
+    remove(&mut object, "/metadata/annotations", &ANNOTATIONS);
+    retain(&mut object, "/metadata/finalizers", |one| !FINALIZERS.iter().any(|of_deletion| one == of_deletion));
+    if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
         metadata.retain(|_, value| !is_empty(value));
     }
-    match kind.built_in() {
-        "CustomResourceDefinition" => {
-            if kind.api_version == definition::STORED {
-                definition::convert(&mut object);
-            }
-            let is_changed = definition::keep_unknown_fields(&mut object);
-            return (object, is_changed.then_some(Loss::Schema));
-        }
-        // Both versions have the same fields, and since 1.22 the API server accepts only this one.
-        "APIService" => drop(object.insert("apiVersion".to_owned(), "apiregistration.k8s.io/v1".into())),
-        // Kubernetes writes a new token into an empty Secret.
-        "Secret" if is_token(&object) => drop(object.remove("data")),
-        _ => {}
-    }
-    let Some(Value::Object(spec)) = object.get_mut("spec") else { return (object, None) };
-    let loss = match kind.built_in() {
-        "Service" => service(spec),
-        "PersistentVolumeClaim" => {
-            spec.remove("volumeName");
-            Some(Loss::VolumeData)
-        }
-        "PersistentVolume" => {
-            // With them, the volume would wait for a claim that is gone.
-            retain(spec, "claimRef", |name, _| !["resourceVersion", "uid"].contains(&name));
-            None
-        }
-        "Job" if spec.get("manualSelector") != Some(&Value::Bool(true)) => {
-            spec.remove("selector");
-            if let Some(Value::Object(metadata)) =
-                spec.get_mut("template").and_then(|template| template.get_mut("metadata"))
-            {
-                retain(metadata, "labels", |name, _| !OF_JOB.contains(&name));
-            }
-            None
-        }
-        "Pod" => {
-            spec.remove("nodeName");
-            // `kubectl debug` adds them, and no new Pod may have one.
-            spec.remove("ephemeralContainers");
-            None
-        }
-        _ => None,
-    };
     (object, loss)
 }
 
-fn is_token(secret: &Map<String, Value>) -> bool {
-    secret.get("type").is_some_and(|kind| kind == "kubernetes.io/service-account-token")
+fn of_kind(kind: &Kind, object: &mut Value, keep: Keep) -> Option<Loss> {
+    match kind.built_in() {
+        "CustomResourceDefinition" => {
+            let is_stored_form = object["apiVersion"] == definition::STORED;
+            let object = object.as_object_mut()?;
+            if is_stored_form {
+                definition::convert(object);
+            }
+            return definition::keep_unknown_fields(object).then_some(Loss::Schema);
+        }
+        "Service" => return service(object, keep),
+        "PersistentVolumeClaim" => return claim(object, keep),
+        // Both versions have the same fields, and since 1.22 the API server accepts only this one.
+        "APIService" => object["apiVersion"] = "apiregistration.k8s.io/v1".into(),
+        // Kubernetes writes a new token into a Secret that has none.
+        "Secret" if is_token(object) => {
+            remove(object, "/data", &["ca.crt", "namespace", "token"]);
+            remove_if_empty(object, "data");
+        }
+        "ServiceAccount" => {
+            let name = object["metadata"]["name"].clone();
+            retain(object, "/secrets", |secret| !is_token_of(&name, &secret["name"]));
+            remove_if_empty(object, "secrets");
+        }
+        // With them, the volume would wait for a claim that is gone.
+        "PersistentVolume" => remove(object, "/spec/claimRef", &["resourceVersion", "uid"]),
+        "Job" if object["spec"]["manualSelector"] != true => {
+            remove(object, "/spec", &["selector"]);
+            remove(object, "/metadata/labels", &OF_JOB);
+            remove(object, "/spec/template/metadata/labels", &OF_JOB);
+        }
+        "Pod" => pod(object),
+        _ => {}
+    }
+    None
 }
 
 /// Another Service may have its addresses now.
-fn service(spec: &mut Map<String, Value>) -> Option<Loss> {
-    if spec.get("clusterIP").is_none_or(|address| address != "None") {
-        spec.remove("clusterIP");
-        spec.remove("clusterIPs");
+fn service(service: &mut Value, keep: Keep) -> Option<Loss> {
+    let mut may_change = service["spec"]["type"] == "LoadBalancer";
+    for allocated in Allocated::all(service) {
+        if !keep.numbers && !allocated.is_fixed(service) {
+            allocated.give_up(service);
+            may_change |= allocated != Allocated::ClusterIp;
+        }
     }
-    let mut has_ports = spec.remove("healthCheckNodePort").is_some();
-    for port in spec.get_mut("ports").and_then(Value::as_array_mut).into_iter().flatten() {
-        has_ports |= port.as_object_mut().is_some_and(|port| port.remove("nodePort").is_some());
-    }
-    (has_ports || spec.get("type").is_some_and(|kind| kind == "LoadBalancer")).then_some(Loss::Address)
+    may_change.then_some(Loss::Address)
 }
 
-/// Keeps these entries of an object in an object.
-fn retain(object: &mut Map<String, Value>, name: &str, keep: impl Fn(&str, &Value) -> bool) {
-    if let Some(Value::Object(inner)) = object.get_mut(name) {
-        inner.retain(|name, value| keep(name, value));
+/// Without the name of its volume, a claim gets any volume that fits. With its source, the new volume would look as if it
+/// had the data, but have those of the day on which the claim was first made.
+fn claim(claim: &mut Value, keep: Keep) -> Option<Loss> {
+    volume_of(claim)?;
+    if keep.volume {
+        return Some(Loss::Binding);
+    }
+    remove(claim, "/spec", &["dataSource", "dataSourceRef", "volumeName"]);
+    Some(Loss::VolumeData)
+}
+
+/// The name of a claim's volume.
+pub(super) fn volume_of(claim: &Value) -> Option<&str> {
+    claim["spec"]["volumeName"].as_str().filter(|name| !name.is_empty())
+}
+
+/// Whether the data of this volume outlive its claim.
+pub(super) fn is_retained(volume: &Value) -> bool {
+    volume["spec"]["persistentVolumeReclaimPolicy"].as_str().is_none_or(|policy| policy == "Retain")
+}
+
+fn pod(pod: &mut Value) {
+    if !is_set_by_client(pod, &["f:spec", "f:nodeName"]) {
+        remove(pod, "/spec", &["nodeName"]);
+    }
+    // `kubectl debug` adds the first, and no new Pod may have one. The others must be those that the class has now.
+    remove(pod, "/spec", &["ephemeralContainers", "preemptionPolicy", "priority"]);
+    let spec = &pod["spec"];
+    let is_token = |volume: &&Value| is_token_of(&spec["serviceAccountName"], &volume["secret"]["secretName"]);
+    let tokens: Vec<Value> = items(&spec["volumes"]).iter().filter(is_token).map(|it| it["name"].clone()).collect();
+    let is_kept = |volume_or_mount: &Value| !tokens.contains(&volume_or_mount["name"]);
+    retain(pod, "/spec/volumes", is_kept);
+    for list in ["containers", "initContainers"] {
+        for index in 0..items(&pod["spec"][list]).len() {
+            retain(pod, &format!("/spec/{list}/{index}/volumeMounts"), is_kept);
+        }
+    }
+}
+
+/// Removes these fields from the part at this JSON pointer.
+pub(super) fn remove(object: &mut Value, at: &str, fields: &[&str]) {
+    if let Some(Value::Object(part)) = object.pointer_mut(at) {
+        for field in fields {
+            part.remove(*field);
+        }
+    }
+}
+
+/// Keeps these items of the list at this JSON pointer.
+fn retain(object: &mut Value, at: &str, is_kept: impl FnMut(&Value) -> bool) {
+    if let Some(Value::Array(list)) = object.pointer_mut(at) {
+        list.retain(is_kept);
+    }
+}
+
+fn remove_if_empty(object: &mut Value, field: &str) {
+    if is_empty(&object[field]) {
+        remove(object, "", &[field]);
     }
 }
 
 fn is_empty(value: &Value) -> bool {
-    value.as_object().is_some_and(Map::is_empty) || value.as_array().is_some_and(Vec::is_empty)
+    value.as_object().is_some_and(serde_json::Map::is_empty) || value.as_array().is_some_and(Vec::is_empty)
 }

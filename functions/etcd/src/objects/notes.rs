@@ -7,9 +7,10 @@ use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::ec2::printable;
 use etcd_backup_core::text;
 
-use super::json::NotRead;
-use super::manifest::{LeftOut, Loss};
-use super::object::Kind;
+use super::manifest::Loss;
+use super::object::{Kind, NoObject};
+use super::origin::LeftOut;
+use super::rules::Rule;
 
 /// The warning that a name may be mistyped.
 pub(super) fn nothing() -> Warning {
@@ -29,33 +30,32 @@ pub(super) fn nothing() -> Warning {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Note {
     Leaving,
-    Encrypted(String),
-    Malformed,
-    TooDeep(usize),
-    UnknownKind(Kind),
+    Unread(NoObject),
     UnknownField(String),
     Lost(Loss),
     EarlyVersion(String),
     Large,
     Secret,
     LeftOut(LeftOut),
+    /// It had field managers or owners, which no file can bring back.
+    Managed,
 }
 
+/// For each note, the objects that people may miss, and those that come and go anyway.
 #[derive(Default)]
-pub(super) struct Notes(BTreeMap<Note, Vec<String>>);
+pub(super) struct Notes(BTreeMap<Note, [Vec<String>; 2]>);
 
 impl Notes {
-    pub(super) fn add(&mut self, note: Note, object: String) {
-        self.0.entry(note).or_default().push(object);
+    pub(super) fn add(&mut self, note: Note, kind: &Kind, object: String) {
+        // Almost every object has this note, which names none.
+        let object = Some(object).filter(|_| note != Note::Managed);
+        self.0.entry(note).or_default()[usize::from(kind.is(Rule::Transient) || kind.is(Rule::OfCluster))]
+            .extend(object);
     }
 
+    /// A warning names only the first objects.
     pub(super) fn warnings(self) -> Vec<Warning> {
-        let warning = |(note, mut objects): (Note, Vec<String>)| {
-            // Only the first ones are named, and nobody misses an Event.
-            objects.sort_by_key(|object| object.starts_with("Event "));
-            note.warning(&objects)
-        };
-        self.0.into_iter().map(warning).collect()
+        self.0.into_iter().map(|(note, objects)| note.warning(&objects.concat())).collect()
     }
 }
 
@@ -78,24 +78,14 @@ impl Note {
                 WarningType::ObjectsIncomplete,
                 text!["so large that only `kubectl apply --server-side` takes them: {which}",],
             ),
-            Self::Encrypted(by) => (
-                WarningType::ObjectsLeftOut,
-                Text::from(format!(
-                    "encrypted at rest ({}), so that only an API server with that key can read it: {which}",
-                    printable::sentence(by)
-                )),
-            ),
-            Self::Malformed => (WarningType::ObjectsLeftOut, text!["cannot be read: {which}"]),
-            Self::TooDeep(levels) => (
-                WarningType::ObjectsLeftOut,
-                Text::from(format!("cannot be read, because {}: {which}", NotRead::TooDeep(*levels))),
-            ),
-            Self::UnknownKind(kind) => (
-                WarningType::ObjectsLeftOut,
-                Text::from(format!(
-                    "{} is a kind that this version cannot read: {which}",
-                    printable::sentence(&kind.to_string())
-                )),
+            Self::Unread(why) => (WarningType::ObjectsLeftOut, text!["{why}: {which}"]),
+            Self::Managed => (
+                WarningType::ObjectsIncomplete,
+                text![
+                    "apply this with `kubectl apply --server-side --field-manager=undelete`, or the next usual apply may \
+                     delete data. A file brings back neither owners nor field managers, so Helm may meet conflicts. \
+                     `etcd-backup undelete` brings back both",
+                ],
             ),
             Self::UnknownField(field) => (
                 WarningType::ObjectsIncomplete,
@@ -107,6 +97,13 @@ impl Note {
             Self::Lost(Loss::VolumeData) => (
                 WarningType::ObjectsIncomplete,
                 text!["the data of the volume do not come back with its claim, which gets a new volume: {which}",],
+            ),
+            Self::Lost(Loss::Binding) => (
+                WarningType::ObjectsIncomplete,
+                text![
+                    "a claim waits for its old volume until you remove `spec.claimRef.uid` from that volume, as \
+                     `etcd-backup undelete` would: {which}",
+                ],
             ),
             Self::Lost(Loss::Address) => (
                 WarningType::ObjectsIncomplete,

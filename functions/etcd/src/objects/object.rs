@@ -3,27 +3,39 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use serde_json::{Map, Value};
+use etcd_backup_core::ec2::printable;
+use serde_json::Value;
 
 use super::decode::Decoder;
+use super::encryption::Sealed;
 use super::json::{self, NotRead};
 use super::names;
 use crate::protobuf::{self, fields};
 
-/// The value of a key of Kubernetes.
+/// An object that was read.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Stored {
-    /// An object, and the names of what it has that this version cannot read.
-    Object(Map<String, Value>, BTreeSet<String>),
+pub(super) struct Stored {
+    pub(super) object: Value,
+    /// The names of what it has that this version cannot read.
+    pub(super) unknown: BTreeSet<String>,
+}
+
+/// Why the value of a key gives no object.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub(super) enum NoObject {
     /// An object of a kind that this version does not know, such as `Route`.
+    #[error("{} is a kind that this version cannot read", printable::sentence(&.0.to_string()))]
     Unknown(Kind),
-    /// It is encrypted at rest, by this provider and key.
-    Encrypted(String),
+    #[error("{0}")]
+    Encrypted(Sealed),
     /// No object: Calico, Cilium and the API server itself store other things.
+    #[error("cannot be read")]
     Other,
     /// It has this many levels, more than are read.
+    #[error("cannot be read, because {}", NotRead::TooDeep(*.0))]
     TooDeep(usize),
-    /// It claims to be an object, but cannot be read.
+    /// It claims to be an object.
+    #[error("cannot be read")]
     Malformed,
 }
 
@@ -48,8 +60,8 @@ pub struct Identity {
 }
 
 /// What stands before an object in protobuf.
-const PROTOBUF: &[u8] = b"k8s\0";
-const ENCRYPTED: &[u8] = b"k8s:enc:";
+pub(super) const PROTOBUF: &[u8] = b"k8s\0";
+pub(super) const ENCRYPTED: &[u8] = b"k8s:enc:";
 /// How objects begin in JSON, and in CBOR, which this version cannot read.
 const OTHER_FORMS: [&[u8]; 3] = [br#"{"apiVersion""#, br#"{"kind""#, b"\xd9\xd9\xf7"];
 
@@ -68,6 +80,11 @@ pub(super) fn may_be_of_core(value: &[u8]) -> bool {
 }
 
 impl Kind {
+    /// Whether the object itself has said what it is. Otherwise this is the resource in its key, without a version.
+    pub(super) fn is_known(&self) -> bool {
+        !self.api_version.is_empty()
+    }
+
     /// Such as `apps`. It is empty for `v1`.
     pub(super) fn group(&self) -> &str {
         self.api_version.split_once('/').map_or("", |(group, _)| group)
@@ -81,21 +98,20 @@ impl Kind {
 
 impl Stored {
     /// Reads a value.
-    pub(super) fn read(value: &[u8]) -> Self {
+    pub(super) fn read(value: &[u8]) -> Result<Self, NoObject> {
         if value.starts_with(PROTOBUF) {
-            return of_protobuf(value).unwrap_or(Self::Malformed);
+            return of_protobuf(value);
         }
         if let Some(sealed) = value.strip_prefix(ENCRYPTED) {
-            // `<provider>:v1:<key>:`, and then the ciphertext.
-            let mut head = sealed.split(|byte| *byte == b':').map(String::from_utf8_lossy);
-            let (provider, key) = (head.next().unwrap_or_default(), head.nth(1).unwrap_or_default());
-            return Self::Encrypted(format!("{provider}, key {key}"));
+            return Err(NoObject::Encrypted(Sealed::of(sealed)));
         }
         match json::parse(value) {
-            Err(NotRead::TooDeep(levels)) => Self::TooDeep(levels),
-            Ok(Value::Object(object)) if kind_of(&object).is_some() => Self::Object(object, BTreeSet::new()),
-            Err(_) if is_object(value) => Self::Malformed,
-            _ => Self::Other,
+            Err(NotRead::TooDeep(levels)) => Err(NoObject::TooDeep(levels)),
+            Ok(object) if object["apiVersion"].is_string() && object["kind"].is_string() => {
+                Ok(Self { object, unknown: BTreeSet::new() })
+            }
+            Err(_) if is_object(value) => Err(NoObject::Malformed),
+            _ => Err(NoObject::Other),
         }
     }
 }
@@ -124,21 +140,16 @@ pub(super) fn opened(value: &[u8]) -> Option<(Kind, &[u8])> {
     Some((kind, raw))
 }
 
-fn of_protobuf(value: &[u8]) -> Option<Stored> {
-    let (kind, raw) = opened(value)?;
-    let Some(message) = names::of_object(&kind.api_version, &kind.kind) else { return Some(Stored::Unknown(kind)) };
+fn of_protobuf(value: &[u8]) -> Result<Stored, NoObject> {
+    let (kind, raw) = opened(value).ok_or(NoObject::Malformed)?;
+    let Some(message) = names::of_object(&kind.api_version, &kind.kind) else { return Err(NoObject::Unknown(kind)) };
     let mut decoder = Decoder::default();
     let Ok(mut object) = decoder.message(raw, &kind.kind, message) else {
-        return decoder.too_deep.map(Stored::TooDeep);
+        return Err(decoder.too_deep.map_or(NoObject::Malformed, NoObject::TooDeep));
     };
     object.insert("apiVersion".to_owned(), kind.api_version.into());
     object.insert("kind".to_owned(), kind.kind.into());
-    Some(Stored::Object(object, decoder.unknown))
-}
-
-fn kind_of(object: &Map<String, Value>) -> Option<Kind> {
-    let text = |name| object.get(name).and_then(Value::as_str).map(str::to_owned);
-    Some(Kind { api_version: text("apiVersion")?, kind: text("kind")? })
+    Ok(Stored { object: object.into(), unknown: decoder.unknown })
 }
 
 impl fmt::Display for Kind {

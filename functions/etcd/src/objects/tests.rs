@@ -11,8 +11,9 @@ use etcd_backup_core::contract::objects::{Differences, Named};
 use flate2::read::GzDecoder;
 use serde_json::{Map, Value, json};
 
+use super::encryption::Sealed;
 use super::json::DEEPEST;
-use super::object::Stored;
+use super::object::{NoObject, Stored};
 use super::*;
 use crate::bbolt::testing::{DbFile, Element, Page, revision, value};
 use crate::fault::Fault;
@@ -105,23 +106,26 @@ fn the_newest_version_counts_and_a_deletion_ends_an_object() {
 fn what_cannot_be_read_is_told_and_never_guessed() {
     let whole = config_map("x");
     let newer = stored("v1", "ConfigMap", &[bytes(1, &bytes(1, b"x")), number(99, 1)].concat());
-    let Stored::Object(object, unknown) = Stored::read(&newer) else { panic!("it can be read") };
+    let Stored { object, unknown } = Stored::read(&newer).expect("it can be read");
     assert_eq!(
         (object["metadata"]["name"].as_str(), unknown.into_iter().collect::<Vec<_>>()),
         (Some("x"), vec!["field 99 of ConfigMap".to_owned()])
     );
     let route = Kind { api_version: "route.openshift.io/v1".to_owned(), kind: "Route".to_owned() };
     for (value, expected) in [
-        (whole[..whole.len() - 1].to_vec(), Stored::Malformed),
-        (stored("route.openshift.io/v1", "Route", b""), Stored::Unknown(route)),
-        (b"k8s:enc:aescbc:v1:key7:\x00\xff".to_vec(), Stored::Encrypted("aescbc, key key7".to_owned())),
-        (b"{\"a\": 1}".to_vec(), Stored::Other),
-        (br#"{"apiVersion":"a/v1","ki"#.to_vec(), Stored::Malformed),
-        (b"\xd9\xd9\xf7\xa0".to_vec(), Stored::Malformed),
-        (b"28".to_vec(), Stored::Other),
-        (Vec::new(), Stored::Other),
+        (whole[..whole.len() - 1].to_vec(), NoObject::Malformed),
+        (stored("route.openshift.io/v1", "Route", b""), NoObject::Unknown(route)),
+        (
+            b"k8s:enc:aescbc:v1:key7:\x00\xff".to_vec(),
+            NoObject::Encrypted(Sealed { provider: "aescbc".into(), key: "key7".into() }),
+        ),
+        (b"{\"a\": 1}".to_vec(), NoObject::Other),
+        (br#"{"apiVersion":"a/v1","ki"#.to_vec(), NoObject::Malformed),
+        (b"\xd9\xd9\xf7\xa0".to_vec(), NoObject::Malformed),
+        (b"28".to_vec(), NoObject::Other),
+        (Vec::new(), NoObject::Other),
     ] {
-        assert_eq!(Stored::read(&value), expected, "{:?}", String::from_utf8_lossy(&value));
+        assert_eq!(Stored::read(&value), Err(expected), "{:?}", String::from_utf8_lossy(&value));
     }
 }
 
@@ -379,7 +383,7 @@ fn a_cut_value_is_an_object_or_is_told() {
     for (_, entry) in index.objects() {
         let value = index.value(entry).unwrap();
         for cut in ("k8s:enc:{\"apiVersion\"".len()..value.len()).map(|length| &value[..length]) {
-            assert_ne!(Stored::read(cut), Stored::Other, "{}", String::from_utf8_lossy(cut));
+            assert_ne!(Stored::read(cut), Err(NoObject::Other), "{}", String::from_utf8_lossy(cut));
         }
     }
 }

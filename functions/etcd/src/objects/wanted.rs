@@ -2,8 +2,11 @@
 
 use serde::Deserialize;
 
+use super::encryption::Keys;
 use super::keys::{self, Folder};
-use super::object::Kind;
+use super::metadata::{Metadata, Release};
+use super::object::{Identity, Kind};
+use super::selector::Selector;
 
 /// Which objects are meant. What is `None` can be anything.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -14,8 +17,14 @@ pub struct Wanted {
     pub kind: Option<String>,
     /// The name.
     pub name: Option<String>,
+    /// The labels.
+    pub selector: Option<Selector>,
+    /// The objects of this release of Helm, and its records.
+    pub release: Option<Release>,
     /// The `--etcd-prefix` of the API server. It is needed if there are several.
     pub prefix: Option<String>,
+    /// The keys with which the API server has encrypted objects.
+    pub keys: Keys,
 }
 
 /// What the definition of a custom resource calls it.
@@ -87,9 +96,21 @@ impl Wanted {
         self.namespace.as_ref().is_none_or(is_in) && self.name.as_ref().is_none_or(|wanted| name == wanted.as_bytes())
     }
 
+    /// Whether only the metadata of an object show that it is meant.
+    pub(super) fn needs_metadata(&self) -> bool {
+        self.selector.is_some() || self.release.is_some()
+    }
+
+    /// Whether this object is meant by its labels and its release.
+    pub(super) fn fits(&self, object: &Identity, metadata: &Metadata) -> bool {
+        let is_of =
+            |wanted: &Release| metadata.release(object.namespace.as_deref()).is_some_and(|it| wanted.includes(&it));
+        self.selector.as_ref().is_none_or(|it| it.matches(&metadata.labels)) && self.release.as_ref().is_none_or(is_of)
+    }
+
     /// Whether keys that are no objects are meant too.
     pub(super) fn is_everything(&self) -> bool {
-        self.namespace.is_none() && self.kind.is_none() && self.name.is_none()
+        self.namespace.is_none() && self.kind.is_none() && self.name.is_none() && !self.needs_metadata()
     }
 }
 

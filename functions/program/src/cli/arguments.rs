@@ -17,6 +17,7 @@ Examples:
   etcd-backup status             # Am I safe? If not, it says what to run
   etcd-backup backup --keep      # A recovery point before a risky change
   etcd-backup recover            # Brings a lost etcd back. It asks first
+  etcd-backup undelete -n shop   # Brings a deleted namespace back
 
 -h shows the usual flags of a command, and --help all of them.")]
 pub(super) struct Arguments {

@@ -92,6 +92,7 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
         | Kind::NodesNotReplaceable
         | Kind::NotPermitted
         | Kind::NotConfirmed
+        | Kind::OtherCluster
         | Kind::TooLittleTime
         | Kind::AnswerTooLong => screen.otherwise("When that is corrected", asked.clone()),
     }

@@ -4,6 +4,7 @@ mod arguments;
 mod choose;
 mod commands;
 mod failure;
+mod filter;
 mod flags;
 mod line;
 mod manifests;

@@ -131,6 +131,15 @@ pub(super) fn print(to: &mut (impl Write + IsTerminal), screen: &Screen, session
     to.write_all(screen.shown(&session.suggester(), in_colour).as_bytes())
 }
 
+/// Asks the person, and returns what she types.
+pub(super) async fn ask(question: &str) -> String {
+    // Nobody has to read it.
+    drop(write!(io::stderr(), "{question}"));
+    let typed = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok()).await.ok().flatten();
+    drop(writeln!(io::stderr()));
+    typed.unwrap_or_default().trim().to_owned()
+}
+
 struct Written {
     warnings: Vec<Warning>,
     count: usize,

@@ -28,13 +28,18 @@ pub(super) fn read(path: &Path) -> Result<Map<String, Value>, String> {
         Some(kept) => of_file(&format!("{error}. An earlier file of this name was moved aside, to {}", kept.display())),
         None => of_file(&error),
     };
+    read_text(File::open(path).map_err(absent)?).and_then(|text| object(&text)).map_err(|why| of_file(&why))
+}
+
+/// Reads a small text, however the editor or the shell has saved it.
+pub(super) fn read_text(file: File) -> Result<String, String> {
     // A pipe has no size.
     let mut bytes = Vec::new();
-    File::open(path).map_err(absent)?.take(LARGEST + 1).read_to_end(&mut bytes).map_err(|error| of_file(&error))?;
+    file.take(LARGEST + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
     if bytes.len() as u64 > LARGEST {
-        return Err(of_file(&format!("has more than {LARGEST} bytes, which no saved request or result has")));
+        return Err(format!("has more than {LARGEST} bytes, which no such file has"));
     }
-    object(&text(&bytes).map_err(|error| of_file(&error))?).map_err(|why| of_file(&why))
+    text(&bytes).map_err(|error| error.to_string())
 }
 
 /// Reads the JSON, or names the likely cause.

@@ -1,6 +1,6 @@
 //! How one follows advice in a terminal: the words for it, and the whole command.
 
-use etcd_backup_core::contract::advice::{Fields, Part, Remedy, Shell, Tool, quoted};
+use etcd_backup_core::contract::advice::{Fields, Part, Remedy, Request, Shell, Tool, quoted};
 
 use super::arguments::{Arguments, Options};
 use super::line::{Line, Stack, flag_of, flags, with_value};
@@ -69,7 +69,12 @@ impl Suggester<'_> {
         let with = |fields: &Fields| format!("with {}", flags(fields).join(" "));
         let changed = |line: Option<&Line>, fields| line.map(|line| line.clone().with(fields));
         let (words, title, line) = match remedy {
-            Remedy::Send(request) => return Worded::Command("run", self.command(&Line::of((**request).clone()))),
+            Remedy::Send(request) => {
+                let line = Line::of((**request).clone());
+                // No request has the keys, and the next command needs them as much as this one.
+                let keys = asked.value("encryption_config").filter(|_| matches!(**request, Request::Objects(_)));
+                return Worded::Command("run", self.command(&line.flag("encryption_config", keys)));
+            }
             Remedy::Recover(flags) => {
                 // Who has left out the check once would be refused again.
                 let mut line = Line::recover(flags);

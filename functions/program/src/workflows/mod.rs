@@ -2,3 +2,4 @@
 
 pub(crate) mod recover;
 pub(crate) mod trial;
+pub(crate) mod undelete;

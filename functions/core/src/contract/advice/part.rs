@@ -78,6 +78,9 @@ impl Remedy {
     }
 }
 
+/// What only the terminal takes, and only its own messages name.
+const FLAGS: [&str; 6] = ["at", "encryption_config", "helm_release", "other_cluster", "to_at", "yes"];
+
 macro_rules! requests {
     ($($variant:ident $function:ident)+) => {
         /// An event, under the name of its schema.
@@ -115,7 +118,7 @@ macro_rules! requests {
         }
 
         fn is_field(name: &str) -> bool {
-            [$($function::Event::FIELDS),+].concat().iter().any(|field| field.name == name)
+            FLAGS.contains(&name) || [$($function::Event::FIELDS),+].concat().iter().any(|field| field.name == name)
         }
     };
 }

@@ -11,6 +11,7 @@ mod recover;
 pub(super) mod restored;
 mod status;
 mod trial;
+mod undelete;
 mod undo;
 pub(super) mod verify;
 
@@ -70,6 +71,7 @@ macro_rules! commands {
 commands! {
     Status(status::Status),
     Recover(recover::Recover),
+    Undelete(undelete::Undelete),
     List(list::List),
     Backup(backup::Backup),
     Verify(verify::Verify),

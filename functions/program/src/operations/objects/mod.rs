@@ -4,6 +4,6 @@ mod input;
 mod reader;
 mod run;
 
-pub(crate) use input::Input;
-pub(crate) use reader::{Failed, Objects};
+pub(crate) use input::{Input, Opened};
+pub(crate) use reader::{Failed, Objects, Read, Reader, Searched};
 pub(crate) use run::{Asked, Databases, Found, too_long};

@@ -34,44 +34,62 @@ pub(crate) struct Objects {
 }
 
 /// What a database has, where it comes from, and what the operator should know about it.
-pub(super) struct Read {
-    pub(super) index: Index,
-    pub(super) source: Option<Source>,
-    pub(super) warnings: Vec<Warning>,
+pub(crate) struct Read {
+    pub(crate) index: Index,
+    pub(crate) source: Option<Source>,
+    pub(crate) warnings: Vec<Warning>,
 }
 
 /// Why a database has nothing at all.
 const NO_KEYS: &str = "the database has no keys. Its etcd is new, or it keeps data of etcd v2, which lie outside the \
                        database: `etcdctl migrate` of etcd 3.4 or older converts a copy of its data directory";
 
-pub(super) struct Reader<'a> {
-    pub(super) wanted: &'a Wanted,
-    pub(super) before: Option<Timestamp>,
-    pub(super) aws: Option<(&'a Objects, Run<'a>)>,
+pub(crate) struct Reader<'a> {
+    pub(crate) wanted: &'a Wanted,
+    pub(crate) before: Option<Timestamp>,
+    pub(crate) aws: Option<(&'a Objects, Run<'a>)>,
+}
+
+/// The end of a search.
+pub(crate) enum Searched<T> {
+    Found(T),
+    NotFound(Refusal),
 }
 
 impl Reader<'_> {
-    pub(super) async fn read(
+    /// Reads the caller's file, or else the first snapshot that is enough.
+    pub(crate) async fn read(
         &self,
         have: Option<Opened>,
         which: Option<WhichSnapshot>,
         is_enough: fn(&Index) -> bool,
     ) -> Result<Read, Failed> {
-        let (None, Some(which), Some(aws @ (Objects { ec2, config, .. }, Run { deadline, .. }))) =
-            (&have, which, self.aws)
-        else {
-            return self.file(have.ok_or_else(|| Refusal::invalid("no database is named"))?).await;
-        };
+        let (None, Some(which)) = (&have, which) else { return self.file(have.ok_or_else(unnamed)?).await };
+        match self.search(which, async |read: Read| Ok(is_enough(&read.index).then_some(read))).await? {
+            Searched::Found(read) => Ok(read),
+            Searched::NotFound(refusal) => Err(refusal.into()),
+        }
+    }
+
+    /// Reads the recovery points that are meant, the newest first, until `judge` makes something of one.
+    pub(crate) async fn search<T>(
+        &self,
+        which: WhichSnapshot,
+        mut judge: impl AsyncFnMut(Read) -> Result<Option<T>, Failed>,
+    ) -> Result<Searched<T>, Failed> {
+        let aws @ (Objects { ec2, config, .. }, Run { deadline, .. }) = self.aws.ok_or_else(unnamed)?;
         let observed = Box::pin(observe(ec2, &which)).await?;
         let (mut without, mut skipped) = (0, Vec::<Refusal>::new());
         for choice in backwards(&observed, &which, self.before, &config.clusters) {
             match Box::pin(async { self.point(aws, choice?).await }).await {
-                Ok(mut read) if is_enough(&read.index) => {
+                Ok(mut read) => {
                     let told = skipped.iter().map(|one| text!["a newer recovery point was skipped: ", &one.message]);
                     read.warnings.extend(told.map(|told| Warning::new(WarningType::ObjectsIncomplete, told)));
-                    return Ok(read);
+                    match Box::pin(judge(read)).await? {
+                        Some(found) => return Ok(Searched::Found(found)),
+                        None => without += 1,
+                    }
                 }
-                Ok(_) => without += 1,
                 Err(Failed::Refused(refusal)) => skipped.push(refusal),
                 Err(failed) => return Err(failed),
             }
@@ -82,7 +100,7 @@ impl Reader<'_> {
             WhichPoint::Latest => not_found(&etcd_cluster, self.before, without, &skipped),
             WhichPoint::Slot(_) => skipped.remove(0),
         };
-        Err(Box::pin(ec2.or_instead(refusal, &etcd_cluster, deadline.stop_waiting)).await.into())
+        Ok(Searched::NotFound(Box::pin(ec2.or_instead(refusal, &etcd_cluster, deadline.stop_waiting)).await))
     }
 
     async fn index(&self, db: LocalFile) -> Result<Index, Failed> {
@@ -91,7 +109,7 @@ impl Reader<'_> {
     }
 
     /// Reads the caller's file. There may be two, so each message names it.
-    async fn file(&self, Opened { name, file, doubts }: Opened) -> Result<Read, Failed> {
+    async fn file(&self, Opened { name, file, doubts, .. }: Opened) -> Result<Read, Failed> {
         let index = self.index(file).await.map_err(|failed| failed.about(&name))?;
         if !index.has_keys {
             return Err(Failed::from(Refusal::new(RefusalKind::UnsupportedSnapshot, NO_KEYS)).about(&name));
@@ -132,6 +150,10 @@ impl Reader<'_> {
             Source { recovery_point: slot.time(), snapshot: snapshot.to_string(), member: lineage.member.to_string() };
         Ok(Read { index, source: Some(source), warnings: told.iter().flatten().map(warning).collect() })
     }
+}
+
+fn unnamed() -> Refusal {
+    Refusal::invalid("no database is named")
 }
 
 async fn observe(ec2: &Ec2, which: &WhichSnapshot) -> Result<Observed, Failure> {

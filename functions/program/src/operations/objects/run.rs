@@ -1,6 +1,6 @@
 //! Has the databases read, and answers.
 
-use etcd_backup_core::contract::advice::{Text, field};
+use etcd_backup_core::contract::advice::{Text, about, field};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::{
     Answer, Event, FoundAt, Inventory, List, Mode, Named, Objects as ObjectsResult, Source,
@@ -106,22 +106,24 @@ impl Got {
 /// An accepted event.
 pub(crate) struct Asked {
     event: Event,
-    request: Request,
+    pub(crate) request: Request,
+    pub(crate) wanted: Wanted,
 }
 
 impl Asked {
     /// `files`: whether the caller has a database, and one to compare with.
     pub(crate) fn accept(event: Event, clusters: &ClusterSet, files: (bool, bool)) -> Result<Self, Text> {
         let request = Request::accept(&event, clusters, files)?;
-        Ok(Self { event, request })
+        let Event { namespace, kind, name, selector, etcd_prefix: prefix, .. } = event.clone();
+        let kind = kind.filter(|kind| !kind.eq_ignore_ascii_case("all"));
+        let selector = selector.map(|text| text.parse().map_err(|why: String| about("selector", why))).transpose()?;
+        Ok(Self { event, request, wanted: Wanted { namespace, kind, name, selector, prefix, ..Wanted::default() } })
     }
 
     /// Answers it. `aws` reads the databases that the caller does not have.
     pub(crate) async fn answer(self, have: Databases, aws: Option<(&Objects, Run<'_>)>) -> Result<Found, Failed> {
-        let Self { event, request } = self;
-        let Event { namespace, kind, name, etcd_prefix: prefix, .. } = event.clone();
-        let kind = kind.filter(|kind| !kind.eq_ignore_ascii_case("all"));
-        let reader = Reader { wanted: &Wanted { namespace, kind, name, prefix }, before: request.before, aws };
+        let Self { event, request, wanted } = self;
+        let reader = Reader { wanted: &wanted, before: request.before, aws };
         let is_enough = if request.mode == Mode::Find { Index::has_one } else { |_: &Index| true };
         let read = reader.read(have.from, request.from, is_enough).await?;
         Ok(match request.mode {

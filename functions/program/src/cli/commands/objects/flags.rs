@@ -8,10 +8,11 @@ use etcd_backup_core::ec2::ids::SnapshotId;
 use etcd_backup_core::objects::WhichPoint;
 
 use crate::aws::config::Shared;
-use crate::cli::flags::{FromFile, When, Which, any_text, named, point, text, trimmed};
+use crate::cli::filter::{Filter, Place};
+use crate::cli::flags::{FromFile, any_text, named, point, text, trimmed};
 use crate::cli::settings::Settings;
 
-/// Gives back single objects of Kubernetes, without restoring anything
+/// Reads single objects of Kubernetes out of a snapshot
 #[derive(Debug, Args)]
 #[command(
     arg_required_else_help = true,
@@ -41,6 +42,9 @@ Examples:
     },
     /// Writes objects as YAML, for `kubectl apply`
     #[command(after_help = "\
+Apply them with `kubectl apply --server-side --field-manager=undelete`. To bring
+back their owners and field managers too, use `etcd-backup undelete` instead.
+
 Examples:
   etcd-backup objects get -n payments --at 'yesterday 14:00' > payments.yaml
   etcd-backup objects get --db snapshot.db --kind cm --name settings -o json")]
@@ -96,20 +100,8 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(super) struct Common {
-    /// Only objects of this namespace, and the namespace itself
-    #[arg(short, long, value_name = "NAME", value_parser = any_text())]
-    namespace: Option<String>,
-    /// Only these kinds: Deployment, deployments.apps, deploy,svc or all
-    #[arg(long, value_parser = any_text())]
-    kind: Option<String>,
-    /// Only objects with this name
-    #[arg(long, value_parser = any_text())]
-    name: Option<String>,
     #[command(flatten)]
-    which: Which,
-    /// The API server's own --etcd-prefix, if several share the etcd
-    #[arg(long, value_name = "PREFIX", value_parser = any_text(), hide_short_help = true)]
-    etcd_prefix: Option<String>,
+    filter: Filter,
     /// Exits with 1 if nothing is found
     #[arg(long)]
     exit_code: bool,
@@ -119,24 +111,13 @@ pub(super) struct Common {
     pub(super) file: FromFile,
 }
 
-#[derive(Debug, Args)]
-struct Place {
-    #[command(flatten)]
-    when: When,
-    /// Reads this snapshot
-    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
-    snapshot: Option<SnapshotId>,
-    /// Reads the database of any etcd instead: a file, packed or not, a folder, s3://…, or - for standard input
-    #[arg(long, value_name = "FILE", conflicts_with = "at")]
-    db: Option<PathBuf>,
-}
-
 /// What the flags ask for.
 #[derive(Default)]
 pub(super) struct Wanted {
     pub(super) event: Event,
     /// The database, and the one to compare with.
     pub(super) files: [Option<PathBuf>; 2],
+    pub(super) encryption: Option<PathBuf>,
     pub(super) at: Option<String>,
     pub(super) to_at: Option<String>,
     pub(super) exit_code: bool,
@@ -173,11 +154,9 @@ impl Objects {
 
 impl Common {
     fn wanted(self, mode: Mode, from: Option<Place>, own: Event) -> Wanted {
-        let Self { namespace, kind, name, which, etcd_prefix, exit_code, .. } = self;
-        let (cluster, etcd_cluster) = (text(which.cluster), text(which.etcd_cluster));
-        let event = Event { mode: Some(mode), cluster, etcd_cluster, namespace, kind, name, etcd_prefix, ..own };
-        let Some(Place { when, snapshot, db }) = from else { return Wanted { event, exit_code, ..Wanted::default() } };
-        let event = Event { recovery_point: when.recovery_point(), snapshot: text(snapshot), ..event };
-        Wanted { event, files: [db, None], at: when.at, to_at: None, exit_code }
+        let (event, exit_code) = (self.filter.event(from.as_ref()), self.exit_code);
+        let (at, db) = from.map(|place| (place.when.at, place.db)).unwrap_or_default();
+        let (event, encryption) = (Event { mode: Some(mode), ..event }.or(own), self.filter.encryption_config);
+        Wanted { event, files: [db, None], encryption, at, to_at: None, exit_code }
     }
 }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::objects::{Event, Mode, Source};
 use etcd_backup_core::ec2::scope::ClusterSet;
+use etcd_backup_etcd::objects::Keys;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -17,6 +18,7 @@ use self::flags::Wanted;
 use super::Command;
 use crate::aws::time;
 use crate::cli::choose::named;
+use crate::cli::filter::keys;
 use crate::cli::line::Line;
 use crate::cli::output::{Each, Shown};
 use crate::cli::saved::{Saved, typed};
@@ -24,7 +26,7 @@ use crate::cli::screen::moment;
 use crate::cli::session::Session;
 use crate::cli::settings::Given;
 use crate::lambda::read_answer;
-use crate::operations::objects::{self, Asked, Databases, Found, Input};
+use crate::operations::objects::{self, Asked, Databases, Found, Input, Opened};
 use crate::operations::sink::Progress;
 use crate::operations::{Operation, Sink, Stopped};
 
@@ -43,17 +45,24 @@ impl Command for Objects {
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         let wanted = self.wanted();
-        let Wanted { files, at, to_at, exit_code, .. } = &wanted;
+        let Wanted { files, encryption, at, to_at, exit_code, .. } = &wanted;
         session.must_judge = *exit_code;
         let mut event = wanted.event.clone().or(typed(saved, Event::FIELDS)?);
         let line = |event: &Event| {
             let [db, to_db] = files.each_ref().map(|file| file.as_deref().map(Path::display));
-            Line::of(event.clone()).flag("db", db).flag("to_db", to_db)
+            let encryption = encryption.as_deref().map(Path::display);
+            Line::of(event.clone()).flag("db", db).flag("to_db", to_db).flag("encryption_config", encryption)
         };
         session.related.asked = line(&event).flag("to_at", to_at.as_ref());
         if at.is_some() && event.snapshot.is_some() {
             return Err(Stopped::invalid(about("at", "cannot be combined with the `snapshot` in the file")));
         }
+        if session.options.invoke && encryption.is_some() {
+            return Err(Stopped::invalid(
+                "--invoke: your keys are never sent to the deployed function. Leave one of the two out",
+            ));
+        }
+        let keys = keys(encryption.as_deref())?;
         if files[0].is_none() && event.snapshot.is_none() {
             session.choose(named!(event), at.as_deref()).await?;
         }
@@ -82,7 +91,7 @@ impl Command for Objects {
             }
             (read_answer(&json)?, json)
         } else {
-            match Box::pin(read(event.clone(), files, session)).await? {
+            match Box::pin(read(event.clone(), files, keys, session)).await? {
                 Found::Whole(answer) => (answer.clone(), json!(answer)),
                 Found::Objects(got) => {
                     tell(got.source());
@@ -96,29 +105,44 @@ impl Command for Objects {
 }
 
 /// Reads with the caller's own permissions. If she has all databases as files, it asks nothing of AWS.
-async fn read(event: Event, files: &[Option<PathBuf>; 2], session: &Session) -> Result<Found, Stopped> {
+async fn read(event: Event, files: &[Option<PathBuf>; 2], keys: Keys, session: &Session) -> Result<Found, Stopped> {
     let inputs = files.clone().map(|file| file.map(Input::from));
     if inputs.iter().all(|input| *input == Some(Input::Stdin)) {
         return Err(Stopped::invalid("--to-db: --db already reads standard input"));
     }
     let has = (inputs[0].is_some(), inputs[1].is_some());
     let has_all = has.0 && (has.1 || (event.to.is_none() && event.to_snapshot.is_none()));
-    let aws = if has_all {
-        None
-    } else {
-        Some(objects::Objects::new(session.config("objects", false).await?, session.sdk().await?))
-    };
-    let clusters = aws.as_ref().map_or(&ClusterSet::All, |aws| &aws.config.clusters);
-    let asked = Asked::accept(event, clusters, has).map_err(Stopped::invalid)?;
-    let open = async |input: Option<Input>| {
-        let Some(input) = input else { return Ok(None) };
-        let sdk = if matches!(input, Input::InS3(_)) { Some(session.sdk().await?) } else { None };
-        session.spinner.progress(Progress::Doing("Reading the database"));
-        Box::pin(input.open(sdk)).await.map(Some).map_err(Stopped::invalid)
-    };
+    let (mut asked, aws) = session.accept_objects(event, has, has_all).await?;
+    asked.wanted.keys = keys;
     let [from, to] = inputs;
-    let have = Databases { from: open(from).await?, to: open(to).await? };
+    let have = Databases { from: session.open(from).await?, to: session.open(to).await? };
     Ok(Box::pin(asked.answer(have, aws.as_ref().map(|aws| (aws, session.run())))).await?)
+}
+
+impl Session {
+    /// Checks the event. Unless the caller `has_all` databases as files, it also returns the way to the snapshots.
+    pub(super) async fn accept_objects(
+        &self,
+        event: Event,
+        files: (bool, bool),
+        has_all: bool,
+    ) -> Result<(Asked, Option<objects::Objects>), Stopped> {
+        let aws = if has_all {
+            None
+        } else {
+            Some(objects::Objects::new(self.config("objects", false).await?, self.sdk().await?))
+        };
+        let clusters = aws.as_ref().map_or(&ClusterSet::All, |aws| &aws.config.clusters);
+        Ok((Asked::accept(event, clusters, files).map_err(Stopped::invalid)?, aws))
+    }
+
+    /// Finds the database that the caller has named.
+    pub(super) async fn open(&self, input: Option<Input>) -> Result<Option<Opened>, Stopped> {
+        let Some(input) = input else { return Ok(None) };
+        let sdk = if matches!(input, Input::InS3(_)) { Some(self.sdk().await?) } else { None };
+        self.spinner.progress(Progress::Doing("Reading the database"));
+        Box::pin(input.open(sdk)).await.map(Some).map_err(Stopped::invalid)
+    }
 }
 
 /// The objects in a function's answer. They are moved out of it, because they may be too deep to be copied.

@@ -5,13 +5,13 @@ use indicatif::HumanBytes;
 use jiff::Timestamp;
 
 use crate::aws::time;
-use crate::cli::line::Line;
+use crate::cli::line::{Line, Stack};
 use crate::cli::screen::{Screen, Tone, count, moment};
 
 /// The screen, and whether `--exit-code` makes the command fail.
 pub(super) fn of(answer: &Answer, asked: &Line) -> (Screen, bool) {
     match answer {
-        Answer::Find(result) => (found(result), false),
+        Answer::Find(result) => (found(result, asked), false),
         Answer::List(result) => (listed(result, asked), result.objects.is_empty()),
         Answer::Diff(result) => {
             let differ = [&result.added, &result.removed, &result.changed].iter().any(|objects| !objects.is_empty());
@@ -22,12 +22,16 @@ pub(super) fn of(answer: &Answer, asked: &Line) -> (Screen, bool) {
     }
 }
 
-fn found(FoundAt { source, objects, next_steps, warnings }: &FoundAt) -> Screen {
+fn found(FoundAt { source, objects, next_steps, warnings }: &FoundAt, asked: &Line) -> Screen {
     let at = moment(source.recovery_point, time::now());
     let mut screen = Screen::new(Tone::Good, format!("Found: the newest recovery point that has it is {at}"));
     let row = |one: &Named| [one.kind.clone(), one.namespace.clone().unwrap_or_default(), one.name.clone()];
     screen.table(None, ["KIND", "NAMESPACE", "NAME"], objects.iter().map(row));
     screen.warn(warnings);
+    undelete(
+        &mut screen,
+        &asked.clone().flag("before", None::<&str>).flag("recovery_point", Some(source.recovery_point)),
+    );
     for step in next_steps.iter() {
         screen.say(step.whole());
     }
@@ -78,9 +82,21 @@ fn compared(Differences { added, removed, changed, warnings }: &Differences, dif
     if !removed.is_empty() || !changed.is_empty() {
         let before =
             ["to", "to_snapshot", "to_db"].iter().fold(asked.clone(), |line, flag| line.flag(flag, None::<&str>));
+        if !removed.is_empty() {
+            undelete(&mut screen, &before);
+        }
         get(&mut screen, "To write all objects as they were before, for `kubectl apply`", before);
     }
     screen
+}
+
+/// `undelete` must be told which objects are meant.
+fn undelete(screen: &mut Screen, line: &Line) {
+    let is_chosen = ["namespace", "kind", "name", "selector"].iter().any(|flag| line.value(flag).is_some());
+    if is_chosen && line.value("db") != Some("-") {
+        let line = Line { command: "undelete".to_owned(), stack: Stack::Never, ..line.clone() };
+        screen.command("To bring back what the cluster lacks", line);
+    }
 }
 
 /// Standard input cannot be read twice.

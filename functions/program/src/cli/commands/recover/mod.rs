@@ -20,7 +20,7 @@ use crate::aws::time;
 use crate::cli::choose::read_time_of;
 use crate::cli::flags::trimmed;
 use crate::cli::line::Line;
-use crate::cli::output::{Shown, print};
+use crate::cli::output::{Shown, ask, print};
 use crate::cli::saved::Saved;
 use crate::cli::session::Session;
 use crate::cli::settings::{Given, Settings};
@@ -167,7 +167,7 @@ impl Recover {
         );
         let mut confirmed = shown.clone();
         if !self.yes {
-            if !confirms(&shown.answer.cluster).await {
+            if !ask("To go on, type the cluster's name: ").await.eq_ignore_ascii_case(&shown.answer.cluster) {
                 return Ok(
                     self.refused(recovery, Refusal::new(RefusalKind::NotConfirmed, "that is not the cluster's name"))
                 );
@@ -253,12 +253,4 @@ fn not_permitted(failure: Failure, proposal: Option<&Proposal>) -> Result<Refusa
         },
     );
     Ok(Refusal::new(RefusalKind::NotPermitted, failure.message.and(needs).and(Some(by_hand))))
-}
-
-/// Whether the person types the cluster's name.
-async fn confirms(cluster: &str) -> bool {
-    drop(write!(io::stderr(), "To go on, type the cluster's name: "));
-    let typed = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok()).await.ok().flatten();
-    drop(writeln!(io::stderr()));
-    typed.is_some_and(|typed| typed.trim().eq_ignore_ascii_case(cluster))
 }

@@ -13,8 +13,10 @@ use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use etcd_backup_core::objects::doubts;
+use etcd_backup_etcd::files::File;
+use ring::digest;
 
-use self::search::{Found, Search};
+use self::search::{CHECKSUM, Found, Search};
 use crate::aws::clients::SdkConfig;
 use crate::blocks::{LocalFile, blocking};
 
@@ -36,6 +38,32 @@ pub(crate) struct Opened {
     pub(super) file: LocalFile,
     /// What may be missing from it.
     pub(super) doubts: Vec<String>,
+    has_checksum: bool,
+}
+
+impl Opened {
+    /// Compares the database with the SHA-256 at its end, if it has one. That takes longer than a search, so only what
+    /// writes into a cluster does it. The error names the file.
+    pub(crate) fn checked(self) -> Result<Self, String> {
+        const PIECE: u64 = 1 << 20;
+        let Some(end) = self.file.size().checked_sub(CHECKSUM).filter(|_| self.has_checksum) else { return Ok(self) };
+        let read = |at, length| {
+            let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
+            self.file.read_at(at, &mut bytes).map(|()| bytes).map_err(|fault| format!("{}: {fault}", self.name))
+        };
+        let mut sum = digest::Context::new(&digest::SHA256);
+        for at in (0..end.div_ceil(PIECE)).map(|nth| nth * PIECE) {
+            sum.update(&read(at, PIECE.min(end - at))?);
+        }
+        if sum.finish().as_ref() == read(end, CHECKSUM)? {
+            return Ok(self);
+        }
+        Err(format!(
+            "{}: is damaged, because its SHA-256 is wrong. Take another copy. To use this one anyway, cut off the last 32 \
+             bytes of the database",
+            self.name
+        ))
+    }
 }
 
 impl From<PathBuf> for Input {
@@ -92,5 +120,5 @@ fn open(name: &str, look: impl FnOnce(&mut Search, &str) -> Result<(), String>) 
                 .to_owned(),
         ),
     }
-    Ok(Opened { name: name.to_owned(), file, doubts: told })
+    Ok(Opened { name: name.to_owned(), file, doubts: told, has_checksum })
 }

@@ -26,7 +26,7 @@ pub(super) const MOST_AFTER: u64 = 256 << 20;
 const MOST_OF_HEADERS: u64 = 1 << 20;
 /// `etcdctl snapshot save` writes a SHA-256 after the pages, and etcd knows it by the file's length (`hasChecksum` in
 /// `etcdutl/snapshot/v3_snapshot.go`).
-const CHECKSUM: u64 = 32;
+pub(super) const CHECKSUM: u64 = 32;
 
 /// A database.
 pub(super) struct Found {

@@ -1,0 +1,87 @@
+//! The flags by which `objects` and `undelete` choose objects, and the database that has them.
+
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use etcd_backup_core::contract::advice::about;
+use etcd_backup_core::contract::objects::Event;
+use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_etcd::objects::Keys;
+use serde_json::Value;
+
+use super::flags::{When, Which, any_text, text, trimmed};
+use super::saved;
+use crate::operations::Stopped;
+
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct Filter {
+    /// Only objects of this namespace, and the namespace itself
+    #[arg(short, long, value_name = "NAME", value_parser = any_text())]
+    namespace: Option<String>,
+    /// Only these kinds: Deployment, deployments.apps, deploy,svc or all
+    #[arg(long, value_parser = any_text())]
+    kind: Option<String>,
+    /// Only objects with this name
+    #[arg(long, value_parser = any_text())]
+    name: Option<String>,
+    /// Only objects with these labels: app=shop,tier!=cache
+    #[arg(short = 'l', long, value_parser = any_text())]
+    selector: Option<String>,
+    #[command(flatten)]
+    which: Which,
+    /// The API server's own file with its keys, for objects that are encrypted at rest
+    #[arg(long, value_name = "FILE")]
+    pub(super) encryption_config: Option<PathBuf>,
+    /// The API server's own --etcd-prefix, if several share the etcd
+    #[arg(long, value_name = "PREFIX", value_parser = any_text(), hide_short_help = true)]
+    etcd_prefix: Option<String>,
+}
+
+#[derive(Debug, Args)]
+#[command(about = None, long_about = None)]
+pub(super) struct Place {
+    #[command(flatten)]
+    pub(super) when: When,
+    /// Reads this snapshot
+    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
+    pub(super) snapshot: Option<SnapshotId>,
+    /// Reads the database of any etcd instead: a file, packed or not, a folder, s3://…, or - for standard input
+    #[arg(long, value_name = "FILE", conflicts_with = "at")]
+    pub(super) db: Option<PathBuf>,
+}
+
+impl Filter {
+    /// The flags as the fields of an event.
+    pub(super) fn event(&self, place: Option<&Place>) -> Event {
+        Event {
+            cluster: text(self.which.cluster.as_ref()),
+            etcd_cluster: text(self.which.etcd_cluster.as_ref()),
+            recovery_point: place.and_then(|place| place.when.recovery_point()),
+            snapshot: text(place.and_then(|place| place.snapshot.as_ref())),
+            namespace: self.namespace.clone(),
+            kind: self.kind.clone(),
+            name: self.name.clone(),
+            selector: self.selector.clone(),
+            etcd_prefix: self.etcd_prefix.clone(),
+            ..Event::default()
+        }
+    }
+}
+
+/// The keys in the file of `--encryption-config`. The error quotes nothing of it.
+pub(super) fn keys(path: Option<&Path>) -> Result<Keys, Stopped> {
+    let Some(path) = path else { return Ok(Keys::default()) };
+    let wrong = |why| Stopped::invalid(about("encryption_config", why));
+    // Somebody may have given the file's contents, or a key, instead of its name.
+    let file = File::open(path).map_err(|error| wrong(format!("the file cannot be opened: {error}")))?;
+    let read = saved::read_text(file).and_then(|text| {
+        let yaml = serde_saphyr::from_str::<Value>(&text).map_err(|error| {
+            let line = error.location().map(|at| format!(" (line {})", at.line())).unwrap_or_default();
+            format!("is neither YAML nor JSON{line}")
+        });
+        Keys::of(&yaml?)
+    });
+    read.map_err(|why| wrong(format!("{}: {why}", path.display())))
+}
