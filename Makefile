@@ -18,7 +18,7 @@ environment = python3 -m venv --without-pip $(@D) && $(UV)/bin/uv pip sync --qui
 # The processors for which `make release` builds.
 ARCHITECTURES := arm64 x86_64
 
-.PHONY: help quick demo tour test check-without-cargo build-tests scenarios unit-tests executables test-long test-etcd test-console soak pictures tables kubernetes-names check-docs check-python check-links check-template release package audit bench fixtures record keep-rules prove compare-objects pins fmt check-tools \
+.PHONY: help quick demo tour test check-without-cargo build-tests scenarios unit-tests executables test-long test-etcd test-kubernetes test-console soak pictures tables kubernetes-names check-docs check-python check-links check-template release package audit bench bench-undelete fixtures record keep-rules prove compare-objects pins fmt check-tools \
 	local-aws stack-tools browser dashboard
 
 help: ## This list
@@ -107,6 +107,22 @@ $(TOOLS)/etcd/bin/etcd:
 	@command -v micromamba >/dev/null || { echo "Install etcd (apt-get install etcd-server etcd-client), or micromamba"; exit 1; }
 	micromamba create --quiet --yes --prefix $(TOOLS)/etcd --channel conda-forge etcd=3.4.16
 
+# KUBERNETES=folder takes your own kube-apiserver, kube-controller-manager, kubectl, helm, etcd and etcdctl, and
+# OLD_KUBERNETES=folder the first two of version 1.20. Otherwise they are conda-forge's.
+KUBERNETES ?= $(TOOLS)/kubernetes-1.34/bin
+OLD_KUBERNETES ?= $(TOOLS)/kubernetes-1.20/bin
+WITH_KUBERNETES = KUBERNETES=$(abspath $(KUBERNETES)) OLD_KUBERNETES=$(abspath $(OLD_KUBERNETES))
+
+test-kubernetes: check-tools local-aws $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm (needs Linux, e2fsprogs, openssl and micromamba)
+	$(LINTED) $(WITH_KUBERNETES) RUST_TEST_THREADS=6 cargo test --workspace --locked --test scenarios -- --ignored undelete::
+
+$(TOOLS)/kubernetes-1.34/bin/kube-apiserver: PACKAGES := kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16
+$(TOOLS)/kubernetes-1.20/bin/kube-apiserver: PACKAGES := kubernetes-server=1.20.3
+
+$(TOOLS)/kubernetes-%/bin/kube-apiserver:
+	@command -v micromamba >/dev/null || { echo "Install micromamba, or name your own programs: see KUBERNETES in the Makefile"; exit 1; }
+	micromamba create --quiet --yes --prefix $(TOOLS)/kubernetes-$* --channel conda-forge $(PACKAGES)
+
 # `make test` repeats these checks only after a change of a file that they read.
 target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
 	$(shell find infra \( -name node_modules -o -name __pycache__ \) -prune -o -type f -print) | stack-tools
@@ -177,6 +193,10 @@ bench: check-tools local-aws stack-tools build-bench ## backup against an EC2 wi
 	@$(TARGET)/debug/bench export $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench objects $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench many $(TARGET)/release/etcd-backup $(BESIDE)
+
+bench-undelete: check-tools build-bench $(KUBERNETES)/kube-apiserver ## undelete beside kubectl apply, on a real API server
+	@$(EC2_FIRST) cargo build --package etcd-backup --release --locked
+	@$(WITH_KUBERNETES) $(TARGET)/debug/bench undelete $(abspath $(TARGET))/release/etcd-backup
 
 # SIZES are those of the databases, in MB.
 SIZES := 450 2000

@@ -31,6 +31,7 @@ jobs:
           - {target: test, minutes: 90}
           - {target: test-long, minutes: 90}
           - {target: test-etcd, minutes: 60}
+          - {target: test-kubernetes, minutes: 60}
           - {target: test-console, minutes: 60}
           - {target: audit, minutes: 20}
     env:
@@ -50,6 +51,10 @@ jobs:
           key: ${{ matrix.target }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'infra/audit', 'infra/**/requirements*.txt') }}
       - if: matrix.target == 'test-etcd'
         run: sudo apt-get update && sudo apt-get install --yes etcd-server etcd-client
+      - if: matrix.target == 'test-kubernetes'
+        run: |
+          "$CONDA/bin/conda" create --quiet --yes --prefix "$RUNNER_TEMP/mamba" --override-channels --channel conda-forge micromamba
+          sudo install "$RUNNER_TEMP/mamba/bin/micromamba" /usr/local/bin
       - run: make ${{ matrix.target }}
 
   # Other sites may fail at any time, so this keeps nobody from merging.

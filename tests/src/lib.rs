@@ -38,6 +38,7 @@ pub mod history;
 pub mod hung;
 pub mod instances;
 pub mod kops;
+pub mod kubernetes;
 pub mod ledger;
 pub mod link;
 pub mod local_aws;

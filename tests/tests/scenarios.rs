@@ -26,5 +26,6 @@ mod stand_in;
 mod terminal;
 mod trial;
 mod uncounted;
+mod undelete;
 mod verify;
 mod verify_model;

@@ -175,7 +175,7 @@ impl Index {
         if !unread.is_empty() {
             let which = printable::list(&unread);
             self.doubts.push(format!(
-                "these are encrypted or damaged, so they were not selected, whatever their labels are: {which}"
+                "the labels of these cannot be read. If they are encrypted, --encryption-config takes the keys: {which}"
             ));
         }
         let mut fit = fit.into_iter();
@@ -185,9 +185,12 @@ impl Index {
 
     /// Whether the objects of this kind are meant, by any of its names.
     pub(super) fn is_kind(&self, kind: &Kind, folder: &Folder) -> Result<bool, Fault> {
-        let definition = if self.wanted.kind.is_some() { self.definition(folder)? } else { None };
-        let names = definition.and_then(|definition| Names::deserialize(&definition["spec"]["names"]).ok());
-        Ok(self.wanted.is_kind(kind, folder, &names.unwrap_or_default()))
+        Ok(self.wanted.kind.is_none() || self.wanted.is_kind(kind, folder, &self.names(folder)?))
+    }
+
+    /// What their definition calls the custom objects in this folder.
+    pub(super) fn names(&self, folder: &Folder) -> Result<Names, Fault> {
+        Ok(self.definition(folder)?.and_then(|it| Names::deserialize(&it["spec"]["names"]).ok()).unwrap_or_default())
     }
 
     /// The definition of the custom objects in this folder.

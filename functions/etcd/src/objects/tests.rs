@@ -230,6 +230,41 @@ fn what_kubectl_may_refuse_is_told() {
     assert!(applied(&[("v1", "ConfigMap", large, none)]).1.contains("--server-side"));
 }
 
+/// A warning names ten objects.
+#[test]
+fn what_somebody_may_miss_is_named_before_the_pods() {
+    let owned = |kind: &str, nth: u64| {
+        let metadata = json!({"name": nth.to_string(), "ownerReferences": [{"controller": true}]});
+        let version = if kind == "Pod" { "v1" } else { "example.com/v1" };
+        put(
+            nth,
+            &format!("/registry/{kind}/{nth}"),
+            json!({"apiVersion": version, "kind": kind, "metadata": metadata}).to_string().as_bytes(),
+        )
+    };
+    let file = db((2..20).map(|nth| owned("Pod", nth)).chain([owned("Certificate", 20)]).collect());
+    assert!(got(&file, &Wanted::default(), Form::default()).1[0].contains(": Certificate 20, Pod "));
+}
+
+#[test]
+fn a_claim_keeps_its_volume_unless_that_was_deleted_with_it() {
+    for (policy, spec) in [("Retain", json!({"volumeName": "v", "dataSource": {}})), ("Delete", json!({}))] {
+        let of = |kind, name, spec| {
+            json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": spec}).to_string()
+        };
+        let volume = of("PersistentVolume", "v", json!({"persistentVolumeReclaimPolicy": policy}));
+        let claim = of("PersistentVolumeClaim", "c", json!({"volumeName": "v", "dataSource": {}}));
+        let file = db(vec![
+            put(2, "/registry/persistentvolumes/v", volume.as_bytes()),
+            put(3, "/registry/persistentvolumeclaims/c", claim.as_bytes()),
+        ]);
+        assert_eq!(
+            got(&file, &Wanted { name: Some("c".to_owned()), ..of_kind("pvc") }, Form::default()).0[0]["spec"],
+            spec
+        );
+    }
+}
+
 /// A finalizer can keep a deleted namespace for days, long after its objects are gone.
 #[test]
 fn a_namespace_that_is_being_deleted_is_not_what_people_look_for() {

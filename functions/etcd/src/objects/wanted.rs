@@ -116,7 +116,7 @@ impl Wanted {
 
 /// Whether people call this kind so: in any case, in the plural, by its resource, by a short name, and with the group after
 /// a dot. The kind has no version if only its key is known.
-fn is_called(kind: &Kind, folder: &Folder, names: &Names, word: &str) -> bool {
+pub(super) fn is_called(kind: &Kind, folder: &Folder, names: &Names, word: &str) -> bool {
     let word = word.to_lowercase();
     let (word, group) = word.split_once('.').unwrap_or((&word, ""));
     let built_in = SHORT.iter().find(|(short, _)| *short == word).filter(|_| group.is_empty() || names.kind.is_empty());

@@ -1,11 +1,13 @@
 //! Finds the cluster and the credentials where kubectl finds them.
 
-use std::env;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::{env, fs};
 
+use http::HeaderValue;
 use kube::Config;
 use kube::config::{KubeConfigOptions, Kubeconfig, KubeconfigError};
+use secrecy::ExposeSecret;
 
 /// The name of the context, and its settings. The error quotes nothing of a file.
 ///
@@ -35,11 +37,28 @@ pub(super) async fn load(file: Option<&Path>, context: Option<&str>) -> Result<(
     let options = KubeConfigOptions { context: Some(name.clone()), ..KubeConfigOptions::default() };
     let config = Config::from_custom_kubeconfig(merged, &options).await;
     let mut config = config.map_err(|error| format!("the context `{name}` of the kubeconfig: {error}"))?;
+    mend(&mut config).map_err(|why| format!("the context `{name}` of the kubeconfig: {why}"))?;
     // Go's `ProxyFromEnvironment` passes over this machine, where a tunnel to the cluster may begin.
     if !has_own_proxy && config.cluster_url.host().is_some_and(is_this_machine) {
         config.proxy_url = None;
     }
     Ok((name, config))
+}
+
+/// Takes a token without the line end after it, as kubectl does, and refuses what would make `kube` panic.
+fn mend(Config { cluster_url, auth_info: user, .. }: &mut Config) -> Result<(), String> {
+    if cluster_url.scheme().is_none() {
+        return Err("its `server` must begin with https://".to_owned());
+    }
+    let in_file =
+        user.token_file.take().map(|path| fs::read_to_string(&path).map_err(|error| format!("{path}: {error}")));
+    let token = in_file.transpose()?.or_else(|| Some(user.token.as_ref()?.expose_secret().to_owned()));
+    let token = token.as_deref().map(str::trim).filter(|token| !token.is_empty());
+    if token.is_some_and(|token| HeaderValue::from_str(token).is_err()) {
+        return Err("its token has a line end or another control character".to_owned());
+    }
+    user.token = token.map(Into::into);
+    Ok(())
 }
 
 /// kubectl passes over those that do not exist.

@@ -53,12 +53,18 @@ impl Cluster {
         let (context, config) = kubeconfig::load(file, context).await?;
         let client =
             transport::client(&config).map_err(|error| format!("the context `{context}`: {}", told(&*error)))?;
+        let proxy = config
+            .proxy_url
+            .as_ref()
+            .and_then(http::Uri::host)
+            .map(|host| format!(" behind the proxy {host}"))
+            .unwrap_or_default();
         let url = &config.cluster_url;
         let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
         Ok(Self {
             client,
             context,
-            server: format!("{}{port}", url.host().unwrap_or_default()),
+            server: format!("{}{port}{proxy}", url.host().unwrap_or_default()),
             has_answered: Cell::new(false),
         })
     }

@@ -89,6 +89,9 @@ pub(super) fn told(error: &(dyn Error + 'static)) -> String {
         Some(AuthError::AuthExecRun { out, .. }) => {
             return format!("the kubeconfig's plugin for credentials has failed ({})", out.status);
         }
+        Some(AuthError::AuthExecStart(error)) => {
+            return format!("the kubeconfig's plugin for credentials (`exec`) does not start: {error}");
+        }
         Some(AuthError::AuthExecParse(_)) => {
             return "the kubeconfig's plugin for credentials has printed no credentials".to_owned();
         }

@@ -10,7 +10,9 @@ use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::ec2::printable;
 use etcd_backup_core::export::WhichSnapshot;
 use etcd_backup_core::text;
-use etcd_backup_etcd::objects::undelete::{End, Plan, Refused, Report, Run, Sameness, Seen, Survey, Turn};
+use etcd_backup_etcd::objects::undelete::{
+    End, Permission, Plan, Refused, Report, Run, Sameness, Seen, Survey, Terms, Turn,
+};
 use futures::{StreamExt, stream};
 
 use crate::blocks::blocking;
@@ -25,8 +27,7 @@ const MOST_NAMED: usize = 30;
 pub(crate) struct Undeletion<'a> {
     cluster: &'a Cluster,
     seen: Seen,
-    overwrite: bool,
-    other_cluster: bool,
+    terms: Terms,
     sink: &'a dyn Sink,
 }
 
@@ -41,14 +42,10 @@ pub(crate) struct Proposal {
 
 impl<'a> Undeletion<'a> {
     /// Makes the first calls, so that a cluster that cannot be reached costs no download.
-    pub(crate) async fn begin(
-        cluster: &'a Cluster,
-        (overwrite, other_cluster): (bool, bool),
-        sink: &'a dyn Sink,
-    ) -> Result<Self, Failed> {
+    pub(crate) async fn begin(cluster: &'a Cluster, terms: Terms, sink: &'a dyn Sink) -> Result<Self, Failed> {
         sink.progress(Progress::Doing("Connecting to Kubernetes"));
         let seen = cluster.introduce().await.map_err(|failure| not_asked(cluster, failure))?;
-        Ok(Self { cluster, seen, overwrite, other_cluster, sink })
+        Ok(Self { cluster, seen, terms, sink })
     }
 
     /// The plan for this file or this snapshot.
@@ -82,9 +79,9 @@ impl<'a> Undeletion<'a> {
     }
 
     async fn plan(&mut self, Read { index, source, warnings }: Read) -> Result<Proposal, Failed> {
-        let (overwrite, other_cluster) = (self.overwrite, self.other_cluster);
+        let terms = self.terms;
         self.sink.progress(Progress::Doing("Comparing the snapshot with the cluster"));
-        let mut survey = blocking(move || Survey::new(index, overwrite, other_cluster)).await??;
+        let mut survey = blocking(move || Survey::new(index, terms)).await??;
         loop {
             let mut seen = mem::take(&mut self.seen);
             let questions;
@@ -98,8 +95,9 @@ impl<'a> Undeletion<'a> {
         }
     }
 
-    /// Refuses a plan that is for another cluster, or that the caller may not carry out.
-    pub(crate) async fn check(&self, plan: &Plan) -> Result<(), Failed> {
+    /// Refuses a plan that is for another cluster, or that the caller may not carry out. Returns a warning if only the
+    /// API server can tell that.
+    pub(crate) async fn check(&self, plan: &Plan) -> Result<Option<String>, Failed> {
         let (context, anyway) = (printable::value(&self.cluster.context), Remedy::Again(switch("other_cluster")));
         let why = match plan.sameness {
             Sameness::Same => None,
@@ -113,10 +111,18 @@ impl<'a> Undeletion<'a> {
         self.sink.progress(Progress::Doing("Checking your permissions"));
         let lacking =
             self.cluster.lacking(plan.permissions()).await.map_err(|failure| not_asked(self.cluster, failure))?;
-        if lacking.is_empty() {
-            return Ok(());
+        let named = |all: &[Permission]| {
+            printable::first_of(&all.iter().map(ToString::to_string).collect::<Vec<_>>(), MOST_NAMED, ", ")
+        };
+        let (granting, needed): (Vec<_>, Vec<_>) = lacking.into_iter().partition(Permission::is_for_granting);
+        if needed.is_empty() {
+            let warning = format!(
+                "a role or a binding that grants more than you have will fail, because you may not {}",
+                named(&granting)
+            );
+            return Ok((!granting.is_empty()).then_some(warning));
         }
-        let named = printable::first_of(&lacking.iter().map(ToString::to_string).collect::<Vec<_>>(), MOST_NAMED, ", ");
+        let named = named(&needed);
         Err(Refusal::new(RefusalKind::NotPermitted, text!["you lack permissions in the cluster: {named}"]).into())
     }
 

@@ -98,6 +98,14 @@ pub struct Permission {
     pub verb: &'static str,
 }
 
+impl Permission {
+    /// Whether it is needed only for a role or a binding that grants more than the caller has.
+    #[must_use]
+    pub fn is_for_granting(&self) -> bool {
+        ["bind", "escalate"].contains(&self.verb)
+    }
+}
+
 impl Collection {
     /// The permission for this verb.
     #[must_use]

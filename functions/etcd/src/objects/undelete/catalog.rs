@@ -14,7 +14,11 @@ use crate::objects::metadata::{Metadata, Owner};
 use crate::objects::object::{NoObject, Stored};
 use crate::objects::origin::items;
 use crate::objects::walk::Entry;
+use crate::objects::wanted::{Wanted, is_called};
 use crate::objects::{Identity, Index, Kind, NoIndex, definition, head, names};
+
+/// How the names of Helm's records begin.
+pub(super) const RECORD: &str = "sh.helm.release.v1.";
 
 /// The number of an object in the catalog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -29,6 +33,8 @@ pub(super) struct Catalog {
     dependents: BTreeMap<String, Vec<At>>,
     /// The namespaces of which it has all objects.
     namespaces: BTreeMap<String, Vec<At>>,
+    /// The Secrets and claims of each namespace that cannot be read, without the records of Helm.
+    unread: BTreeMap<String, Vec<At>>,
     pub(super) asked: BTreeSet<At>,
 }
 
@@ -65,8 +71,8 @@ impl Catalog {
     /// With a namespace, the cluster-wide objects of its Helm releases are asked for too.
     pub(super) fn of(mut index: Index) -> Result<Self, NoIndex> {
         let entries = std::mem::take(&mut index.entries);
-        let (by_key, by_uid, dependents, namespaces, asked) = Default::default();
-        let mut catalog = Self { index, items: Vec::new(), by_key, by_uid, dependents, namespaces, asked };
+        let (by_key, by_uid, dependents, namespaces, unread, asked) = Default::default();
+        let mut catalog = Self { index, items: Vec::new(), by_key, by_uid, dependents, namespaces, unread, asked };
         for (key, entry) in entries {
             let group = catalog.index.group(&entry);
             if group.is_of_objects() {
@@ -75,9 +81,24 @@ impl Catalog {
                 catalog.asked.insert(at);
             }
         }
-        let namespaces = catalog.items.iter().filter_map(|item| item.folder.namespace.clone()).collect();
+        let Wanted { namespace, release, .. } = &catalog.index.wanted;
+        let named = namespace.iter().chain(release.iter().flat_map(|release| &release.namespace));
+        let namespaces = catalog.items.iter().flat_map(|item| &item.folder.namespace).chain(named).cloned().collect();
         catalog.read(namespaces, true)?;
         Ok(catalog)
+    }
+
+    /// The words of `--kind` that no object that is asked for answers to.
+    pub(super) fn unmatched_kinds(&self) -> Result<Vec<String>, Fault> {
+        let kinds: BTreeMap<&Kind, &Folder> =
+            self.asked.iter().map(|at| (&self[*at].identity.kind, &self[*at].folder)).collect();
+        let mut words: Vec<&str> =
+            self.index.wanted.kind.iter().flat_map(|words| words.split(',')).map(str::trim).collect();
+        for (kind, folder) in kinds {
+            let names = self.index.names(folder)?;
+            words.retain(|word| !word.is_empty() && !is_called(kind, folder, &names, word));
+        }
+        Ok(words.into_iter().map(str::to_owned).collect())
     }
 
     fn add(&mut self, key: &[u8], entry: Entry, identity: Identity, folder: Folder) -> Result<(At, Metadata), Fault> {
@@ -99,18 +120,23 @@ impl Catalog {
             is_unfinished,
             defined: OnceCell::new(),
         });
+        let item = &self[at];
+        let may_be_owned =
+            (item.is("secrets") || item.is("persistentvolumeclaims")) && !item.identity.name.starts_with(RECORD);
+        if let Some(namespace) = item.identity.namespace.clone().filter(|_| may_be_owned && item.uid.is_empty()) {
+            self.unread.entry(namespace).or_default().push(at);
+        }
         Ok((at, metadata))
     }
 
-    /// Adds all objects of these namespaces.
-    fn read(&mut self, mut namespaces: BTreeSet<String>, with_cluster_wide: bool) -> Result<(), NoIndex> {
+    /// Adds all objects of these namespaces, and the first time the cluster-wide ones.
+    fn read(&mut self, mut namespaces: BTreeSet<String>, is_first: bool) -> Result<(), NoIndex> {
         namespaces.retain(|name| !self.namespaces.contains_key(name));
-        if namespaces.is_empty() && !with_cluster_wide {
+        if namespaces.is_empty() && !is_first {
             return Ok(());
         }
-        let more = self
-            .index
-            .among(|folder| folder.namespace.as_ref().map_or(with_cluster_wide, |it| namespaces.contains(it)))?;
+        let more =
+            self.index.among(|folder| folder.namespace.as_ref().map_or(is_first, |it| namespaces.contains(it)))?;
         self.namespaces.extend(namespaces.into_iter().map(|name| (name, Vec::new())));
         for (key, entry) in more.objects() {
             let group = more.group(entry);
@@ -118,7 +144,7 @@ impl Catalog {
                 *known
             } else {
                 let (at, metadata) = self.add(key, *entry, group.identity(key), group.folder.clone())?;
-                if self.is_of_asked_release(at, &metadata)? {
+                if is_first && self.is_asked_too(at, &metadata)? {
                     self.asked.insert(at);
                 }
                 at
@@ -130,14 +156,16 @@ impl Catalog {
         Ok(())
     }
 
-    fn is_of_asked_release(&self, at: At, metadata: &Metadata) -> Result<bool, Fault> {
-        let (Item { identity, folder, .. }, wanted) = (&self[at], &self.index.wanted);
+    /// Whether it is a cluster-wide object of the namespace's releases, or one whose labels might fit if they could be read.
+    fn is_asked_too(&self, at: At, metadata: &Metadata) -> Result<bool, Fault> {
+        let (Item { identity, folder, uid, .. }, wanted) = (&self[at], &self.index.wanted);
         let installed_in = metadata.release(None).and_then(|release| release.namespace);
-        Ok(identity.namespace.is_none()
-            && installed_in.is_some()
-            && installed_in == wanted.namespace
+        let fits = match identity.namespace {
+            None => installed_in.is_some() && installed_in == wanted.namespace && wanted.fits(identity, metadata),
+            Some(_) => uid.is_empty() && wanted.needs_metadata(),
+        };
+        Ok(fits
             && wanted.name.as_ref().is_none_or(|name| *name == identity.name)
-            && wanted.fits(identity, metadata)
             && self.index.is_kind(&identity.kind, folder)?)
     }
 
@@ -235,6 +263,9 @@ impl Catalog {
     pub(super) fn dependents(&self, at: At) -> Result<Vec<At>, Fault> {
         let Item { identity, uid, .. } = &self[at];
         let mut all = self.dependents.get(uid).cloned().unwrap_or_default();
+        // Nobody knows who owned a Secret that cannot be read.
+        let namespace = identity.namespace.as_ref().filter(|_| identity.kind.is_custom());
+        all.extend(namespace.and_then(|name| self.unread.get(name)).into_iter().flatten());
         if let Some(namespace) = identity.namespace.as_ref().filter(|_| self[at].is("statefulsets")) {
             for template in items(&self.object(at)?["spec"]["volumeClaimTemplates"]) {
                 let name = template["metadata"]["name"].as_str().unwrap_or_default();

@@ -294,7 +294,8 @@ impl Course {
         for encoded in data.into_iter().flat_map(|data| data.values()).filter_map(Value::as_str) {
             let plain = String::from_utf8_lossy(&BASE64_STANDARD.decode(encoded).unwrap_or_default()).into_owned();
             for secret in [encoded].into_iter().chain(plain.lines().map(str::trim)).filter(|it| it.len() > 3) {
-                message = message.replace(secret, "(hidden)");
+                let quoted = json!(secret).to_string();
+                message = message.replace(quoted.trim_matches('"'), "(hidden)").replace(secret, "(hidden)");
             }
         }
         self.fail(Obstacle::Refused(message));

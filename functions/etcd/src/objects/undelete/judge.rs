@@ -1,16 +1,18 @@
 //! Decides about one object: from the snapshot's version of it, and from what the cluster has.
 
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::api::{Address, Collection, Resource};
-use super::catalog::{At, Catalog, Item};
+use super::catalog::{At, Catalog, Item, RECORD};
 use super::report::{Caution, Cautions, Fate, Needless, Obstacle};
 use super::seen::{Live, Seen, Unknown};
+use super::survey::Terms;
 use super::task::{Action, Task, as_written, claim_of};
 use super::versions;
 use crate::fault::Fault;
 use crate::objects::manifest::{Keep, Loss, is_retained, manifest, volume_of};
-use crate::objects::metadata::{Begun, Metadata, Owner};
+use crate::objects::metadata::{Begun, Metadata};
 use crate::objects::object::Stored;
 use crate::objects::origin::{has_ended, is_always_of_cluster, is_automatic, is_token, items};
 use crate::objects::rules::Rule;
@@ -45,7 +47,7 @@ impl From<Fault> for Halt {
 pub(super) struct Judge<'a> {
     pub(super) catalog: &'a Catalog,
     pub(super) seen: &'a mut Seen,
-    pub(super) overwrite: bool,
+    pub(super) terms: Terms,
     /// They count only if there is a verdict.
     pub(super) cautions: Cautions,
 }
@@ -93,12 +95,18 @@ impl Judge<'_> {
             return Ok(Some(Needless::Owned));
         }
         // Such as a Pod's ephemeral claim, and what a network plugin notes about a Pod or a node.
-        let stays_gone = |owner: &Owner| {
-            owner.kind().is(Rule::OfCluster)
-                || self.catalog.owner(owner).is_some_and(|it| is_of_controller(&self.catalog[it]))
-        };
-        if !owners.is_empty() && owners.iter().all(stays_gone) && !self.catalog.is_named(at) {
+        let mut is_orphan = !owners.is_empty() && !self.catalog.is_named(at);
+        for owner in owners {
+            is_orphan &= owner.kind().is(Rule::OfCluster)
+                || self.catalog.owner(owner).map_or(Ok(false), |it| {
+                    Ok::<_, Fault>(is_of_controller(&self.catalog[it]) || self.has_expired(it)?)
+                })?;
+        }
+        if is_orphan {
             return Ok(Some(Needless::Owned));
+        }
+        if self.has_expired(at)? {
+            return Ok(Some(Needless::Expired));
         }
         if !(kind.is(Rule::PartlyOfCluster) || kind.is(Rule::Transient)) {
             return Ok(None);
@@ -110,6 +118,16 @@ impl Judge<'_> {
             ("Job", false) if is_scheduled => Some(Needless::Owned),
             _ => is_automatic(kind, &object).then_some(Needless::Automatic),
         })
+    }
+
+    /// Whether it is a Job that Kubernetes would delete again at once.
+    fn has_expired(&self, at: At) -> Result<bool, Fault> {
+        let job = if self.catalog[at].is("jobs") { self.catalog.object(at)? } else { return Ok(false) };
+        let is_end = |one: &&Value| one["status"] == "True" && (one["type"] == "Complete" || one["type"] == "Failed");
+        let end = items(&job["status"]["conditions"]).iter().find(is_end);
+        let end = end.and_then(|end| end["lastTransitionTime"].as_str()?.parse::<Timestamp>().ok());
+        let age = end.map(|end| self.terms.now.duration_since(end).as_secs());
+        Ok(age.zip(job["spec"]["ttlSecondsAfterFinished"].as_i64()).is_some_and(|(age, limit)| age >= limit))
     }
 
     /// Why a missing object is right to be missing, unless somebody asks for it by name.
@@ -151,7 +169,7 @@ impl Judge<'_> {
         let (item, kind) = (&self.catalog[at], &identity.kind);
         // A controller would undo the change at once, and a volume must stay bound.
         let is_off_limits = (kind.is(Rule::Transient) && !item.owners.is_empty()) || item.is("persistentvolumes");
-        let may_replace = self.overwrite && self.catalog.asked.contains(&at) && !is_off_limits;
+        let may_replace = self.terms.overwrite && self.catalog.asked.contains(&at) && !is_off_limits;
         let is_suspect = live.uid != item.uid && Task::can_be_made_anew(identity);
         if !(may_replace || is_suspect) {
             return Ok(Verdict::Rests(Fate::Existing));
@@ -168,7 +186,11 @@ impl Judge<'_> {
             && !is_claim
             && as_written(kind, &served, stored.clone()) != as_written(&served, &served, now.clone())
         {
-            return self.task(at, identity, Action::Replace);
+            if !identity.name.starts_with(RECORD) {
+                return self.task(at, identity, Action::Replace);
+            }
+            // With the old record, two revisions would be the deployed one.
+            self.cautions.add(Caution::NewerRelease, identity);
         }
         let Some(named) = Task::made_anew(identity, &stored, &now) else { return Ok(Verdict::Rests(Fate::Existing)) };
         self.cautions.add(Caution::MadeAnew, named);
@@ -214,7 +236,9 @@ impl Judge<'_> {
             return Ok(Some(obstacle));
         }
         task.keeps_volume = is_retained(&if now.is_null() { self.catalog.object(volume)? } else { now.clone() });
-        if !task.keeps_volume {
+        if !task.keeps_volume && claim_of(&now).as_ref() == Some(&task.identity) {
+            self.cautions.add(Caution::DoomedVolume, format!("{} (volume {name})", task.identity));
+        } else if !task.keeps_volume {
             self.cautions.add(Caution::NewVolume, &task.identity);
         } else if let Some(claim) = claim_of(&now).filter(|claim| *claim != task.identity) {
             self.cautions.add(Caution::VolumeTaken, format!("{} ({name} belongs to {claim})", task.identity));

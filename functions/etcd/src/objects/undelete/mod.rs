@@ -27,4 +27,4 @@ pub use plan::{Plan, Sameness};
 pub use report::{Explained, Report};
 pub use run::{Run, Turn};
 pub use seen::Seen;
-pub use survey::Survey;
+pub use survey::{Survey, Terms};

@@ -59,6 +59,8 @@ pub(super) enum Needless {
     Owned,
     #[error("it had ended, and would run again")]
     Ended,
+    #[error("it had ended, and its ttlSecondsAfterFinished have passed")]
+    Expired,
     #[error("its policy was to delete its disk with its claim. If the disk still exists, ask for the volume by --name")]
     DiskDeleted,
 }
@@ -74,7 +76,7 @@ pub(super) enum Obstacle {
     Unserved(String),
     #[error("it needs {0}, which has not come back")]
     Needs(Identity),
-    #[error("it is held back until {0} is there, because it would make that anew")]
+    #[error("it is held back until {0} is there, because it might make that anew")]
     HeldBack(Identity),
     #[error("a claim cannot get another volume, and undelete never deletes one. Its volume was {0}")]
     OtherVolume(String),
@@ -95,6 +97,11 @@ pub(super) enum Obstacle {
 pub(super) enum Caution {
     #[error("these were already being deleted, so the snapshot may lack what they held. Take an earlier one too")]
     Leaving,
+    #[error(
+        "these claims get new, empty volumes, although their old ones still exist with the policy Delete. To save the data \
+         of one, first set its spec.persistentVolumeReclaimPolicy to Retain, and undelete the claim only then"
+    )]
+    DoomedVolume,
     #[error("these claims get new, empty volumes, because the policy of their old ones was Delete")]
     NewVolume,
     #[error("these claims stay Pending, because other claims have taken their volumes")]
@@ -103,6 +110,8 @@ pub(super) enum Caution {
         "these were made anew, with other contents than they had. Only --overwrite replaces them, and never a claim"
     )]
     MadeAnew,
+    #[error("Helm has moved on since these records, which stay as they are. `helm rollback` takes a release back")]
+    NewerRelease,
     #[error("these Jobs had not ended in the snapshot, so they run again, even if they have ended since")]
     RunsAgain,
     #[error("these have no owner now, because theirs stays gone")]
@@ -119,6 +128,8 @@ pub(super) enum Caution {
     Schema,
     #[error("this version does not know {0}, so that is missing here")]
     UnknownField(String),
+    #[error("the snapshot has none of these kinds that fits")]
+    NoSuchKind,
     #[error("these exist, but wait for what has failed. The next run finishes them")]
     Unfinished,
 }

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem;
 
+use jiff::Timestamp;
+
 use super::api::Question;
 use super::catalog::{At, Catalog};
 use super::judge::{Halt, Judge, Verdict};
@@ -15,13 +17,24 @@ use crate::objects::{Index, NoIndex};
 /// A plan in the making.
 pub struct Survey {
     plan: Plan,
-    overwrite: bool,
+    terms: Terms,
     /// The objects that are still to be looked at.
     open: Vec<(At, Way)>,
     /// All that were, or are.
     met: BTreeMap<At, Way>,
     /// Whether the cluster is still to be compared with the snapshot's.
     must_compare: bool,
+}
+
+/// What a plan depends on, besides the snapshot and the cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct Terms {
+    /// Whether objects that have changed are replaced.
+    pub overwrite: bool,
+    /// Whether the snapshot may be of another cluster.
+    pub other_cluster: bool,
+    /// The time.
+    pub now: Timestamp,
 }
 
 /// How the survey has come to an object.
@@ -34,9 +47,13 @@ enum Way {
 
 impl Survey {
     /// Begins with the objects of an index. It reads the database again.
-    pub fn new(index: Index, overwrite: bool, other_cluster: bool) -> Result<Self, NoIndex> {
-        let plan = Plan::empty(Catalog::of(index)?);
-        let mut survey = Self { plan, overwrite, open: Vec::new(), met: BTreeMap::new(), must_compare: !other_cluster };
+    pub fn new(index: Index, terms: Terms) -> Result<Self, NoIndex> {
+        let mut plan = Plan::empty(Catalog::of(index)?);
+        for word in plan.catalog.unmatched_kinds()?.into_iter().filter(|_| !plan.catalog.asked.is_empty()) {
+            plan.cautions.add(Caution::NoSuchKind, word);
+        }
+        let mut survey =
+            Self { plan, terms, open: Vec::new(), met: BTreeMap::new(), must_compare: !terms.other_cluster };
         let asked = survey.plan.catalog.asked.clone();
         for at in &asked {
             survey.meet(*at, Way::Wanted);
@@ -89,7 +106,7 @@ impl Survey {
     }
 
     fn judge<'a>(&'a self, seen: &'a mut Seen) -> Judge<'a> {
-        Judge { catalog: &self.plan.catalog, seen, overwrite: self.overwrite, cautions: Cautions::default() }
+        Judge { catalog: &self.plan.catalog, seen, terms: self.terms, cautions: Cautions::default() }
     }
 
     /// A cluster has no id of its own. That of `kube-system` is the usual one.

@@ -6,7 +6,7 @@ use super::api::{Address, Permission};
 use super::catalog::At;
 use super::report::Fate;
 use super::versions;
-use crate::objects::manifest::{Keep, manifest, volume_of};
+use crate::objects::manifest::{Keep, manifest, remove, volume_of};
 use crate::objects::origin::is_token;
 use crate::objects::{Identity, Kind};
 
@@ -74,6 +74,14 @@ impl Task {
         if self.action.creates() && collection.resource.has_status && may_get_status {
             all.push(Permission { subresource: Some("status"), ..collection.permission("patch") });
         }
+        let (verb, resource) = match kind.built_in() {
+            "ClusterRole" | "Role" => ("escalate", &*collection.resource.plural),
+            "ClusterRoleBinding" | "RoleBinding" => ("bind", "clusterroles"),
+            _ => ("", ""),
+        };
+        all.extend(
+            (!verb.is_empty()).then(|| Permission { resource: resource.to_owned(), ..collection.permission(verb) }),
+        );
         all.extend(self.volume.iter().flat_map(|(_, it)| ["get", "patch"].map(|verb| it.collection.permission(verb))));
         all
     }
@@ -105,6 +113,7 @@ impl Task {
 pub(super) fn as_written(kind: &Kind, served: &Kind, object: Value) -> Value {
     let (mut written, _) = manifest(kind, object, Keep { volume: true, ..Keep::default() });
     versions::convert(&mut written, served);
+    remove(&mut written, "/metadata", &["finalizers"]);
     written
 }
 

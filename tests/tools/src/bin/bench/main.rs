@@ -18,6 +18,7 @@ mod many;
 mod measured;
 mod objects;
 mod recover;
+mod undelete;
 mod verify;
 
 use std::process::ExitCode;
@@ -37,10 +38,11 @@ async fn main() -> ExitCode {
             many::bench(binary, before.first().copied()).map_err(|error| error.to_string())
         }
         ["recover", binary] => Box::pin(recover::bench(binary)).await,
+        ["undelete", binary] => undelete::bench(binary).await.map_err(|error| error.to_string()),
         ["verify", binary] => verify::bench(binary).await,
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
-        _ => Err("usage: bench backup|console|objects|recover|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, \
+        _ => Err("usage: bench backup|console|objects|recover|undelete|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, \
              bench many PROGRAM [OTHER], or bench export PROGRAM DISK, with a larger disk"
             .to_owned()),
     };

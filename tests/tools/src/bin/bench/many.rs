@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use scenarios::database;
 
-use crate::measured::{milliseconds, number, print_targets};
+use crate::measured::{milliseconds, number, peak_kib, print_targets};
 
 const FEW: usize = 20_000;
 const MANY: usize = 10 * FEW;
@@ -86,9 +86,7 @@ fn run(binary: &str, file: &Path, filter: &[&str], objects: usize) -> io::Result
     let (mut piece, mut bytes, mut kib) = (vec![0; 1 << 16], 0, 0);
     while let length @ 1.. = output.read(&mut piece)? {
         bytes += length;
-        let status = fs::read_to_string(format!("/proc/{}/status", program.id()))?;
-        let held = status.split_once("VmHWM:").and_then(|(_, rest)| rest.split_whitespace().next()?.parse().ok());
-        kib = held.unwrap_or(kib);
+        kib = peak_kib(program.id()).unwrap_or(kib);
     }
     if !program.wait()?.success() || bytes < objects * 2500 {
         return Err(io::Error::other(format!("{binary} has written only {bytes} bytes")));

@@ -115,3 +115,9 @@ pub(crate) fn milliseconds(duration: Duration) -> f64 {
 pub(crate) fn number(count: usize) -> f64 {
     u32::try_from(count).map_or(f64::MAX, f64::from)
 }
+
+/// The most memory that a running process has held so far.
+pub(crate) fn peak_kib(process: u32) -> Option<usize> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()
+}

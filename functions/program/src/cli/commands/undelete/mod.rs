@@ -11,7 +11,7 @@ use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::Event;
 use etcd_backup_core::text;
 use etcd_backup_etcd::objects::Release;
-use etcd_backup_etcd::objects::undelete::Report;
+use etcd_backup_etcd::objects::undelete::{Report, Terms};
 use jiff::SignedDuration;
 use serde_json::json;
 
@@ -42,7 +42,8 @@ const RECENT: SignedDuration = SignedDuration::from_hours(24);
 #[command(after_help = "\
 It takes the newest recovery point that has something that the cluster lacks,
 shows what it would create, and asks. It changes nothing that exists. If it is
-interrupted, the same command goes on.
+interrupted, the same command goes on. When nothing is missing, it goes further
+back, up to 24 hours: so name the point with --at in a script.
 
 Examples:
   etcd-backup undelete -n payments
@@ -104,8 +105,8 @@ impl Command for Undelete {
             .as_ref()
             .map(|name| Release { name: name.to_lowercase(), namespace: wanted.namespace.take() });
 
-        let mut undeletion =
-            Undeletion::begin(&cluster, (self.overwrite, self.other_cluster), &session.spinner).await?;
+        let terms = Terms { overwrite: self.overwrite, other_cluster: self.other_cluster, now: time::now() };
+        let mut undeletion = Undeletion::begin(&cluster, terms, &session.spinner).await?;
         let file = session.open(self.from.db.clone().map(Input::from)).await?;
         let file = blocking(|| file.map(Opened::checked).transpose())
             .await
@@ -203,14 +204,14 @@ impl Undelete {
         session: &Session,
     ) -> Result<Shown, Stopped> {
         let Proposal { plan, source, doubts } = proposal;
-        undeletion.check(&plan).await?;
+        let granting = undeletion.check(&plan).await?;
         let doubted = |mut report: Report| {
-            report.warnings.extend(doubts.iter().map(|doubt| doubt.message.to_string()));
+            report.warnings.extend(doubts.iter().map(|doubt| doubt.message.to_string()).chain(granting.clone()));
             report
         };
         let point = source.map(|source| source.recovery_point);
         let scene = Scene { cluster, point, asked: &session.related.asked, verbose: session.options.verbose };
-        let (fits, mut report, mut told) = (plan.fits(), doubted(plan.report()), Vec::new());
+        let (fits, mut report) = (plan.fits(), doubted(plan.report()));
         let screen = if !fits {
             let screen = scene.nothing_fits(&report, self.is_search());
             report.warnings.extend(session.options.format().map(|_| "no object fits. Check the names".to_owned()));
@@ -222,23 +223,17 @@ impl Undelete {
         } else {
             session.spinner.clear();
             if !self.yes || session.options.format().is_none() {
-                // Nobody has to read it.
-                drop(
-                    print(&mut io::stderr(), &scene.proposal(&plan, &report), session)
-                        .and_then(|()| writeln!(io::stderr())),
-                );
-                told = report.warnings;
+                // If nobody is asked, it is enough that the result has the warnings and the failures.
+                let proposal = if self.yes { scene.summary(&plan, &report) } else { scene.proposal(&plan, &report) };
+                drop(print(&mut io::stderr(), &proposal, session).and_then(|()| writeln!(io::stderr())));
             }
             self.confirm().await?;
             report = doubted(Box::pin(undeletion.run(plan)).await);
             scene.result(&report)
         };
-        // A script may keep only standard error. The proposal has told some of them there.
-        if session.options.format().is_some() || !io::stdout().is_terminal() {
-            session.spinner.clear();
-            for warning in report.warnings.iter().filter(|warning| !told.contains(warning)) {
-                session.spinner.note(&format!("Warning: {warning}"));
-            }
+        // A program reads the result, and a person its log.
+        for warning in report.warnings.iter().filter(|_| session.options.format().is_some()) {
+            session.spinner.note(&format!("Warning: {warning}"));
         }
         Ok(Shown::Result { screen, is_trouble: !fits || !report.failed.is_empty(), json: json!(report) })
     }

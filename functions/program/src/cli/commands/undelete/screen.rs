@@ -27,6 +27,13 @@ pub(super) struct Scene<'a> {
 impl Scene<'_> {
     /// What a person is asked to confirm.
     pub(super) fn proposal(&self, plan: &Plan, report: &Report) -> Screen {
+        let mut screen = self.summary(plan, report);
+        self.rest(&mut screen, report, "Cannot come back");
+        screen
+    }
+
+    /// What is written.
+    pub(super) fn summary(&self, plan: &Plan, report: &Report) -> Screen {
         let Report { created, replaced, .. } = report;
         let parts = [("creates", created.len()), ("replaces", replaced.len())];
         let parts = parts
@@ -40,7 +47,6 @@ impl Scene<'_> {
         let rows =
             sensitive.map(|it| [it.kind.kind.clone(), it.namespace.clone().unwrap_or_default(), it.name.clone()]);
         screen.table(Some("These give access or power:".to_owned()), ["KIND", "NAMESPACE", "NAME"], rows);
-        self.rest(&mut screen, report, "Cannot come back");
         screen
     }
 
@@ -54,15 +60,19 @@ impl Scene<'_> {
         let (written, failed) = (report.created.len() + report.replaced.len(), report.failed.len());
         let (context, source) = (&self.cluster.context, self.source());
         let mut screen = match (written, failed) {
-            (0, 0) => {
-                Screen::new(Tone::Good, format!("Nothing to do: {context} lacks none of these objects of {source}"))
-            }
+            (0, 0) => Screen::new(
+                Tone::Good,
+                format!("Nothing to do: {context} lacks nothing of {source} that must come back"),
+            ),
             (_, 0) => Screen::new(Tone::Good, format!("Undeleted: {} in {context}", count(written, "object"))),
             _ => Screen::new(
                 Tone::Bad,
                 format!("Failed: {} of {} did not come back", failed, count(written + failed, "object")),
             ),
         };
+        if written + failed == 0 && !self.verbose {
+            self.by_reason(&mut screen, "Left out", &report.left_out);
+        }
         self.rest(&mut screen, report, "Failed");
         if failed > 0 {
             screen.command("When that is corrected, the same command goes on", self.asked.clone());

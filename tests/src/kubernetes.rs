@@ -1,0 +1,181 @@
+//! A real control plane of Kubernetes on loopback: etcd, kube-apiserver and kube-controller-manager. No kubelet and no
+//! storage driver runs. `make test-kubernetes` installs the programs.
+
+use std::fs::{self, File};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+use std::{env, iter};
+
+use axum::body::{Body, Bytes, to_bytes};
+use axum::http::{Method, Request, Response};
+use hyper_util::client::legacy::Client;
+use hyper_util::rt::TokioExecutor;
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep};
+
+use crate::disk::{Written, written};
+
+/// The token of an administrator, and that of the user `guest`, who has no role.
+pub const TOKENS: [&str; 2] = ["token-of-admin", "token-of-guest"];
+
+/// How a control plane differs from the usual one.
+#[derive(Default)]
+pub struct Setup {
+    /// Kubernetes 1.20.
+    pub is_old: bool,
+    /// No controller manager.
+    pub is_bare: bool,
+    /// Its `EncryptionConfiguration`.
+    pub encryption: Option<String>,
+}
+
+/// A running control plane. Its programs end when their standard input closes, and so also if this process is killed.
+pub struct Kubernetes {
+    folder: PathBuf,
+    /// A `PATH` with its programs.
+    pub path: String,
+    etcd: String,
+    /// The address of the API server.
+    pub url: String,
+    /// That of `kubectl proxy`, which needs neither TLS nor a token.
+    plain: String,
+    programs: Vec<Child>,
+}
+
+impl Kubernetes {
+    /// Starts one, and waits until it works.
+    pub async fn start(setup: Setup) -> Self {
+        let listeners = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
+        let [client, peer, secure, plain] = listeners.map(|it| it.local_addr().expect("a bound address").port());
+        let folder = env::temp_dir().join(format!("kubernetes-{}-{secure}", std::process::id()));
+        fs::create_dir_all(&folder).expect("a folder can be made");
+        let names = iter::repeat_n("OLD_KUBERNETES", usize::from(setup.is_old)).chain(["KUBERNETES", "PATH"]);
+        let path: Vec<String> =
+            names.map(|name| env::var(name).expect("`make test-kubernetes` names the folders")).collect();
+        let at = |scheme, port| format!("{scheme}://127.0.0.1:{port}");
+        let (etcd, url, peer) = (at("http", client), at("https", secure), at("http", peer));
+        let mut it = Self { folder, path: path.join(":"), etcd, url, plain: at("http", plain), programs: Vec::new() };
+        it.run("openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 -keyout key -out cert");
+        let write = |name, text: String| fs::write(it.folder.join(name), text).expect("a file can be written");
+        write("tokens", format!("{},admin,1,system:masters\n{},guest,2\n", TOKENS[0], TOKENS[1]));
+        write("config", it.kubeconfig("default").to_string());
+        let encrypts =
+            setup.encryption.map(|text| write("encryption", text)).map(|()| "--encryption-provider-config=encryption");
+        let etcd = it.etcd.clone();
+        it.spawn(&format!(
+            "etcd --data-dir=data --listen-client-urls={etcd} --advertise-client-urls={etcd} --listen-peer-urls={peer} \
+             --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}"
+        ));
+        // The advertised address and those of the Services are from the ranges for documentation. Nothing connects to them.
+        it.spawn(&format!(
+            "kube-apiserver --etcd-servers={etcd} --bind-address=127.0.0.1 --secure-port={secure} --tls-cert-file=cert \
+             --tls-private-key-file=key --cert-dir=certs --token-auth-file=tokens --authorization-mode=RBAC \
+             --advertise-address=192.0.2.1 --endpoint-reconciler-type=none --service-cluster-ip-range=203.0.113.0/24 \
+             --service-account-issuer=https://issuer.invalid --service-account-key-file=cert \
+             --service-account-signing-key-file=key {}",
+            encrypts.unwrap_or_default()
+        ));
+        it.spawn(&format!("kubectl proxy --address=127.0.0.1 --port={plain}"));
+        let is_there = async |it: &Self, path| {
+            it.forward(Request::get(path).body(Bytes::new()).unwrap()).await.is_some_and(|it| it.status() == 200)
+        };
+        until("the API server is ready", async || {
+            is_there(&it, "/readyz").await && is_there(&it, "/api/v1/namespaces/kube-system").await
+        })
+        .await;
+        if !setup.is_bare {
+            it.spawn(&format!(
+                "kube-controller-manager --kubeconfig=config --secure-port=0 --leader-elect=false --root-ca-file=cert \
+                 --service-account-private-key-file=key --kube-api-qps=500 --kube-api-burst=1000 \
+                 --pvclaimbinder-sync-period=1s --flex-volume-plugin-dir=flex {}",
+                if setup.is_old { "--port=0" } else { "" }
+            ));
+            until("the controllers run", async || {
+                is_there(&it, "/api/v1/namespaces/default/serviceaccounts/default").await
+            })
+            .await;
+        }
+        it
+    }
+
+    /// An administrator's kubeconfig, with this namespace.
+    pub fn kubeconfig(&self, namespace: &str) -> Value {
+        json!({
+            "apiVersion": "v1", "kind": "Config", "current-context": "k8s.example.com",
+            "clusters": [{"name": "it", "cluster": {"server": self.url, "certificate-authority": self.folder.join("cert")}}],
+            "users": [{"name": "it", "user": {"token": TOKENS[0]}}],
+            "contexts": [{"name": "k8s.example.com", "context": {"cluster": "it", "user": "it", "namespace": namespace}}],
+        })
+    }
+
+    fn shell(&self, line: &str) -> Command {
+        let mut shell = Command::new("/bin/sh");
+        let own = [("PATH", &*self.path), ("HOME", "."), ("KUBECONFIG", "config"), ("ETCDCTL_ENDPOINTS", &self.etcd)];
+        shell.args(["-c", line]).current_dir(&self.folder).env_clear().envs(own);
+        shell
+    }
+
+    fn spawn(&mut self, line: &str) {
+        let name = line.split(' ').next().unwrap_or_default();
+        let line = format!("{line} > {name}.log 2>&1 & echo $! > {name}.pid; read -r _; kill -KILL $!; rm -rf data");
+        self.programs.push(self.shell(&line).stdin(Stdio::piped()).spawn().expect("a shell starts"));
+    }
+
+    /// Runs a line of a shell that must succeed, with `kubectl` and `etcdctl` for this control plane.
+    pub fn run(&self, line: &str) {
+        let ran = self.shell(line).output().expect("a shell starts");
+        assert!(ran.status.success(), "{line}: {}", String::from_utf8_lossy(&ran.stderr));
+    }
+
+    /// Sends a request as an administrator. `None` if there is no answer.
+    pub async fn forward(&self, mut request: Request<Bytes>) -> Option<Response<Bytes>> {
+        *request.uri_mut() = format!("{}{}", self.plain, request.uri()).parse().expect("an address");
+        // Connections are not reused, because a connection would be bound to one test's tokio runtime.
+        let http = Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build_http();
+        let (head, body) = http.request(request.map(Body::from)).await.ok()?.into_parts();
+        Some(Response::from_parts(head, to_bytes(Body::new(body), usize::MAX).await.ok()?))
+    }
+
+    /// The answer to a call that must succeed, or `null` if there is no such object. A patch is a merge patch.
+    pub async fn call(&self, method: Method, path: &str, body: &Value) -> Value {
+        let form = if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
+        let (is_read, bytes) =
+            (method == Method::GET, if body.is_null() { Bytes::new() } else { body.to_string().into() });
+        let request = Request::builder().method(method).uri(path).header("Content-Type", form).body(bytes);
+        let answer = self.forward(request.expect("a request")).await.expect("the API server answers");
+        if is_read && answer.status() == 404 {
+            return Value::Null;
+        }
+        assert!(answer.status().is_success(), "{path}: {:?}", answer.body());
+        serde_json::from_slice(answer.body()).expect("JSON")
+    }
+
+    /// Writes a snapshot file. etcd commits to its database every 100 ms.
+    pub async fn save(&self, to: &Path) {
+        sleep(Duration::from_millis(250)).await;
+        self.run(&format!("etcdctl snapshot save '{}'", to.display()));
+    }
+
+    /// etcd's volume, as a power failure would leave it.
+    pub async fn volume(&self) -> Written {
+        sleep(Duration::from_millis(250)).await;
+        self.run(
+            "rm -rf volume image; mkdir -p volume/var/etcd; kill -STOP $(cat etcd.pid); cp -r data volume/var/etcd; \
+             kill -CONT $(cat etcd.pid); PATH=$PATH:/sbin:/usr/sbin mke2fs -q -t ext4 -b 4096 -d volume image 400M",
+        );
+        let blocks = written(File::open(self.folder.join("image")).expect("an image"));
+        self.run("rm -r volume image");
+        blocks
+    }
+}
+
+/// Waits until something is so. A controller on a busy machine may take a minute.
+pub async fn until(what: &str, is_so: impl AsyncFn() -> bool) {
+    let end = Instant::now() + Duration::from_mins(3);
+    while !is_so().await {
+        assert!(Instant::now() < end, "it is still not so that {what}");
+        sleep(Duration::from_millis(250)).await;
+    }
+}

@@ -1,0 +1,100 @@
+//! Small objects. No image can be pulled, and no driver has these disks.
+
+use serde_json::{Value, json};
+
+/// The object with a merge patch (RFC 7386).
+pub(super) fn merged(object: Value, patch: Value) -> Value {
+    let Value::Object(changes) = patch else { return patch };
+    let mut fields = if let Value::Object(fields) = object { fields } else { serde_json::Map::new() };
+    for (name, change) in changes {
+        let old = fields.remove(&name).unwrap_or_default();
+        fields.extend((!change.is_null()).then(|| (name, merged(old, change))));
+    }
+    fields.into()
+}
+
+pub(super) fn plural(kind: &str) -> String {
+    let kind = kind.to_lowercase();
+    if kind == "endpoints" { kind } else { format!("{kind}{}s", if kind.ends_with('s') { "e" } else { "" }) }
+}
+
+/// An object of this kind, which may begin with its version: `apps/v1 Deployment`.
+pub(super) fn object(kind: &str, name: &str, rest: Value) -> Value {
+    let (version, kind) = kind.split_once(' ').unwrap_or(("v1", kind));
+    merged(json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}}), rest)
+}
+
+pub(super) fn owned(object: Value, by: &Value) -> Value {
+    let owner = json!({"apiVersion": by["apiVersion"], "kind": by["kind"], "name": by["metadata"]["name"], "uid": by["metadata"]["uid"], "controller": true});
+    merged(object, json!({"metadata": {"ownerReferences": [owner]}}))
+}
+
+pub(super) fn config_map(name: &str) -> Value {
+    object("ConfigMap", name, json!({"data": {"mode": "first"}}))
+}
+
+pub(super) fn secret(name: &str, password: &str) -> Value {
+    object("Secret", name, json!({"stringData": {"password": password}}))
+}
+
+pub(super) fn containers(version: u32) -> Value {
+    json!({"containers": [{"name": "app", "image": format!("images.invalid/app:{version}"), "args": ["a < b && b > c", "é\u{2028}"]}]})
+}
+
+/// A Deployment or a StatefulSet.
+pub(super) fn workload(kind: &str, name: &str, replicas: u32) -> Value {
+    let template = json!({"metadata": {"labels": {"app": name}}, "spec": containers(1)});
+    object(
+        &format!("apps/v1 {kind}"),
+        name,
+        json!({"spec": {"replicas": replicas, "selector": {"matchLabels": {"app": name}}, "template": template}}),
+    )
+}
+
+pub(super) fn job(name: &str) -> Value {
+    let pod = merged(containers(1), json!({"restartPolicy": "Never"}));
+    object("batch/v1 Job", name, json!({"spec": {"backoffLimit": 0, "template": {"spec": pod}}}))
+}
+
+/// The definition of a kind in `example.com`, with the subresource `status`.
+pub(super) fn definition(kind: &str) -> Value {
+    let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
+    let version =
+        json!({"name": "v1", "served": true, "storage": true, "schema": schema, "subresources": {"status": {}}});
+    let spec = json!({"group": "example.com", "scope": "Namespaced", "names": {"kind": kind, "plural": plural(kind)}, "versions": [version]});
+    object(
+        "apiextensions.k8s.io/v1 CustomResourceDefinition",
+        &format!("{}.example.com", plural(kind)),
+        json!({"spec": spec}),
+    )
+}
+
+pub(super) fn path_of_definition(kind: &str) -> String {
+    format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{}.example.com", plural(kind))
+}
+
+pub(super) fn custom(kind: &str, name: &str) -> Value {
+    object(&format!("example.com/v1 {kind}"), name, json!({"spec": {"size": 1}}))
+}
+
+/// A volume whose class has its name.
+pub(super) fn volume(name: &str, policy: &str) -> Value {
+    let spec = json!({
+        "accessModes": ["ReadWriteOnce"], "capacity": {"storage": "1Gi"}, "storageClassName": name,
+        "persistentVolumeReclaimPolicy": policy, "csi": {"driver": "disks.example.com", "volumeHandle": name},
+    });
+    object("PersistentVolume", name, json!({"spec": spec}))
+}
+
+pub(super) fn path_of_volume(name: &str) -> String {
+    format!("/api/v1/persistentvolumes/{name}")
+}
+
+pub(super) fn claim(name: &str, class: &str) -> Value {
+    let spec = json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}, "storageClassName": class});
+    object("PersistentVolumeClaim", name, json!({"spec": spec}))
+}
+
+pub(super) fn is_bound(claim: &Value) -> bool {
+    claim["status"]["phase"] == "Bound"
+}
