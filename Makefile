@@ -143,8 +143,9 @@ soak: check-tools local-aws ## Random sequences with failures of AWS for MINUTES
 test-console: dashboard ## A restore by clicks in the dashboard, and its undo, in a headless browser; its pictures are in target/console
 	@$(TARGET)/debug/dashboard clicks $(TARGET)/console
 
-tables: ## The JSON Schemas and the tables in docs/reference, after a change of an event, an answer or a variable
+tables: stack-tools ## The JSON Schemas and the tables in docs/reference, after a change of an event, a response, a variable or a parameter
 	WRITE=1 cargo test --package etcd-backup-core --lib --locked -- contract::documents
+	cd infra/docs && WRITE=1 $(STACK_PYTHON) -m unittest test_parameters
 
 pictures: dashboard ## The README's pictures of the dashboard
 	@$(TARGET)/debug/dashboard pictures pictures

@@ -52,7 +52,7 @@ Metadata:
       PermissionsBoundaryArn: {default: Permissions boundary}
       SnapshotTags: {default: Tags for every snapshot}
       VolumeTags: {default: Tags for every new volume}
-      CopyLabels: {default: Copy the volumes' labels}
+      CopyLabels: {default: Copy the volumes' custom tags}
       CodeSigningConfigArn: {default: Code signing}
       Architecture: {default: Processor}
       Concurrency: {default: EC2 calls in flight}
@@ -67,7 +67,7 @@ Parameters:
   Clusters:
     Type: CommaDelimitedList
     Default: "*"
-    Description: The kops clusters to back up, by their full names, separated by commas; * for all clusters of this region. If you name them, the functions' roles are limited to them.
+    Description: The kops clusters to back up, by their full names, separated by commas; * for all clusters of this region. If you name them, the functions' roles are limited to them, and have room for about 25.
     AllowedPattern: '^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)$'
     ConstraintDescription: give * or cluster names such as k8s.example.com, separated by commas
   Slot:
@@ -150,7 +150,7 @@ Parameters:
     Default: 0
     MinValue: 0
     MaxValue: 365
-    Description: How many days the Recycle Bin keeps this tool's deleted snapshots. You pay for them that long. 0 turns it off.
+    Description: How many days the Recycle Bin keeps this tool's deleted snapshots. You pay for them that long. Pin one that you get back, or it is deleted again. 0 turns it off.
     ConstraintDescription: give a whole number of days from 0 to 365
   AlarmEmail:
     Type: String
@@ -178,7 +178,7 @@ Parameters:
   Docs:
     Type: String
     Default: ""
-    Description: The address of the folder that contains docs/, for links in alarms, answers and notifications, such as https://github.com/example/etcd-volume-backup/blob/v0.2.0/. If empty, a release links to its own documentation, and a build of your own names only the path.
+    Description: The address of the folder that contains docs/, for links in alarms, responses and notifications. If empty, a release links to its own documentation.
     # It becomes part of HTML, and of descriptions that CloudWatch limits to 1024 characters.
     AllowedPattern: '^$|^https://[A-Za-z0-9._~:/-]{1,200}/$'
     ConstraintDescription: give an address that begins with https:// and ends with /, or nothing
@@ -209,7 +209,7 @@ Parameters:
     Type: String
     Default: "on"
     AllowedValues: ["on", "off"]
-    Description: If on, snapshots and new volumes get the volume's labels (all its tags except those of kops) when they are made. If off, only restored volumes get them, at the end of the restore.
+    Description: If on, snapshots and new volumes get the volume's custom tags when they are made. If off, only restored volumes get them, at the end of the restore.
   PermissionsBoundaryArn:
     Type: String
     Default: ""
@@ -829,7 +829,7 @@ Outputs:
     Description: Returns single objects of Kubernetes out of a snapshot; changes nothing
     Value: !Ref ObjectsFunction
   FirstBackup:
-    Description: Takes a first recovery point now. It worked if the answer has "outcome":"succeeded", and names each of your etcd clusters
+    Description: Takes a first recovery point now. It worked if the response has "outcome":"succeeded", and names each of your etcd clusters
     Value: !Sub "AWS_MAX_ATTEMPTS=1 aws lambda invoke --region ${AWS::Region} --function-name ${BackupFunction} --cli-read-timeout 930 --cli-binary-format raw-in-base64-out --payload '{}' /dev/stdout"
   ListRecoveryPoints:
     Description: Shows what can be restored; changes nothing

@@ -355,7 +355,7 @@ Resources:
       AlarmDescription: !Sub >-
         etcd-manager's newest backup of an etcd cluster is older than ${StoreBackupMaxAgeMinutes} minutes, or export
         could not check it for two hours. Send {} to export: its list shows which one. Then read the log of etcd-manager
-        on a master of that cluster. Does it have a leader? May it write to the bucket? For this tool's own
+        on a control-plane node of that cluster. Does it have a leader? May it write to the bucket? For this tool's own
         recovery points, see the alarm recovery-point-too-old. If the cluster was deleted, this alarm ends a week
         after its last recovery point. After the first deployment it stays on until export has run.
       Metrics:
@@ -425,7 +425,7 @@ Resources:
         the cluster anew, or wanted etcd-manager to restore a backup, you need to do nothing. Otherwise data are lost, and new recovery
         points contain only what is left. The last warnings on the dashboard name the etcd cluster, and have the event
         that plans the restore of the last good point. No policy deletes that point for 30 days. Pause kops, and check
-        etcd-manager's store before any master restarts: ${Docs}docs/restore.md#etcd-is-empty-or-has-old-data
+        etcd-manager's store before any control-plane node restarts: ${Docs}docs/restore.md#etcd-is-empty-or-has-old-data
       Namespace: EtcdVolumeBackup
       MetricName: DataReplaced
       Statistic: Maximum
@@ -464,7 +464,7 @@ Resources:
       AlarmDescription: >-
         In the last day, verify did not know how to read a snapshot, so nobody knows whether etcd could start from it.
         The snapshot's tag etcd-backup/verified says why. backup still takes snapshots, but verify cannot check them. If
-        your masters use a file system, or an ext4 feature, that this version does not know, or something is larger than
+        your etcd volumes use a file system, or an ext4 feature, that this version does not know, or something is larger than
         this version reads, look for a newer version. Until then, try a restore by hand from time to time.
       Namespace: EtcdVolumeBackup
       MetricName: SnapshotsUnsupported

@@ -9,10 +9,12 @@ from documents import DOCUMENTS, FILES, REPOSITORY, matching, prose, read
 
 
 def anchors(document: str) -> set[str]:
-    """The anchors that GitHub gives to the headings. If two headings are equal, the second anchor ends with `-1`."""
+    """The anchors that GitHub gives to the headings. If two headings are equal, the second anchor ends with `-1`. A
+    heading that was renamed keeps its old one."""
     headings = re.findall(r"^#+ (.+)$", prose(document), re.MULTILINE)
     names = [re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings]
-    return {f"{name}-{earlier}" if (earlier := names[:at].count(name)) else name for at, name in enumerate(names)}
+    numbered = {f"{name}-{earlier}" if (earlier := names[:at].count(name)) else name for at, name in enumerate(names)}
+    return numbered | set(re.findall(r'<a id="([\w-]+)">', prose(document)))
 
 
 class Links(unittest.TestCase):
@@ -40,6 +42,10 @@ class Links(unittest.TestCase):
         links = re.findall(r"docs/[\w/-]+\.md(?:#[\w-]+)?", sources)
         self.assertGreater(len(links), 10, "are these all?")
         for link in links:
+            self.leads_somewhere("README.md", link)
+
+    def test_of_released_alarms_and_responses_still_lead_somewhere(self) -> None:
+        for link in read("infra/docs/released-links.txt").split():
             self.leads_somewhere("README.md", link)
 
     def test_of_answers_become_addresses(self) -> None:

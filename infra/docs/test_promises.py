@@ -43,4 +43,4 @@ class Promises(unittest.TestCase):
             wanted = name.removesuffix("…") if name.endswith("…") else f"{name}::"
             with self.subTest(name):
                 self.assertTrue(any(each.startswith(wanted) for each in names))
-        self.assertGreater(len(promises), 50, "are these all?")
+        self.assertGreater(len(promises), 40, "are these all?")

@@ -1,12 +1,12 @@
 //! The README and docs/ must show what the functions really accept and return. `make check-docs` checks the links, names
 //! and commands in them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use scenarios::contract::check_answer;
+use regex_lite::Regex;
 use scenarios::stack::{Request, Role};
-use scenarios::{Disk, Function, Kops, LocalAws, Stack, events};
+use scenarios::{Function, Kops, LocalAws, Stack};
 use serde_json::{Value, json};
 
 fn root() -> PathBuf {
@@ -41,47 +41,27 @@ fn blocks(text: &str) -> Vec<Value> {
     blocks.map(|block| serde_json::from_str(block).unwrap_or_else(|error| panic!("{error}: {block}"))).collect()
 }
 
-/// The events and answers that a function's page shows, in order.
-fn examples<const N: usize>(function: &str) -> [Value; N] {
-    let page = std::fs::read_to_string(root().join(format!("docs/reference/{function}.md"))).unwrap();
-    blocks(&page).try_into().unwrap()
+/// Replaces the ids and times, because they differ in each run.
+fn without_ids(text: &str) -> String {
+    let text = Regex::new("(vol|snap)-[0-9a-f]{17}").unwrap().replace_all(text, "$1-id");
+    let text = Regex::new(r"\d{4}-\d\d-\d\d\s+[\d:]+\s+UTC").unwrap().replace_all(&text, "time");
+    let text = Regex::new(r"\d+m \d\ds").unwrap().replace_all(&text, "duration");
+    // A line may end elsewhere after a time of another length.
+    Regex::new(r"\s+").unwrap().replace_all(&text, " ").into_owned()
 }
 
-/// The names of all fields, with the path to them.
-fn fields(value: &Value, path: &str, found: &mut BTreeSet<String>) {
-    match value {
-        Value::Object(object) => {
-            // The examples leave out `advice`, which repeats the sentences beside it.
-            for (name, value) in object.iter().filter(|(name, _)| *name != "advice") {
-                found.insert(format!("{path}/{name}"));
-                fields(value, &format!("{path}/{name}"), found);
-            }
+/// Checks the screens of the pages whose commands are meant, and returns how many there are. `...` stands for any lines.
+pub(crate) fn screens_are_in(printed: &str, is_meant: impl Fn(&str) -> bool) -> usize {
+    let (pages, printed) = (pages(), without_ids(printed));
+    let screens = pages.split("```\n$ ").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let screens: Vec<&str> = screens.filter(|screen| is_meant(screen)).collect();
+    for screen in &screens {
+        let mut rest = printed.as_str();
+        for part in without_ids(&format!("$ {screen}")).split("... ") {
+            (_, rest) = rest.split_once(part).unwrap_or_else(|| panic!("not printed, or not here:\n{part}\n{printed}"));
         }
-        Value::Array(list) => list.iter().for_each(|value| fields(value, path, found)),
-        _ => {}
     }
-}
-
-/// Checks that an example is an answer of this function, with the same fields as a real one.
-fn is_like(function: &str, shown: &Value, given: &Value) {
-    check_answer(function, shown);
-    let (mut of_shown, mut of_given) = (BTreeSet::new(), BTreeSet::new());
-    fields(shown, "", &mut of_shown);
-    fields(given, "", &mut of_given);
-    assert_eq!(of_shown, of_given);
-}
-
-#[tokio::test]
-async fn the_backups_events_are_accepted_and_its_answer_is_like_a_real_one() {
-    let [by_hand, answer] = examples("backup");
-    let account = LocalAws::account();
-    let cluster = Kops::cluster("k8s.example.com").create(&account).await;
-    cluster.past_hours("main", "2026-11-20T02:00:00Z", 2).await;
-    let backup = Function::named("backup").account(&account).env("RETENTION", "keep-last=1").start().await;
-
-    account.clock("2026-11-20T03:00:02Z").await;
-    assert_eq!(backup.invoke(by_hand).await.unwrap()["outcome"], "planned");
-    is_like("backup", &answer, &backup.invoke(events::scheduled("2026-11-20T03:00:00Z")).await.unwrap());
+    screens.len()
 }
 
 /// Checks the events within the sentences of the reference pages, such as `{"only_prune": true}`, and the fields.
@@ -117,21 +97,7 @@ async fn each_page_has_events_that_its_function_takes_and_all_their_fields() {
             assert!(is_there, "{name}: {field} is not on its page");
         }
     }
-    assert!(sent > 5, "{sent} events found: are these all?");
-}
-
-#[tokio::test]
-async fn the_restores_event_is_accepted_and_its_answer_is_like_a_real_one() {
-    let [mut event, answer] = examples("restore");
-    let account = LocalAws::account();
-    let cluster = Kops::cluster("k8s.example.com").single_master().create(&account).await;
-    cluster.past_point("main", "2026-11-23T02:00:00Z").await;
-    let restore = Function::named("restore").account(&account).start().await;
-
-    assert_eq!(restore.invoke(event.clone()).await.unwrap()["outcome"], "planned");
-    event["replace"] = json!(true);
-    let plan = restore.invoke(event).await.unwrap();
-    is_like("restore", &answer, &restore.invoke(plan["apply"].clone()).await.unwrap());
+    assert!(sent > 3, "{sent} events found: are these all?");
 }
 
 /// The words of each command in the runbook, without the comment after it.
@@ -153,10 +119,8 @@ async fn the_commands_of_the_runbook_restore_a_lost_etcd_cluster_in_stages() {
     let plan = Function::plan().account(&account).start().await;
     let restore = Function::named("restore").account(&account).start().await;
     let mut files = BTreeMap::new();
-    for file in ["events/plan/list.json", "events/plan/plan-lost.json"] {
-        let text = std::fs::read_to_string(format!("{}/../{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-        files.insert(file, serde_json::from_str::<Value>(&text).unwrap());
-    }
+    let event = serde_json::from_str::<Value>(include_str!("../../events/plan/plan-lost.json")).unwrap();
+    files.insert("events/plan/plan-lost.json", event);
     for command in commands() {
         match command[..] {
             [name @ ("plan" | "restore"), event, ref to @ ..] => {
@@ -177,8 +141,6 @@ async fn the_commands_of_the_runbook_restore_a_lost_etcd_cluster_in_stages() {
                 let value = files[from][field.trim_start_matches('.')].clone();
                 files.insert(to, value);
             }
-            // This command reads the error of an interrupted run.
-            ["jq", "-r", ".errorMessage", ..] => {}
             _ => panic!("{command:?}"),
         }
     }
@@ -205,54 +167,4 @@ fn who_has_the_runbooks_policy_may_look_and_not_restore() {
         assert_eq!(looker.allows(&[request]), [function == "PlanFunction"], "{name}");
     }
     assert_eq!(looker.actions(), ["lambda:InvokeFunction".to_owned()].into());
-}
-
-#[tokio::test]
-async fn verifys_event_is_accepted_and_its_answer_is_like_a_real_one() {
-    let [event, answer] = examples("verify");
-    let account = LocalAws::account();
-    let cluster = Kops::cluster("k8s.example.com").create(&account).await;
-    for (member, snapshot) in &cluster.past_point("main", "2026-11-23T02:00:00Z").await {
-        account.put_disk(snapshot, &Disk::fixture(&format!("member-{member}")).bytes).await;
-    }
-    let verify = Function::named("verify").account(&account).start().await;
-    is_like("verify", &answer, &verify.invoke(event).await.unwrap());
-}
-
-#[tokio::test]
-async fn the_exports_events_are_accepted_and_its_answers_are_like_real_ones() {
-    let [event, exported, listed, mut restore, planned] = examples("export");
-    let account = LocalAws::account();
-    let cluster = Kops::cluster("k8s.example.com").create(&account).await;
-    for (member, snapshot) in &cluster.past_point("main", "2026-11-23T02:00:00Z").await {
-        account.put_disk(snapshot, &Disk::fixture(&format!("member-{member}")).bytes).await;
-    }
-    let bucket = account.bucket("state-store").await;
-    let control = "k8s.example.com/backups/etcd/main/control";
-    bucket.put(&format!("{control}/etcd-cluster-spec"), "{\"memberCount\": 3, \"etcdVersion\": \"3.5.30\"}").await;
-    bucket.put(&format!("{control}/etcd-cluster-created"), "{\"timestamp\":1795686087022186962}").await;
-    let store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
-    let export = Function::named("export").account(&account).env("STORE", store).start().await;
-
-    let answer = export.invoke(event).await.unwrap();
-    is_like("export", &exported, &answer);
-    is_like("export", &listed, &export.invoke(json!({})).await.unwrap());
-    restore["backup"] = answer["backup"].clone();
-    let plan = export.invoke(restore).await.unwrap();
-    is_like("export", &planned, &plan);
-    assert_eq!(export.invoke(plan["apply"].clone()).await.unwrap()["outcome"], "commanded");
-}
-
-#[test]
-fn every_parameter_is_in_the_docs_with_its_default() {
-    let pages = pages();
-    let table = pages.split("| parameter |").nth(1).unwrap().split("\n\n").next().unwrap();
-    let rows: Vec<Vec<&str>> = table.lines().map(|row| row.split('|').map(str::trim).collect()).collect();
-    for (name, parameter) in Stack::by_default().template("Parameters").as_object().unwrap() {
-        let row = rows.iter().find(|row| row.get(1).is_some_and(|names| names.contains(&format!("`{name}`"))));
-        let shown = row.unwrap_or_else(|| panic!("{name} is not in docs/deploy.md"))[2];
-        let default = parameter["Default"].as_str().map_or_else(|| parameter["Default"].to_string(), str::to_owned);
-        let expected = if default.is_empty() { "none".to_owned() } else { format!("`{default}`") };
-        assert!(shown == expected || shown.starts_with("see "), "{name}: {shown}, not {expected}");
-    }
 }

@@ -37,8 +37,8 @@ fn judge_alarm(alarm: Alarm, own: u64, problems: &mut Problems) {
             problems.corrupt("the alarm CORRUPT is set: etcd itself found that this member's data differ from the others'");
         }
         Alarm::Corrupt(member) => problems.degraded(format!(
-            "the alarm CORRUPT is set for member {member:x}: etcd answers nobody until you run `etcdctl alarm disarm`. Let \
-             that member join empty"
+            "the alarm CORRUPT is set for member {member:x}: etcd serves nobody until you run `etcdctl alarm disarm`. \
+             Replace that member"
         )),
         Alarm::Other(member) => {
             problems.degraded(format!("an unknown alarm is set for member {member:x}"));

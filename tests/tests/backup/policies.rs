@@ -20,7 +20,7 @@ async fn a_label_that_a_policy_refuses_costs_no_snapshot_even_if_the_answer_is_l
     let result = backup(&account).await.invoke(scheduled(0)).await.unwrap();
 
     assert_eq!(each(&result, "main", "action"), ["created"; 3], "{result:#}");
-    let says = ["member a", "a policy refused the volume's labels", "TagPolicyViolation"];
+    let says = ["member a", "a policy refused the volume's custom tags", "TagPolicyViolation"];
     assert!(warns(&result, "LabelsRefused", &says), "{result:#}");
     let snapshots = account.snapshots().await;
     assert_eq!(snapshots.len(), 3);
@@ -57,7 +57,7 @@ async fn labels_that_a_policy_has_refused_are_not_sent_for_the_next_etcd_cluster
     let took = calls[8].started - calls[0].started;
     assert!(took > 0.9, "EC2 accepts four calls at once, and five a second; these nine took {took} s");
     for cluster in ["one.example.com", "two.example.com"] {
-        assert!(warns(&result, "LabelsRefused", &[cluster, "a policy refused the volume's labels"]), "{result:#}");
+        assert!(warns(&result, "LabelsRefused", &[cluster, "a policy refused the volume's custom tags"]), "{result:#}");
     }
 }
 

@@ -52,7 +52,7 @@ async fn a_label_that_a_policy_refuses_keeps_no_member_from_being_restored() {
 
     let result = finishes(&restore, &apply).await;
 
-    assert!(warns(&result, "LabelsRefused", &["member a", "lacks labels", "TagPolicyViolation"]), "{result:#}");
+    assert!(warns(&result, "LabelsRefused", &["member a", "lacks custom tags", "TagPolicyViolation"]), "{result:#}");
     let mut expected = cluster.get("main", "a").tags.clone();
     expected.retain(|key, _| ![LABEL, "team"].contains(&key.as_str()));
     assert_eq!(new_volume(&account, &result).await.tags, expected, "what kops looks for, and nothing of ours");

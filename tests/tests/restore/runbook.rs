@@ -91,7 +91,7 @@ async fn one_snapshot_of_the_point_is_bad_and_its_member_joins_empty() {
     cluster.verified_point("main", POINT).with_state("a", "error").await;
     let result = is_applied(&account, event!("plan/plan-others-empty")).await;
     assert!(is_accepted(&result), "{result:#}");
-    assert!(says(&result["next_steps"], &["When the others are healthy, let a join empty"]), "{result:#}");
+    assert!(says(&result["next_steps"], &["When the others are healthy, replace a"]), "{result:#}");
     assert!(claimants(&account, "a").await.is_empty(), "it must not meet those that went back");
 }
 

@@ -132,7 +132,9 @@ impl Transcript {
             return;
         }
         let ran = self.shell.line(&format!("cd aside && {command}")).await;
-        let is_understood = ran.code == 0 || (ran.code == 1 && !ran.err.starts_with("Failed"));
+        // There is no Kubernetes here. The scenarios of `undelete` follow such a command to its end.
+        let needs_cluster = ran.err.starts_with("Failed: there is no kubeconfig");
+        let is_understood = ran.code == 0 || (ran.code == 1 && (needs_cluster || !ran.err.starts_with("Failed")));
         assert!(is_understood, "{command}: {ran:?}\n{}", self.text);
     }
 

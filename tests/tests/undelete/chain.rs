@@ -57,7 +57,8 @@ async fn it_finds_the_last_point_before_the_deletion_began() {
     team.is_again(&before, "").await;
     // Events come and go.
     let screen: Vec<&str> = screen.lines().filter(|line| !line.starts_with("Event ")).collect();
-    assert!(include_str!("../../../docs/undelete.md").contains(&screen.join("\n")), "{}", screen.join("\n"));
+    let screen = format!("$ etcd-backup undelete -n payments --yes\n{}\n", screen.join("\n"));
+    assert_eq!(crate::readme::screens_are_in(&screen, |screen| screen.starts_with("etcd-backup undelete")), 2);
 
     let again = shell.run("undelete -n payments --yes").await;
     assert!(again.code == 0 && again.out.starts_with("Nothing to do"), "{again:?}");

@@ -81,7 +81,7 @@ async fn a_wrong_call_changes_nothing_and_shows_no_key() {
         ("undelete --yes", "say what is to come back"),
         ("undelete -l '' --yes", "--selector: is empty"),
         ("undelete -n a --invoke", "no function can reach the cluster"),
-        ("undelete -n a", "there is no kubeconfig"),
+        ("undelete -n a --context b", "there is no kubeconfig"),
         ("undelete -n a --kubeconfig broken", "broken is no kubeconfig (line"),
         ("undelete -n a --encryption-config broken", "broken: is neither YAML nor JSON (line"),
         ("undelete -n a --encryption-config \"$(cat keys)\"", "cannot be opened"),

@@ -137,6 +137,10 @@ async fn a_file_keeps_what_a_person_set_and_diff_sees_it() {
     assert_eq!(names(&diff["removed"]), ["Endpoints fixed", "PersistentVolumeClaim data", "Secret login"]);
     assert_eq!(names(&diff["changed"]), ["ServiceAccount default"]);
 
+    let screen = team.sh("etcd-backup objects diff --db db --to-db later -n filed --kind secret").await;
+    let suggested = screen.lines().find(|line| line.starts_with("etcd-backup undelete")).unwrap();
+    assert!(team.sh(&format!("{suggested} --dry-run")).await.starts_with("This creates 1 object"));
+
     let got = team.shell.run("objects get --db db -n filed --secrets").await;
     let advised = "kubectl apply --server-side --field-manager=undelete";
     assert!(got.words().contains(advised) && got.out.matches("nodePort").count() == 1, "{got:?}");

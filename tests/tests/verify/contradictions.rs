@@ -33,7 +33,7 @@ async fn of_members_that_differ_those_that_agree_are_restored_and_the_other_join
     let plan = restore.invoke(event).await.unwrap();
     assert_eq!((&plan["refusals"][0]["type"], plan.get("apply")), (&json!("SetContradicts"), None));
     let message = plan["refusals"][0]["message"].as_str().unwrap();
-    let agreeing = event_after(message, "join empty, send this to the `plan` function: ");
+    let agreeing = event_after(message, "the others afterwards, send this to the `plan` function: ");
     let agreeing = restore.invoke(agreeing).await.unwrap();
     assert_eq!((agreeing.get("refusals"), &agreeing["set"]["any_order"]), (None, &json!(true)), "{agreeing:#}");
     let alone = event_after(message, "For its volume, send this to the `plan` function: ");

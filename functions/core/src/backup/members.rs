@@ -88,7 +88,8 @@ impl Context<'_> {
                 {
                     if !labels.is_empty() {
                         let labels = printable::list(&labels);
-                        let message = format!("{lineage}: there are too many tags. These labels are {what}: {labels}");
+                        let message =
+                            format!("{lineage}: there are too many tags. These custom tags are {what}: {labels}");
                         warnings.push(lineage.warning(WarningType::LabelsLeftOut, message));
                     }
                 }

@@ -223,7 +223,7 @@ fn change(snapshot: &Snapshot) -> Result<(OurSnapshot, Change), String> {
     // One more may be needed for a pin.
     let over = (tags::count(after.tags.keys()) + 1).saturating_sub(tags::MOST);
     if over > 0 {
-        return Err(format!("it would have too many tags for a moment. Remove labels from it: {over}"));
+        return Err(format!("it would have too many tags for a moment. Remove custom tags from it: {over}"));
     }
     after.tags.retain(|key, _| !remove.contains(key));
     match provenance(&after) {

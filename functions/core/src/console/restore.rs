@@ -174,11 +174,8 @@ fn rights(viewer: &Viewer) -> Markup {
     html! {
         @if let Some(functions) = &viewer.functions {
             p class="soft" {
-                "Apply, Next stage and Undo call the function " code { (functions.name(Function::Restore)) } " with \
-                                                                                                              your own \
-                                                                                                              rights. \
-                                                                                                              If \
-                                                                                                              CloudWatch says that you are not authorized, nothing was done: ask somebody who may call it."
+                "Apply, Next stage and Undo call the function " code { (functions.name(Function::Restore)) } " with your own permissions. "
+                "If CloudWatch says that you are not authorized, nothing was done: ask somebody who may call it."
             }
         }
     }

@@ -114,7 +114,7 @@ const DESCRIPTION: &str = "\
 # etcd-volume-backup
 
 Shows the recovery points of your kops clusters' etcd, and leads to a restore. Looking changes nothing. The buttons call the \
-functions `plan`, `restore` and `verify` with your own rights.
+functions `plan`, `restore` and `verify` with your own permissions.
 
 Without parameters it shows all clusters. To show one:
 

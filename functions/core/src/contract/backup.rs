@@ -53,7 +53,7 @@ names! {
     }
 }
 
-/// The answer.
+/// The response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
@@ -64,7 +64,7 @@ pub enum Answer {
     Migration(MigrationAnswer),
 }
 
-/// The answer to a backup.
+/// The response to a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct BackupResult {
@@ -85,7 +85,7 @@ pub struct BackupResult {
     pub warnings: Vec<Warning>,
 }
 
-/// The answer to an event with `migrate`.
+/// The response to an event with `migrate`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct MigrationAnswer {
@@ -111,7 +111,7 @@ pub struct TakenOver {
     pub snapshots: Vec<String>,
 }
 
-/// A recovery point in the answer.
+/// A recovery point in the response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct PointReport {
@@ -127,7 +127,7 @@ pub struct PointReport {
     pub members: Vec<MemberReport>,
 }
 
-/// A member in the answer.
+/// A member in the response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct MemberReport {
@@ -161,7 +161,7 @@ names! {
     }
 }
 
-/// A deleted snapshot in the answer.
+/// A deleted snapshot in the response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct PrunedReport {
@@ -179,7 +179,7 @@ pub struct PrunedReport {
     pub reason: String,
 }
 
-/// A recovery point that stays, in the answer to a dry run.
+/// A recovery point that stays, in the response to a dry run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct KeptPoint {

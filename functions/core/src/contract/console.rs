@@ -5,7 +5,7 @@ event! {
     pub struct Event {
         /// CloudWatch asks for a description of the function.
         describe: bool,
-        /// Answers with the state of each etcd cluster as JSON, instead of a view.
+        /// Returns the state of each etcd cluster as JSON, instead of a view.
         status: bool,
         /// One kops cluster.
         cluster: String,

@@ -11,7 +11,7 @@ explained! {
     /// Why an invocation failed, except for refusals. If the name contains `Incomplete` or `Interrupted`, the message
     /// is one sentence, a newline, and the result as JSON.
     pub enum FailureKind {
-        /// A variable of the function is wrong.
+        /// An environment variable of the function is wrong.
         InvalidConfiguration = "InvalidConfiguration" => "Correct the values that the message names",
         /// A member has no sound snapshot, or a cluster named in the event or in `CLUSTERS` has no volumes.
         BackupIncomplete = "BackupIncomplete" =>
@@ -44,7 +44,7 @@ explained! {
         NotOurs = "NotOurs" =>
             "Add what the message names to the event. `verify` and `export` read only what this tool took: for \
              others, make a volume [for inspection](../restore.md#inspect-a-volume)",
-        /// A member has no finished snapshot in the point, or the point has a [flaw](../glossary.md#flaw).
+        /// A member has no finished snapshot in the point, or the point has a [flaw](backup.md#which-snapshots-count).
         IncompleteRecoveryPoint = "IncompleteRecoveryPoint" =>
             "Take another point. Or name the other members in `members`, with `\"others\": \"empty\"`; or set \
              `allow_partial`",
@@ -54,7 +54,7 @@ explained! {
         /// The members belong to different etcd clusters, or do not share one history.
         SetContradicts = "SetContradicts" =>
             "Take another point, or send one of the events in the message. One restores the members that agree, and \
-             lets the others join empty. The other makes a volume of the best single member, for \
+             leaves the others to be replaced. The other makes a volume of the best single member, for \
              [`etcdutl`](../restore.md#make-an-etcd-from-one-member)",
         /// The volumes of the first stage have not been attached for a minute yet.
         QuorumNotUp = "QuorumNotUp" => "Wait, or set `allow_unattached`",
@@ -65,7 +65,7 @@ explained! {
         /// This tool did not take the snapshot, or it is a copy, or its tags were changed.
         Foreign = "Foreign" =>
             "Set `allow_foreign`. For snapshots that others took, the stack must also allow it with \
-             [`ForeignSnapshots`](../deploy.md#parameters). `export` takes none of these",
+             [`ForeignSnapshots`](parameters.md). `export` takes none of these",
         /// A volume already belongs to the member.
         MemberClaimed = "MemberClaimed" =>
             "Restore nothing, unless etcd must go back in time, or too few members for a quorum have their data: then \
@@ -87,7 +87,7 @@ explained! {
             "Take another member or point. A restore can also leave the member out, as for `IncompleteRecoveryPoint`, \
              or take the snapshot with `allow_corrupt`",
         /// Some step, or its undo, would need more than 50 tags on a volume.
-        TooManyTags = "TooManyTags" => "Remove as many labels as the message says",
+        TooManyTags = "TooManyTags" => "Remove as many custom tags as the message says",
         /// Another restore is making a volume for the member.
         RestoreInProgress = "RestoreInProgress" => "Send its `apply` again, or undo it: the message has the event",
         /// The restore was already undone, or made volumes for inspection.
@@ -130,7 +130,7 @@ explained! {
         OtherCluster = "OtherCluster" => "Correct `--context`, or add `--other-cluster`",
         /// No recovery point has such an object.
         NoSuchObject = "NoSuchObject" => "`objects list` shows what there is",
-        /// A function cannot answer with so many objects.
+        /// A function cannot return so many objects.
         AnswerTooLong = "AnswerTooLong" => "Ask for fewer, or use the terminal, which has no such limit",
         /// The database is too large for the time that is left. An export needs 5 s, and one more second for each 16
         /// MiB: 13 GiB in 15 minutes.

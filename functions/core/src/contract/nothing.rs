@@ -12,7 +12,7 @@ names! {
     }
 }
 
-/// The answer if there was nothing to do.
+/// The response if there was nothing to do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct NothingResult {

@@ -58,18 +58,18 @@ names! {
     }
 }
 
-/// The answer.
+/// The response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum Answer {
-    /// The answer to `get`.
+    /// The response to `get`.
     Get(Objects),
-    /// The answer to `diff`.
+    /// The response to `diff`.
     Diff(Differences),
-    /// The answer to `find`.
+    /// The response to `find`.
     Find(FoundAt),
-    /// The answer to `list`.
+    /// The response to `list`.
     List(Inventory),
 }
 
@@ -85,7 +85,7 @@ pub struct Source {
     pub member: String,
 }
 
-/// The answer to `get`.
+/// The response to `get`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Objects {
@@ -126,7 +126,7 @@ pub struct Named {
     pub name: String,
 }
 
-/// The answer to `diff`.
+/// The response to `diff`.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Differences {
@@ -141,7 +141,7 @@ pub struct Differences {
     pub warnings: Vec<Warning>,
 }
 
-/// The answer to `find`.
+/// The response to `find`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct FoundAt {
@@ -157,7 +157,7 @@ pub struct FoundAt {
     pub warnings: Vec<Warning>,
 }
 
-/// The answer to `list`.
+/// The response to `list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Inventory {

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::contract::advice::Steps;
 use crate::contract::warning::Warning;
 
-/// The answer.
+/// The response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Status {
@@ -50,7 +50,7 @@ names! {
         FinishRestore = "finish-restore",
         /// So many volumes are lost that the remaining members are no quorum.
         Restore = "restore",
-        /// The remaining members are a quorum. The others join them empty, and nothing is restored.
+        /// The remaining members are a quorum. The others are replaced, and nothing is restored.
         Rejoin = "rejoin",
         /// A volume's tags or its state keep a member from being backed up.
         Mend = "mend",

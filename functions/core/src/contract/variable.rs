@@ -48,7 +48,7 @@ pub const VARIABLES: &[Variable] = &[
         page: "backup",
         name: "MAX_SKEW",
         default: "`5s`",
-        about: "A point with a larger [skew](../glossary.md#skew) is reported as *skewed*. Nothing else follows \
+        about: "A point with a larger skew is reported as *skewed*. Nothing else follows \
                 from it",
     },
     Variable {
@@ -75,7 +75,7 @@ pub const VARIABLES: &[Variable] = &[
         page: "backup",
         name: "DOCS",
         default: "none",
-        about: "The address of the folder that contains `docs/`, for links in answers, errors and notifications",
+        about: "The address of the folder that contains `docs/`, for links in responses, errors and notifications",
     },
     Variable {
         page: "backup",
@@ -87,7 +87,7 @@ pub const VARIABLES: &[Variable] = &[
         page: "backup",
         name: "COPY_LABELS",
         default: "`on`",
-        about: "`off`: snapshots do not get the volume's labels as tags. A restore still writes them on the new \
+        about: "`off`: snapshots do not get the volume's custom tags. A restore still writes them on the new \
                 volume, at its end",
     },
     Variable {

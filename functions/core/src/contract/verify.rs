@@ -77,14 +77,14 @@ names! {
     }
 }
 
-/// The answer, except to notifications of EC2: those have the answer that Lambda expects for a queue.
+/// The response, except to notifications of EC2: those have the response that Lambda expects for a queue.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum Answer {
-    /// The answer to an event by hand.
+    /// The response to an event by hand.
     Point(VerifyResult),
-    /// The answer to a scheduled event.
+    /// The response to a scheduled event.
     Sweep(SweepResult),
     /// There was nothing to do.
     Nothing(NothingResult),
@@ -171,7 +171,7 @@ pub struct Spread {
     pub indexes: u64,
 }
 
-/// The answer to a sweep.
+/// The response to a sweep.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SweepResult {

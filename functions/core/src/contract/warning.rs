@@ -10,10 +10,10 @@ use crate::contract::advice::Text;
 explained! {
     /// What a warning is about.
     pub enum WarningType {
-    /// Something is missing from the answer: AWS did not list it, or it could not be read, or the answer was too
+    /// Something is missing from the response: AWS did not list it, or it could not be read, or the response was too
     /// long.
     AnswerIncomplete = "AnswerIncomplete" =>
-        "Try again, or correct the permission that the message names. If the answer was too long, name one etcd \
+        "Try again, or correct the permission that the message names. If the response was too long, name one etcd \
          cluster",
     /// The run's event on EventBridge or its metrics could not be sent. What the run did stays done.
     EventNotSent = "EventNotSent" => "Check the permission and the event bus",
@@ -26,14 +26,14 @@ explained! {
     VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags that the message names",
     /// A member has another volume than before. kops makes a blank one if it finds none.
     VolumeReplaced = "VolumeReplaced" =>
-        "Check that the new volume has etcd's data. If not, do what the message says: the member [joins \
-         empty](../restore.md#one-of-three-members-is-lost), or you [restore](../restore.md)",
+        "Check that the new volume has etcd's data. If not, do what the message says: [replace the \
+         member](../restore.md#one-of-three-members-is-lost), or [recover](../recover.md)",
     /// An etcd cluster is another one than before, or has lost writes, although no restore made new volumes.
     /// etcd-manager does this when it restores a backup, when that fails, and on the blank volumes that kops makes
     /// if all are lost.
     DataReplaced = "DataReplaced" =>
         "If you did not want that: [what to do](../restore.md#etcd-is-empty-or-has-old-data)",
-    /// A snapshot has this tool's mark, but [cannot be trusted](../glossary.md#own-foreign-and-doubtful-snapshots).
+    /// A snapshot has this tool's mark, but [cannot be trusted](backup.md#which-snapshots-count).
     /// It does not count and is not deleted.
     SnapshotDoubtful = "SnapshotDoubtful" =>
         "Find out [who changed it](../security.md#if-your-cluster-is-taken-over), or whether [a policy copied \
@@ -47,14 +47,14 @@ explained! {
     SnapshotNotPinned = "SnapshotNotPinned" => "Add the tag `etcd-backup/keep` to it",
     /// The members' snapshots were taken further apart than `MAX_SKEW`, mostly because a retry took one of them.
     PointSkewed = "PointSkewed" => "Nothing, if the next point is not skewed",
-    /// A snapshot or a restored volume lacks labels of its volume, because it would have too many tags.
+    /// A snapshot or a restored volume lacks custom tags of its volume, because it would have too many tags.
     LabelsLeftOut = "LabelsLeftOut" =>
-        "Remove labels that nobody needs from the volume. Write missing labels by hand when you no longer want \
+        "Remove custom tags that nobody needs from the volume. Write missing custom tags by hand when you no longer want \
          to undo the restore, because an undo needs some free tags",
-    /// EC2 refused to write or to remove labels of a snapshot or a volume, mostly because of a
+    /// EC2 refused to write or to remove custom tags of a snapshot or a volume, mostly because of a
     /// [policy](../deploy.md#accounts-that-require-tags).
     LabelsRefused = "LabelsRefused" =>
-        "Correct the label or the policy. Write missing labels by hand if you need them",
+        "Correct the tag or the policy. Write missing custom tags by hand if you need them",
     /// No old recovery point is deleted. The message says why.
     PruningPaused = "PruningPaused" => "Remove the reason. Until then, the snapshots cost money",
     /// EC2 refused to delete a snapshot, for example because an AMI uses it.
@@ -92,8 +92,8 @@ explained! {
         "[Change the cluster's spec](../restore.md#the-members-have-changed) as the message says",
     /// protokube, etcd-manager or kops does not accept the volumes of a restore.
     VolumesNotAccepted = "VolumesNotAccepted" =>
-        "See `acceptance` in the answer, which says what each program would do",
-    /// Some of Kubernetes' objects are not in the answer.
+        "See `acceptance` in the response, which says what each program would do",
+    /// Some of Kubernetes' objects are not in the response.
     ObjectsLeftOut = "ObjectsLeftOut" => "Ask for them as the message says, if you need them",
     /// An object is not complete, or something does not come back with it.
     ObjectsIncomplete = "ObjectsIncomplete" => "Look at the object before you apply it",

@@ -170,16 +170,16 @@ mod tests {
         assert_eq!(Lost::among(&lost(3, 3).members, |_| true), None);
     }
 
-    /// The runbook has each step in the same words, but it links to the other sections.
+    /// The runbook has each step for a lost minority in the same words, but it links to the other sections.
     #[test]
     fn the_runbook_says_the_same() {
         let runbook = include_str!("../../../../docs/restore.md").split_whitespace().collect::<Vec<_>>().join(" ");
         let runbook = runbook.replace("([how](", "(docs/restore.md").replace("))", ")");
         let cluster = Cluster::parse("k8s.example.com").expect("a name");
-        for step in [lost(1, 3), lost(2, 5), lost(2, 3)]
+        for step in [lost(1, 3), lost(2, 5)]
             .iter()
             .flat_map(|lost| lost.steps(Some(&cluster)))
-            .filter(|step| !step.starts_with("With legacy") && !step.starts_with("The way by hand"))
+            .filter(|step| !step.starts_with("With legacy"))
         {
             // Its first letter may be large or small.
             assert!(runbook.contains(&step[1..]), "docs/restore.md does not say: {step}");

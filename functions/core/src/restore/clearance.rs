@@ -137,7 +137,7 @@ impl RestorePlan {
         }
         let is_old = |volume: &Volume| old.contains(&volume.id) || retired.contains(&volume.id);
         let other = claimants(volumes, lineage).find(|volume| volume.snapshot.is_some() && !is_old(volume))?;
-        Some(format!("{lineage} must join empty, but {} now has its tags, and old data", other.id))
+        Some(format!("{lineage} must be replaced by a blank member, but {} now has its tags, and old data", other.id))
     }
 
     fn of_member(&self, plan: &MemberPlan, made: &NewVolumes, volumes: &[Volume], phase: ApplyPhase) -> Clearance {

@@ -42,7 +42,7 @@ fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
                 join(restored)
             ),
             valued("others", "empty"),
-            " makes the others join empty",
+            " replaces the other members by blank ones",
         ]);
     }
     let lists = lists(volumes, etcd_cluster);
@@ -155,7 +155,7 @@ pub(super) fn not_yet(
             "id",
             text![
                 format!(
-                    "the restore {} has no volume waiting for {}. Let the member join empty; or ",
+                    "the restore {} has no volume waiting for {}. Replace the member; or ",
                     request.id, member.lineage
                 ),
                 Remedy::Undo,

@@ -40,7 +40,7 @@ impl Planner<'_> {
                 Remedy::plan_again(),
                 format!(
                     ". If the volume of {} was lost, do not restore that member alone, because it would go back in \
-                     time: let it join empty (docs/restore.md#one-of-three-members-is-lost), or undo the whole restore",
+                     time: replace the member (docs/restore.md#one-of-three-members-is-lost), or undo the whole restore",
                     gone.lineage.member
                 ),
             ],

@@ -91,7 +91,7 @@ impl NewVolume {
         left_out
     }
 
-    /// Refuses a volume that has too many tags even without labels.
+    /// Refuses a volume that has too many tags even without custom tags.
     pub(super) fn cannot_be_tagged(
         &self,
         lineage: &Lineage,
@@ -106,7 +106,7 @@ impl NewVolume {
             format!(". Remove {over} tags from the stack's parameter VolumeTags")
         };
         let message = format!(
-            "the new volume of {lineage} would need {needed} tags, even without labels, and EC2 allows {most}{remedy}"
+            "the new volume of {lineage} would need {needed} tags, even without custom tags, and EC2 allows {most}{remedy}"
         );
         Some(Refusal::new(RefusalKind::TooManyTags, message))
     }

@@ -285,7 +285,7 @@ fn gone_back(sources: &Sources<'_>) -> String {
 fn join_empty(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Option<Step> {
     let steps = Text::join(lost::join_empty(emptied.len(), Some(cluster)), ". ");
     let names = join(emptied);
-    (!emptied.is_empty()).then(|| Step::new(text!["When the others are healthy, let {names} join empty. ", steps]))
+    (!emptied.is_empty()).then(|| Step::new(text!["When the others are healthy, replace {names}. ", steps]))
 }
 
 /// The steps before and after the apply, as the functions say them.

@@ -33,7 +33,7 @@ pub struct TagChange {
 pub(crate) enum TagsError {
     /// At some step there would be this many tags too many.
     #[error(
-        "for a while it would need {needed} tags, and EC2 allows {most}. First remove {over} of its labels",
+        "for a while it would need {needed} tags, and EC2 allows {most}. First remove {over} of its custom tags",
         needed = tags::MOST + .0,
         most = tags::MOST,
         over = .0

@@ -220,7 +220,7 @@ fn missing(request: &RestoreRequest, point: &RecoveryPoint, member: &Member, is_
                 field("members"),
                 ", at least a quorum, with ",
                 valued("others", "empty"),
-                ", and let this one join empty; or set ",
+                ", and replace this member afterwards; or set ",
                 field("allow_partial"),
             ],
         )

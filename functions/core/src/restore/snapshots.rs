@@ -121,7 +121,7 @@ fn unusable(source: &Source<'_>, request: &RestoreRequest) -> Option<Refusal> {
                     field("members"),
                     ", at least a quorum, with ",
                     valued("others", "empty"),
-                    ", and let this one join empty",
+                    ", and replace this member afterwards",
                 ]
             }
         };

@@ -107,7 +107,10 @@ pub(crate) fn ways_out(etcd_cluster: &EtcdClusterId, slot: Slot, contradiction: 
     let mut ways = vec![Text::from("Take another point")];
     if !quorum.is_empty() {
         let event = Event { others: Some("empty".to_owned()), replace: replace.then_some(true), ..plan(quorum) };
-        ways.push(text!["Or, to restore the members that agree and let the others join empty, ", Remedy::send(event),]);
+        ways.push(text![
+            "Or, to restore the members that agree and replace the others afterwards, ",
+            Remedy::send(event),
+        ]);
     }
     if let Some(best) = best {
         let event = Event { cut_over: Some(false), ..plan(std::slice::from_ref(best)) };

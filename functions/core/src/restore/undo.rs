@@ -87,7 +87,7 @@ pub fn plan_undo(observed: &Observed, request: &UndoRequest) -> Result<UndoPlan,
     if !refusals.is_empty() {
         return Err(refusals);
     }
-    warnings.extend(hazards(&request.etcd_cluster, &members));
+    warnings.extend(hazards(&request.etcd_cluster, &members, &observed.volumes));
     let steps_after = next_steps::of_undo(observed, &request.etcd_cluster.cluster, &members);
     Ok(UndoPlan {
         etcd_cluster: request.etcd_cluster.clone(),
@@ -100,7 +100,7 @@ pub fn plan_undo(observed: &Observed, request: &UndoRequest) -> Result<UndoPlan,
 }
 
 /// What the undo loses, and what was ambiguous before the restore and will be again.
-fn hazards(etcd_cluster: &EtcdClusterId, members: &[UndoMember]) -> Vec<Warning> {
+fn hazards(etcd_cluster: &EtcdClusterId, members: &[UndoMember], volumes: &[Volume]) -> Vec<Warning> {
     let several = members.iter().filter(|member| member.old.len() > 1).map(|member| {
         let old = join(member.old.iter().map(|(id, _)| id));
         let message = format!(
@@ -113,8 +113,11 @@ fn hazards(etcd_cluster: &EtcdClusterId, members: &[UndoMember]) -> Vec<Warning>
     let mut hazards: Vec<Warning> = several.collect();
     let message = "everything written to the restored volumes since the apply is lost";
     hazards.push(etcd_cluster.warning(WarningType::WritesLost, message));
-    let without = members.iter().filter(|member| member.old.is_empty()).map(|member| &member.lineage.member);
-    let without: Vec<&Member> = without.collect();
+    // A restore that has only made its volumes has not retired the old ones.
+    let has_other =
+        |member: &UndoMember| claimants(volumes, &member.lineage).any(|one| member.new.as_ref() != Some(&one.id));
+    let without = members.iter().filter(|member| member.old.is_empty() && !has_other(member));
+    let without: Vec<&Member> = without.map(|member| &member.lineage.member).collect();
     if !without.is_empty() {
         let message = format!(
             "these members had no volume before, and have none again: {}. kops would make blank ones",

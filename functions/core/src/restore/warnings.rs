@@ -312,7 +312,7 @@ impl RestorePlan {
 pub(super) fn left_out(plan: &MemberPlan) -> Option<Warning> {
     let labels = Some(&plan.left_out).filter(|labels| !labels.is_empty())?;
     let message = format!(
-        "{}: there are too many tags. The new volume does not get these labels: {}. `kops update cluster` \
+        "{}: there are too many tags. The new volume does not get these custom tags: {}. `kops update cluster` \
          writes those that are in the cluster's spec. Write the others by hand when you no longer want to undo the \
          restore: an undo needs some free tags",
         plan.lineage,

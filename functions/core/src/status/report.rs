@@ -105,7 +105,7 @@ impl Surveyed {
             }
             Need::Rejoin => {
                 let first = "Restore nothing: the other members are a quorum, with newer data than any snapshot. What \
-                             is lost joins them empty";
+                             is lost must be replaced";
                 [Step::new(first)].into_iter().chain(lost.into_iter().skip(1).map(Step::new)).collect()
             }
             Need::Mend => {

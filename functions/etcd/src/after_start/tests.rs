@@ -31,7 +31,7 @@ fn an_alarm_is_what_etcd_makes_of_it() {
         (OWN, 1, Degraded, "the alarm NOSPACE is set for member a: etcd accepts no writes"),
         (11, 1, Degraded, "NOSPACE is set for member b"),
         (OWN, 2, Corrupt, "this member's data differ from the others'"),
-        (11, 2, Degraded, "etcd answers nobody until you run `etcdctl alarm disarm`"),
+        (11, 2, Degraded, "etcd serves nobody until you run `etcdctl alarm disarm`"),
         (11, 7, Degraded, "an unknown alarm"),
     ] {
         let (found, reason) = judged(&alarm(member, kind));

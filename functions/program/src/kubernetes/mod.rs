@@ -183,7 +183,7 @@ impl Cluster {
         let request = request.map_err(|error| Failure::Refused(unfit(error)))?;
         let text = self.patiently(is_create, || self.client.request_text(request.clone())).await?;
         json::parse_within(text.as_bytes(), 2 * json::DEEPEST)
-            .map_err(|why| Failure::Down(format!("its answer cannot be read: {why}")))
+            .map_err(|why| Failure::Down(format!("its response cannot be read: {why}")))
     }
 
     async fn patiently<T, F>(&self, is_create: bool, attempt: impl Fn() -> F) -> Result<T, Failure>
@@ -198,7 +198,7 @@ impl Cluster {
                     return Ok(answer);
                 }
                 Ok(Err(error)) => Failure::from(error),
-                Err(_) => Failure::Down(format!("it has not answered for {} s", ANSWERING.as_secs())),
+                Err(_) => Failure::Down(format!("it has not responded for {} s", ANSWERING.as_secs())),
             };
             if since.get_or_insert_with(Instant::now).elapsed()
                 >= patience(&failure, is_create, self.has_answered.get())

@@ -66,7 +66,7 @@ impl Failure {
                 Self::Down("it does not accept your credentials. They may have expired".to_owned())
             }
             Self::Refused(Refused { code: code @ (429 | 502 | 503), message, .. }) if !message.contains("webhook") => {
-                Self::Down(format!("it keeps answering with {code}: {message}"))
+                Self::Down(format!("it keeps responding with {code}: {message}"))
             }
             other => other,
         }

@@ -20,7 +20,7 @@ impl Function for Restore {
         let (modes, how): (&[Mode], _) = match self.config.modes {
             Modes::All => (
                 Mode::ALL,
-                ". For an apply, send the `apply` of a plan's answer; for an undo, the `undo` of an \
+                ". For an apply, send the `apply` of a plan's response; for an undo, the `undo` of an \
                              apply's",
             ),
             Modes::ReadOnly => (&[Mode::List, Mode::Plan], ""),

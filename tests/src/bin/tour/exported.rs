@@ -118,7 +118,7 @@ async fn restore(account: &Account, export: &RunningFunction, bucket: &Bucket, e
     promise(plan.refusals.is_empty(), "the backup was read back whole, and nothing stands in the way")?;
     promise(account.writes().await.is_empty(), "the plan wrote nothing")?;
     println!();
-    paragraph("The event under apply of the plan's answer writes the command for etcd-manager:");
+    paragraph("The event under apply of the plan's response writes the command for etcd-manager:");
     println!();
     let applied: RestoreAnswer = read(export.invoke(json!(plan.apply)).await?)?;
     for step in &applied.next_steps.sentences() {

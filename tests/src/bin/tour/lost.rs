@@ -45,7 +45,7 @@ pub(crate) async fn show(scene: &mut Scene<'_>, restore: &RunningFunction) -> De
     promise(scene.account.writes().await.is_empty(), "neither list nor plan made a call that changes anything")?;
 
     println!();
-    paragraph("With the masters down, the operator sends the event under apply of the plan's answer:");
+    paragraph("With the control-plane nodes down, the operator sends the event under apply of the plan's response:");
     paragraph(&spaced(&plan.apply));
     println!();
     let applied = invoke(restore, &plan.apply, Outcome::Applied).await?;
@@ -67,10 +67,13 @@ async fn second_stage(
     let Some([_, waiting]) = plan.stages.as_deref() else { return Err("the plan has not two stages".into()) };
     let volumes = account.volumes().await;
     let claimed = |member: &String| volumes.iter().any(|one| claims(&one.tags, CLUSTER, ETCD, member));
-    promise(!waiting.iter().any(claimed), &format!("{} waits: no master finds its volume yet", waiting.join(", ")))?;
+    promise(
+        !waiting.iter().any(claimed),
+        &format!("{} waits: no control-plane node finds its volume yet", waiting.join(", ")),
+    )?;
     println!();
     paragraph(
-        "The masters start on the volumes of the first stage. When etcd is healthy, the operator sends the event under \
+        "The control-plane nodes start on the volumes of the first stage. When etcd is healthy, the operator sends the event under \
          then:",
     );
     paragraph(&spaced(&applied.then));
@@ -164,7 +167,7 @@ fn next(plan: &RestoreResult, masters: &[(String, String)]) -> Demo {
     steps::next(plan);
     let names = |step: &String, master: &String| step.contains(master) && step.contains("Auto Scaling group");
     let is_named = |(_, master): &(String, String)| plan.next_steps.sentences().iter().any(|step| names(step, master));
-    promise(masters.iter().all(is_named), "the steps name every master with its Auto Scaling group")
+    promise(masters.iter().all(is_named), "the steps name every control-plane node with its Auto Scaling group")
 }
 
 /// Compares the answers with what EC2 lists.
@@ -206,7 +209,7 @@ async fn apply_again(
     first: &RestoreResult,
 ) -> Demo {
     println!();
-    paragraph("An answer can get lost, so the operator sends the same event again:");
+    paragraph("A response can get lost, so the operator sends the same event again:");
     println!();
     account.forget_calls().await;
     let again = invoke(restore, &plan.apply, Outcome::Applied).await?;
@@ -214,5 +217,5 @@ async fn apply_again(
     let already = again.steps.iter().filter(|step| step.state == StepState::Already).count();
     promise(already == again.steps.len(), &format!("{already} of {} steps: already", again.steps.len()))?;
     promise(account.writes().await.is_empty(), &format!("none of its {calls} calls changed anything"))?;
-    promise(again.undo == first.undo && first.undo.is_some(), "the answer has the same event to undo it")
+    promise(again.undo == first.undo && first.undo.is_some(), "the response has the same event to undo it")
 }

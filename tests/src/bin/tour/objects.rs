@@ -39,5 +39,5 @@ pub(crate) async fn show() -> Demo {
     }
     println!();
     promise(yaml.contains("kind: Deployment"), "`kubectl apply` would make all of them again")?;
-    promise(account.writes().await.is_empty(), "nothing was changed in AWS, and no master was stopped")
+    promise(account.writes().await.is_empty(), "nothing was changed in AWS, and no control-plane node was stopped")
 }

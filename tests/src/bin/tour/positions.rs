@@ -52,7 +52,7 @@ pub(crate) async fn start(account: &Account, applied: &RestoreResult, masters: &
     account.clock(&(Timestamp::now() - SignedDuration::from_mins(2)).to_string()).await;
     for member in applied.members.iter().filter(|member| member.stage == Some(1)) {
         let volume = member.new_volume.as_ref().ok_or("a member has no new volume")?;
-        let master = masters.iter().find(|(of, _)| *of == member.member).ok_or("a member has no master")?;
+        let master = masters.iter().find(|(of, _)| *of == member.member).ok_or("a member has no control-plane node")?;
         account.attach(volume, &master.1, "/dev/xvdu").await;
     }
     account.real_clock().await;

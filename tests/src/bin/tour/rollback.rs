@@ -84,7 +84,7 @@ async fn roll_back(restore: &RunningFunction, hours: &Hours) -> Demo<RestoreResu
 
 async fn undo(restore: &RunningFunction, applied: &RestoreResult) -> Demo {
     println!();
-    paragraph("It was the wrong hour. The answer contains the event that undoes the restore:");
+    paragraph("It was the wrong hour. The response contains the event that undoes the restore:");
     paragraph(&spaced(&applied.undo));
     println!();
     let undone = invoke(restore, &applied.undo, Outcome::Undone).await?;
@@ -127,7 +127,7 @@ async fn check_calls(account: &Account, before: &[Volume]) -> Demo {
     promise(
         !moments.is_empty() && moments.iter().all(|(_, now)| is_safe(now)),
         &format!(
-            "after each of the {} calls that changed something, a master would have found at most one volume for each \
+            "after each of the {} calls that changed something, a control-plane node would have found at most one volume for each \
              member, and never old volumes together with new ones",
             moments.len()
         ),

@@ -20,7 +20,7 @@ pub(crate) async fn show() -> Demo {
     let disk = Disk::fixture("clean-3.5");
     set(&account, &disk).await?;
     paragraph(
-        "The snapshots of another cluster, with a single master, contain what a real etcd 3.5 wrote onto a real ext4. \
+        "The snapshots of another cluster, with a single control-plane node, contain what a real etcd 3.5 wrote onto a real ext4. \
          In the newer one, both meta pages of the database are destroyed. Nobody has read either snapshot. The hourly \
          sweep now reads them block by block, through the EBS direct APIs, without any volume:",
     );

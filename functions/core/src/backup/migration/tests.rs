@@ -176,7 +176,7 @@ fn a_snapshot_without_room_for_its_marks_is_left_out() {
     }
     let plan = planned(&snapshots);
     assert_eq!(plan.points, []);
-    assert!(plan.warnings[0].message.contains("Remove labels from it: "), "{:?}", plan.warnings);
+    assert!(plan.warnings[0].message.contains("Remove custom tags from it: "), "{:?}", plan.warnings);
 }
 
 #[test]

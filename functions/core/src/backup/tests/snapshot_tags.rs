@@ -111,7 +111,7 @@ fn the_first_labels_are_left_out_if_there_is_no_room_for_a_pin_and_a_verdict() {
     let full = || volumes_with_a(with_labels_up_to(50));
     let plan = scheduled(full(), Vec::new());
     assert_eq!(tags_of_a(&plan).len(), 48);
-    let expected = "LabelsLeftOut: member a of main of k8s.example.com: there are too many tags. These labels are not \
+    let expected = "LabelsLeftOut: member a of main of k8s.example.com: there are too many tags. These custom tags are not \
                     copied to the snapshot: label-02, label-03, label-04, label-05, label-06, label-07, label-08, \
                     label-09, label-10";
     assert_eq!(told(&plan.warnings), [expected]);
@@ -137,7 +137,7 @@ fn kops_tags_are_never_left_out() {
     assert!(tags.len() <= 48);
     let kept = unpack(tags).expect("packed");
     assert_eq!(kept.keys().filter(|key| tags::is_kops(key)).count(), 28);
-    let expected = "too many tags. These labels are not copied back by a restore: label-00";
+    let expected = "too many tags. These custom tags are not copied back by a restore: label-00";
     assert!(warns(&plan.warnings, WarningType::LabelsLeftOut, expected), "{:?}", plan.warnings);
 }
 
@@ -177,7 +177,7 @@ fn required_tags_count_and_labels_give_way_to_them() {
     let full = || volumes_with_a(with_labels_up_to(42));
     let plan = with_required(&required(3), true, full());
     assert_eq!(tags_of_a(&plan).len(), 48, "two are left for `keep` and `verified`");
-    let expected = "These labels are not copied to the snapshot: label-02, label-03, label-04";
+    let expected = "These custom tags are not copied to the snapshot: label-02, label-03, label-04";
     assert!(warns(&plan.warnings, WarningType::LabelsLeftOut, expected), "{:?}", plan.warnings);
     assert_eq!(with_required(&required(3), false, full()).warnings, [], "no label is copied");
     let words = in_words(&with_required(&required(42), true, three_volumes()));

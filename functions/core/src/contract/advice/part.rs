@@ -241,9 +241,9 @@ impl fmt::Display for Remedy {
             Self::PlanAgain(fields) if fields.0.is_empty() => f.write_str("plan again"),
             Self::PlanAgain(fields) => write!(f, "plan again with {fields}"),
             Self::AskRestore => f.write_str("send the event of this plan to the restore function too"),
-            Self::Apply => f.write_str("send the event under `apply` of this answer to the restore function"),
-            Self::WriteCommand => f.write_str("send the event under `apply` of this answer to this function"),
-            Self::NextStage => f.write_str("send the event under `then` of the apply's answer"),
+            Self::Apply => f.write_str("send the event under `apply` of this response to the restore function"),
+            Self::WriteCommand => f.write_str("send the event under `apply` of this response to this function"),
+            Self::NextStage => f.write_str("send the event under `then` of the apply's response"),
             Self::Undo => f.write_str("send the event under `undo`"),
         }
     }

@@ -9,7 +9,7 @@ event! {
         cluster: String = "needed, unless you give a `snapshot`, or list",
         /// `main`, `events`, `cilium` or another one.
         etcd_cluster: String = "needed, unless you give a `snapshot`, or list",
-        /// Its time, or `latest`: the newest point without a [flaw](../glossary.md#flaw) that has a finished snapshot
+        /// Its time, or `latest`: the newest point without a [flaw](backup.md#which-snapshots-count) that has a finished snapshot
         /// which is not in the archive tier, and which `verify` did not find corrupt or unsupported. The point need not
         /// be complete, since an export holds one member.
         recovery_point: String = "`latest`",

@@ -31,24 +31,24 @@ names! {
     }
 }
 
-/// The answer.
+/// The response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum Answer {
-    /// The answer to an export.
+    /// The response to an export.
     Export(Box<ExportResult>),
-    /// The answer to `restore` and `apply`.
+    /// The response to `restore` and `apply`.
     Restore(Box<RestoreAnswer>),
-    /// The answer to `list`.
+    /// The response to `list`.
     List(ListResult),
-    /// The answer to a scheduled event.
+    /// The response to a scheduled event.
     Watch(WatchResult),
     /// There was nothing to do.
     Nothing(NothingResult),
 }
 
-/// The answer to an export.
+/// The response to an export.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ExportResult {
@@ -88,7 +88,7 @@ pub struct ExportResult {
     pub warnings: Vec<Warning>,
 }
 
-/// The answer to a plan of a restore, or to its apply.
+/// The response to a plan of a restore, or to its apply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RestoreAnswer {
@@ -121,7 +121,7 @@ pub struct RestoreAnswer {
     pub apply: Option<Event>,
 }
 
-/// The answer to `list`.
+/// The response to `list`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct ListResult {
@@ -196,7 +196,7 @@ pub struct ListedPoint {
     pub members: Vec<String>,
 }
 
-/// The answer to a scheduled event: whether etcd-manager still makes its own backups.
+/// The response to a scheduled event: whether etcd-manager still makes its own backups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct WatchResult {

@@ -11,9 +11,7 @@ event! {
         cluster: String = "needed, unless a snapshot's tags say it",
         /// `main`, `events`, `cilium` or another one.
         etcd_cluster: String = "needed, unless a snapshot's tags say it",
-        /// Its time, or `latest`: the newest complete point that is not corrupt and whose members' [raft
-        /// positions](../glossary.md#raft-position) are known. The plan says which newer points it passed over, and
-        /// why.
+        /// Its time, or `latest`: the newest complete point that is not corrupt and that `verify` has read.
         recovery_point: String = "`latest`",
         /// `latest` takes the newest point that `verify` found `ok`.
         verified: bool = "`false`",
@@ -29,11 +27,11 @@ event! {
         replace: bool = "`false`",
         /// `false` makes volumes for [inspection](../restore.md#inspect-a-volume), which no member uses.
         cut_over: bool = "`true`",
-        /// `empty` retires the volumes of all members that are not in `members`; these members [join
-        /// empty](../glossary.md#join-empty). `members` must be at least a quorum.
+        /// `empty` retires the volumes of all members that are not in `members`; you then
+        /// [replace](../restore.md#one-of-three-members-is-lost) these members. `members` must be at least a quorum.
         others: String,
         /// Restores the members that have a snapshot, if others have none: takes the risk of the refusal
-        /// [`IncompleteRecoveryPoint`](#refusals).
+        /// [`IncompleteRecoveryPoint`](errors.md).
         allow_partial: bool = "`false`",
         /// Retires volumes although they are attached (`VolumeAttached`).
         allow_attached: bool = "`false`",
@@ -72,7 +70,7 @@ event! {
         zones: BTreeMap<String, String> = "from the tags",
         /// Only in an `apply`: the volumes to retire.
         retire: Vec<String>,
-        /// Only in an `apply`: the members of each [stage](../glossary.md#stage).
+        /// Only in an `apply`: the members of each [stage](../restore.md#two-stages).
         stages: Vec<Vec<String>>,
         /// Only in an `apply`: the stage to tag, from 1.
         stage: u32 = "1",

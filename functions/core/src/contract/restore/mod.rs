@@ -10,13 +10,13 @@ pub use event::{Event, Mode};
 pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 pub use result::{Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings};
 
-/// The answer.
+/// The response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub enum Answer {
-    /// The answer to `plan`, `apply` and `undo`.
+    /// The response to `plan`, `apply` and `undo`.
     Restore(Box<RestoreResult>),
-    /// The answer to `list`.
+    /// The response to `list`.
     List(ListResult),
 }

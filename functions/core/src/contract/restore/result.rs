@@ -25,7 +25,7 @@ names! {
     }
 }
 
-/// The answer to a plan, an apply and an undo.
+/// The response to a plan, an apply and an undo.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct RestoreResult {
@@ -77,7 +77,7 @@ pub struct RestoreResult {
     pub undo: Option<Event>,
 }
 
-/// A member in the answer.
+/// A member in the response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct MemberReport {

@@ -54,7 +54,7 @@ fn a_plan_for_inspection_makes_volumes_and_nothing_else() {
     assert_eq!((result.steps.len(), result.acceptance), (6, None));
     let done = Done { made: made(&MEMBERS), passed: Some(StepName::Wait), ..Done::default() };
     assert_eq!(report_applied(&plan, &done).undo, None, "they are nobody's");
-    assert_eq!(plan.before(), ["Send the event under `apply` of this answer to the restore function"]);
+    assert_eq!(plan.before(), ["Send the event under `apply` of this response to the restore function"]);
     assert!(plan.after().len() == 1 && plan.after()[0].contains("read-only"), "{:?}", plan.after());
 }
 

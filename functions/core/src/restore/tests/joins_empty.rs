@@ -27,7 +27,7 @@ fn a_point_that_lacks_a_member_is_restored_where_that_one_joins_empty() {
         assert_eq!((emptied.lineage.member.as_str(), &emptied.old), ("a", &vec![volume_id("vol-a")]));
         assert!(plan.forecast.is_ok(), "{:?}", plan.forecast);
         let place = |words: &str| plan.after().iter().position(|step| step.contains(words)).expect(words);
-        let joins = place("When the others are healthy, let a join empty");
+        let joins = place("When the others are healthy, replace a");
         assert!(joins < place("Replace all nodes"), "two members cannot spare one");
         let joins = &plan.after()[joins];
         assert!(joins.contains("v3.0.20260531") && joins.contains("etcdctl member remove"), "{joins}");
@@ -91,7 +91,8 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
     let volumes = [vec![emptied().attached_to("i-1"), retired("b"), retired("c")], new_of_b_and_c()].concat();
     let again = planned(&emptying_a(), volumes.clone(), without_a());
     assert_eq!(again.clearance(&again.made(), &volumes, ApplyPhase::Created), attached);
-    let has_data = "member a of main of k8s.example.com must join empty, but vol-new-a now has its tags";
+    let has_data =
+        "member a of main of k8s.example.com must be replaced by a blank member, but vol-new-a now has its tags";
     let is_made = format!("restore {LATER_ID} is making vol-new-a for");
     for (of_a, said) in [(new_volume("a", LATER_ID), is_made.as_str()), (live_volume("a"), has_data)] {
         for phase in [ApplyPhase::Created, ApplyPhase::Retired] {

@@ -108,7 +108,7 @@ fn the_plan_says_what_to_change_in_the_spec() {
         let has_warning = plan.warnings.iter().any(|warning| warning.kind == WarningType::MembersChanged);
         let steps = report_plan(&plan, &[]).next_steps.sentences().join("\n");
         assert_eq!(has_warning, steps.contains("`etcdMembers`"), "{steps}");
-        assert!(!steps.contains("join empty"), "{steps}");
+        assert!(!steps.contains("healthy, replace"), "{steps}");
         steps
     };
     assert!(!told(cluster(&MEMBERS), point_of(SLOT, &MEMBERS)).contains("`etcdMembers`"));

@@ -151,7 +151,7 @@ fn a_member_whose_volume_is_lost_is_not_restored_once_more_beside_those_that_wen
         let refused = try_plan(&request, volumes, snapshots()).expect_err("it is over");
         assert_eq!(refused.kind, RefusalKind::InvalidRequest);
         let why = refused.message;
-        assert!(why.contains("member c of main") && why.contains("let it join empty"), "{why}");
+        assert!(why.contains("member c of main") && why.contains("replace the member"), "{why}");
     }
     // A restore that stopped before all volumes were made continues.
     let made = vec![new_volume("a", ID), new_volume("b", ID)];

@@ -177,7 +177,7 @@ fn tags_that_do_not_fit_are_refused_before_anything_is_changed() {
     assert_eq!(against(&of_slot().replacing(), full(46), vec![snapshot.clone()]), NOTHING);
     let refusal = only_refusal(&of_slot().replacing(), full(48), vec![snapshot]);
     let why = "TooManyTags: the old volume vol-a: for a while it would need 52 tags, and EC2 allows 50";
-    assert!(refusal.starts_with(why) && refusal.contains(". First remove 2 of its labels"), "{refusal}");
+    assert!(refusal.starts_with(why) && refusal.contains(". First remove 2 of its custom tags"), "{refusal}");
 }
 
 #[test]

@@ -41,6 +41,14 @@ fn an_undo_leaves_the_old_volumes_as_before_and_the_new_ones_to_nobody() {
 }
 
 #[test]
+fn a_member_whose_old_volume_was_never_retired_is_not_said_to_have_none() {
+    let has_none = |volumes| {
+        warns(&try_undo(&undo_of(&["a"]), volumes).expect("a plan").warnings, WarningType::NotFound, "none again")
+    };
+    assert!(has_none(vec![new_volume("a", ID)]) && !has_none(vec![new_volume("a", ID), old_volume("a")]));
+}
+
+#[test]
 fn a_volume_that_no_restore_of_this_member_made_is_not_touched() {
     let mut events = undo_of(&["a"]);
     events.etcd_cluster.name = EtcdCluster::parse("events").expect("a name");

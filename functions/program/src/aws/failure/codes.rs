@@ -164,7 +164,7 @@ fn denied(call: &str) -> &'static str {
 
 const OTHER_REGION: &str = "the bucket is in another region. Name that in the stack's parameter `StoreRegion`";
 
-const TAG_POLICY: &str = "a tag policy of the organisation refuses a tag. Change the volume's label, or the policy. If \
+const TAG_POLICY: &str = "a tag policy of the organisation refuses a tag. Change the volume's tag, or the policy. If \
                           the stack's parameter `SnapshotTags` or `VolumeTags` lists the tag, change its value there";
 
 /// What helps if a call was refused for good, and somebody must act outside of this project.
@@ -175,7 +175,7 @@ fn remedy(code: &str) -> Option<&'static str> {
              quotas with their codes. Request a higher one: `aws service-quotas request-service-quota-increase \
              --service-code ebs --quota-code <code> --desired-value <number>`"
         }
-        "TagLimitExceeded" => "the resource already has 50 tags. Remove labels from it",
+        "TagLimitExceeded" => "the resource already has 50 tags. Remove custom tags from it",
         "InvalidSnapshot.InUse" => "an AMI uses the snapshot. Deregister the AMI, or keep the snapshot",
         "InvalidKMSKey.InvalidState"
         | "InvalidKMSKey.NotFound"

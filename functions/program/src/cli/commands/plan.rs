@@ -52,7 +52,7 @@ pub(crate) struct Plan {
     #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = trimmed(Member::parse))]
     #[arg(help_heading = SOME, hide_short_help = true)]
     members: Option<Vec<Member>>,
-    /// Retires the volumes of all other members, which then join empty. --members must be a quorum
+    /// Retires the volumes of all other members, which you then replace. --members must be a quorum
     #[arg(long, value_name = "empty", value_parser = any_text(), help_heading = SOME, hide_short_help = true)]
     others: Option<String>,
     /// Makes volumes to look at, which no member uses

@@ -12,7 +12,7 @@ use crate::cli::failure::way_on;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::save;
-use crate::cli::screen::{Screen, Tone, count, moment};
+use crate::cli::screen::{Screen, Tone, moment};
 use crate::cli::session::{Answered, Session};
 use crate::cli::suggest::Related;
 use crate::operations::restore::Restore;
@@ -177,12 +177,10 @@ fn applied(result: &RestoreResult, in_full: bool) -> Screen {
 
 fn undone(result: &RestoreResult) -> Screen {
     let (etcd, _) = what(result);
-    let mut screen = match result.members.iter().filter(|member| member.old_volume.is_none()).count() {
-        0 => Screen::new(Tone::Good, format!("Undone: {etcd} has its old volumes again")),
-        bare => Screen::new(
-            Tone::Attention,
-            format!("Undone: {etcd} has {} without a volume, as before the restore", count(bare, "member")),
-        ),
+    let mut screen = if result.members.iter().all(|member| member.old_volume.is_some()) {
+        Screen::new(Tone::Good, format!("Undone: {etcd} has its old volumes again"))
+    } else {
+        Screen::new(Tone::Attention, format!("Undone: {etcd} is as it was before the restore"))
     };
     members(&mut screen, result);
     screen.warn(&result.warnings);

@@ -135,7 +135,7 @@ impl<'a> Recovery<'a> {
             }
             _ => Warning::new(
                 WarningType::LabelsRefused,
-                format!("a new volume has other labels than the old one: {failure}"),
+                format!("a new volume has other custom tags than the old one: {failure}"),
             ),
         }));
         answer

@@ -92,8 +92,9 @@ impl Command for Undelete {
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
         let event = self.event(session)?;
         let keys = keys(self.filter.encryption_config.as_deref())?;
-        let cluster =
-            Cluster::of(self.kubeconfig.as_deref(), self.context.as_deref()).await.map_err(Stopped::invalid)?;
+        let is_named = self.kubeconfig.is_some() || self.context.is_some();
+        let cluster = Cluster::of(self.kubeconfig.as_deref(), self.context.as_deref()).await;
+        let cluster = cluster.map_err(|why| if is_named { Stopped::invalid(why) } else { Stopped::outside(why) })?;
         let event = self.choose(event, session).await?;
         let has_file = self.from.db.is_some();
         let (Asked { request, mut wanted, .. }, aws) =

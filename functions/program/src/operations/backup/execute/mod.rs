@@ -71,7 +71,7 @@ async fn etcd_cluster(plan: &EtcdClusterPlan, paced: &Paced<'_>, deadline: Deadl
     for (n, lineage, taken, denied) in join_all(taking).await {
         outcome.warnings.extend(denied.map(|denied| {
             let message = format!(
-                "{}: member {}: a policy refused the volume's labels, so its snapshot does not have them as tags. They \
+                "{}: member {}: a policy refused the volume's custom tags, so its snapshot lacks them. They \
                  are saved in its marks, and a restore gives them back: {denied}",
                 plan.etcd_cluster, lineage.member
             );

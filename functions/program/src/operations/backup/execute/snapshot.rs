@@ -40,7 +40,7 @@ pub(super) async fn take(
             // refused call too.
             Err((refused, held)) if without_labels != new.tags => {
                 if timeout_at(deadline.stop_starting, pace.repeat()).await.is_err() {
-                    let why = "a policy refused the volume's labels, and there was no time to take the snapshot without \
+                    let why = "a policy refused the volume's custom tags, and there was no time to take the snapshot without \
                                them; a retry takes the snapshot";
                     return (MemberOutcome::Failed(why.into()), None);
                 }
@@ -150,7 +150,7 @@ async fn attempts(
 /// Looks for the snapshot after a lost answer. Either it exists, or EC2 lists it soon, or it was never taken. In the
 /// last case the invocation's retry takes it. Taking it here could make a second one.
 async fn reconcile(new: &NewSnapshot, lost: &Failure, ec2: &Ec2, deadline: Deadline) -> MemberOutcome {
-    tracing::warn!(volume = %new.volume, "EC2's answer was lost, so the function looks for the snapshot: {lost}");
+    tracing::warn!(volume = %new.volume, "EC2's response was lost, so the function looks for the snapshot: {lost}");
     let until = Instant::now() + LOOKED_FOR;
     let mut backoff = Backoff::new();
     loop {

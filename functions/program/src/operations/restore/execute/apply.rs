@@ -80,7 +80,7 @@ impl Applying<'_> {
     fn what_then(&self) -> Text {
         if self.plan.stage > 1 {
             text![
-                "the members of the first stage keep running: let the others join empty \
+                "the members of the first stage keep running: replace the others \
                  (docs/restore.md#one-of-three-members-is-lost), or ",
                 Remedy::Undo,
                 " and ",
@@ -244,7 +244,7 @@ impl Applying<'_> {
                 async { self.calls.ec2.tag_volume(&change.volume, &change.write, &self.calls.permit().await).await };
             if let Err(failure) = self.calls.call(label).await {
                 let message = format!(
-                    "member {member}: {} lacks labels that the old volume had; write them by hand where they are needed: \
+                    "member {member}: {} lacks custom tags that the old volume had; write them by hand where they are needed: \
                      {failure}",
                     change.volume
                 );

@@ -58,7 +58,7 @@ impl Asking<'_> {
         let is_of_labels = refusal.meaning == Meaning::Denied && !plan.new.labels.is_empty();
         if is_of_labels && self.refusal(self.ec2.would_create_volume(&bare, &permit)).await?.is_none() {
             let message = format!(
-                "member {member}: its volume will be made without labels, because a policy refuses one: {refusal}"
+                "member {member}: its volume will be made without custom tags, because a policy refuses one: {refusal}"
             );
             return Ok(Some(plan.lineage.warning(WarningType::LabelsRefused, message)));
         }
