@@ -74,7 +74,7 @@ Parameters:
     Type: String
     Default: 1h
     AllowedValues: [15m, 30m, 1h, 2h, 3h, 4h, 6h, 8h, 12h, 24h]
-    Description: How often a recovery point is taken. The schedule, the slots and the alarms follow from it.
+    Description: How often a recovery point is taken, from 15m to 24h. The schedule, the slots and the alarms follow from it.
   Schedule:
     Type: String
     Default: "on"

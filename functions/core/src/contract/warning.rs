@@ -33,7 +33,7 @@ explained! {
     /// if all are lost.
     DataReplaced = "DataReplaced" =>
         "If you did not want that: [what to do](../restore.md#etcd-is-empty-or-has-old-data)",
-    /// A snapshot has this tool's mark, but [cannot be trusted](backup.md#which-snapshots-count).
+    /// A snapshot has this tool's tags, but [cannot be trusted](backup.md#which-snapshots-count).
     /// It does not count and is not deleted.
     SnapshotDoubtful = "SnapshotDoubtful" =>
         "Find out [who changed it](../security.md#if-your-cluster-is-taken-over), or whether [a policy copied \

@@ -42,8 +42,8 @@ const RECENT: SignedDuration = SignedDuration::from_hours(24);
 #[command(after_help = "\
 It takes the newest recovery point that has something that the cluster lacks,
 shows what it would create, and asks. It changes nothing that exists. If it is
-interrupted, the same command goes on. When nothing is missing, it goes further
-back, up to 24 hours: so name the point with --at in a script.
+interrupted, the same command goes on. When nothing is missing, it reads all
+older points, and may use one of the last 24 hours. So give --at in a script.
 
 Examples:
   etcd-backup undelete -n payments
