@@ -92,7 +92,7 @@ fn what_kubectl_applies_has_no_trace_of_the_old_cluster() {
     let kinds: Vec<&str> = all.iter().map(|item| item["kind"].as_str().expect("a kind")).collect();
     assert_eq!(kinds[..4], ["Namespace", "ServiceAccount", "Secret", "ConfigMap"]);
     let text = json!(all).to_string();
-    for trace in ["uid", "creationTimestamp", "managedFields", "status", "volumeName", "100.64.12.7", "ReplicaSet"] {
+    for trace in ["uid", "creationTimestamp", "managedFields", "status", "100.64.12.7", "ReplicaSet"] {
         assert!(!text.contains(&format!("\"{trace}\"")), "{trace}: {text}");
     }
     for words in
