@@ -114,7 +114,7 @@ OLD_KUBERNETES ?= $(TOOLS)/kubernetes-1.20/bin
 WITH_KUBERNETES = KUBERNETES=$(abspath $(KUBERNETES)) OLD_KUBERNETES=$(abspath $(OLD_KUBERNETES))
 
 test-kubernetes: check-tools local-aws $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm (needs Linux, e2fsprogs, openssl and micromamba)
-	$(LINTED) $(WITH_KUBERNETES) RUST_TEST_THREADS=6 cargo test --workspace --locked --test scenarios -- --ignored undelete::
+	$(LINTED) $(WITH_KUBERNETES) RUST_TEST_THREADS=6 cargo test --workspace --locked --test scenarios -- --ignored undelete:: --skip released::record
 
 $(TOOLS)/kubernetes-1.34/bin/kube-apiserver: PACKAGES := kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm=4.2.0 etcd=3.4.16
 $(TOOLS)/kubernetes-1.20/bin/kube-apiserver: PACKAGES := kubernetes-server=1.20.3
@@ -218,8 +218,8 @@ kubernetes-names: ## The names in Kubernetes' objects, after a new version of Ku
 # BINARIES and SOURCE are the folders of the program and of the source, for another version.
 BINARIES := $(abspath $(TARGET))/debug
 SOURCE := .
-record: check-tools local-aws stack-tools build-demo ## What a version leaves in an account, and what it accepts, for the tests of later ones: VERSION=0.4
-	RECORD=$(CURDIR)/tests/released/$(VERSION) BINARIES=$(BINARIES) cargo test --workspace --locked --test scenarios -- --ignored released::record
+record: check-tools local-aws stack-tools build-demo $(KUBERNETES)/kube-apiserver ## What a version leaves in an account, and what it accepts, for the tests of later ones: VERSION=0.4
+	RECORD=$(CURDIR)/tests/released/$(VERSION) BINARIES=$(BINARIES) $(WITH_KUBERNETES) $(LINTED) cargo test --workspace --locked --test scenarios -- --ignored released::record
 	$(STACK_PYTHON) infra/stack/accepted.py $(SOURCE) > tests/released/$(VERSION)/accepted.json
 	$(STACK_PYTHON) $(SOURCE)/infra/stack/plain.py | $(STACK_PYTHON) infra/stack/lasting.py > tests/released/$(VERSION)/lasting.json
 

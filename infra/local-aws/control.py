@@ -10,6 +10,7 @@ from moto.ec2.models import ec2_backends
 
 import autoscaling
 import disks
+import recorded_groups
 import recording
 import resources
 from account import DEFAULT_SETTINGS, Account, Fault, account, forget, utc
@@ -112,4 +113,5 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     **disks.ROUTES,
     **resources.ROUTES,
     **recording.ROUTES,
+    **recorded_groups.ROUTES,
 }

@@ -142,15 +142,16 @@ class Groups:
             is_own = tags.get("KubernetesCluster") == node.tags["KubernetesCluster"] and "k8s.io/role/master" in tags
             is_free = not volume.attachment and not getattr(volume, "forced_state", None)
             if name and name not in node.volumes and is_own and is_free and volume.zone.name == node.zone:
-                device = f"/dev/xvd{'uvwxyz'[len(node.volumes)]}"
-                volume.attachment = VolumeAttachment(volume, node, device, "attached")
-                volume.attachment.attach_time = self.owner.now()
-                node.block_device_mapping[device] = SimpleNamespace(
-                    volume_id=volume.id, delete_on_termination=group.deletes_volumes
-                )
+                self.mount(group, node, name, volume)
                 # A retired volume has no tags that would say this.
                 volume.member_of = (node.tags["KubernetesCluster"], *tags[ETCD + name].split("/"))
-                node.volumes[name] = volume
+
+    def mount(self, group: Group, node: Node, name: str, volume: Any) -> None:
+        device = f"/dev/xvd{'uvwxyz'[len(node.volumes)]}"
+        volume.attachment = VolumeAttachment(volume, node, device, "attached")
+        volume.attachment.attach_time = self.owner.now()
+        node.block_device_mapping[device] = SimpleNamespace(volume_id=volume.id, delete_on_termination=group.deletes_volumes)
+        node.volumes[name] = volume
 
     def end(self, node: Node) -> None:
         for mapping in node.block_device_mapping.values():

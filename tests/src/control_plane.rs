@@ -126,6 +126,18 @@ impl ControlPlane<'_> {
         serde_json::from_value(self.account.control.get("groups").await).expect("groups")
     }
 
+    /// Its volumes, snapshots, groups and nodes, so that a test can put back what an earlier version left unfinished.
+    pub async fn recording(&self) -> Value {
+        self.account.control.get("control_plane").await
+    }
+
+    /// Replaces its volumes, snapshots, groups and nodes by recorded ones. EC2's clock runs on from the recorded time.
+    pub async fn put_back(&self, recording: &Value) {
+        let mut recording = recording.clone();
+        recording["region"] = REGION.into();
+        self.account.control.put("control_plane", &recording).await;
+    }
+
     /// Deletes volumes under their running nodes.
     pub async fn lose(&self, etcd: &str, members: &[&str]) {
         for member in members {

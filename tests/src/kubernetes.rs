@@ -29,6 +29,8 @@ pub struct Setup {
     pub is_bare: bool,
     /// Its `EncryptionConfiguration`.
     pub encryption: Option<String>,
+    /// A gzipped snapshot file with the data that its etcd begins with.
+    pub data: Option<PathBuf>,
 }
 
 /// A running control plane. Its programs end when their standard input closes, and so also if this process is killed.
@@ -63,6 +65,14 @@ impl Kubernetes {
         write("config", it.kubeconfig("default").to_string());
         let encrypts =
             setup.encryption.map(|text| write("encryption", text)).map(|()| "--encryption-provider-config=encryption");
+        if let Some(data) = setup.data {
+            // From etcd 3.6 on, only etcdutl restores a snapshot file.
+            it.run(&format!(
+                "gzip -dc '{}' > begin.db && $(command -v etcdutl || echo etcdctl) snapshot restore begin.db \
+                 --data-dir=data --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}",
+                data.display()
+            ));
+        }
         let etcd = it.etcd.clone();
         it.spawn(&format!(
             "etcd --data-dir=data --listen-client-urls={etcd} --advertise-client-urls={etcd} --listen-peer-urls={peer} \

@@ -5,7 +5,8 @@
 mod accepted;
 mod attacked;
 mod points;
-mod record;
+pub(crate) mod record;
+mod recoveries;
 mod restores;
 mod terminal;
 
@@ -34,7 +35,14 @@ fn versions_since_0_3() -> Vec<PathBuf> {
     since
 }
 
-fn read(version: &Path, name: &str) -> Value {
+/// The folders of the versions from 0.4 on, which have `recover` and `undelete`.
+pub(crate) fn versions_since_0_4() -> Vec<PathBuf> {
+    let since = versions().split_off(3);
+    assert!(!since.is_empty());
+    since
+}
+
+pub(crate) fn read(version: &Path, name: &str) -> Value {
     let path = version.join(name);
     let text = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
     serde_json::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))

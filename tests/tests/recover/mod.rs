@@ -63,7 +63,7 @@ fn result(ran: &Ran, outcome: &str) -> Value {
 }
 
 /// The same for a run after which every member runs.
-async fn succeeds(shell: &Terminal, flags: &str, outcome: &str) -> Value {
+pub(crate) async fn succeeds(shell: &Terminal, flags: &str, outcome: &str) -> Value {
     let ran = shell.run(&format!("recover {flags} --yes --json")).await;
     let answer = result(&ran, outcome);
     assert_eq!(ran.code, 0, "{answer}");
@@ -71,7 +71,7 @@ async fn succeeds(shell: &Terminal, flags: &str, outcome: &str) -> Value {
 }
 
 /// The volumes that the members find, by etcd cluster and member.
-async fn live(plane: &ControlPlane<'_>) -> Vec<Option<String>> {
+pub(crate) async fn live(plane: &ControlPlane<'_>) -> Vec<Option<String>> {
     let mut live = Vec::new();
     for volume in plane.kops.volumes() {
         live.push(plane.live(&volume.etcd, &volume.member).await);
@@ -87,7 +87,7 @@ async fn has_ended_well(account: &Account, plane: &ControlPlane<'_>) -> usize {
 }
 
 /// What must be true after every recovery and every undo. Returns how often each group's node was replaced.
-async fn replaced_in_the_end(account: &Account, plane: &ControlPlane<'_>) -> Vec<usize> {
+pub(crate) async fn replaced_in_the_end(account: &Account, plane: &ControlPlane<'_>) -> Vec<usize> {
     let groups = plane.groups().await;
     assert_eq!(groups.mixed, Vec::<[String; 2]>::new(), "a restored member has run beside an old one");
     let masters: Vec<_> =
@@ -118,7 +118,7 @@ async fn replaced_in_the_end(account: &Account, plane: &ControlPlane<'_>) -> Vec
 }
 
 /// Whether each member of the etcd cluster has a volume from a snapshot.
-async fn is_restored(account: &Account, plane: &ControlPlane<'_>, etcd: &str) -> bool {
+pub(crate) async fn is_restored(account: &Account, plane: &ControlPlane<'_>, etcd: &str) -> bool {
     let mut all = true;
     for volume in plane.kops.volumes().filter(|volume| volume.etcd == etcd) {
         let Some(live) = plane.live(etcd, &volume.member).await else { return false };

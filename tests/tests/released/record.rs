@@ -1,18 +1,23 @@
 //! Records what the functions of a version leave in an account. `make record` says how.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use scenarios::terminal::Terminal;
 use scenarios::{Account, Disk, Function, Kops, LocalAws, RunningFunction, events};
 use serde_json::{Value, json};
 
-use super::{CLUSTER, MEMBERS, left_by, main, terminal, versions};
+use super::{CLUSTER, MEMBERS, left_by, main, recoveries, terminal, versions};
 
 const DAY: &str = "2026-11-22T";
 
 /// The folder with the program of the recorded version.
 fn binaries() -> PathBuf {
     PathBuf::from(std::env::var_os("BINARIES").expect("the folder of the program"))
+}
+
+/// The program of the recorded version.
+pub(crate) fn program() -> PathBuf {
+    binaries().join("etcd-backup")
 }
 
 /// The function of the recorded version.
@@ -25,11 +30,16 @@ async fn function(name: &str, account: &Account) -> RunningFunction {
     function.account(account).env("AWS_LAMBDA_FUNCTION_NAME", name).env("_HANDLER", name).start().await
 }
 
-fn write(scene: &str, recorded: &Value) {
+/// The place of a recorded file.
+pub(crate) fn file(name: &str) -> PathBuf {
     let folder = PathBuf::from(std::env::var_os("RECORD").expect("the folder of the version"));
     std::fs::create_dir_all(&folder).unwrap();
+    folder.join(name)
+}
+
+pub(crate) fn write(scene: &str, recorded: &Value) {
     let text = serde_json::to_string_pretty(recorded).unwrap();
-    std::fs::write(Path::new(&folder).join(scene), text + "\n").unwrap();
+    std::fs::write(file(scene), text + "\n").unwrap();
 }
 
 /// Twelve hourly points. `verify` has read the newest one, and somebody has pinned the third. The members' etcds are
@@ -79,8 +89,9 @@ async fn record() {
     write("stopped.json", &stopped(&points).await);
     write("between.json", &between().await);
     write("migrated.json", &migrated().await);
-    write("terminal.json", &terminal::record(&binaries().join("etcd-backup"), &points).await);
+    write("terminal.json", &terminal::record(&program(), &points).await);
     write("saved.json", &saved().await);
+    write("recoveries.json", &recoveries::record(&program()).await);
 }
 
 /// The recovery points of version 0.1, after this version has taken them over.
@@ -94,7 +105,7 @@ async fn migrated() -> Value {
 async fn saved() -> Value {
     let account = LocalAws::account();
     backed_up(&account, "3.5-skewed-1").await;
-    let shell = Terminal::of(&account).at(binaries().join("etcd-backup"));
+    let shell = Terminal::of(&account).at(program());
     let mut recorded = json!({"account": account.recording().await});
     let plan = format!("plan --cluster {CLUSTER} --etcd-cluster main --replace");
     for (name, command) in

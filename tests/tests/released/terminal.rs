@@ -7,9 +7,10 @@ use scenarios::disk::{file_of_objects, of_objects};
 use scenarios::terminal::Terminal;
 
 use super::*;
+use crate::recover::running;
 
 /// A script: each line has the state that the lines before it left. `$M` names the etcd cluster, `$DB` is a snapshot file.
-const SCRIPT: [&str; 36] = [
+const SCRIPT: &[&str] = &[
     "etcd-backup --version",
     "etcd-backup list --json",
     "etcd-backup --json list $M --limit 3 --region eu-central-1",
@@ -46,6 +47,27 @@ const SCRIPT: [&str; 36] = [
     "etcd-backup list --invoke",
     "etcd-backup try",
     "etcd-backup objects",
+    "etcd-backup status --json",
+    "etcd-backup status --cluster no.example.com",
+    "etcd-backup plan $M --replace --at 2026-11-22T11:30:00Z --json",
+    "etcd-backup plan $M --exit-code",
+    "etcd-backup recover --json",
+    "etcd-backup recover --undo --replace",
+    "etcd-backup undelete --db $DB -n payments --kubeconfig nothing",
+];
+
+/// A script for a cluster whose control plane runs.
+const WITH_NODES: &[&str] = &[
+    "etcd-backup verify --json",
+    "etcd-backup status --json",
+    "etcd-backup recover --yes --json",
+    "etcd-backup recover --undo --yes --json",
+    "etcd-backup recover --replace --json",
+    "etcd-backup recover --replace --dry-run --json",
+    "etcd-backup recover --replace --etcd-cluster main --skip-store-check --yes --json",
+    "etcd-backup recover --replace --yes --json",
+    "etcd-backup recover --replace --again --dry-run --json",
+    "etcd-backup recover --undo --yes --json",
 ];
 
 /// A shell in an account with these recovery points. The oldest one is corrupt, and the next one has objects.
@@ -104,6 +126,8 @@ async fn flags(shell: &Terminal) -> BTreeMap<String, Vec<String>> {
     while let Some(command) = commands.pop() {
         let help = shell.run(&format!("{command} --help")).await.out;
         let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+        // A description that takes a second line is indented further.
+        let listed = listed.filter(|line| !line.starts_with("   "));
         let names = listed.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
         commands.extend(names.map(|name| format!("{command} {name}").trim().to_owned()));
         let lines = help.lines().filter_map(|line| line.trim_start().strip_prefix("--"));
@@ -117,12 +141,32 @@ async fn flags(shell: &Terminal) -> BTreeMap<String, Vec<String>> {
 pub(super) async fn record(program: &Path, points: &Value) -> Value {
     let account = LocalAws::account();
     let shell = shell(&account, points).await.at(program.to_owned());
-    let mut script = Vec::new();
-    for line in SCRIPT {
-        let (code, fields) = outcome(&shell, line).await;
-        script.push(json!({"line": line, "code": code, "fields": fields}));
+    let other_account = LocalAws::account();
+    let (_plane, beside_nodes) = running(&other_account, &["main"]).await;
+    json!({
+        "flags": flags(&shell).await,
+        "script": outcomes(&shell, SCRIPT).await,
+        "with_nodes": outcomes(&beside_nodes.at(program.to_owned()), WITH_NODES).await,
+    })
+}
+
+async fn outcomes(shell: &Terminal, script: &[&str]) -> Vec<Value> {
+    let mut outcomes = Vec::new();
+    for line in script {
+        let (code, fields) = outcome(shell, line).await;
+        outcomes.push(json!({"line": line, "code": code, "fields": fields}));
     }
-    json!({"flags": flags(&shell).await, "script": script})
+    outcomes
+}
+
+/// Runs a recorded script. Each line must have its exit code, and at least its fields.
+async fn has_the_same_outcomes(shell: &Terminal, script: &Value) {
+    for recorded in script.as_array().unwrap() {
+        let line = recorded["line"].as_str().unwrap();
+        let (code, fields) = outcome(shell, line).await;
+        let were: BTreeSet<String> = serde_json::from_value(recorded["fields"].clone()).unwrap();
+        assert_eq!((&json!(code), &were - &fields), (&recorded["code"], BTreeSet::new()), "{line}");
+    }
 }
 
 #[tokio::test]
@@ -145,12 +189,16 @@ async fn a_script_gets_the_same_exit_codes_and_fields() {
     for version in versions_since_0_3() {
         let account = LocalAws::account();
         let shell = shell(&account, &read(&version, "points.json")["account"]).await;
-        for recorded in read(&version, "terminal.json")["script"].as_array().unwrap() {
-            let line = recorded["line"].as_str().unwrap();
-            let (code, fields) = outcome(&shell, line).await;
-            let were: BTreeSet<String> = serde_json::from_value(recorded["fields"].clone()).unwrap();
-            assert_eq!((&json!(code), &were - &fields), (&recorded["code"], BTreeSet::new()), "{line}");
-        }
+        has_the_same_outcomes(&shell, &read(&version, "terminal.json")["script"]).await;
+    }
+}
+
+#[tokio::test]
+async fn a_script_that_recovers_gets_the_same_exit_codes_and_fields() {
+    for version in versions_since_0_4() {
+        let account = LocalAws::account();
+        let (_plane, shell) = running(&account, &["main"]).await;
+        has_the_same_outcomes(&shell, &read(&version, "terminal.json")["with_nodes"]).await;
     }
 }
 

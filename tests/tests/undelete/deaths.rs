@@ -10,7 +10,7 @@ use super::between::failure;
 use super::*;
 
 /// An application that needs every kind of write. Returns its state.
-async fn application(team: &Team<'_>) -> BTreeMap<String, Value> {
+pub(super) async fn application(team: &Team<'_>) -> BTreeMap<String, Value> {
     team.patch("serviceaccounts/default", json!({"automountServiceAccountToken": false})).await;
     let shop = team.create(custom("Shop", "a")).await;
     team.patch("shops/a/status", json!({"status": {"id": 7}})).await;
@@ -33,7 +33,7 @@ async fn application(team: &Team<'_>) -> BTreeMap<String, Value> {
     team.state("shops").await
 }
 
-async fn is_whole(team: &Team<'_>, before: &BTreeMap<String, Value>) {
+pub(super) async fn is_whole(team: &Team<'_>, before: &BTreeMap<String, Value>) {
     team.until("persistentvolumeclaims/data", is_bound).await;
     let pods = team.until_there_are(1, "pods").await;
     assert_eq!(
@@ -45,7 +45,7 @@ async fn is_whole(team: &Team<'_>, before: &BTreeMap<String, Value>) {
 }
 
 /// Kills the program when the API server has carried out so many of its writes. Returns whether it got so far.
-async fn kill(team: &Team<'_>, arguments: &str, after: usize) -> bool {
+pub(super) async fn kill(team: &Team<'_>, arguments: &str, after: usize) -> bool {
     let (between, writes, done) = (Between::of(team).await, Cell::new(0), Cell::new(0));
     let (arguments, is_time) = (format!("{arguments} {}", between.flag), Notify::new());
     let serve = between.serve(async |call| {

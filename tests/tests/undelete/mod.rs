@@ -11,6 +11,7 @@ mod kinds;
 mod manifests;
 mod old;
 mod order;
+mod released;
 mod volumes;
 mod whole;
 

@@ -1,0 +1,107 @@
+//! A recovery that a version left unfinished, in any phase, is finished or undone by today's program.
+
+use std::collections::BTreeSet;
+
+use futures::{StreamExt, stream};
+use scenarios::Kops;
+use scenarios::control_plane::ControlPlane;
+use scenarios::terminal::Terminal;
+
+use super::*;
+use crate::recover::{is_restored, live, replaced_in_the_end, succeeds};
+
+async fn start(account: &Account) -> ControlPlane<'_> {
+    Kops::cluster(CLUSTER).etcd(["main"]).create(account).await.start().await
+}
+
+/// What this program leaves if it is killed in each phase of a roll-back, of its undo, and of the recovery of a loss.
+pub(super) async fn record(program: &Path) -> Value {
+    let account = LocalAws::account();
+    let plane = start(&account).await;
+    let shell = plane.terminal().at(program.to_owned());
+    shell.answer("backup").await;
+    let old_volumes = live(&plane).await;
+    let roll_back = killed_in_each_phase(&account, &plane, &shell, "recover --replace --yes").await;
+    let undo = killed_in_each_phase(&account, &plane, &shell, "recover --undo --yes").await;
+
+    let account = LocalAws::account();
+    let plane = start(&account).await;
+    let shell = plane.terminal().at(program.to_owned());
+    account.clock_behind(60).await;
+    shell.answer("backup").await;
+    account.clock_behind(0).await;
+    plane.lose("main", &["b", "c"]).await;
+    let loss = killed_in_each_phase(&account, &plane, &shell, "recover --yes").await;
+    json!({"old_volumes": old_volumes, "roll_back": roll_back, "undo": undo, "loss": loss})
+}
+
+/// Kills the command after each of its changes. Returns the state in the middle of each phase.
+async fn killed_in_each_phase(
+    account: &Account,
+    plane: &ControlPlane<'_>,
+    shell: &Terminal,
+    command: &str,
+) -> Vec<Value> {
+    let mut states = Vec::new();
+    while account.dying(shell, command, 1).await {
+        let recording = plane.recording().await;
+        states.push(json!({"record": parts_of_the_record(&recording), "control_plane": recording}));
+    }
+    let phases = states.chunk_by(|one, next| one["record"] == next["record"]);
+    phases.map(|phase| phase[phase.len() / 2].clone()).collect()
+}
+
+/// The names of the record's parts, such as `intent` and `recover-down`. Each phase begins with a new one.
+fn parts_of_the_record(recording: &Value) -> BTreeSet<String> {
+    let snapshots = recording["account"]["snapshots"].as_array().unwrap();
+    let keys = snapshots.iter().flat_map(|snapshot| snapshot["tags"].as_object().unwrap().keys());
+    let parts = keys.filter_map(|key| key.strip_prefix("etcd-backup/recovery/")?.split('/').nth(1));
+    parts.map(str::to_owned).collect()
+}
+
+/// Puts back each recorded state of a series, and checks it. The check also gets the volumes from before the roll-back.
+async fn in_each_state(series: &str, check: impl AsyncFn(&Account, &ControlPlane<'_>, &Value)) {
+    for version in versions_since_0_4() {
+        let recorded = read(&version, "recoveries.json");
+        let states = recorded[series].as_array().unwrap();
+        assert!(states.len() >= 7, "{}: {series} lacks phases", version.display());
+        let one = async |state: &Value| {
+            let account = LocalAws::account();
+            let plane = start(&account).await;
+            plane.put_back(&state["control_plane"]).await;
+            check(&account, &plane, &recorded["old_volumes"]).await;
+            replaced_in_the_end(&account, &plane).await;
+            account.close().await;
+        };
+        stream::iter(states).for_each_concurrent(3, one).await;
+    }
+}
+
+#[tokio::test]
+async fn a_roll_back_that_dies_at_any_phase_is_finished() {
+    in_each_state("roll_back", async |account, plane, _| {
+        succeeds(&plane.terminal(), "--replace", "recovered").await;
+        assert!(is_restored(account, plane, "main").await);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_recovery_of_a_loss_that_dies_at_any_phase_is_finished() {
+    in_each_state("loss", async |account, plane, _| {
+        succeeds(&plane.terminal(), "", "recovered").await;
+        assert!(is_restored(account, plane, "main").await);
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn a_roll_back_or_an_undo_that_dies_at_any_phase_is_undone() {
+    for series in ["roll_back", "undo"] {
+        in_each_state(series, async |_, plane, old_volumes| {
+            let ran = plane.terminal().run("recover --undo --yes").await;
+            assert_eq!((ran.code, &json!(live(plane).await)), (0, old_volumes), "{ran:?}");
+        })
+        .await;
+    }
+}
