@@ -1,5 +1,11 @@
-//! The rules of a recovery. Its course is tested through the SDK, against groups and members that run.
+//! The rules of a recovery. The scenarios test its calls, through the SDK.
 
+// A simulated cluster, and the operator who runs `recover` in it.
+mod operator;
+mod world;
+
+mod actions;
 mod groups;
 mod proof;
+mod proposals;
 mod record;

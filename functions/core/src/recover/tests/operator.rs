@@ -1,0 +1,196 @@
+//! Runs a recovery in a simulated world, in the same loop as the command `recover`.
+
+use jiff::SignedDuration;
+
+use super::world::{World, member_in};
+use crate::backup;
+use crate::contract::advice::Text;
+use crate::ec2::scope::ClusterSet;
+use crate::ec2::tags;
+use crate::recover::{self, Action, Answer, Call, Job, Proposal, Proposed, Request, Settings};
+use crate::restore::{self, RestoreId};
+
+/// No run needs so many actions. A loop that gets there would never end.
+const MOST_ACTIONS: usize = 2000;
+
+fn settings() -> Settings {
+    let restore = restore::Settings {
+        clusters: ClusterSet::All,
+        max_skew: SignedDuration::from_secs(5),
+        foreign: restore::ForeignSnapshots::Off,
+        required_tags: tags::Tags::new(),
+        copy_labels: true,
+    };
+    Settings { restore, backup: backup::Settings::retention("keep-last=1") }
+}
+
+/// `recover --replace`.
+pub(super) fn roll_back() -> Request {
+    Request { replace: true, ..Request::default() }
+}
+
+/// `recover --undo`.
+pub(super) fn undo() -> Request {
+    Request { undo: true, ..Request::default() }
+}
+
+/// A run that the operator has confirmed.
+pub(super) struct Run {
+    job: Job,
+    /// What it has done so far, in words. A repeated action stands once.
+    pub log: Vec<String>,
+}
+
+impl World {
+    /// What a new run proposes, after it has read what it needs.
+    pub(super) fn propose(&mut self, request: &Request) -> Proposed {
+        self.aws.found.clear();
+        self.aws.created.clear();
+        loop {
+            match recover::propose(&self.aws, request, &settings(), &RestoreId::new(self.now, 0)) {
+                Proposed::Read(snapshots) => self.read(&snapshots),
+                proposed => return proposed,
+            }
+        }
+    }
+
+    /// The proposal of a request that must not be refused.
+    pub(super) fn proposal(&mut self, request: &Request) -> Proposal {
+        match self.propose(request) {
+            Proposed::Ready(proposal) => *proposal,
+            other => panic!("{request:?}: {other:#?}"),
+        }
+    }
+
+    pub(super) fn begin(&mut self, request: &Request) -> Run {
+        let Proposal { record, answer, begin, .. } = self.proposal(request);
+        for call in &begin {
+            self.make(call);
+        }
+        Run { job: Job { id: record.id, way: answer.way, since: self.now, phase: None }, log: Vec::new() }
+    }
+
+    /// Runs the whole command, and returns its result.
+    pub(super) fn recover(&mut self, request: &Request) -> Answer {
+        match self.propose(request) {
+            Proposed::Ready(_) => self.begin(request).finish(self),
+            Proposed::Refused(refusals) => recover::refused(&self.aws.cluster, recover::Way::Forward, refusals),
+            Proposed::Ended(record) => recover::repeated(&self.aws, &record),
+            Proposed::Read(_) => unreachable!("all was read"),
+        }
+    }
+
+    /// Runs the command until it has done something whose words begin so, such as `record recover-down`.
+    pub(super) fn run_until(&mut self, request: &Request, words: &str) -> Run {
+        let mut run = self.begin(request);
+        while !run.log.last().is_some_and(|last| last.starts_with(words)) {
+            let action = run.next(self);
+            assert!(
+                !matches!(action, Action::Stop(..) | Action::Done),
+                "never `{words}`: {action:?} after {:#?}",
+                run.log
+            );
+            run.act(self, &action);
+        }
+        run
+    }
+}
+
+impl Run {
+    /// The next action. It is not carried out.
+    pub(super) fn next(&mut self, world: &World) -> Action {
+        let next = recover::next(&world.aws, &self.job, &settings(), world.now);
+        if self.job.phase.is_none_or(|(phase, _)| phase != next.phase) {
+            self.job.phase = Some((next.phase, world.now));
+        }
+        next.action
+    }
+
+    /// The next action in words. Snapshots that it has to read first are read.
+    pub(super) fn next_in_words(&mut self, world: &mut World) -> String {
+        loop {
+            match self.next(world) {
+                Action::Read(snapshots) => world.read(&snapshots),
+                action => return in_words(&action, world),
+            }
+        }
+    }
+
+    fn act(&mut self, world: &mut World, action: &Action) {
+        let words = in_words(action, world);
+        if self.log.last() != Some(&words) {
+            self.log.push(words);
+        }
+        match action {
+            Action::Read(snapshots) => world.read(snapshots),
+            Action::Call { optional, needed, .. } => {
+                for call in optional.iter().chain(needed) {
+                    world.make(call);
+                }
+                world.pass_seconds(1);
+            }
+            Action::Wait { .. } => world.pass_seconds(15),
+            Action::Adopt(other) => self.job.id = other.clone(),
+            Action::Stop(_, probes) => {
+                for probe in probes {
+                    world.make(&Call::Delete(probe.clone()));
+                }
+            }
+            Action::Done => {}
+        }
+    }
+
+    /// Goes on until it has ended or has to stop.
+    pub(super) fn finish(&mut self, world: &mut World) -> Answer {
+        if let Err(why) = self.drive(world) {
+            return recover::stopped(&world.aws, &self.job, why);
+        }
+        let record = world.aws.records().into_iter().find(|record| record.id == self.job.id).unwrap();
+        recover::ended(&world.aws, &record)
+    }
+
+    fn drive(&mut self, world: &mut World) -> Result<(), Text> {
+        for _ in 0..MOST_ACTIONS {
+            let action = self.next(world);
+            self.act(world, &action);
+            match action {
+                Action::Done => return Ok(()),
+                Action::Stop(why, _) => return Err(why),
+                _ => {}
+            }
+        }
+        panic!("it never ends: {:#?}", &self.log[self.log.len().saturating_sub(10)..]);
+    }
+}
+
+fn in_words(action: &Action, world: &World) -> String {
+    match action {
+        Action::Read(_) => "read".to_owned(),
+        Action::Call { optional, needed, .. } => {
+            let calls: Vec<String> = optional.iter().chain(needed).map(|call| call_in_words(call, world)).collect();
+            calls.join(", ")
+        }
+        Action::Wait { why, .. } => format!("wait: {}", why.as_str()),
+        Action::Adopt(_) => "adopt".to_owned(),
+        Action::Stop(why, _) => format!("stop: {}", why.as_str()),
+        Action::Done => "done".to_owned(),
+    }
+}
+
+fn call_in_words(call: &Call, world: &World) -> String {
+    match call {
+        Call::Record(_, tags) => format!("record {}", tags.keys().next().unwrap().split('/').nth(3).unwrap()),
+        Call::Create(new) => format!("make {}", new.tags[tags::LINEAGE]),
+        Call::Retag(change) if change.write.contains_key(tags::RETIRED_AT) => format!("save tags of {}", change.volume),
+        Call::Retag(change) if change.write.is_empty() => format!("untag {}", change.volume),
+        Call::Retag(change) => format!("tag {}", change.volume),
+        Call::Snapshot(new) if new.tags.contains_key(tags::PROBE) => format!("probe {}", new.volume),
+        Call::Snapshot(new) => format!("snapshot {}", new.volume),
+        Call::Delete(_) => "delete a probe".to_owned(),
+        Call::Resize { group, size, .. } => {
+            let group = world.aws.groups.iter().find(|one| one.name == *group).unwrap();
+            format!("set {} to {}", member_in(group.zones.first().unwrap()), size.desired)
+        }
+        Call::Terminate(node) => format!("terminate {node}"),
+    }
+}

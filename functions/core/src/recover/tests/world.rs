@@ -1,0 +1,490 @@
+//! A kops cluster on a simulated AWS, in which a recovery's calls take effect and time passes.
+//!
+//! Groups and instances behave as the user guides of Auto Scaling and EC2 say. A node attaches one volume of each etcd
+//! cluster, and then looks for no other (etcd-manager `pkg/volumes/mounter.go`). Members that are a quorum elect a leader,
+//! who writes an entry of a new term to each log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::super::{Call, Group, GroupMember, Instance, InstanceState, Launch, NewSnapshot, Observed, Size, Store};
+use crate::backup::tests::fixtures::{etcd_cluster, our_snapshot};
+use crate::contract::findings::{EtcdId, Findings};
+use crate::contract::point::Verdict;
+use crate::ec2::ids::{Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone};
+use crate::ec2::slot::Slot;
+use crate::ec2::tags::{self, Tags};
+use crate::ec2::volume::{Volume, VolumeState};
+use crate::export::Control;
+use crate::raft::quorum;
+use crate::restore::{NewVolume, TagChange};
+use crate::snapshot::{Snapshot, SnapshotState};
+
+pub(super) const CLUSTER: &str = "k8s.example.com";
+/// The time of the recovery point that each world begins with.
+pub(super) const POINT: &str = "2026-11-23T02:00:00Z";
+/// kops' lifecycle hook keeps a node running for this long after its group has scaled in.
+const HOOK: SignedDuration = SignedDuration::from_secs(300);
+
+/// How many seconds things take.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Pace {
+    pub volume: i64,
+    pub shutdown: i64,
+    /// From the launch of a node until it attaches its volumes.
+    pub boot: i64,
+    /// From then until its etcd runs.
+    pub etcd: i64,
+    pub snapshot: i64,
+}
+
+/// What never happens in a zone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Never {
+    NodeEnds,
+    NodeStarts,
+    VolumeIsMade,
+    VolumeIsDetached,
+    ProbeCompletes,
+    EtcdStarts,
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct World {
+    pub now: Timestamp,
+    pub pace: Pace,
+    pub never: BTreeSet<(Never, Zone)>,
+    /// What AWS shows, and what the present run has read and made.
+    pub aws: Observed,
+    /// The etcd on each volume, and in each snapshot.
+    pub disks: BTreeMap<VolumeId, Findings>,
+    pub contents: BTreeMap<SnapshotId, Findings>,
+    /// How many probes were taken.
+    pub probes: usize,
+    members: Vec<&'static str>,
+    /// When a node that shuts down has ended.
+    ends: BTreeMap<InstanceId, Timestamp>,
+    /// When the hook of a node that leaves its group has ended.
+    leaves: BTreeMap<InstanceId, Timestamp>,
+    /// The volumes on which an etcd ran at the last look.
+    running: BTreeSet<VolumeId>,
+}
+
+pub(super) fn zone(member: &str) -> Zone {
+    Zone::parse(&format!("eu-central-1{member}")).unwrap()
+}
+
+/// The last letter of a zone, which is also the name of its member.
+pub(super) fn member_in(zone: &Zone) -> &str {
+    &zone.as_str()[zone.as_str().len() - 1..]
+}
+
+fn name_of(etcd: &str) -> EtcdCluster {
+    EtcdCluster::parse(etcd).unwrap()
+}
+
+fn seconds(seconds: i64) -> SignedDuration {
+    SignedDuration::from_secs(seconds)
+}
+
+impl World {
+    /// A running cluster with the etcd cluster `main`, half an hour after its recovery point.
+    pub(super) fn of_three() -> Self {
+        Self::new(&["a", "b", "c"], &["main"])
+    }
+
+    /// In the recovery point, each member's log is longer than that of the member before. So the first stage has the
+    /// last members.
+    pub(super) fn new(members: &[&'static str], etcd_clusters: &[&str]) -> Self {
+        let mut world = Self {
+            now: "2026-11-23T01:30:00Z".parse().unwrap(),
+            pace: Pace { volume: 5, shutdown: 40, boot: 120, etcd: 10, snapshot: 5 },
+            never: BTreeSet::new(),
+            aws: Observed::of(Cluster::parse(CLUSTER).unwrap()),
+            disks: BTreeMap::new(),
+            contents: BTreeMap::new(),
+            probes: 0,
+            members: members.to_vec(),
+            ends: BTreeMap::new(),
+            leaves: BTreeMap::new(),
+            running: BTreeSet::new(),
+        };
+        for member in members {
+            world.add_group(member);
+        }
+        for etcd in etcd_clusters {
+            world.add_etcd_cluster(etcd);
+        }
+        world.pass_minutes(30);
+        world.back_up();
+        world.pass_minutes(30);
+        world
+    }
+
+    fn add_group(&mut self, member: &str) {
+        let name = format!("{member}.masters.{CLUSTER}");
+        let tags = [(tags::CLUSTER, CLUSTER), (tags::ROLE_MASTER, tags::ROLE)];
+        self.aws.launches.insert(name.clone(), Launch::Possible(None));
+        self.aws.groups.push(Group {
+            name,
+            tags: tags.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+            zones: [zone(member)].into(),
+            size: Size { min: 1, desired: 1 },
+            max: 1,
+            suspended: BTreeSet::new(),
+            has_warm_pool: false,
+            members: Vec::new(),
+            failure: None,
+        });
+    }
+
+    fn add_etcd_cluster(&mut self, etcd: &str) {
+        let id = etcd_cluster(CLUSTER, etcd);
+        let voters: Vec<EtcdId> = (0..self.members.len() as u64).map(EtcdId).collect();
+        for (member, member_id) in self.members.iter().zip(&voters) {
+            let mut volume = Volume::of_member(member).named(&format!("vol-old-{etcd}-{member}"));
+            volume.state = VolumeState::Available;
+            volume.tags = Tags::from([
+                (tags::NAME.to_owned(), id.volume_name(member)),
+                (tags::CLUSTER.to_owned(), CLUSTER.to_owned()),
+                (id.etcd_key(), format!("{member}/{}", self.members.join(","))),
+                (tags::ROLE_MASTER.to_owned(), tags::ROLE.to_owned()),
+                (tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned()),
+                (id.owned_key(), tags::OWNED.to_owned()),
+            ]);
+            let index = Some(100 + 10 * member_id.0);
+            let disk = Findings {
+                verdict: Verdict::Ok,
+                etcd_version: Some("3.5".to_owned()),
+                cluster_id: Some(EtcdId(0xc1)),
+                member_id: Some(*member_id),
+                wal_last_index: index,
+                wal_last_term: Some(1),
+                term: Some(1),
+                commit: index,
+                commit_term: Some(1),
+                voters: Some(voters.clone()),
+                ..Findings::default()
+            };
+            self.disks.insert(volume.id.clone(), disk);
+            self.aws.volumes.push(volume);
+        }
+        let store = Store {
+            place: format!("s3://state/{CLUSTER}/backups/etcd/{etcd}"),
+            bucket: "state".to_owned(),
+            control: Control { has_created: true, commands: Vec::new() },
+            spec: Ok((self.members.len(), "3.5.16".to_owned())),
+        };
+        self.aws.stores.insert(id.name, Ok(store));
+    }
+
+    /// Takes a recovery point of each etcd cluster now. A snapshot's id is like `snap-main-a-02:00`.
+    pub(super) fn back_up(&mut self) {
+        let slot = Slot::at(self.now);
+        let members: BTreeSet<Member> = self.members.iter().map(|name| Member::parse(name).unwrap()).collect();
+        for volume in self.aws.volumes.clone() {
+            let Some((etcd, _)) = tags::etcd_tags(&volume.tags).next() else { continue };
+            let member = member_in(&volume.zone);
+            let mut ours = our_snapshot(&slot.to_string(), member, SnapshotState::Completed);
+            ours.id = SnapshotId::parse(&format!("snap-{etcd}-{member}-{}", self.now.strftime("%H:%M"))).unwrap();
+            ours.members = Arc::new(members.clone());
+            ours.volume = Arc::new(volume.recorded());
+            Arc::make_mut(&mut ours.lineage).etcd_cluster = etcd_cluster(CLUSTER, etcd);
+            self.contents.insert(ours.id.clone(), self.disks[&volume.id].clone());
+            self.aws.snapshots.push(ours.observed());
+        }
+    }
+
+    // What a test changes.
+
+    pub(super) fn never(&mut self, what: Never, member: &str) {
+        self.never.insert((what, zone(member)));
+    }
+
+    /// Deletes the volumes of these members under their running nodes.
+    pub(super) fn lose(&mut self, etcd: &str, members: &[&str]) {
+        for member in members {
+            self.aws.volumes.retain(|volume| volume.id.as_str() != format!("vol-old-{etcd}-{member}"));
+        }
+    }
+
+    pub(super) fn group(&mut self, member: &str) -> &mut Group {
+        self.aws.groups.iter_mut().find(|group| group.zones.contains(&zone(member))).unwrap()
+    }
+
+    pub(super) fn volume(&mut self, id: &str) -> &mut Volume {
+        self.aws.volumes.iter_mut().find(|volume| volume.id.as_str() == id).unwrap()
+    }
+
+    pub(super) fn store(&mut self, etcd: &str) -> &mut Store {
+        self.aws.stores.get_mut(&name_of(etcd)).unwrap().as_mut().unwrap()
+    }
+
+    /// Writes a version of etcd into the store's spec now.
+    pub(super) fn write_spec(&mut self, etcd: &str, version: &str) {
+        self.store(etcd).spec = Ok((self.members.len(), version.to_owned()));
+    }
+
+    pub(super) fn content(&mut self, snapshot: &str) -> &mut Findings {
+        self.contents.get_mut(&SnapshotId::parse(snapshot).unwrap()).unwrap()
+    }
+
+    fn is_on_a_running_node(&self, volume: &Volume) -> bool {
+        self.aws.nodes.iter().any(|node| node.state == InstanceState::Alive && volume.attached_to.contains(&node.id))
+    }
+
+    fn happens(&self, what: Never, zone: &Zone) -> bool {
+        !self.never.contains(&(what, zone.clone()))
+    }
+
+    // The calls of a recovery.
+
+    pub(super) fn read(&mut self, snapshots: &[SnapshotId]) {
+        for id in snapshots {
+            self.aws.found.insert(id.clone(), self.contents[id].clone());
+        }
+    }
+
+    pub(super) fn make(&mut self, call: &Call) {
+        match call {
+            Call::Record(anchor, tags) => {
+                let anchor = self.aws.snapshots.iter_mut().find(|snapshot| snapshot.id == *anchor).unwrap();
+                anchor.tags.extend(tags.clone());
+            }
+            Call::Create(new) => self.create_volume(new),
+            Call::Retag(TagChange { volume, write, take }) => {
+                let tags = &mut self.volume(volume.as_str()).tags;
+                tags.extend(write.clone());
+                tags.retain(|key, _| !take.contains_key(key));
+            }
+            Call::Snapshot(new) => self.take_snapshot(new),
+            Call::Delete(probe) => self.aws.snapshots.retain(|snapshot| snapshot.id != *probe),
+            Call::Resize { group, size, .. } => {
+                self.aws.groups.iter_mut().find(|one| one.name == *group).unwrap().size = *size;
+            }
+            Call::Terminate(node) => self.shut_down(node),
+        }
+    }
+
+    /// The id is like `vol-new-main-a`. A later recovery's volume has one more `new`.
+    fn create_volume(&mut self, new: &NewVolume) {
+        let lineage = new.tags[tags::LINEAGE].replace('/', "-");
+        let has_token = |volume: &&Volume| volume.tags.get(tags::RESTORE) == new.tags.get(tags::RESTORE);
+        let of_member: Vec<&Volume> =
+            self.aws.volumes.iter().filter(|one| one.id.as_str().ends_with(&lineage)).collect();
+        if let Some(made) = of_member.iter().copied().find(has_token) {
+            self.aws.created.insert(new.snapshot.clone(), made.id.clone());
+            return;
+        }
+        let earlier = of_member.iter().filter(|volume| volume.snapshot.is_some()).count();
+        let id = format!("vol-{}{lineage}", "new-".repeat(earlier + 1));
+        let volume = Volume {
+            state: VolumeState::Creating,
+            created: self.now,
+            snapshot: Some(new.snapshot.clone()),
+            tags: new.all_tags(),
+            ..Volume::of_member(member_in(&new.zone)).named(&id)
+        };
+        self.disks.insert(volume.id.clone(), self.contents[&new.snapshot].clone());
+        self.aws.created.insert(new.snapshot.clone(), volume.id.clone());
+        self.aws.volumes.push(volume);
+    }
+
+    fn take_snapshot(&mut self, new: &NewSnapshot) {
+        self.probes += usize::from(new.tags.contains_key(tags::PROBE));
+        let id = SnapshotId::parse(&format!("snap-{}", self.contents.len())).unwrap();
+        self.contents.insert(id.clone(), self.disks[&new.volume].clone());
+        self.aws.snapshots.push(Snapshot {
+            id,
+            volume: new.volume.clone(),
+            started: self.now,
+            description: new.description.clone(),
+            tags: new.tags.clone(),
+            ..our_snapshot(POINT, "a", SnapshotState::Pending).observed()
+        });
+    }
+
+    pub(super) fn shut_down(&mut self, id: &InstanceId) {
+        let node = self.aws.nodes.iter_mut().find(|node| node.id == *id).unwrap();
+        if node.state == InstanceState::Alive {
+            node.state = InstanceState::ShuttingDown;
+            self.ends.insert(id.clone(), self.now + seconds(self.pace.shutdown));
+        }
+    }
+
+    // What happens by itself.
+
+    pub(super) fn pass_minutes(&mut self, minutes: i64) {
+        for _ in 0..minutes * 4 {
+            self.pass_seconds(15);
+        }
+    }
+
+    pub(super) fn pass_seconds(&mut self, passed: i64) {
+        self.now += seconds(passed);
+        self.settle_storage();
+        self.end_nodes();
+        for nth in 0..self.aws.groups.len() {
+            self.scale(nth);
+        }
+        self.attach_volumes();
+        self.run_members();
+    }
+
+    fn settle_storage(&mut self) {
+        let mut volumes = std::mem::take(&mut self.aws.volumes);
+        for volume in volumes.iter_mut().filter(|volume| volume.state == VolumeState::Creating) {
+            if self.now >= volume.created + seconds(self.pace.volume) && self.happens(Never::VolumeIsMade, &volume.zone)
+            {
+                volume.state = VolumeState::Available;
+            }
+        }
+        let mut snapshots = std::mem::take(&mut self.aws.snapshots);
+        for snapshot in snapshots.iter_mut().filter(|snapshot| snapshot.state == SnapshotState::Pending) {
+            let Some(volume) = volumes.iter().find(|volume| volume.id == snapshot.volume) else { continue };
+            let is_due = self.now >= snapshot.started + seconds(self.pace.snapshot);
+            if is_due && self.happens(Never::ProbeCompletes, &volume.zone) {
+                snapshot.state = SnapshotState::Completed;
+            }
+        }
+        (self.aws.volumes, self.aws.snapshots) = (volumes, snapshots);
+    }
+
+    fn end_nodes(&mut self) {
+        for (node, hook_ends) in self.leaves.clone() {
+            if self.now >= hook_ends {
+                self.shut_down(&node);
+                for group in &mut self.aws.groups {
+                    group.members.retain(|member| member.id != node);
+                }
+            }
+        }
+        let mut nodes = std::mem::take(&mut self.aws.nodes);
+        for node in &mut nodes {
+            let is_due = self.ends.get(&node.id).is_some_and(|end| self.now >= *end);
+            if is_due && self.happens(Never::NodeEnds, &node.zone) {
+                node.state = InstanceState::Terminated;
+            }
+            if node.state == InstanceState::Terminated && self.happens(Never::VolumeIsDetached, &node.zone) {
+                for volume in self.aws.volumes.iter_mut().filter(|volume| volume.attached_to.contains(&node.id)) {
+                    (volume.state, volume.attached_since) = (VolumeState::Available, None);
+                    volume.attached_to.clear();
+                }
+            }
+        }
+        self.aws.nodes = nodes;
+    }
+
+    /// A group lets go of the nodes that no longer run or that it has too many of, and launches what it lacks.
+    fn scale(&mut self, nth: usize) {
+        let mut group = self.aws.groups[nth].clone();
+        let zone = group.zones.first().unwrap().clone();
+        let mut staying = 0;
+        for member in group.members.iter_mut().filter(|member| !member.is_leaving) {
+            let Some(node) = self.aws.nodes.iter().find(|node| node.id == member.id) else { continue };
+            if node.state == InstanceState::Alive && staying < group.size.desired {
+                staying += 1;
+            } else {
+                member.is_leaving = true;
+                self.leaves.insert(member.id.clone(), self.now + HOOK);
+            }
+        }
+        group.failure = None;
+        if staying < group.size.desired {
+            if self.happens(Never::NodeStarts, &zone) {
+                let id = self.launch(&group.name, zone);
+                group.members.push(GroupMember { id, is_leaving: false, template_version: None });
+            } else {
+                group.failure = Some("We currently do not have sufficient capacity".to_owned());
+            }
+        }
+        self.aws.groups[nth] = group;
+    }
+
+    /// The id is like `i-a1` for the first node in zone a.
+    fn launch(&mut self, group: &str, zone: Zone) -> InstanceId {
+        let earlier = self.aws.nodes.iter().filter(|node| node.zone == zone).count();
+        let id = InstanceId::parse(&format!("i-{}{}", member_in(&zone), earlier + 1)).unwrap();
+        self.aws.nodes.push(Instance {
+            id: id.clone(),
+            zone,
+            state: InstanceState::Alive,
+            launched: self.now,
+            deletes: BTreeMap::new(),
+            tags: Tags::from([(tags::AUTO_SCALING_GROUP.to_owned(), group.to_owned())]),
+        });
+        id
+    }
+
+    fn attach_volumes(&mut self) {
+        let has_booted = |node: &&Instance| {
+            node.state == InstanceState::Alive && self.now >= node.launched + seconds(self.pace.boot)
+        };
+        for node in self.aws.nodes.iter().filter(has_booted) {
+            let own = self.aws.volumes.iter().filter(|volume| volume.attached_to.contains(&node.id));
+            let mut mounted: BTreeSet<String> = own.map(|volume| etcd_of(volume).to_owned()).collect();
+            for volume in &mut self.aws.volumes {
+                let is_found = volume.zone == node.zone && tags::etcd_tags(&volume.tags).next().is_some();
+                if is_found && volume.state == VolumeState::Available && mounted.insert(etcd_of(volume).to_owned()) {
+                    (volume.state, volume.attached_since) = (VolumeState::InUse, Some(self.now));
+                    volume.attached_to = vec![node.id.clone()];
+                }
+            }
+        }
+    }
+
+    /// Panics if members of two generations could meet. An etcd may run until its node is terminated.
+    fn run_members(&mut self) {
+        let mut running = BTreeSet::new();
+        for etcd in self.aws.stores.keys().map(ToString::to_string).collect::<Vec<_>>() {
+            let volumes: Vec<&Volume> = self.aws.volumes.iter().filter(|volume| etcd_of(volume) == etcd).collect();
+            let may_run = |volume: &&&Volume| {
+                let holds =
+                    |node: &Instance| node.state != InstanceState::Terminated && volume.attached_to.contains(&node.id);
+                self.aws.nodes.iter().any(holds)
+            };
+            let generations: BTreeSet<usize> = volumes.iter().filter(may_run).map(|one| generation(one)).collect();
+            assert!(generations.len() <= 1, "members of two generations of {etcd} run at {}", self.now);
+
+            let members: Vec<VolumeId> =
+                volumes.iter().filter(|volume| self.runs_etcd(volume)).map(|volume| volume.id.clone()).collect();
+            let has_grown = members.iter().any(|volume| !self.running.contains(volume));
+            if has_grown && members.len() >= quorum(self.members.len()) {
+                self.elect(&members);
+            }
+            running.extend(members);
+        }
+        self.running = running;
+    }
+
+    fn runs_etcd(&self, volume: &Volume) -> bool {
+        let has_started = volume.attached_since.is_some_and(|since| self.now >= since + seconds(self.pace.etcd));
+        has_started && self.is_on_a_running_node(volume) && self.happens(Never::EtcdStarts, &volume.zone)
+    }
+
+    /// Each log becomes as long as the longest. The first election leaves them as they are, so that a point has stages.
+    fn elect(&mut self, members: &[VolumeId]) {
+        if self.aws.snapshots.is_empty() {
+            return;
+        }
+        let disks = || members.iter().map(|volume| &self.disks[volume]);
+        let term = disks().filter_map(|disk| disk.term).max().map(|term| term + 1);
+        let index = disks().filter_map(|disk| disk.wal_last_index).max().map(|index| index + 1);
+        for volume in members {
+            let disk = self.disks.get_mut(volume).unwrap();
+            (disk.term, disk.wal_last_term, disk.wal_last_index) = (term, term, index);
+        }
+    }
+}
+
+/// The name of the etcd cluster in a volume's id. Its tags say nothing while it waits or is retired.
+fn etcd_of(volume: &Volume) -> &str {
+    volume.id.as_str().rsplit('-').nth(1).unwrap()
+}
+
+/// 0 for an old volume, 1 for one of the first recovery, and so on.
+fn generation(volume: &Volume) -> usize {
+    volume.id.as_str().matches("new-").count()
+}
