@@ -182,14 +182,14 @@ audit: check-tools $(TOOLS)/bin/cargo-deny $(TOOLS)/bin/cargo-machete ## Licence
 	@infra/audit $(TOOLS)/bin
 
 # FLEET=300 takes 12 minutes, because EC2 accepts only five snapshots a second, and half as many beside another caller.
-# BESIDE is the program of another version, which then reads one namespace too.
+# BESIDE is the program of another version, which then rolls a cluster back and reads one namespace too.
 FLEET := 40
 bench: check-tools local-aws stack-tools build-bench ## backup against an EC2 with 40 ms latency and limits on calls; verify and export on a volume of 20 GiB, 20 ms a block
 	@$(EC2_FIRST) cargo build --package etcd-backup --release --locked
 	@$(TARGET)/debug/bench backup $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench fleet $(TARGET)/release/etcd-backup $(FLEET)
 	@$(TARGET)/debug/bench console $(TARGET)/release/etcd-backup
-	@$(TARGET)/debug/bench recover $(abspath $(TARGET))/release/etcd-backup
+	@$(TARGET)/debug/bench recover $(abspath $(TARGET))/release/etcd-backup $(abspath $(BESIDE))
 	@$(TARGET)/debug/bench verify $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench export $(TARGET)/release/etcd-backup
 	@$(TARGET)/debug/bench objects $(TARGET)/release/etcd-backup

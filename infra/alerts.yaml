@@ -187,6 +187,25 @@ Resources:
       AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
       OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
 
+  MembersStalled:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: !Sub ${Prefix}-members-stalled
+      AlarmDescription: !Sub >-
+        The log of an etcd member stood still between the last two recovery points that verify has read, while the logs of
+        the other members grew. So its etcd does not run, and the etcd cluster has less to spare. ${Dashboard} and
+        "etcd-backup status --verbose" name the member, and say how to repair or replace it.
+      Namespace: EtcdVolumeBackup
+      MetricName: MembersStalled
+      Statistic: Maximum
+      Period: !Ref SlotSeconds
+      EvaluationPeriods: 1
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 1
+      TreatMissingData: notBreaching
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+      OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
   PruneBacklog:
     Type: AWS::CloudWatch::Alarm
     Properties:

@@ -51,6 +51,7 @@ Resources:
                 ${VerifiedAlarm} ${StoreAlarms} ${StoreAgeAlarm}
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-backup-failed",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-missing",
+                "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-stalled",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-prune-backlog",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-snapshots-doubtful",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-failure-queue-not-empty",
@@ -87,6 +88,7 @@ Resources:
                 ["EtcdVolumeBackup", "SnapshotsPruned", {"label": "pruned"}],
                 ["EtcdVolumeBackup", "SnapshotsFailed", {"label": "failed", "color": "#d62728"}],
                 ["EtcdVolumeBackup", "MembersMissing", {"label": "members missing", "stat": "Maximum"}],
+                ["EtcdVolumeBackup", "MembersStalled", {"label": "members stalled", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "SnapshotsDoubtful", {"label": "doubtful", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "PruneBacklog", {"label": "prune backlog", "stat": "Maximum"}]]}},
             {"type": "metric", "x": 12, "y": 20, "width": 12, "height": 7, "properties": {

@@ -177,7 +177,7 @@ Resources:
               # These actions support no resource-level permissions.
               - Sid: Look
                 Effect: Allow
-                Action: [ec2:DescribeLockedSnapshots, ec2:DescribeSnapshots, ec2:DescribeVolumes]
+                Action: [ec2:DescribeInstanceStatus, ec2:DescribeLockedSnapshots, ec2:DescribeSnapshots, ec2:DescribeVolumeStatus, ec2:DescribeVolumes]
                 Resource: "*"
               - Sid: Log
                 Effect: Allow
@@ -542,9 +542,11 @@ Resources:
               - autoscaling:DescribeLaunchConfigurations
               - autoscaling:DescribeScalingActivities
               - ec2:DescribeImages
+              - ec2:DescribeInstanceStatus
               - ec2:DescribeInstances
               - ec2:DescribeLaunchTemplateVersions
               - ec2:DescribeSnapshots
+              - ec2:DescribeVolumeStatus
               - ec2:DescribeVolumes
               - ec2:GetEbsDefaultKmsKeyId
               - ec2:GetEbsEncryptionByDefault

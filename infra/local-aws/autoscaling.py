@@ -1,5 +1,6 @@
 """The calls of Auto Scaling, and what tests can do to groups without AWS calls."""
 
+import time
 from collections.abc import Callable
 from typing import Any
 from uuid import uuid4
@@ -78,6 +79,7 @@ def view(group: Group) -> dict[str, Any]:
         shown = {"InstanceId": node.id, "AvailabilityZone": node.zone, "LifecycleState": state}
         return shown | {"ProtectedFromScaleIn": group.protected, "LaunchTemplate": template(node.template_version)}
 
+    in_standby = [{"InstanceId": each, "LifecycleState": "Standby"} for each in group.forgotten_in_standby]
     return {
         "AutoScalingGroupName": group.name,
         "LaunchConfigurationName": group.name if group.has_launch_configuration else None,
@@ -86,7 +88,7 @@ def view(group: Group) -> dict[str, Any]:
         "MaxSize": group.max,
         "DesiredCapacity": group.desired,
         "AvailabilityZones": group.zones,
-        "Instances": [instance(node) for node in group.listed()],
+        "Instances": [instance(node) for node in group.listed()] + in_standby,
         "SuspendedProcesses": [{"ProcessName": name} for name in group.suspended],
         "WarmPoolConfiguration": {"MinSize": 0, "PoolState": "Stopped"} if group.has_warm_pool else None,
         "Tags": [{"Key": key, "Value": value} for key, value in group.tags.items()],
@@ -104,9 +106,16 @@ def update_group(groups: dict[str, Group], params: Params) -> None:
 
 
 def describe_activities(groups: dict[str, Group], params: Params) -> dict[str, Any]:
+    """Activities that are still in progress come first, and then the newest (the API reference)."""
     group = named(groups, params)
-    failed = {"StatusCode": "Failed", "StatusMessage": f"{group.launch_fails}. Launching EC2 instance failed."}
-    return {"Activities": [failed if group.failed else {"StatusCode": "Successful"}]}
+    activities: list[dict[str, Any]] = [
+        {"StatusCode": "MidTerminatingLifecycleAction"} for node in group.listed() if node.leaves_at is not None
+    ]
+    if group.failed_at:
+        message = f"{group.launch_fails}. Launching EC2 instance failed."
+        activities.append({"StatusCode": "Failed", "StatusMessage": message, "StartTime": group.failed_at})
+    activities += [{"StatusCode": "Successful", "StartTime": node.launch_time} for node in reversed(group.nodes)]
+    return {"Activities": activities[: int(params.get("MaxRecords", 100))]}
 
 
 def describe_configurations(groups: dict[str, Group], params: Params) -> dict[str, Any]:
@@ -151,6 +160,10 @@ def patch_groups(owner: Account, patch: dict[str, Any]) -> None:
         for name, value in patch["set"].items():
             if name == "is_gone":
                 del owner.groups.all[group.name]
+            elif name == "hooks_end":
+                for node in group.nodes:
+                    if node.leaves_at is not None:
+                        node.leaves_at = time.monotonic()
             elif name == "node_tags":
                 group.nodes[-1].tags = group.nodes[-1].tags | value
             elif name == "deletes_volumes":

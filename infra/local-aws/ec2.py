@@ -11,14 +11,14 @@ from moto.ec2.utils import filter_dict_attribute_mapping, is_tag_filter
 
 import views
 from ec2_call import is_visible
-from nodes import NodeCalls
 from rules import check_count, check_key, checked_tags, invalid, select
+from status_checks import StatusCheckCalls
 
 # The volume id of a copied snapshot. Real EC2 says that it is arbitrary and not to be used.
 NO_VOLUME = "vol-ffffffff"
 
 
-class LocalEC2(NodeCalls):
+class LocalEC2(StatusCheckCalls):
     # Reading, in pages.
 
     def describe_snapshots(self) -> str:

@@ -9,6 +9,7 @@ account gets a call:
   until its hook has ended.
 - A control-plane node attaches the volumes that have its cluster's tags, one of each etcd cluster, and looks for no other
   (etcd-manager `pkg/volumes/mounter.go`). They are detached when it has ended.
+- In a zone that is down, nothing ends or starts. EC2 goes on listing what it last saw there.
 """
 
 import time
@@ -65,8 +66,12 @@ class Group:
     has_launch_configuration: bool = False
     image_is_gone: bool = False
     deletes_volumes: bool = False
+    zone_is_down: bool = False
+    # Instances in Standby that were terminated over an hour ago. The group still lists them, and EC2 does not.
+    forgotten_in_standby: list[str] = field(default_factory=list)
     nodes: list[Node] = field(default_factory=list)
-    failed: bool = False
+    # When its last launch failed. `None` if that one succeeded.
+    failed_at: datetime | None = None
 
     def listed(self) -> list[Node]:
         return [node for node in self.nodes if node.leaves_at is None or node.leaves_at > time.monotonic()]
@@ -101,6 +106,8 @@ class Groups:
         if self.owner.past.is_shown:
             return
         for group in self.all.values():
+            if group.zone_is_down:
+                continue
             self.scale(group)
             for node in group.nodes:
                 if node.state == "shutting-down" and time.monotonic() >= (node.ends_at or 0):
@@ -129,8 +136,8 @@ class Groups:
                 group.shut_down(node)
         if "Launch" not in group.suspended:
             for _ in range(group.desired - len(staying)):
-                group.failed = group.launch_fails is not None
-                if not group.failed:
+                group.failed_at = self.owner.now() if group.launch_fails else None
+                if not group.launch_fails:
                     tags, version = group.tags | {GROUP: group.name}, group.template_version or 0
                     boots_at = now + group.boot_seconds
                     group.nodes.append(Node(random_instance_id(), group.zones[0], tags, self.owner.now(), version, boots_at))

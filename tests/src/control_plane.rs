@@ -145,6 +145,16 @@ impl ControlPlane<'_> {
         }
     }
 
+    /// The zone of this member goes down, or comes back.
+    pub async fn zone_is_down(&self, member: &str, is_down: bool) {
+        self.change_groups(&format!("master-{member}"), json!({"zone_is_down": is_down})).await;
+    }
+
+    /// A volume fails this status check: `io-enabled` or `io-performance`.
+    pub async fn fail_check(&self, volume: &str, check: &str) {
+        self.account.control.put("failed_check", &json!({"region": REGION, "volume": volume, "check": check})).await;
+    }
+
     /// Puts another disk onto a volume.
     pub async fn overwrite(&self, volume: &str, disk: &Written) {
         self.account.put_disk_onto(volume, disk).await;

@@ -175,6 +175,8 @@ impl Ec2 {
                 Ok(xml::page("snapshotSet", page.iter().map(|one| xml::snapshot(one, at)), token))
             }
             ("DescribeLockedSnapshots", _) => Ok(xml::page("snapshotSet", std::iter::empty(), None)),
+            ("DescribeVolumeStatus", _) => Ok(xml::page("volumeStatusSet", std::iter::empty(), None)),
+            ("DescribeInstanceStatus", _) => Ok(xml::page("instanceStatusSet", std::iter::empty(), None)),
             ("CreateSnapshot", Some(volume)) => match self.limited(Some(at), |limits| limits.begin(at)) {
                 Some(complete) => {
                     let description = query.get("Description").unwrap_or_default();

@@ -122,3 +122,13 @@ async fn an_interrupted_restore_goes_on_by_the_plan_that_its_view_leads_to() {
     let volumes = account.volumes().await;
     assert_eq!(volumes.len(), 3, "one a member: {volumes:#?}");
 }
+
+#[tokio::test]
+async fn the_dashboard_shows_a_zone_that_is_down() {
+    let account = LocalAws::account();
+    let plane = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await.start().await;
+    plane.zone_is_down("b", true).await;
+    let console = Function::named("console").in_stack("console").account(&account).start().await;
+    let view = shown(&console, &json!({})).await;
+    assert!(view.contains("Member impaired") && view.contains("eu-central-1b may be down"), "{view}");
+}

@@ -13,6 +13,7 @@ use crate::examined::{Depth, ExaminedVolume};
 use crate::fault::Fault;
 use crate::files::{self, Files};
 use crate::log::{self, Log};
+use crate::pki;
 use crate::problems::Problems;
 use crate::room;
 use crate::start;
@@ -42,7 +43,10 @@ pub fn judge_volume(examined: ExaminedVolume, files: &dyn Files) -> Result<Findi
     let Some(path) = data_dir.filter(|_| found.verdict.is_restorable()) else { return Ok(found) };
     let lacks = room::lacks(files, &path)?;
     found.full = lacks.is_some();
-    let around: Vec<String> = lacks.into_iter().chain(state::unfit(files, &path)?).collect();
+    let of_etcd_manager: Vec<String> =
+        state::unfit(files, &path)?.into_iter().chain(pki::unfit(files, &path)?).collect();
+    found.unstartable = !of_etcd_manager.is_empty();
+    let around: Vec<String> = lacks.into_iter().chain(of_etcd_manager).collect();
     if !around.is_empty() {
         found.verdict = Verdict::Degraded;
         found.reason = Some(around.into_iter().chain(found.reason).collect::<Vec<_>>().join("; "));
@@ -158,6 +162,7 @@ impl Survey {
             commit_term: replay.as_ref().map(|replay| replay.state.commit_term),
             db_bytes: self.db_bytes,
             full: false,
+            unstartable: false,
             voters: store.and_then(|store| Some(voters(store, identity?.0)?.into_iter().map(EtcdId).collect())),
         };
         let members = store.map(|store| store.members.clone()).unwrap_or_default();

@@ -27,6 +27,7 @@ pub mod form;
 mod hostile;
 mod log;
 pub mod objects;
+mod pki;
 mod problems;
 mod protobuf;
 mod room;

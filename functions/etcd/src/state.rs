@@ -33,8 +33,8 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
         Ok(None) | Err(Malformed) => "is empty or damaged",
     };
     Ok(Some(format!(
-        "etcd-manager's file `state` {what}, so it starts no etcd. The data are whole: put back the file \
-         (docs/restore.md#etcd-manager-does-not-start-etcd)"
+        "etcd-manager's file `state` {what}, so it starts no etcd. The data are whole. Replace the member, or put \
+         back the file and delete all empty files under `pki/` (docs/restore.md#etcd-manager-does-not-start-etcd)"
     )))
 }
 

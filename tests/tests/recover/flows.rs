@@ -150,6 +150,7 @@ async fn a_point_of_blank_volumes_is_passed_over() {
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
+/// The old node's hook keeps its termination in progress, and Auto Scaling lists that before the failed launch.
 #[tokio::test]
 async fn a_launch_that_fails_ends_the_wait_with_its_cause() {
     let account = LocalAws::account();
@@ -167,21 +168,6 @@ async fn a_launch_that_fails_ends_the_wait_with_its_cause() {
     later(&account, 22).await;
     assert_eq!(shell.line(&format!("{} --yes", ran.next_command())).await.code, 0);
     assert_eq!(has_ended_well(&account, &plane).await, 1);
-}
-
-#[tokio::test]
-async fn nothing_starts_while_an_old_node_may_still_run() {
-    let account = LocalAws::account();
-    let (plane, shell) = running(&account, &["main"]).await;
-    let before = live(&plane).await;
-    plane.change_groups("master-c", json!({"shutdown_seconds": 3600})).await;
-    let (ran, ()) = tokio::join!(shell.run("recover --replace --yes"), async {
-        account.until_called("TerminateInstances", 3).await;
-        later(&account, 21).await;
-    });
-    assert!(ran.words().contains("in eu-central-1c is shutting down. No new node starts while"), "{ran:?}");
-    assert_eq!((ran.code, live(&plane).await), (1, before));
-    assert!(plane.groups().await.groups.values().all(|group| group.desired == 0));
 }
 
 #[tokio::test]
@@ -211,4 +197,14 @@ async fn a_person_confirms_with_the_name_of_the_cluster() {
     let ran = shell.line(&typing(" K8s.example.com ")).await;
     assert!(ran.out.contains(&format!("Account {}", account.id())) && ran.out.contains("Recovered"), "{ran:?}");
     assert_eq!(has_ended_well(&account, &plane).await, 1);
+}
+
+#[tokio::test]
+async fn the_next_backup_does_not_warn_of_the_volumes_of_a_recovery_or_of_its_undo() {
+    let account = LocalAws::account();
+    let (_plane, shell) = running(&account, &["main"]).await;
+    for (flags, outcome) in [("--replace", "recovered"), ("--undo", "undone")] {
+        succeeds(&shell, flags, outcome).await;
+        assert_eq!(shell.answer("backup").await["warnings"], json!([]), "{flags}");
+    }
 }

@@ -1,10 +1,12 @@
 //! `etcd-backup recover`, on clusters whose groups, nodes and members the local AWS runs.
 
+mod bad_days;
 mod deaths;
 mod etcds;
 mod flows;
 pub(crate) mod interference;
 mod others;
+mod outages;
 mod refusals;
 mod undo;
 

@@ -64,5 +64,6 @@ async fn a_snapshot_found_corrupt_after_the_plan_is_only_restored_if_the_event_s
 
     let allowed = with(&apply, json!({"allow_corrupt": true, "allow_unordered": true}));
     let result = finishes(&restore, &allowed).await;
-    assert!(warns(&result, "SnapshotNotOk", &[&format!("{} was found {CORRUPT}", point["c"])]), "{result:#}");
+    let found = format!("{} was found corrupt: both bbolt metas are broken", point["c"]);
+    assert!(warns(&result, "SnapshotNotOk", &[&found]), "{result:#}");
 }

@@ -53,13 +53,48 @@ async fn a_roll_back_is_interrupted_goes_on_and_is_undone() {
     person.run("status").await;
     person.run("recover --replace --at 01:00").await;
     person.follow().await;
-    account.fail_next("TerminateInstances").with("UnauthorizedOperation", 403).times(6).await;
+    account.fail_next("TerminateInstances").saying("RequestExpired", "Request has expired.", 400).times(6).await;
     person.follow().await;
     person.run("recover --yes --verbose").await;
     person.follow_all("terraform ").await;
     person.run("recover --replace --etcd-cluster events").await;
     person.run("recover --undo").await;
     person.follow().await;
+    insta::assert_snapshot!(person.finish());
+}
+
+#[tokio::test]
+async fn a_zone_is_down() {
+    let account = LocalAws::account();
+    let (plane, _) = running(&account, &["events", "main"]).await;
+    let mut person = Transcript::beside_groups(&account).await;
+    plane.zone_is_down("a", true).await;
+    person.run("status").await;
+    person.follow().await;
+    person.decline("terminate-instances");
+    person.run("recover --replace --at 02:15").await;
+    person.decline("terminate-instances");
+    person.decline("etcd-backup plan");
+    person.note("The volume of b is lost too.");
+    plane.lose("main", &["b"]).await;
+    person.run("status --verbose").await;
+    person.decline("terminate-instances");
+    insta::assert_snapshot!(person.finish());
+}
+
+#[tokio::test]
+async fn a_run_that_cannot_stop_the_nodes_is_withdrawn_and_begun_anew() {
+    let account = LocalAws::account();
+    let (plane, _) = running(&account, &["main"]).await;
+    let mut person = Transcript::beside_groups(&account).await;
+    account.fail_next("TerminateInstances").with("UnauthorizedOperation", 403).without_text("DryRun").always().await;
+    person.run("recover --replace --yes").await;
+    person.note("She gets the permission, and new nodes have started.");
+    account.clear_faults().await;
+    plane.change_groups("master-", json!({"hooks_end": true})).await;
+    person.follow().await;
+    person.follow().await;
+    person.decline("kops rolling-update");
     insta::assert_snapshot!(person.finish());
 }
 

@@ -14,10 +14,12 @@ use crate::contract::advice::Text;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
 use crate::ec2::slot::Slot;
+use crate::ec2::volume::Volume;
 use crate::ec2::{printable, tags};
+use crate::point::ailment::{Ailment, ailment};
 use crate::point::lost::{Lost, has_data, with_data};
 use crate::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
-use crate::recover::Unfinished;
+use crate::recover::{Record, Unfinished};
 use crate::restore::UnderWay;
 use crate::snapshot::provenance::{asked_until, fits};
 use crate::text;
@@ -29,6 +31,10 @@ pub(super) struct Context<'a> {
     pub(super) request: &'a Request,
     pub(super) settings: &'a Settings,
     pub(super) now: Timestamp,
+    /// Those of all etcd clusters.
+    pub(super) volumes: &'a [Volume],
+    /// The records of all recoveries.
+    pub(super) records: &'a [Record],
     /// Newest first.
     pub(super) points: &'a [RecoveryPoint],
     pub(super) restores: &'a [UnderWay],
@@ -55,8 +61,14 @@ impl Context<'_> {
             volume: found.volume.map(|volume| volume.id.clone()),
             step: Step::Nothing,
             known: found.member.as_ref().is_some_and(|member| self.is_known(member)),
+            ailment: self.ailment(&found),
             problem: self.being_restored(&found).or(found.problem),
         };
+        if let (Some(member), Some(stalled @ Ailment::Stalled { .. })) = (&planned.member, &planned.ailment) {
+            let lineage = Lineage { etcd_cluster: self.etcd_cluster.clone(), member: member.clone() };
+            let message = format!("{lineage}: {stalled}. `etcd-backup status --verbose` says what to do");
+            warnings.push(lineage.warning(WarningType::MemberStalled, message));
+        }
         let (Some(member), Some(volume), true) = (found.member, found.volume, found.take_snapshot) else {
             return planned;
         };
@@ -148,17 +160,35 @@ impl Context<'_> {
             volumes.any(|volume| has_data(volume, before.get(member).copied()))
         };
         let members = found.iter().filter_map(|one| one.member.as_ref());
-        Lost::among(members, has_data).filter(|_| !self.is_being_restored())
+        if self.is_being_restored() {
+            return None;
+        }
+        Some(Lost::among(members, has_data)?.with_leftovers(self.volumes, self.etcd_cluster))
     }
 
     pub(super) fn is_being_restored(&self) -> bool {
         !self.restores.is_empty() || self.recovery.is_some()
     }
 
+    /// Whether the member's volume was made from one of its own snapshots, or a recovery or its undo gave it this volume.
+    fn is_restored(&self, member: &Member, volume: &Volume) -> bool {
+        let mut own = self.points.iter().flat_map(|point| &point.snapshots).filter(|one| one.lineage.member == *member);
+        own.any(|one| volume.snapshot.as_ref() == Some(&one.id))
+            || self.records.iter().any(|record| record.has_given_back(&volume.id))
+    }
+
+    /// What the recovery points show to be wrong with a member's present volume.
+    fn ailment(&self, found: &FoundMember<'_>) -> Option<Ailment> {
+        ailment(self.points, found.member.as_ref()?, &found.volume?.id)
+    }
+
     /// A warning if the member has another volume than in the newest point that counts, or one without its data.
     pub(super) fn replaced_volume(&self, found: &FoundMember<'_>, lost: Option<&Lost>) -> Option<Warning> {
         let (member, volume) = (found.member.as_ref()?, found.volume?);
         let lost = lost.filter(|lost| lost.members.contains(member));
+        if lost.is_none() && self.is_restored(member, volume) {
+            return None;
+        }
         let point = if lost.is_some() { with_data(self.points) } else { self.newest(RecoveryPoint::counts) }?;
         let before = &point.chosen().get(member)?.volume.id;
         (*before != volume.id).then(|| {

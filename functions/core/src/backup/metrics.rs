@@ -13,6 +13,7 @@ use crate::contract::point::PointState;
 use crate::ec2::ids::EtcdClusterId;
 use crate::ec2::outcomes::with_outcomes;
 use crate::ec2::slot::{Period, Slot};
+use crate::point::ailment::Ailment;
 
 /// The metrics of one etcd cluster after a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +30,8 @@ pub struct EtcdClusterMetrics {
     pub backlog: usize,
     /// Expected members without a volume that could be snapshotted.
     pub missing: usize,
+    /// Members whose log stood still while the others' grew.
+    pub stalled: usize,
     /// The time since the newest point that counts, or if there is none, since the oldest volume was made. While
     /// the first points of all are pending, it is the time since the first one.
     pub age: Option<SignedDuration>,
@@ -61,6 +64,7 @@ impl EtcdClusterMetrics {
     pub fn all(&self) -> Vec<(Metric, f64)> {
         let mut figures = self.own();
         figures.extend([
+            (Metric::MembersStalled, self.stalled as f64),
             (Metric::SnapshotsCreated, self.created as f64),
             (Metric::SnapshotsFailed, self.failed as f64),
             (Metric::SnapshotsPruned, self.pruned as f64),
@@ -102,6 +106,9 @@ impl EtcdClusterMetrics {
             pruned,
             backlog: plan.prune.backlog + plan.prune.deletions.len() - pruned,
             missing: members(expected().filter(|(planned, _)| is_missing(planned))),
+            stalled: members(
+                expected().filter(|(planned, _)| matches!(planned.ailment, Some(Ailment::Stalled { .. }))),
+            ),
             age: age(plan.newest_complete.or(first)),
             verified_age: age(plan.newest_verified),
             skew_ms: point.skew_ms,

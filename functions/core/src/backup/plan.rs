@@ -11,8 +11,10 @@ use crate::contract::advice::Text;
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::slot::Slot;
+use crate::ec2::status_checks::StatusChecks;
 use crate::ec2::tags::Tags;
 use crate::ec2::volume::Volume;
+use crate::point::ailment::Ailment;
 use crate::point::lost::Lost;
 use crate::recover::Unfinished;
 use crate::snapshot::SnapshotState;
@@ -36,6 +38,8 @@ pub struct Observed {
     pub locks_unknown: Option<String>,
     /// Warnings about unreadable entries of EC2's lists.
     pub unreadable: Vec<Warning>,
+    /// What EC2 finds impaired. Only `status` and the dashboard ask for that.
+    pub status_checks: StatusChecks,
 }
 
 impl Observed {
@@ -148,6 +152,8 @@ pub struct MemberPlan {
     pub known: bool,
     /// The call to make.
     pub step: Step,
+    /// What the recovery points show to be wrong with its etcd. It is backed up all the same.
+    pub ailment: Option<Ailment>,
     /// What is wrong with the member. It then counts as failed.
     pub problem: Option<MemberProblem>,
 }

@@ -36,7 +36,7 @@ pub(crate) const MISSED_FOR: SignedDuration = SignedDuration::from_hours(7 * 24)
 #[must_use]
 pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Timestamp) -> BackupPlan {
     let locks_warning = observed.locks_warning();
-    let Observed { volumes, snapshots, locked, locks_unknown, unreadable: mut warnings } = observed;
+    let Observed { volumes, snapshots, locked, locks_unknown, unreadable: mut warnings, .. } = observed;
     let mut existing = Existing::of(&snapshots);
     existing.names.extend(volumes.iter().filter_map(|volume| Named::by(&volume.tags)?.etcd_cluster()));
     let records = snapshots.recoveries.clone();
@@ -71,6 +71,8 @@ pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Tim
             request,
             settings,
             now,
+            volumes: &volumes,
+            records: &records,
             points: &points,
             restores,
             recovery: recoveries.get(&etcd_cluster),
@@ -201,6 +203,7 @@ impl Context<'_> {
             zone: None,
             volume: None,
             step: Step::Nothing,
+            ailment: None,
             problem: Some(MemberProblem::VolumesGone),
         });
         let plan = self.etcd_cluster(members.collect(), None, Some(KeepReason::MemberFailed), warnings);

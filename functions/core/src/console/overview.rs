@@ -120,8 +120,8 @@ fn chip(member: &SurveyedMember) -> Markup {
 pub(crate) fn in_words(need: Need) -> Markup {
     let (shape, tone) = match need {
         Need::FinishRestore => (Mark::Pending, "bad"),
-        Need::Restore => (Mark::Corrupt, "bad"),
-        Need::Rejoin => (Mark::Partial, "bad"),
+        Need::Restore | Need::Outage => (Mark::Corrupt, "bad"),
+        Need::Rejoin | Need::Enlarge | Need::Impaired | Need::Repair => (Mark::Partial, "bad"),
         Need::Mend | Need::Backup | Need::Migrate | Need::Compare | Need::Recount => (Mark::Doubtful, "warn"),
         Need::Verify => (Mark::Unread, "wait"),
         Need::Nothing => (Mark::Sound, "good"),
@@ -150,6 +150,9 @@ pub(crate) fn advice(one: &Surveyed) -> Markup {
             @if let Some(lost) = &one.lost {
                 "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(&lost.advice(Some(&one.etcd_cluster.cluster)))) "."
             }
+        },
+        Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => html! {
+            @for step in &one.against_troubles { (prose(step)) ". " }
         },
         Need::Mend => {
             let wrong = one.members.iter().find_map(|member| member.wrong.as_deref()).unwrap_or_default();

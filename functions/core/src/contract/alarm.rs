@@ -14,6 +14,8 @@ explained! {
         VerifiedPointTooOld = "verified-point-too-old" => "verify",
         /// A member has no volume, or none that can be snapshotted.
         MembersMissing = "members-missing" => "backup",
+        /// A member's log stood still while the others' grew, so its etcd does not run.
+        MembersStalled = "members-stalled" => "backup",
         /// For three periods, there were snapshots that should be gone.
         PruneBacklog = "prune-backlog" => "backup",
         /// A snapshot has this tool's tags, and they cannot be true:

@@ -121,6 +121,10 @@ explained! {
         NothingLost = "NothingLost" => "Do what the message says. To go back in time, add `--replace`",
         /// `recover` could not stop the control-plane nodes safely, or could not start new ones.
         NodesNotReplaceable = "NodesNotReplaceable" => "Correct what the message names, or restore by `plan` and `apply`",
+        /// EC2 finds a member's volume and the host of its node impaired. `recover` would stop the other nodes, and wait
+        /// for that one.
+        ZoneImpaired = "ZoneImpaired" =>
+            "If the zone is down, [restore without it](../restore.md#a-zone-is-lost). If only the host is bad, terminate the node",
         /// AWS would deny a call of `recover`, or Kubernetes one of `undelete`.
         NotPermitted = "NotPermitted" =>
             "Get the permissions for [`recover`](../recover.md#permissions) or for [`undelete`](../undelete.md#permissions)",

@@ -41,6 +41,9 @@ pub struct Findings {
     /// Whether the volume has no room for what etcd writes when it starts. On a larger one it starts.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub full: bool,
+    /// Whether etcd-manager would start no etcd on it, because its file `state` or its keys are empty or damaged.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unstartable: bool,
 }
 
 /// The id that etcd gave a member or an etcd cluster. As text it has hexadecimal digits, as etcd prints it.

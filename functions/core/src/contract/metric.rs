@@ -9,6 +9,8 @@ explained! {
     pub enum Metric {
         /// Expected members without a volume that could be snapshotted.
         MembersMissing = "MembersMissing" => "backup",
+        /// Members whose log stood still between the last two points that `verify` has read, while the others' grew.
+        MembersStalled = "MembersStalled" => "backup",
         /// Seconds since the newest complete point that is not known to be corrupt. If there is none: since the oldest
         /// volume was made. While an etcd cluster's first points are pending: since the first of them.
         RecoveryPointAge = "RecoveryPointAge" => "backup",

@@ -24,6 +24,9 @@ pub struct Recover {
     /// The time to go back to.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
+    /// How fast EBS loads the blocks of the new volumes, in MiB/s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub initialization_rate: Option<u32>,
     /// Whether an etcd cluster that has its volumes goes back in time.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub replace: bool,
@@ -52,11 +55,14 @@ impl Recover {
 /// The whole command. No name in it needs quotes.
 impl fmt::Display for Recover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { cluster, etcd_cluster, at, replace, again, undo } = self;
+        let Self { cluster, etcd_cluster, at, initialization_rate, replace, again, undo } = self;
         f.write_str("etcd-backup recover")?;
-        for (flag, value) in
-            [("cluster", cluster), ("etcd-cluster", etcd_cluster), ("at", &at.map(|at| at.to_string()))]
-        {
+        for (flag, value) in [
+            ("cluster", cluster),
+            ("etcd-cluster", etcd_cluster),
+            ("at", &at.map(|at| at.to_string())),
+            ("initialization-rate", &initialization_rate.map(|rate| rate.to_string())),
+        ] {
             value.iter().try_for_each(|value| write!(f, " --{flag} {value}"))?;
         }
         [("replace", replace), ("again", again), ("undo", undo)]
@@ -98,6 +104,9 @@ pub struct Answer {
     pub etcd_clusters: Vec<EtcdClusterReport>,
     /// The groups whose instances are replaced.
     pub groups: Vec<GroupReport>,
+    /// Whether a run that is only planned would stop these instances. If not, it only gives the groups their sizes back.
+    #[serde(skip)]
+    pub stops_nodes: bool,
     /// The seconds from the stop of the control-plane nodes to the probes that showed a quorum.
     pub down_seconds: Option<i64>,
     /// Why it was refused.
@@ -118,13 +127,13 @@ names! {
         Planned = "planned",
         /// Something is in the way, and nothing was changed.
         Refused = "refused",
-        /// It stopped on the way. The same command goes on.
+        /// It stopped on the way. `next_steps` say how to go on.
         Stopped = "stopped",
         /// etcd runs with the data of the recovery point.
         Recovered = "recovered",
         /// etcd runs on its old volumes again.
         Undone = "undone",
-        /// A half-done recovery was given up. An etcd cluster without a quorum of old volumes is lost.
+        /// A half-done recovery was given up, and the members have the volumes that they had before it. An etcd cluster without a quorum of old volumes is lost.
         Withdrawn = "withdrawn",
     }
 }

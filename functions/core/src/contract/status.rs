@@ -32,6 +32,9 @@ pub struct EtcdClusterStatus {
     pub members: usize,
     /// How many of them have a volume that can have their data.
     pub volumes: usize,
+    /// Those of these members that do not work, or soon will not.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub troubles: Vec<MemberTrouble>,
     /// How many recovery points it has.
     pub points: usize,
     /// The newest complete point that counts.
@@ -43,6 +46,32 @@ pub struct EtcdClusterStatus {
     pub next_steps: Steps,
 }
 
+/// A member that has its volume, and is in trouble all the same.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct MemberTrouble {
+    /// The member.
+    pub member: String,
+    /// Its zone.
+    pub zone: String,
+    /// What is wrong.
+    pub trouble: TroubleKind,
+}
+
+names! {
+    /// What is wrong with a member that has its volume.
+    pub enum TroubleKind {
+        /// EC2 finds its volume or its node impaired.
+        Impaired = "impaired",
+        /// Its volume is full.
+        Full = "full",
+        /// The newest snapshot of its volume that was read is corrupt.
+        Damaged = "damaged",
+        /// Its log stood still while the others' grew.
+        Stalled = "stalled",
+    }
+}
+
 names! {
     /// The most urgent thing to do, in the order of urgency.
     pub enum Need {
@@ -50,8 +79,16 @@ names! {
         FinishRestore = "finish-restore",
         /// So many volumes are lost that the remaining members are no quorum.
         Restore = "restore",
+        /// Enough members have their volumes, but too few of them work for a quorum.
+        Outage = "outage",
         /// The remaining members are a quorum. The others are replaced, and nothing is restored.
         Rejoin = "rejoin",
+        /// A member's volume is full.
+        Enlarge = "enlarge",
+        /// EC2 finds a member's volume or node impaired, and the other members are a quorum.
+        Impaired = "impaired",
+        /// A member's etcd does not work on its volume, and the other members are a quorum.
+        Repair = "repair",
         /// A volume's tags or its state keep a member from being backed up.
         Mend = "mend",
         /// The newest complete point is older than three periods, or there is none.

@@ -63,6 +63,14 @@ explained! {
     RestoreUnderWay = "RestoreUnderWay" => "Do what the message says, to continue or to undo it",
     /// Something about the nodes matters for a recovery: their launch template has changed, or Karpenter runs some.
     NodesAffected = "NodesAffected" => "Read the message before you confirm",
+    /// The store's spec names a newer etcd than the recovery point has, so etcd-manager will upgrade the restored data.
+    EtcdWillUpgrade = "EtcdWillUpgrade" =>
+        "Nothing, if you want the newer version. Otherwise [set the version back first](../recover.md#after-a-failed-upgrade-of-etcd)",
+    /// EC2's status checks could not be read, so an impaired volume, node or zone would go unnoticed.
+    StatusChecksUnknown = "StatusChecksUnknown" =>
+        "Allow `ec2:DescribeVolumeStatus` and `ec2:DescribeInstanceStatus`, or update the stack",
+    /// A member's log stood still between two recovery points while the others' grew, so its etcd does not run.
+    MemberStalled = "MemberStalled" => "Run `etcd-backup status --verbose`, which says how to repair or replace it",
     /// `recover --undo` cannot give back all that one might expect.
     UndoLimited = "UndoLimited" => "Read the message before you confirm",
     /// A recovery or its undo had ended before this run, which only reports it.

@@ -10,6 +10,7 @@ pub mod recorded_volume;
 pub mod required_tags;
 pub mod scope;
 pub mod slot;
+pub mod status_checks;
 pub mod tags;
 pub mod volume;
 pub(crate) mod warning;

@@ -9,6 +9,9 @@ use crate::ec2::ids::{InstanceId, SnapshotId, VolumeId, Zone};
 use crate::ec2::recorded_volume::RecordedVolume;
 use crate::ec2::tags::Tags;
 
+/// The rates at which EBS can load the blocks of a new volume, in MiB/s (EC2's API reference, `CreateVolume`).
+pub const INITIALIZATION_RATES: RangeInclusive<u32> = 100..=300;
+
 /// An EBS volume's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VolumeState {

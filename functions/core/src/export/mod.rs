@@ -27,6 +27,6 @@ pub use report::{Exported, judge, needs, report, speaks_of_one_member};
 pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings, WhichSnapshot};
 pub use restore::{RestorePlan, Soundness, pending, plan_restore};
 pub use store::{Backup, Control, Spec, Store};
-pub(crate) use versions::upgrades_in_place;
+pub(crate) use versions::{is_newer_minor, upgrades_in_place};
 pub use versions::{label, unrestorable};
 pub use watch::{ContentsDue, WatchReport, watch};

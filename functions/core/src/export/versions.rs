@@ -150,6 +150,11 @@ pub(crate) fn upgrades_in_place(data: &str, spec: &str) -> bool {
     })
 }
 
+/// Whether the first version has a higher minor version than the second.
+pub(crate) fn is_newer_minor(one: &str, other: &str) -> bool {
+    Version::parse(one).zip(Version::parse(other)).is_some_and(|(one, other)| one.minor() > other.minor())
+}
+
 fn restorer((major, minor): (u32, u32)) -> Option<&'static Restorer> {
     RESTORERS.iter().rev().find(|restorer| restorer.etcd.0 == major && restorer.etcd.1 <= minor)
 }

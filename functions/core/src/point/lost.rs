@@ -6,10 +6,12 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
 
-use crate::contract::advice::{Shell, Text};
+use crate::contract::advice::{Shell, Text, Tool};
 use crate::contract::recover::Recover;
-use crate::ec2::ids::{Cluster, Member};
+use crate::ec2::ids::{Cluster, EtcdClusterId, InstanceId, Member, VolumeId};
+use crate::ec2::tags::{self, Membership};
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::point::recovery_point::RecoveryPoint;
 use crate::raft::quorum;
@@ -25,8 +27,8 @@ const LOOK: &str = "First check that these are healthy: `etcdctl endpoint health
 /// (`pkg/etcd/etcdprocess.go`), and replaces no member while two are empty.
 const REMOVE_ALL: &str = "Remove all lost members: run `etcdctl member list`, then `etcdctl member remove <id>` for each. \
                           While one of them is left, etcd lets none join";
-const START: &str =
-    "Terminate control-plane nodes that still run without their volume: new ones start on the blank volumes";
+const UNTAG: &str = "Take kops' tags away from the old volume, or kops keeps it and makes no blank one";
+const START: &str = "Terminate each control-plane node that still runs with the old volume or with none, so that a new one takes the blank volume";
 const JOINS: &str = "Wait two minutes: from v3.0.20260531 on (kops 1.35.2), etcd-manager lets one member join by itself. If \
                      it has not joined, because etcd-manager is older, or because another member does not run the etcd \
                      version of the cluster's spec, run `etcdctl member list`, and `etcdctl member remove <id>` for it: \
@@ -46,6 +48,62 @@ pub struct Lost {
     pub members: BTreeSet<Member>,
     /// How many members the etcd cluster has, with these.
     of: usize,
+    /// What stands in the way of their blank volumes.
+    leftovers: Leftovers,
+}
+
+/// What is left of members that are to be replaced.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(crate) struct Leftovers {
+    /// Their useless volumes that still have kops' tags, each with the keys of those. kops finds a volume by its tags in any
+    /// state, and then makes no blank one (`EBSVolume.Find`).
+    volumes: Vec<(VolumeId, Vec<String>)>,
+    /// Their nodes. Once etcd-manager has mounted a volume, it looks for no other (`pkg/volumes/mounter.go`).
+    nodes: BTreeSet<InstanceId>,
+}
+
+impl Leftovers {
+    /// `volumes` are those of all etcd clusters. `is_useless` says which of the members' own have to go.
+    pub(crate) fn of(
+        volumes: &[Volume],
+        etcd_cluster: &EtcdClusterId,
+        members: &BTreeSet<Member>,
+        is_useless: impl Fn(&Volume) -> bool,
+    ) -> Self {
+        let mut leftovers = Self::default();
+        let mut have_a_usable_volume = BTreeSet::new();
+        let of_cluster = volumes.iter().filter(|one| tags::is(&one.tags, tags::CLUSTER, etcd_cluster.cluster.as_str()));
+        for volume in of_cluster.filter(|volume| !volume.is_leaving()) {
+            for (name, value) in tags::etcd_tags(&volume.tags) {
+                let is_of_member = Membership::parse(value).is_ok_and(|its| members.contains(&its.member));
+                let is_own = name == etcd_cluster.name.as_str();
+                if is_of_member {
+                    // If the member's volume is gone, its node is known by the volumes of its other etcd clusters.
+                    leftovers.nodes.extend(volume.attached_to.iter().cloned());
+                }
+                if is_own && is_of_member && is_useless(volume) {
+                    let keys = volume.tags.keys().filter(|key| tags::is_discovery(key)).cloned().collect();
+                    leftovers.volumes.push((volume.id.clone(), keys));
+                } else if is_own {
+                    have_a_usable_volume.extend(&volume.attached_to);
+                }
+            }
+        }
+        leftovers.nodes.retain(|node| !have_a_usable_volume.contains(node));
+        leftovers
+    }
+
+    fn untag(&self) -> Option<Text> {
+        let command = |(volume, keys): &(VolumeId, Vec<String>)| {
+            let keys: Value = keys.iter().map(|key| json!({"Key": key})).collect();
+            Shell::new(Tool::Aws, ["ec2", "delete-tags", "--resources", volume.as_str(), "--tags", &keys.to_string()])
+        };
+        (!self.volumes.is_empty()).then(|| text![UNTAG, ": ", Text::join(self.volumes.iter().map(command), ", ")])
+    }
+
+    fn terminate(&self) -> Text {
+        if self.nodes.is_empty() { START.into() } else { text![START, ": ", Shell::terminate(&self.nodes)] }
+    }
 }
 
 impl Lost {
@@ -56,7 +114,13 @@ impl Lost {
     ) -> Option<Self> {
         let all: BTreeSet<&Member> = members.into_iter().collect();
         let lost: BTreeSet<Member> = all.iter().copied().filter(|member| !has_data(member)).cloned().collect();
-        (!lost.is_empty()).then_some(Self { members: lost, of: all.len() })
+        (!lost.is_empty()).then_some(Self { members: lost, of: all.len(), leftovers: Leftovers::default() })
+    }
+
+    /// The same, with advice that names what is left of the lost members among these volumes.
+    pub(crate) fn with_leftovers(self, volumes: &[Volume], etcd_cluster: &EtcdClusterId) -> Self {
+        let has_failed = |volume: &Volume| volume.state == VolumeState::Error;
+        Self { leftovers: Leftovers::of(volumes, etcd_cluster, &self.members, has_failed), ..self }
     }
 
     /// Whether the other members are a quorum. Then the lost ones join empty, and nothing is restored.
@@ -69,7 +133,7 @@ impl Lost {
     #[must_use]
     pub fn steps(&self, cluster: Option<&Cluster>) -> Vec<Text> {
         if self.leaves_quorum() {
-            [vec![NOTHING.into(), LOOK.into()], join_empty(self.members.len(), cluster)].concat()
+            [vec![NOTHING.into(), LOOK.into()], join_empty(self.members.len(), &self.leftovers, cluster)].concat()
         } else {
             let recover = cluster.map(Recover::of).unwrap_or_default();
             let by_hand = "The way by hand is in docs/restore.md#the-steps";
@@ -85,15 +149,18 @@ impl Lost {
 }
 
 /// How this many members join empty while the others are a healthy quorum.
-pub(crate) fn join_empty(members: usize, cluster: Option<&Cluster>) -> Vec<Text> {
+pub(crate) fn join_empty(members: usize, leftovers: &Leftovers, cluster: Option<&Cluster>) -> Vec<Text> {
     let update = cluster.map(|cluster| Shell::kops("update", cluster, &["--yes"]).into());
     let update: Text = update.unwrap_or_else(|| "`kops update cluster --name <cluster> --yes`".into());
     let blank = text!["When no other etcd cluster of this cluster waits for a restore, make blank volumes: ", update];
-    if members == 1 {
-        vec![blank, START.into(), JOINS.into(), LEGACY.into()]
-    } else {
-        vec![REMOVE_ALL.into(), blank, START.into(), JOIN_IN_TURN.into(), LEGACY.into()]
+    let mut steps = Vec::new();
+    if members > 1 {
+        steps.push(REMOVE_ALL.into());
     }
+    steps.extend(leftovers.untag());
+    let wait = if members > 1 { JOIN_IN_TURN } else { JOINS };
+    steps.extend([blank, leftovers.terminate(), wait.into(), LEGACY.into()]);
+    steps
 }
 
 /// The newest point that shows which volumes had data: the newest one in which `verify` found an etcd on each volume. A

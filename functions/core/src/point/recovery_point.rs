@@ -141,6 +141,29 @@ impl RecoveryPoint {
         Set::of(expected.len(), members)
     }
 
+    /// The members whose data are whole, but whose etcd etcd-manager would not start.
+    #[must_use]
+    pub fn unstartable(&self) -> Vec<&Member> {
+        let cannot_start = |snapshot: &OurSnapshot| snapshot.position().is_some_and(|position| !position.can_start);
+        self.chosen().into_iter().filter(|(_, snapshot)| cannot_start(snapshot)).map(|(member, _)| member).collect()
+    }
+
+    /// The members that are known to start, and that agree with each other. Empty if they are no quorum.
+    #[must_use]
+    pub fn sound_quorum(&self) -> Vec<Member> {
+        let mut sound = Vec::new();
+        for (member, snapshot) in self.chosen() {
+            if let Some(position) = snapshot.position().filter(|position| position.can_start) {
+                sound.push((member, position));
+            }
+        }
+        match Set::of(self.expected().len(), sound.iter().map(|(member, position)| (*member, Ok(position.clone())))) {
+            Set::Ordered(_) => sound.into_iter().map(|(member, _)| member.clone()).collect(),
+            Set::Contradicts(contradiction) => contradiction.agreement.quorum,
+            Set::Unknown { .. } => Vec::new(),
+        }
+    }
+
     /// Whether it is complete, every member was found `ok`, and the members can be restored together.
     #[must_use]
     pub fn is_verified(&self) -> bool {

@@ -57,6 +57,8 @@ pub fn quorum(members: usize) -> usize {
 /// - **In stages**: in a bare quorum every member must vote, so only the member with the longest log can become the
 ///   leader. Therefore the quorum with the longest logs starts first. The logs of the others are then beginnings of the
 ///   leader's log, or end in entries that were never committed.
+/// - A member that **cannot start** would keep a bare quorum from electing anybody. So it comes last, if the others are a
+///   quorum. They lose what only its log has, and it has to be replaced, as if it had no snapshot.
 #[must_use]
 pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement {
     let contradictions = contradictions(members);
@@ -76,10 +78,19 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
             "{unsure}, though {longest} has the longest log. So no order of starting the members is safe"
         )]);
     }
+    let names = |members: &[(&Member, &Position)]| members.iter().map(|(member, _)| (*member).clone()).collect();
+    let (able, unable): (Vec<_>, Vec<_>) = all.iter().copied().partition(|(_, position)| position.can_start);
+    if let Some((unable_member, _)) = unable.first()
+        && able.len() >= quorum
+    {
+        let (first, rest) = able.split_at(quorum);
+        let why = format!("etcd-manager cannot start {unable_member}, so a quorum of the others starts first");
+        let stages = vec![names(first), names(&[rest, &unable].concat())];
+        return Judgement::Ordered(Order { stages, any_order: false, why });
+    }
     let could_lead =
         |position: &Position| all.iter().filter(|(_, other)| other.last <= position.last).count() >= quorum;
     let mut leaders = all.iter().filter(|(_, position)| could_lead(position));
-    let names = |members: &[(&Member, &Position)]| members.iter().map(|(member, _)| (*member).clone()).collect();
     let unsafe_leader = leaders.find_map(|leader| not_held(*leader, &all).or_else(|| of_older_term(*leader, longest)));
     Judgement::Ordered(match unsafe_leader {
         Some(why) => {

@@ -36,6 +36,8 @@ pub struct Position {
     pub member: Option<u64>,
     /// The members that have a vote.
     pub voters: Option<Voters>,
+    /// Whether etcd-manager would start its etcd. If not, it takes part in no election.
+    pub can_start: bool,
 }
 
 impl Position {

@@ -3,6 +3,7 @@
 use super::probe::NewSnapshot;
 use super::record::Size;
 use crate::contract::advice::Text;
+use crate::contract::error::Refusal;
 use crate::ec2::ids::{InstanceId, SnapshotId};
 use crate::ec2::tags::Tags;
 use crate::restore::{NewVolume, RestoreId, TagChange};
@@ -23,6 +24,8 @@ pub enum Phase {
     Prepare,
     /// The control-plane nodes are terminated.
     Stop,
+    /// A run has given up while the nodes were being stopped, and the groups get their sizes back.
+    GiveBack,
     /// The volumes' tags are changed.
     CutOver,
     /// New nodes start, and the first stage elects a leader.
@@ -51,13 +54,15 @@ pub enum Action {
     Wait {
         /// For what.
         why: Text,
-        /// What may help, if the wait has to end.
+        /// What may help, if the wait lasts [long](super::HELP_AFTER) or has to end.
         help: Option<Text>,
     },
     /// Go on with this recovery instead. Another operator began it at the same time.
     Adopt(RestoreId),
     /// Stop, for this reason, after these probes are deleted.
     Stop(Text, Vec<SnapshotId>),
+    /// Refuse an undo that has changed nothing yet, after these probes are deleted. Only they could show the reason.
+    Refuse(Vec<Refusal>, Vec<SnapshotId>),
     /// Nothing is left to do.
     Done,
 }

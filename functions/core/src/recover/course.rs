@@ -1,29 +1,28 @@
-//! The course of a recovery and of its undo: from what is observed and the record to the next action.
+//! The course of a recovery: from what is observed and the record to the next action.
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::action::{Action, Call, Due, Next, Phase, call_all, stop_if, try_all};
 use super::health::{Health, Watched};
 use super::history::{self, Contradiction, LAG};
-use super::nodes::{self, Nodes};
+use super::nodes::Nodes;
 use super::observed::{Observed, Settings};
 use super::probe::{self, Probes, Taken};
-use super::record::{Entry, Mark, Record, Undo};
-use super::store;
+use super::record::{Mark, Record};
+use super::versions::Versions;
 use super::volumes::Volumes;
+use super::way_back::Initiator;
+use super::{outage, store};
 use crate::contract::error::Refusal;
 use crate::contract::recover::Way;
-use crate::ec2::slot::Slot;
-use crate::raft::quorum;
 use crate::restore::RestoreId;
-use crate::snapshot::SnapshotState;
 use crate::text;
 
 /// How long a phase waits. A lifecycle hook and a load balancer can hold a node for ten minutes, and a new one needs about
 /// five to start etcd.
 const PATIENCE: SignedDuration = SignedDuration::from_mins(20);
-/// A probe of an undo that never began counts for this long. Somebody may have used the old volume since.
-const BASELINE_HOLDS: SignedDuration = SignedDuration::from_hours(1);
+/// When the same wait has lasted this long, the operator is shown what may help.
+pub const HELP_AFTER: SignedDuration = SignedDuration::from_mins(5);
 
 /// What one run works on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,27 +50,36 @@ pub fn next(observed: &Observed, job: &Job, settings: &Settings, now: Timestamp)
     };
     let course = Course { observed, record, job, settings, now };
     let phase = course.phase();
-    let is_overdue = job.phase.is_some_and(|(known, since)| known == phase && now.duration_since(since) > PATIENCE);
-    let action = match course.due(&records, is_overdue) {
-        Ok(()) => Action::Done,
-        Err(Action::Wait { why, help }) if is_overdue => {
-            Action::stop(text![format!("after {} minutes, ", PATIENCE.as_mins()), why].and(help))
-        }
-        Err(action) => action,
-    };
-    Next { phase, action }
+    course.next(phase, course.due(&records, course.is_overdue(phase)))
 }
 
+/// One decision of a run.
 #[derive(Clone, Copy)]
-struct Course<'a> {
-    observed: &'a Observed,
-    record: &'a Record,
-    job: &'a Job,
-    settings: &'a Settings,
-    now: Timestamp,
+pub(super) struct Course<'a> {
+    pub observed: &'a Observed,
+    pub record: &'a Record,
+    pub job: &'a Job,
+    pub settings: &'a Settings,
+    pub now: Timestamp,
 }
 
 impl<'a> Course<'a> {
+    /// What is due, as the next action. A wait that has lasted too long becomes a stop.
+    pub(super) fn next(self, phase: Phase, due: Due) -> Next {
+        let action = match due {
+            Ok(()) => Action::Done,
+            Err(Action::Wait { why, help }) if self.is_overdue(phase) => {
+                Action::stop(text![format!("after {} minutes, ", PATIENCE.as_mins()), why].and(help))
+            }
+            Err(action) => action,
+        };
+        Next { phase, action }
+    }
+
+    pub(super) fn is_overdue(self, phase: Phase) -> bool {
+        self.job.phase.is_some_and(|(known, since)| known == phase && self.now.duration_since(since) > PATIENCE)
+    }
+
     fn phase(self) -> Phase {
         let phases = [
             (Mark::Proven, Phase::CleanUp),
@@ -84,11 +92,11 @@ impl<'a> Course<'a> {
         reached.map_or(Phase::Prepare, |(_, phase)| phase)
     }
 
-    fn due(self, records: &[Record], is_overdue: bool) -> Due {
+    pub(super) fn due(self, records: &[Record], is_overdue: bool) -> Due {
         let record = self.record;
         match (self.job.way, record.way()) {
             (Way::Forward, Way::Back) => return Err(Action::stop("somebody has begun to undo this recovery")),
-            (Way::Back, Way::Forward) => return self.begin_undo(),
+            (Way::Back, Way::Forward) => return self.begin_undo(Initiator::Operator),
             _ => {}
         }
         self.be_the_only_one(records)?;
@@ -145,7 +153,11 @@ impl<'a> Course<'a> {
         let (record, volumes) = (self.record, self.volumes());
         volumes.untouched()?;
         if !record.has(Mark::Down) {
+            // The zone may have failed since the operator confirmed.
+            stop_if(outage::described(self.observed))?;
             volumes.keep_survivors()?;
+            Versions { observed: self.observed, record }.find_out(self.settings)?;
+            self.check_stores()?;
             volumes.make()?;
             return self.go_down(volumes.to_ask()?);
         }
@@ -164,65 +176,8 @@ impl<'a> Course<'a> {
         self.start()
     }
 
-    /// Reads the old volumes before anything else changes: if etcd cannot run on them, the restored one must go on.
-    fn begin_undo(self) -> Due {
-        let Self { observed, record, job, settings, now } = self;
-        let is_too_late = !record.can_be_undone(&observed.volumes);
-        stop_if(
-            is_too_late.then_some("etcd runs on the new volumes by now, and too few old ones are left for an undo"),
-        )?;
-        let returns = record.has_old_quorum(&observed.volumes);
-        let before = Probes { observed, record, way: Way::Back, taken: Taken::Before };
-        let since = job.since.checked_sub(BASELINE_HOLDS).unwrap_or(job.since);
-        let retired: Vec<_> = self.volumes().old_ones().filter(|(_, old)| returns && old.is_retired()).collect();
-        let unprobed = retired.iter().filter(|(_, old)| before.of(&old.id, since).is_empty());
-        call_all(unprobed.map(|(_, old)| Call::Snapshot(before.new_one(&old.id, settings))))?;
-        let probes: Vec<_> =
-            retired.iter().filter_map(|(entry, old)| Some((entry, before.of(&old.id, since).pop()?))).collect();
-        if let Some((_, probe)) = probes.iter().find(|(_, probe)| probe.state == SnapshotState::Pending) {
-            return Err(Action::wait(format!("EBS copies the probe {}", probe.id)));
-        }
-        probe::read(observed, probes.iter().map(|(_, probe)| *probe))?;
-        for name in record.intent.etcd.keys().filter(|_| returns) {
-            let entries = record.entries_of(name);
-            let is_sound = |entry: &&Entry<'_>| {
-                let mut own = probes.iter().filter(|(of, _)| of.lineage == entry.lineage);
-                entry.old.iter().any(|old| observed.volume(old).is_some())
-                    && own.all(|(_, probe)| observed.position(&probe.id).is_some())
-            };
-            if entries.iter().filter(is_sound).count() < quorum(entries.len()) {
-                let why =
-                    text!["too few of the old volumes of {name} have an etcd that could start, so nothing was undone"];
-                return Err(Action::Stop(why, probes.iter().map(|(_, probe)| probe.id.clone()).collect()));
-            }
-        }
-        let undo = Undo { at: Slot::at(now).time(), returns, sizes: nodes::sizes(observed, Some(record)) };
-        Err(Action::call(record.write_undo(&undo)))
-    }
-
-    fn back(self, undo: &Undo) -> Due {
-        let (record, volumes) = (self.record, self.volumes());
-        if !record.has_come_to_the_nodes() && !volumes.is_any_new_one_live() {
-            volumes.cut_back()?;
-            return self.mark(Mark::Proven);
-        }
-        if !record.has(Mark::Down) {
-            return self.go_down(volumes.give_backs()?.into_iter().take(1).map(Call::Retag).collect());
-        }
-        let may_start = record.has(Mark::Started) || (record.has(Mark::Cut) && volumes.is_cut_back());
-        if !may_start {
-            self.nodes().stop()?;
-            self.mark(Mark::Cut)?;
-            volumes.cut_back()?;
-        }
-        if !record.has(Mark::Quorum) {
-            self.start()?;
-        }
-        if undo.returns { Ok(()) } else { self.mark(Mark::Proven) }
-    }
-
     /// The last checks before the API goes down.
-    fn go_down(self, mut asked: Vec<Call>) -> Due {
+    pub(super) fn go_down(self, mut asked: Vec<Call>) -> Due {
         let Self { observed, record, settings, now, .. } = self;
         self.check_stores()?;
         stop_if(self.nodes().cannot_stop())?;
@@ -232,7 +187,7 @@ impl<'a> Course<'a> {
         Err(Action::Call { asked, optional: Vec::new(), needed: vec![record.write_mark(Mark::Down, now, &[])] })
     }
 
-    fn start(self) -> Due {
+    pub(super) fn start(self) -> Due {
         if !self.record.has(Mark::Started) {
             if self.record.undo.as_ref().is_none_or(|undo| undo.returns) {
                 try_all(self.health().to_take_before())?;
@@ -243,17 +198,14 @@ impl<'a> Course<'a> {
         self.nodes().start()
     }
 
-    fn check_stores(self) -> Due {
+    pub(super) fn check_stores(self) -> Due {
         let Self { observed, record, .. } = self;
-        if record.way() == Way::Forward {
-            probe::read(observed, record.entries().filter_map(|entry| observed.snapshot(entry.snapshot)))?;
-        }
-        stop_if(Refusal::all(&store::refusals(observed, record, record.way())).map(|refusal| refusal.message))
+        stop_if(Refusal::all(&store::refusals(observed, record)).map(|refusal| refusal.message))
     }
 
-    /// An etcd cluster that was not restored may have been broken before, so it keeps no recovery from ending.
     fn prove(self, is_overdue: bool) -> Due {
         let (record, health) = (self.record, self.health());
+        let is_forward = record.way() == Way::Forward;
         let all = health.watch()?;
         let restored = || all.iter().filter(|watched| watched.is_restored);
         if !record.has(Mark::Quorum) {
@@ -262,31 +214,40 @@ impl<'a> Course<'a> {
                 return Err(Action::call(record.write_mark(Mark::Quorum, at, &[])));
             }
             health.probe(&all)?;
-            health.waits(restored()).map_or(Ok(()), Err)?;
+            health.wait_for(restored())?;
             // An undo has no second stage that would need the proof.
-            let is_needed = record.way() == Way::Forward;
-            stop_if(is_needed.then_some("no quorum can be proven, because snapshots of the recovery point are gone"))?;
+            if is_forward {
+                return Err(Action::stop("no quorum can be proven, because snapshots of the recovery point are gone"));
+            }
         }
         health.probe(&all)?;
-        health.waits(all.iter().filter(|watched| watched.is_restored || !is_overdue)).map_or(Ok(()), Err)?;
+        if !is_overdue {
+            health.wait_for(all.iter())?;
+        } else if is_forward {
+            // Only restored members keep the record open. One that has kept its volume, or has got it back, may have been
+            // broken before.
+            health.wait_for(restored())?;
+        }
         let unproven: Vec<String> = all.iter().flat_map(Watched::unproven).collect();
         Err(Action::call(record.write_mark(Mark::Proven, self.now, &unproven)))
     }
 
     /// Writing the mark is due, unless the record has it.
-    fn mark(self, mark: Mark) -> Due {
+    pub(super) fn mark(self, mark: Mark) -> Due {
         call_all((!self.record.has(mark)).then(|| self.record.write_mark(mark, self.now, &[])))
     }
 
-    fn nodes(self) -> Nodes<'a> {
+    pub(super) fn nodes(self) -> Nodes<'a> {
         Nodes { observed: self.observed, record: self.record }
     }
 
-    fn volumes(self) -> Volumes<'a> {
+    pub(super) fn volumes(self) -> Volumes<'a> {
         Volumes { observed: self.observed, record: self.record, settings: self.settings, now: self.now }
     }
 
-    fn health(self) -> Health<'a> {
-        Health { observed: self.observed, record: self.record, settings: self.settings, now: self.now }
+    pub(super) fn health(self) -> Health<'a> {
+        let Self { observed, record, job, settings, now } = self;
+        let waits_since = job.phase.map_or(now, |(_, since)| since);
+        Health { observed, record, settings, waits_since, now }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::action::{Action, Call, Due, call_all};
+use super::action::{Action, Call, Due, call_all, try_all};
 use super::nodes::Nodes;
 use super::observed::{Observed, Settings};
 use super::probe::{self, Probes, Taken};
@@ -15,12 +15,15 @@ use crate::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::ec2::printable;
 use crate::ec2::volume::Volume;
 use crate::raft::{LogEnd, Position, quorum};
-use crate::restore::listed;
 use crate::snapshot::{Snapshot, SnapshotState};
 use crate::text;
 
 /// EC2 takes no second snapshot of a volume sooner (`SnapshotCreationPerVolumeRateExceeded`).
 const BETWEEN_PROBES: SignedDuration = SignedDuration::from_secs(15);
+/// The time between two probes grows to this part of the time that the member has been waited for.
+const PART_OF_THE_WAIT: i32 = 5;
+/// A sound member has a leader within this time after its volume was attached. An earlier probe that shows none says little.
+const LEADER_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
 /// The etcd clusters of a recovery whose nodes have started.
 #[derive(Clone, Copy)]
@@ -28,6 +31,8 @@ pub(super) struct Health<'a> {
     pub observed: &'a Observed,
     pub record: &'a Record,
     pub settings: &'a Settings,
+    /// When this run entered its present phase.
+    pub waits_since: Timestamp,
     pub now: Timestamp,
 }
 
@@ -37,7 +42,7 @@ pub(super) struct Watched<'a> {
     pub is_restored: bool,
     /// `None` if nothing can be proven, because too little is known of the time before.
     baseline: Option<Baseline>,
-    /// The probe that is being copied, if the baseline waits for one.
+    /// A probe that is being copied, if there is no baseline without it.
     unready: Option<&'a Snapshot>,
     members: Vec<WatchedMember<'a>>,
     quorum: Option<LogEnd>,
@@ -48,11 +53,17 @@ struct WatchedMember<'a> {
     volume: Option<&'a Volume>,
     /// The oldest first, each with what was read in it.
     probes: Vec<(&'a Snapshot, Option<Position>)>,
+    /// Whether it is known not to join, or no probe could show that. Once the others are a quorum, nobody waits for it.
+    is_hopeless: bool,
 }
 
-/// The members of an etcd cluster, as its live volumes list them.
-pub(super) fn members(observed: &Observed, name: &EtcdCluster) -> BTreeSet<Member> {
-    observed.live(name).filter_map(|(volume, _)| listed(&volume.tags, &observed.id_of(name))).flatten().collect()
+/// How far from running the cause of a wait is. The furthest one is named.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Obstacle {
+    NoNode,
+    NoLeader,
+    ProbePending,
+    OtherMembers,
 }
 
 impl<'a> Health<'a> {
@@ -96,29 +107,31 @@ impl<'a> Health<'a> {
                 self.probes(Taken::Before).of(&volume.id, record.id.planned()).pop().map(|probe| (&volume.id, probe)),
             );
         }
+        probe::read(observed, before.iter().map(|(_, snapshot)| *snapshot))?;
+        let positions: BTreeMap<VolumeId, Position> = before
+            .iter()
+            .filter_map(|(volume, snapshot)| Some(((*volume).clone(), observed.position(&snapshot.id)?)))
+            .collect();
         let started = record.when(record.way(), Mark::Started).unwrap_or(self.now);
         let member = |member: Member| {
             let own = observed.live(&name).filter(|(_, of)| *of == member.as_str()).map(|(volume, _)| volume);
             let volume = own.max_by_key(|volume| volume.is_attached());
             let probes = volume.map(|volume| self.probes(Taken::After).of(&volume.id, started)).unwrap_or_default();
             let probes = probes.into_iter().map(|probe| (probe, observed.position(&probe.id))).collect();
-            WatchedMember { name: member, volume, probes }
+            let is_hopeless = volume.is_some_and(|volume| self.is_hopeless(volume, positions.get(&volume.id)));
+            WatchedMember { name: member, volume, probes, is_hopeless }
         };
         let names = if entries.is_empty() {
-            members(observed, &name)
+            observed.members(&name)
         } else {
             entries.iter().map(|entry| entry.lineage.member.clone()).collect()
         };
         let members: Vec<WatchedMember<'a>> = names.into_iter().map(member).collect();
-        let after = members.iter().flat_map(|member| &member.probes).map(|(probe, _)| *probe);
-        probe::read(observed, before.iter().map(|(_, snapshot)| *snapshot).chain(after))?;
-        let unready =
-            before.iter().map(|(_, snapshot)| *snapshot).find(|snapshot| snapshot.state == SnapshotState::Pending);
-        let positions: BTreeMap<VolumeId, Position> = before
-            .iter()
-            .filter_map(|(volume, snapshot)| Some(((*volume).clone(), observed.position(&snapshot.id)?)))
-            .collect();
-        let baseline = Baseline::of(members.len(), &positions).filter(|_| unready.is_none());
+        probe::read(observed, members.iter().flat_map(|member| &member.probes).map(|(probe, _)| *probe))?;
+        // A quorum of logs is enough for a baseline, so a probe that never completes holds nothing up.
+        let baseline = Baseline::of(members.len(), &positions);
+        let pending = before.iter().map(|(_, snapshot)| *snapshot).find(|one| one.state == SnapshotState::Pending);
+        let unready = if baseline.is_none() { pending } else { None };
         let read = members
             .iter()
             .flat_map(|member| &member.probes)
@@ -127,56 +140,105 @@ impl<'a> Health<'a> {
         Ok(Watched { name, is_restored: !entries.is_empty(), baseline, unready, members, quorum })
     }
 
-    /// Probes the members that are not proven, and deletes the probes that have shown nothing.
-    pub(super) fn probe(self, all: &[Watched<'a>]) -> Due {
-        let mut calls = Vec::new();
-        for (watched, baseline) in all.iter().filter_map(|watched| Some((watched, watched.baseline.as_ref()?))) {
-            for member in &watched.members {
-                let Some(volume) = member.volume.filter(|volume| volume.attached_since.is_some()) else { continue };
-                let is_recent = |(probe, _): &(&Snapshot, _)| {
-                    probe.state == SnapshotState::Pending || self.now.duration_since(probe.started) < BETWEEN_PROBES
-                };
-                if watched.lags(member) && !member.probes.last().is_some_and(is_recent) {
-                    calls.push(Call::Snapshot(self.probes(Taken::After).new_one(&volume.id, self.settings)));
-                }
-                let earlier =
-                    member.probes.iter().rev().skip(1).filter(|(probe, _)| probe.state != SnapshotState::Pending);
-                let useless = earlier
-                    .filter(|(_, read)| read.as_ref().and_then(|it| baseline.advanced(&volume.id, it)).is_none());
-                calls.extend(useless.map(|(probe, _)| Call::Delete(probe.id.clone())));
-            }
+    /// `before` is what was read of the volume before the nodes started.
+    fn is_hopeless(self, volume: &Volume, before: Option<&Position>) -> bool {
+        let Self { observed, record, .. } = self;
+        if before.is_some_and(|position| !position.can_start) {
+            return true;
         }
-        call_all(calls)
+        // An undo must not wait for the very thing that made the recovery stop.
+        let has_no_node = !volume.is_attached() && Nodes { observed, record }.failed_launch(&volume.zone).is_some();
+        let has_no_probe =
+            observed.status_checks.volumes.contains_key(&volume.id) || observed.not_snapshotted.contains(&volume.id);
+        record.way() == Way::Back && (has_no_node || has_no_probe)
     }
 
-    /// What is waited for, if anything. Whatever is furthest from running comes first.
-    pub(super) fn waits<'w>(self, all: impl Iterator<Item = &'w Watched<'a>>) -> Option<Action>
+    /// Probes the members that are not proven, and deletes the probes that are of no use any more.
+    pub(super) fn probe(self, all: &[Watched<'a>]) -> Due {
+        let (mut new, mut useless) = (Vec::new(), Vec::new());
+        for watched in all {
+            let Some(baseline) = &watched.baseline else { continue };
+            for member in &watched.members {
+                let Some(volume) = member.volume else { continue };
+                if watched.lags(member) && watched.waits_for(member) && self.is_probe_due(member, volume) {
+                    new.push(Call::Snapshot(self.probes(Taken::After).new_one(&volume.id, self.settings)));
+                }
+                // The last finished probe stays, because the next one may take minutes, and it says why the member is waited for.
+                for (probe, read) in member.finished_probes().rev().skip(1) {
+                    if read.as_ref().and_then(|position| baseline.advanced(&volume.id, position)).is_none() {
+                        useless.push(Call::Delete(probe.id.clone()));
+                    }
+                }
+            }
+        }
+        if self.record.way() == Way::Back {
+            // An undo can end without the proof, also if EC2 refuses the snapshots of one zone.
+            try_all(new)?;
+        } else {
+            call_all(new)?;
+        }
+        call_all(useless)
+    }
+
+    /// The longer a member is waited for, the less often it is probed.
+    fn is_probe_due(self, member: &WatchedMember<'_>, volume: &Volume) -> bool {
+        let Some(attached) = volume.attached_since else { return false };
+        if self.record.way() == Way::Back && self.observed.not_snapshotted.contains(&volume.id) {
+            return false;
+        }
+        let Some((last, _)) = member.probes.last() else { return true };
+        let waited = self.now.duration_since(attached.max(self.waits_since));
+        let pause = BETWEEN_PROBES.max(waited / PART_OF_THE_WAIT);
+        last.state != SnapshotState::Pending && self.now.duration_since(last.started) >= pause
+    }
+
+    /// Waits if a member of these etcd clusters is not proven yet.
+    pub(super) fn wait_for<'w>(self, all: impl Iterator<Item = &'w Watched<'a>>) -> Due
     where
         'a: 'w,
     {
         let mut waits = Vec::new();
         for watched in all {
-            waits.extend(watched.unready.map(|probe| (2, copying(probe))));
-            for member in
-                watched.members.iter().filter(|member| watched.baseline.is_some() && !watched.has_joined(member))
-            {
-                let Some(volume) = member.volume else { continue };
-                let nodes = Nodes { observed: self.observed, record: self.record };
-                waits.push(match member.probes.iter().rfind(|(probe, _)| probe.state != SnapshotState::Pending) {
-                    _ if volume.attached_since.is_none() => (0, nodes.not_attached(volume)),
-                    Some(last) if watched.lags(member) => (1, self.behind(watched, member, last)),
-                    Some(_) => (3, Action::wait(format!("{} has no quorum yet", watched.name))),
-                    None => (
-                        2,
-                        member
-                            .probes
-                            .last()
-                            .map_or_else(|| Action::wait("EC2 takes a probe"), |(probe, _)| copying(probe)),
-                    ),
-                });
+            if let Some(probe) = watched.unready {
+                waits.push((Obstacle::ProbePending, copying(probe)));
+            }
+            for member in watched.members.iter().filter(|member| watched.waits_for(member)) {
+                waits.extend(member.volume.map(|volume| self.obstacle(watched, member, volume)));
             }
         }
-        waits.into_iter().min_by_key(|(nearness, _)| *nearness).map(|(_, wait)| wait)
+        match waits.into_iter().min_by_key(|(obstacle, _)| *obstacle) {
+            Some((_, wait)) => Err(wait),
+            None => Ok(()),
+        }
+    }
+
+    fn obstacle(self, watched: &Watched<'_>, member: &WatchedMember<'_>, volume: &Volume) -> (Obstacle, Action) {
+        if volume.attached_since.is_none() {
+            return (Obstacle::NoNode, Nodes { observed: self.observed, record: self.record }.not_attached(volume));
+        }
+        let pending = member.probes.iter().map(|(probe, _)| *probe).find(|probe| probe.state == SnapshotState::Pending);
+        match (member.finished_probes().next_back(), pending) {
+            (Some(_), _) if !watched.lags(member) => {
+                (Obstacle::OtherMembers, Action::wait(format!("{} has no quorum yet", watched.name)))
+            }
+            (Some(last), None) => (Obstacle::NoLeader, self.behind(watched, member, last)),
+            (Some(last), Some(_)) if member.had_time_for_a_leader() => {
+                (Obstacle::NoLeader, self.behind(watched, member, last))
+            }
+            (_, Some(pending)) => (Obstacle::ProbePending, copying(pending)),
+            (None, None) => (Obstacle::ProbePending, Action::wait("EC2 takes a probe")),
+        }
+    }
+
+    /// Whether probes show that a restored etcd cluster gets no leader, although its members have had their volumes for long
+    /// enough. Only then may other data help.
+    pub(super) fn finds_no_leader(self) -> bool {
+        let has_no_leader = |watched: &Watched<'_>| {
+            let mut with_volumes = watched.members.iter().filter(|member| member.volume.is_some());
+            let is_waiting = watched.is_restored && watched.baseline.is_some() && watched.quorum.is_none();
+            is_waiting && with_volumes.all(|member| !watched.lags(member) || member.had_time_for_a_leader())
+        };
+        self.watch().is_ok_and(|all| all.iter().any(has_no_leader))
     }
 
     fn behind(
@@ -189,6 +251,12 @@ impl<'a> Health<'a> {
         let why = match read {
             Some(position) if watched.baseline.as_ref().is_some_and(|it| it.is_foreign(position)) => {
                 format!("{who} has another etcd on its volume")
+            }
+            Some(position) if !position.can_start => {
+                let help = text!["Read docs/restore.md#etcd-manager-does-not-start-etcd"];
+                let why =
+                    text!["etcd-manager cannot start {who}, because its `state` or its keys are empty or damaged"];
+                return Action::Wait { why, help: Some(help) };
             }
             Some(_) if watched.quorum.is_some() => format!("{who} has not joined the others"),
             Some(_) => format!("{who} has seen no leader"),
@@ -213,10 +281,30 @@ impl<'a> Health<'a> {
 }
 
 fn copying(probe: &Snapshot) -> Action {
-    Action::wait(format!("EBS copies the probe {}", probe.id))
+    let help = text!["AWS promises no time for that, and etcd may be running already: try `kubectl get nodes`"];
+    Action::Wait { why: format!("EBS copies the probe {}", probe.id).into(), help: Some(help) }
+}
+
+impl<'a> WatchedMember<'a> {
+    /// The probes that have completed or failed, the oldest first.
+    fn finished_probes(&self) -> impl DoubleEndedIterator<Item = &(&'a Snapshot, Option<Position>)> {
+        self.probes.iter().filter(|(probe, _)| probe.state != SnapshotState::Pending)
+    }
+
+    /// Whether its last completed probe was taken so late that a sound member would have had a leader.
+    fn had_time_for_a_leader(&self) -> bool {
+        let Some(attached) = self.volume.and_then(|volume| volume.attached_since) else { return false };
+        let last = self.finished_probes().rfind(|(probe, _)| probe.state == SnapshotState::Completed);
+        last.is_some_and(|(probe, _)| probe.started.duration_since(attached) >= LEADER_WITHIN)
+    }
 }
 
 impl Watched<'_> {
+    fn waits_for(&self, member: &WatchedMember<'_>) -> bool {
+        let is_given_up = member.is_hopeless && self.quorum.is_some();
+        self.baseline.is_some() && !self.has_joined(member) && !is_given_up
+    }
+
     /// How far a new leader has written to the member's log.
     fn end_of(&self, member: &WatchedMember<'_>) -> Option<LogEnd> {
         let baseline = self.baseline.as_ref()?;

@@ -91,7 +91,8 @@ impl Record {
     /// The command for another recovery of the same etcd clusters.
     pub(super) fn again(&self, at: Option<Timestamp>) -> Recover {
         let etcd_cluster = Some(join(self.intent.etcd.keys()).replace(' ', ""));
-        Recover { etcd_cluster, at, replace: true, again: true, ..Recover::of(&self.cluster) }
+        let initialization_rate = self.intent.rate;
+        Recover { etcd_cluster, at, initialization_rate, replace: true, again: true, ..Recover::of(&self.cluster) }
     }
 
     /// Whether this listing may only be too old to have all new volumes. They were made after `since`.

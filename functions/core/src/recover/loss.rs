@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::health::members;
 use super::point::Points;
 use super::propose::Halt;
 use crate::contract::advice::{Shell, Tool};
@@ -42,11 +41,12 @@ impl Loss {
         let before = before.map(RecoveryPoint::chosen).unwrap_or_default();
         let had = |member: &str| before.iter().find(|(name, _)| name.as_str() == member).map(|(_, snapshot)| *snapshot);
         let with_data: Vec<_> = live().filter(|(volume, member)| has_data(volume, had(member))).collect();
-        let mut listed: BTreeSet<Member> = members(observed, &etcd_cluster.name);
+        let mut listed: BTreeSet<Member> = observed.members(&etcd_cluster.name);
         if listed.is_empty() {
             listed.extend(newest.or(all.first()).into_iter().flat_map(RecoveryPoint::expected).cloned());
         }
         let lost = Lost::among(&listed, |member| with_data.iter().any(|(_, of)| *of == member.as_str()));
+        let lost = lost.map(|lost| lost.with_leftovers(&observed.volumes, etcd_cluster));
         let of_lost = lost.iter().flat_map(|lost| &lost.members).filter_map(|member| had(member.as_str()));
         let untagged = of_lost.filter_map(|snapshot| untagged(points, snapshot)).collect();
         Ok(Self { with_data: with_data.into_iter().map(|(volume, _)| volume.id.clone()).collect(), lost, untagged })

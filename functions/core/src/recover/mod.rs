@@ -1,7 +1,8 @@
 //! Decides a recovery: all etcd clusters of a cluster come back, and its control-plane nodes are replaced.
 //!
 //! [`propose()`] checks everything, and says what would happen. From then on, [`next`] makes the next action from what is
-//! observed and the [`Record`]. It remembers nothing, so any machine can go on after any call.
+//! observed and the [`Record`]. It remembers nothing, so any machine can go on after any call. If a run has to stop,
+//! [`after_giving_up`] makes the actions that let the nodes run again.
 
 // What is known.
 mod history;
@@ -11,20 +12,25 @@ mod record;
 
 // Whether it may begin, and what it would do.
 mod loss;
+mod outage;
 mod point;
 mod propose;
 mod propose_new;
 mod propose_undo;
 mod ready;
 mod store;
+mod versions;
 
 // The way there, and back.
 mod action;
 mod course;
+mod giving_up;
 mod health;
 mod nodes;
 mod proof;
+mod stopping;
 mod volumes;
+mod way_back;
 
 mod report;
 #[cfg(test)]
@@ -33,12 +39,15 @@ mod undo_limits;
 
 pub use crate::contract::recover::{Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way};
 pub use action::{Action, Call, Next, Phase};
-pub use course::{Job, next};
+pub use course::{HELP_AFTER, Job, next};
+pub use giving_up::after_giving_up;
 pub use history::{LAG, Unfinished};
 pub(crate) use history::{kept, unfinished};
 pub use nodes::group_names;
-pub use observed::{Group, GroupMember, Instance, InstanceState, Launch, Observed, Settings, Store};
+pub use observed::{
+    FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle, Observed, Settings, Store,
+};
 pub use probe::NewSnapshot;
 pub use propose::{Proposal, Proposed, Request, by_hand, propose};
 pub use record::{Record, Size};
-pub use report::{ended, refused, repeated, stopped};
+pub use report::{Stop, ended, refused, repeated, stopped};

@@ -3,13 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use super::action::{Action, Call, Due, call_all, stop_if};
-use super::observed::{Group, Instance, InstanceState, Launch, Observed};
+use super::action::{Action, Call, Due, call_all};
+use super::history::LAG;
+use super::observed::{FailedLaunch, Group, Instance, InstanceState, Launch, Observed};
 use super::record::{Mark, Record, Size, Sizes};
+use super::volumes::Volumes;
 use crate::contract::advice::{Shell, Text, Tool};
 use crate::contract::recover::GroupReport;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, InstanceId, Zone};
+use crate::ec2::ids::{Cluster, Zone};
 use crate::ec2::volume::Volume;
 use crate::ec2::{printable, tags};
 use crate::restore::join;
@@ -22,6 +24,9 @@ const KINDS: [(&str, &[&str]); 2] =
 
 /// Without these, a group does not replace an instance that EC2 has terminated.
 const PROCESSES: [&str; 4] = ["HealthCheck", "Launch", "ReplaceUnhealthy", "Terminate"];
+
+/// Without this, a group does not register its new instances with its load balancers.
+const REGISTERS: &str = "AddToLoadBalancer";
 
 /// The names of a control plane's groups, with EC2's wildcard.
 #[must_use]
@@ -51,7 +56,7 @@ impl Group {
         if found.desired == 0 && self.runs_etcd() { Size { min: 1, desired: 1 } } else { found }
     }
 
-    fn resize(&self, size: Size) -> Call {
+    pub(super) fn resize(&self, size: Size) -> Call {
         Call::Resize { group: self.name.clone(), size, max: (self.max < size.desired).then_some(size.desired) }
     }
 }
@@ -82,28 +87,28 @@ impl Record {
 }
 
 impl<'a> Nodes<'a> {
-    fn groups(self) -> impl Iterator<Item = &'a Group> {
+    pub(super) fn groups(self) -> impl Iterator<Item = &'a Group> {
         self.observed.groups.iter().filter(|group| group.short_name(&self.observed.cluster).is_some())
     }
 
-    fn instances(self) -> impl Iterator<Item = &'a Instance> {
+    pub(super) fn instances(self) -> impl Iterator<Item = &'a Instance> {
         self.observed.nodes.iter().filter(move |node| self.groups().any(|group| node.group() == Some(&group.name)))
     }
 
-    fn alive(self) -> impl Iterator<Item = &'a Instance> {
+    pub(super) fn alive(self) -> impl Iterator<Item = &'a Instance> {
         self.instances().filter(|node| node.state == InstanceState::Alive)
     }
 
-    /// The size in which a group was found, and the one in which it starts. A recovery that is only withdrawn leaves it
-    /// as it was found.
-    fn sizes_of(self, group: &Group) -> Option<(Size, Size)> {
+    /// The size in which a group was found, and the one in which it starts. An undo leaves it as it was found
+    /// if etcd cannot run on the old volumes, or if nobody has confirmed that undo.
+    pub(super) fn sizes_of(self, group: &Group) -> Option<(Size, Size)> {
         let found = *self.record.sizes().get(group.short_name(&self.observed.cluster)?)?;
-        let is_withdrawn = self.record.undo.as_ref().is_some_and(|undo| !undo.returns);
-        Some((found, if is_withdrawn { found } else { group.running(found) }))
+        let stays_as_found = self.record.undo.as_ref().is_some_and(|undo| !undo.returns || undo.automatic);
+        Some((found, if stays_as_found { found } else { group.running(found) }))
     }
 
     /// All volumes on which an etcd of the cluster has run, or will.
-    fn volumes(self) -> impl Iterator<Item = &'a Volume> {
+    pub(super) fn volumes(self) -> impl Iterator<Item = &'a Volume> {
         let Self { observed, record } = self;
         let live = observed.with_volumes().into_iter().flat_map(|name| observed.live(&name).map(|(volume, _)| volume));
         live.chain(record.volumes().filter_map(|id| observed.volume(id)))
@@ -170,15 +175,17 @@ impl<'a> Nodes<'a> {
         for group in self.groups() {
             let name = &group.name;
             let suspended: Vec<&str> =
-                PROCESSES.into_iter().filter(|process| group.suspended.contains(*process)).collect();
+                PROCESSES.into_iter().chain([REGISTERS]).filter(|process| group.suspended.contains(*process)).collect();
             if !suspended.is_empty() {
                 let resume =
                     ["autoscaling", "resume-processes", "--auto-scaling-group-name", name, "--scaling-processes"];
                 let resume = Shell::new(Tool::Aws, resume.iter().chain(&suspended));
-                against.push(text![
-                    "{name} would replace no instance, because processes are suspended. Resume them: ",
-                    resume
-                ]);
+                let fails_to = if suspended == [REGISTERS] {
+                    "add no node to the API's load balancer"
+                } else {
+                    "replace no instance"
+                };
+                against.push(text!["{name} would {fails_to}, because processes are suspended. Resume them: ", resume]);
             }
             // kops allows a pool for API servers (`ValidateInstanceGroup`). It is filled up to the group's maximum.
             if group.has_warm_pool {
@@ -222,57 +229,54 @@ impl<'a> Nodes<'a> {
         changed.into_iter().chain(karpenter).map(|message| Warning::new(WarningType::NodesAffected, message)).collect()
     }
 
-    /// Calls like those that [`Self::stop`] makes.
+    /// Calls like those that stop the nodes.
     pub(super) fn to_ask(self) -> impl Iterator<Item = Call> {
         let terminate = self.alive().map(|node| Call::Terminate(node.id.clone()));
         terminate.chain(self.groups().map(|group| group.resize(group.size)))
     }
 
-    /// Sets the groups to 0, and terminates their instances through EC2. That passes protection from scale-in, and waits
-    /// for no load balancer and no lifecycle hook, whose handler needs the Kubernetes API.
-    pub(super) fn stop(self) -> Due {
-        stop_if(self.cannot_stop())?;
-        let running: Vec<&Group> = self.groups().filter(|group| group.size != Size::default()).collect();
-        stop_if(running.iter().find(|group| self.sizes_of(group).is_none()).map(|Group { name, .. }| {
-            format!("the group {name} was made during the recovery. Set it to 0 until the recovery has ended")
-        }))?;
-        call_all(running.into_iter().map(|group| group.resize(Size::default())))?;
-        call_all(self.alive().map(|node| Call::Terminate(node.id.clone())))?;
-        let help = || {
-            Some(text![
-                "No new node starts while an old one may run. If the zone does not respond, wait for it, or restore \
-                 without its member (docs/restore.md#find-your-case)"
-            ])
-        };
-        if let Some(node) = self.instances().find(|node| node.state != InstanceState::Terminated) {
-            return Err(Action::Wait {
-                why: text![format!("{} in {} is shutting down", node.id, node.zone)],
-                help: help(),
-            });
-        }
-        let is_listed = |id: &InstanceId| self.instances().any(|node| node.id == *id);
-        let mut members = self.groups().flat_map(|group| &group.members);
-        if let Some(new) = members.find(|member| !member.is_leaving && !is_listed(&member.id)) {
-            return Err(Action::wait(format!("EC2 does not list {} yet", new.id)));
-        }
-        let attached = self.volumes().find(|volume| volume.is_attached());
-        attached.map_or(Ok(()), |Volume { id, zone, .. }| {
-            Err(Action::Wait { why: text!["{id} in {zone} is being detached"], help: help() })
-        })
+    /// Whether an undo changes a group. It does not if the recovery has neither stopped a node nor given one a new volume.
+    pub(super) fn are_touched_by_an_undo(self, volumes: Volumes<'_>) -> bool {
+        self.record.has_come_to_the_nodes() || !volumes.are_as_found()
     }
 
-    /// Gives the groups their sizes back.
+    /// Gives the groups the sizes in which they start.
     pub(super) fn start(self) -> Due {
+        self.grow_to(|(_, starts)| starts)
+    }
+
+    /// Gives the groups the sizes in which they were found.
+    pub(super) fn put_back_as_found(self) -> Due {
+        self.grow_to(|(found, _)| found)
+    }
+
+    fn grow_to(self, wanted: fn((Size, Size)) -> Size) -> Due {
         call_all(self.groups().filter_map(|group| {
-            let (_, size) = self.sizes_of(group)?;
+            let size = wanted(self.sizes_of(group)?);
             (group.size.min != size.min || group.size.desired < size.desired).then(|| group.resize(size))
         }))
     }
 
+    /// Whether a group with etcd is smaller than it was found, or all of them are at 0.
+    pub(super) fn are_kept_down(self) -> bool {
+        let is_smaller =
+            |group: &Group| self.sizes_of(group).is_some_and(|(found, _)| group.size.desired < found.desired);
+        let with_etcd: Vec<&Group> = self.groups().filter(|group| group.runs_etcd()).collect();
+        with_etcd.iter().any(|group| is_smaller(group)) || with_etcd.iter().all(|group| group.size.desired == 0)
+    }
+
+    /// The group in this zone that has failed to launch a node since the nodes were stopped, with that launch.
+    pub(super) fn failed_launch(self, zone: &Zone) -> Option<(&'a Group, &'a FailedLaunch)> {
+        let down = self.record.when(self.record.way(), Mark::Down)?;
+        // Auto Scaling lists the activities of six weeks.
+        let is_recent = |failure: &&FailedLaunch| down.duration_since(failure.at) <= LAG;
+        let mut there = self.groups().filter(|group| group.runs_etcd() && group.zones.contains(zone));
+        there.find_map(|group| Some((group, group.failure.as_ref().filter(is_recent)?)))
+    }
+
     /// Why no node has attached a member's volume.
     pub(super) fn not_attached(self, Volume { id, zone, .. }: &Volume) -> Action {
-        let mut there = self.groups().filter(|group| group.runs_etcd() && group.zones.contains(zone));
-        if let Some((name, why)) = there.find_map(|group| Some((&group.name, group.failure.as_ref()?))) {
+        if let Some((Group { name, .. }, FailedLaunch { why, .. })) = self.failed_launch(zone) {
             let why = text![format!("{name} cannot launch a node: {}", printable::sentence(why.trim_end_matches('.')))];
             return Action::Wait { why, help: Some(text!["Correct that. The group tries again by itself"]) };
         }

@@ -6,12 +6,13 @@ use jiff::Timestamp;
 
 use super::record::{Record, Size};
 use crate::contract::findings::Findings;
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, InstanceId, SnapshotId, VolumeId, Zone};
+use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, InstanceId, Member, SnapshotId, VolumeId, Zone};
+use crate::ec2::status_checks::StatusChecks;
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::Volume;
 use crate::export::Control;
-use crate::raft::Position;
-use crate::restore::{self, DefaultEncryption, live};
+use crate::raft::{Position, quorum};
+use crate::restore::{self, DefaultEncryption, listed, live};
 use crate::snapshot::Snapshot;
 use crate::{backup, verify};
 
@@ -41,6 +42,8 @@ pub struct Observed {
     pub nodes: Vec<Instance>,
     /// The instances with the cluster's tag. They are only shown, and never touched.
     pub instances: Vec<Instance>,
+    /// The volumes and instances that EC2 finds impaired.
+    pub status_checks: StatusChecks,
     /// What each group of the control plane would launch.
     pub launches: BTreeMap<String, Launch>,
     /// The store of each etcd cluster, or why it cannot be read. Empty if the stores are not checked.
@@ -72,8 +75,17 @@ pub struct Group {
     pub has_warm_pool: bool,
     /// The instances that it lists.
     pub members: Vec<GroupMember>,
-    /// Why its last launch failed, if it still lacks an instance.
-    pub failure: Option<String>,
+    /// Its last failed launch, if it lacks an instance.
+    pub failure: Option<FailedLaunch>,
+}
+
+/// A launch that Auto Scaling gave up.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FailedLaunch {
+    /// When it began.
+    pub at: Timestamp,
+    /// Auto Scaling's reason.
+    pub why: String,
 }
 
 /// An instance, as its group lists it.
@@ -81,10 +93,22 @@ pub struct Group {
 pub struct GroupMember {
     /// The instance.
     pub id: InstanceId,
-    /// Whether the group terminates it. A lifecycle hook keeps it listed for minutes after its end.
-    pub is_leaving: bool,
+    /// What the group does with it.
+    pub lifecycle: Lifecycle,
     /// The version of the launch template that it was started from.
     pub template_version: Option<String>,
+}
+
+/// What a group does with one of its instances.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Lifecycle {
+    /// It counts towards the desired capacity.
+    Staying,
+    /// The group terminates it. A lifecycle hook keeps it listed for minutes after its end.
+    Leaving,
+    /// The group leaves it alone, and does not check its health. So it stays listed after its end, also when EC2 has
+    /// forgotten it.
+    Standby,
 }
 
 /// What a group would launch.
@@ -137,6 +161,8 @@ pub struct Store {
     pub control: Control,
     /// The number of members and the version of etcd in its spec, or why that cannot be read.
     pub spec: Result<(usize, String), String>,
+    /// When the spec was last written.
+    pub spec_written: Option<Timestamp>,
 }
 
 impl Instance {
@@ -158,6 +184,7 @@ impl Observed {
             groups: Vec::new(),
             nodes: Vec::new(),
             instances: Vec::new(),
+            status_checks: StatusChecks::default(),
             launches: BTreeMap::new(),
             stores: BTreeMap::new(),
             found: BTreeMap::new(),
@@ -214,6 +241,18 @@ impl Observed {
     /// Where the member of a snapshot stood, if it was read and has a restorable etcd.
     pub(super) fn position(&self, snapshot: &SnapshotId) -> Option<Position> {
         verify::position(self.found.get(snapshot)?).ok()
+    }
+
+    /// The members of an etcd cluster, as its live volumes list them.
+    pub(super) fn members(&self, name: &EtcdCluster) -> BTreeSet<Member> {
+        self.live(name).filter_map(|(volume, _)| listed(&volume.tags, &self.id_of(name))).flatten().collect()
+    }
+
+    /// Whether the live volumes that pass this test are a quorum of the etcd cluster.
+    pub(super) fn has_quorum(&self, name: &EtcdCluster, counts: impl Fn(&Volume) -> bool) -> bool {
+        let counted: BTreeSet<&str> =
+            self.live(name).filter(|(volume, _)| counts(volume)).map(|(_, member)| member).collect();
+        counted.len() >= quorum(self.members(name).len())
     }
 
     /// The same for a restore.

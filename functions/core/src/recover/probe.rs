@@ -1,4 +1,4 @@
-//! Probes: snapshots that only show where a member's log ends. They have no mark of a recovery point, so no version of
+//! Probes: snapshots that only show where a member's log ends, or which etcd wrote it. They have no mark of a recovery point, so no version of
 //! this tool counts them, doubts them or prunes them.
 
 use std::collections::BTreeSet;
@@ -34,6 +34,8 @@ pub(super) enum Taken {
     Before,
     /// After the nodes have started.
     After,
+    /// At any time before they start. It only shows the version of etcd.
+    ForVersion,
 }
 
 /// The probes of one recovery, in one direction, of one kind.
@@ -48,7 +50,11 @@ pub(super) struct Probes<'a> {
 impl<'a> Probes<'a> {
     /// Nobody can change a description, so a tag cannot make a recovery point look like a probe.
     fn description(&self) -> String {
-        let taken = if self.taken == Taken::Before { "before" } else { "after" };
+        let taken = match self.taken {
+            Taken::Before => "before",
+            Taken::After => "after",
+            Taken::ForVersion => "version",
+        };
         format!("etcd-volume-backup probe={} {taken}={}", self.record.id, self.way)
     }
 
@@ -78,6 +84,17 @@ impl<'a> Probes<'a> {
 
 /// All probes of the cluster's recoveries, also of one that was killed or given up.
 pub(super) fn all(observed: &Observed) -> Vec<SnapshotId> {
+    let mut all = Vec::new();
+    for record in &observed.records() {
+        for way in Way::ALL {
+            all.extend(all_of(observed, record, *way));
+        }
+    }
+    all
+}
+
+/// All probes of one recovery in one direction.
+pub(super) fn all_of(observed: &Observed, record: &Record, way: Way) -> Vec<SnapshotId> {
     let records = observed.records();
     let live =
         observed.with_volumes().into_iter().flat_map(|name| observed.live(&name).map(|(volume, _)| volume.id.clone()));
@@ -85,12 +102,9 @@ pub(super) fn all(observed: &Observed) -> Vec<SnapshotId> {
     let volumes: BTreeSet<VolumeId> =
         records.iter().flat_map(Record::volumes).cloned().chain(live).chain(of_points).collect();
     let mut all = Vec::new();
-    for (record, way) in records.iter().flat_map(|record| Way::ALL.iter().map(move |way| (record, *way))) {
-        for probes in [Taken::Before, Taken::After].map(|taken| Probes { observed, record, way, taken }) {
-            all.extend(
-                volumes.iter().flat_map(|volume| probes.of(volume, record.id.planned())).map(|one| one.id.clone()),
-            );
-        }
+    for taken in [Taken::Before, Taken::After, Taken::ForVersion] {
+        let probes = Probes { observed, record, way, taken };
+        all.extend(volumes.iter().flat_map(|volume| probes.of(volume, record.id.planned())).map(|one| one.id.clone()));
     }
     all
 }

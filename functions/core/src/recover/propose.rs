@@ -7,6 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::action::Call;
 use super::history::{self, Unfinished};
 use super::observed::{Observed, Settings};
+use super::outage;
 use super::point::{Points, as_read};
 use super::propose_undo::undo;
 use super::record::{Mark, Record, Restored};
@@ -31,6 +32,8 @@ pub struct Request {
     pub etcd_clusters: BTreeSet<EtcdCluster>,
     /// The time to go back to.
     pub at: Option<Timestamp>,
+    /// How fast EBS loads the blocks of the new volumes, in MiB/s.
+    pub initialization_rate: Option<u32>,
     /// Whether etcd clusters that have their volumes go back in time.
     pub replace: bool,
     /// Whether another recovery may follow one that has just ended.
@@ -182,6 +185,14 @@ impl Proposing<'_> {
                 Unfinished::of(record, volumes).advice()
             ];
             return Err(Refusal::new(RefusalKind::RestoreInProgress, message).into());
+        }
+        // Once it has come to the nodes, a run may find them stopped. It must be able to give their groups their sizes back.
+        if !record.has_come_to_the_nodes()
+            && let Some(outage) = outage::described(self.observed)
+        {
+            let undo = Recover::going(&record.cluster, Way::Back);
+            let message = text![outage, ". If the zone is down, this recovery cannot go on. To take it back, ", undo];
+            return Err(Refusal::new(RefusalKind::ZoneImpaired, message).into());
         }
         self.ready(record.clone(), Vec::new(), Vec::new(), Vec::new())
     }

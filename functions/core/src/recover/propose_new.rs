@@ -9,7 +9,7 @@ use super::loss::Loss;
 use super::point::Points;
 use super::propose::{Halt, MAIN, Proposed, Proposing, Request, by_hand_for, refuse};
 use super::record::{Intent, Mark, Record, Restored};
-use super::{history, nodes, volumes};
+use super::{history, nodes, outage, volumes};
 use crate::backup::MISSED_FOR;
 use crate::contract::advice::{Shell, Tool};
 use crate::contract::error::{Refusal, RefusalKind};
@@ -27,6 +27,10 @@ impl Proposing<'_> {
     pub(super) fn begin(&self, snapshots: &[Snapshot]) -> Result<Proposed, Halt> {
         let Self { observed, request, .. } = self;
         let all = self.etcd_clusters(snapshots)?;
+        // This comes before the loss is judged: a member in a zone that is down has its volume, and still does not count.
+        if let Some(refusal) = outage::refusal(observed, request) {
+            return Err(refusal.into());
+        }
         let is_asked = |points: &Points<'_>| match &request.etcd_clusters {
             named if named.is_empty() => !request.replace || points.etcd_cluster.name.as_str() == MAIN,
             named => named.contains(&points.etcd_cluster.name),
@@ -43,7 +47,7 @@ impl Proposing<'_> {
         }
         let (mut etcd, mut warnings, mut asked) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (points, loss) in restored {
-            let point = points.chosen(request.at)?;
+            let point = points.chosen(request)?;
             if request.at.is_none() {
                 Self::must_have_the_usual_data(points, point)?;
                 self.must_not_be_discarded(points, point)?;
@@ -56,11 +60,12 @@ impl Proposing<'_> {
                         | WarningType::VolumeReplaced
                         | WarningType::DataReplaced
                         | WarningType::WritesLost
+                        | WarningType::SnapshotNotOk
                 )
             };
-            warnings.extend(
-                points.passed_over(point, request.at).into_iter().chain(plan.warnings.iter().filter(is_told).cloned()),
-            );
+            warnings.extend(points.passed_over(point, request.at)?);
+            warnings.extend(points.not_ok(point, self.now));
+            warnings.extend(plan.warnings.iter().filter(is_told).cloned());
             asked.extend(
                 plan.would_retire(&observed.volumes, self.now)
                     .into_iter()
@@ -84,7 +89,13 @@ impl Proposing<'_> {
             warnings.push(etcd_cluster.warning(WarningType::NotFound, message));
         }
         let sizes = nodes::sizes(observed, history::last(&self.records));
-        let record = self.record(Intent { replace: request.replace, at: request.at, etcd, sizes })?;
+        let record = self.record(Intent {
+            replace: request.replace,
+            at: request.at,
+            rate: request.initialization_rate,
+            etcd,
+            sizes,
+        })?;
         let void = self.records.iter().filter(|other| !other.has(Mark::Ended));
         let begin =
             void.map(|other| other.write_mark(Mark::Ended, self.now, &[])).chain([record.write_intent()]).collect();

@@ -1,6 +1,5 @@
 //! Says what the undo of the last recovery would do.
 
-use super::health::members;
 use super::history::{self, Contradiction};
 use super::nodes;
 use super::propose::{Halt, Proposed, Proposing};
@@ -51,7 +50,7 @@ pub(super) fn undo(proposing: &Proposing<'_>) -> Result<Proposed, Halt> {
     }
     let returns = record.has_old_quorum(&observed.volumes);
     for (name, restored) in record.intent.etcd.iter().filter(|_| record.has(Mark::Ended)) {
-        let now = members(observed, name);
+        let now = observed.members(name);
         if now.iter().any(|member| !restored.members.contains_key(member)) {
             let message = format!(
                 "{name} has the members {} by now, and its old volumes know only {}",
@@ -61,6 +60,6 @@ pub(super) fn undo(proposing: &Proposing<'_>) -> Result<Proposed, Halt> {
             return Err(Refusal::new(RefusalKind::MemberRollback, message).into());
         }
     }
-    let undo = Undo { at: *now, returns, sizes: nodes::sizes(observed, Some(record)) };
-    proposing.ready(Record { undo: Some(undo), ..record.clone() }, Vec::new(), Vec::new(), Vec::new())
+    let undo = Undo { at: *now, returns, automatic: false, sizes: nodes::sizes(observed, Some(record)) };
+    proposing.ready(record.undone_by(undo), Vec::new(), Vec::new(), Vec::new())
 }

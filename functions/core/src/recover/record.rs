@@ -48,6 +48,9 @@ pub(super) struct Intent {
     pub replace: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
+    /// How fast EBS loads the blocks of the new volumes, in MiB/s. A repeated `CreateVolume` must name the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rate: Option<u32>,
     pub etcd: BTreeMap<EtcdCluster, Restored>,
     pub sizes: Sizes,
 }
@@ -84,6 +87,10 @@ pub(super) struct Undo {
     pub at: Timestamp,
     /// Whether etcd can run on the old volumes. If not, the recovery is only withdrawn.
     pub returns: bool,
+    /// Whether a run began it because it had to give up. Nobody has confirmed it then, so it starts no group that was found
+    /// at 0.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub automatic: bool,
     pub sizes: Sizes,
 }
 
@@ -193,6 +200,16 @@ impl Record {
         if self.undo.is_some() { Way::Back } else { Way::Forward }
     }
 
+    /// Whether this is an old volume that its undo has given back to its member.
+    pub(crate) fn has_given_back(&self, volume: &VolumeId) -> bool {
+        self.undo.as_ref().is_some_and(|undo| undo.returns) && self.entries().any(|entry| entry.old.contains(volume))
+    }
+
+    /// The record as it will be when this undo is written.
+    pub(super) fn undone_by(&self, undo: Undo) -> Self {
+        Self { undo: Some(undo), ..self.clone() }
+    }
+
     /// When it began in its present direction.
     pub(super) fn began(&self) -> Timestamp {
         self.undo.as_ref().map_or_else(|| self.id.planned(), |undo| undo.at)
@@ -244,7 +261,7 @@ impl Record {
     /// How many tags it has when it is undone.
     pub(super) fn most_tags(&self) -> usize {
         let made = vec!["vol-00000000000000000"; self.entries().count()];
-        let undo = Undo { at: self.began(), returns: false, sizes: self.intent.sizes.clone() };
+        let undo = Undo { at: self.began(), returns: false, automatic: true, sizes: self.intent.sizes.clone() };
         self.cut(INTENT, &self.intent).len()
             + self.cut(VOLUMES, &made).len()
             + self.cut(UNDO, &undo).len()

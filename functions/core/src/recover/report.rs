@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::course::Job;
-use super::health::members;
+use super::course::{Course, Job};
 use super::nodes::Nodes;
-use super::observed::{Instance, InstanceState, Observed};
+use super::observed::{Instance, InstanceState, Observed, Settings};
 use super::point::Points;
 use super::record::{Entry, Mark, Record};
 use super::undo_limits;
-use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool};
+use crate::contract::advice::{Remedy, Shell, Step, Steps, Text};
 use crate::contract::error::Refusal;
 use crate::contract::objects;
 use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Recover, Way};
@@ -19,6 +18,7 @@ use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdCluster, VolumeId};
 use crate::ec2::tags;
 use crate::ec2::volume::Volume;
+use crate::point::lost::{Leftovers, join_empty};
 use crate::restore::{Terraform, claimants, join, larger_in_spec};
 use crate::snapshot::Snapshot;
 use crate::text;
@@ -36,6 +36,7 @@ pub fn refused(cluster: &Cluster, way: Way, refusals: Vec<Refusal>) -> Answer {
         loses_since: None,
         etcd_clusters: Vec::new(),
         groups: Vec::new(),
+        stops_nodes: false,
         down_seconds: None,
         refusals,
         stopped: None,
@@ -63,39 +64,90 @@ pub(super) fn planned(
     }
 }
 
+/// Why a run has stopped.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Stop {
+    /// Why it gave up.
+    pub why: Text,
+    /// Why it could not give the groups their sizes back, if it tried that.
+    pub nodes_stay_down: Option<Text>,
+}
+
 /// The result of a run that stopped on the way.
 #[must_use]
-pub fn stopped(observed: &Observed, job: &Job, why: Text) -> Answer {
+pub fn stopped(observed: &Observed, job: &Job, stop: Stop, settings: &Settings, now: Timestamp) -> Answer {
     let (records, cluster) = (observed.records(), &observed.cluster);
     let Some(record) = records.iter().find(|record| record.id == job.id) else {
-        return Answer { outcome: Outcome::Stopped, stopped: Some(why), ..refused(cluster, job.way, Vec::new()) };
+        return Answer { outcome: Outcome::Stopped, stopped: Some(stop.why), ..refused(cluster, job.way, Vec::new()) };
     };
-    let is_down = record.has(Mark::Down) && !record.has(Mark::Started) && !record.has(Mark::Ended);
-    let state = is_down.then(|| Step::new("The control-plane nodes stay down until you go on"));
+    let is_automatic = job.way == Way::Forward && record.undo.as_ref().is_some_and(|undo| undo.automatic);
+    let next_steps = if is_automatic && record.has(Mark::Proven) {
+        // Without a time, the command would take a point that is taken meanwhile, of the very data that are to go.
+        let at = record.intent.at.or(record.intent.etcd.values().map(|restored| restored.point).max());
+        let anew = Recover { again: false, ..record.again(at) };
+        let withdrawn = Step::new("So the recovery was withdrawn. The members have kept their old volumes");
+        let begin_anew = Step::new(text!["When the cause is corrected, ", anew]);
+        [withdrawn].into_iter().chain(after_withdrawal(observed, record)).chain([begin_anew]).collect()
+    } else {
+        let course = Course { observed, record, job, settings, now };
+        state_of_the_nodes(course, stop.nodes_stay_down).into_iter().chain(ways_on(course)).collect()
+    };
+    Answer { stopped: Some(stop.why), way: job.way, next_steps, ..about(Outcome::Stopped, observed, record) }
+}
+
+/// What has become of the nodes, if a run has stopped between their termination and their start.
+fn state_of_the_nodes(course: Course<'_>, why_down: Option<Text>) -> Option<Step> {
+    let record = course.record;
+    let has_stopped = record.has(Mark::Down) || (record.has_come_to_the_nodes() && course.volumes().are_as_found());
+    if !has_stopped || record.has(Mark::Started) || record.has(Mark::Ended) {
+        return None;
+    }
+    if !course.nodes().are_kept_down() {
+        let running = Text::from("The groups have their sizes, so the other control-plane nodes run, or start again");
+        let is_between_stages = record.when(Way::Forward, Mark::Started).is_some()
+            && record.when(Way::Forward, Mark::Quorum).is_none()
+            && record.entries().any(|entry| entry.stage > 1);
+        let no_quorum = text!["But only the first stage has its volumes, so etcd may have no quorum until you go on"];
+        return Some(Step::new(running.and(is_between_stages.then_some(no_quorum))));
+    }
+    if let Some(why) = why_down {
+        return Some(Step::new(text!["The control-plane nodes stay down, because ", why]));
+    }
+    Some(Step::new("The control-plane nodes stay down until you go on"))
+}
+
+/// The commands that can follow a stop. The usual one comes last, and ends the screen.
+fn ways_on(course: Course<'_>) -> Vec<Step> {
+    let Course { observed, record, job, .. } = course;
+    let (cluster, volumes) = (&observed.cluster, &observed.volumes);
     let is_open = !record.has(Mark::Ended) || job.way != record.way();
-    let volumes = &observed.volumes;
     let is_forward = record.way() == Way::Forward && job.way == Way::Forward;
-    let may_undo = is_forward && is_open && !record.has(Mark::Proven) && record.can_be_undone(volumes);
-    let undo = may_undo.then(|| Step::new(text!["To take the recovery back, ", Recover::going(cluster, Way::Back)]));
-    let other = other_data(observed, record, job.way)
-        .map(|again| Step::new(text!["To restore other data, if etcd cannot start on these volumes, ", again]));
-    let go_on = match record.contradiction(volumes) {
-        None if is_open => {
-            Some(text!["To go on, from any machine, ", Recover::going(cluster, job.way.max(record.way()))])
-        }
-        _ if record.stuck(volumes).is_some() => None,
-        _ => Some(text!["To begin anew, ", Remedy::again()]),
-    };
-    let next_steps = [state, other, undo, go_on.map(Step::new)].into_iter().flatten().collect();
-    Answer { stopped: Some(why), next_steps, ..about(Outcome::Stopped, observed, record) }
+    let mut steps = Vec::new();
+    if let Some(again) = other_data(course) {
+        steps.push(text!["To restore other data, if etcd cannot start on these volumes, ", again]);
+    }
+    if is_forward && is_open && !record.has(Mark::Proven) && record.can_be_undone(volumes) {
+        steps.push(text!["To take the recovery back, ", Recover::going(cluster, Way::Back)]);
+    }
+    if is_open && record.contradiction(volumes).is_none() {
+        steps.push(text!["To go on, from any machine, ", Recover::going(cluster, job.way.max(record.way()))]);
+    } else if record.stuck(volumes).is_none() {
+        steps.push(text!["To begin anew, ", Remedy::again()]);
+    }
+    steps.into_iter().map(Step::new).collect()
 }
 
 /// The recovery that may help if a run in this direction gets etcd no leader.
-fn other_data(observed: &Observed, record: &Record, way: Way) -> Option<Recover> {
+fn other_data(course: Course<'_>) -> Option<Recover> {
+    let Course { observed, record, job, .. } = course;
     if record.stuck(&observed.volumes).is_some() {
-        return (way == Way::Back).then(|| record.again(record.point()));
+        return (job.way == Way::Back).then(|| record.again(record.point()));
     }
     if !record.has(Mark::Started) || record.has(Mark::Quorum) || record.has(Mark::Ended) {
+        return None;
+    }
+    // Other data do not help against a launch that fails, or a probe that is slow.
+    if !course.health().finds_no_leader() {
         return None;
     }
     if record.way() == Way::Back {
@@ -106,12 +158,35 @@ fn other_data(observed: &Observed, record: &Record, way: Way) -> Option<Recover>
     record.intent.etcd.keys().all(has_one).then(|| record.again(before))
 }
 
+/// What is left to do after an undo that has started no etcd on other volumes.
+fn after_withdrawal(observed: &Observed, record: &Record) -> Vec<Step> {
+    let unused = unused(observed, record);
+    if !record.has_come_to_the_nodes() {
+        return Vec::from_iter(unused);
+    }
+    let mut steps = Vec::new();
+    let groups = Nodes { observed, record }.report();
+    let at_zero: Vec<&String> =
+        groups.iter().filter(|one| one.runs_etcd && one.starts == 0).map(|one| &one.group).collect();
+    if !at_zero.is_empty() {
+        steps.push(Step::new(format!("These groups were found at 0, and stay at 0: {}", join(at_zero))));
+    }
+    if groups.iter().any(|one| one.runs_etcd && one.starts > 0) {
+        steps.push(Step::new(
+            "The groups have their sizes back. New nodes need some minutes, and each gets its volume when the old node has \
+             ended. Nobody has seen etcd run again yet: check `kubectl get nodes`",
+        ));
+    }
+    steps.extend(unused);
+    steps
+}
+
 /// The result of a recovery or an undo that has ended.
 #[must_use]
 pub fn ended(observed: &Observed, record: &Record) -> Answer {
     let (outcome, next_steps) = match &record.undo {
-        Some(undo) if !undo.returns || !record.has(Mark::Down) => {
-            (Outcome::Withdrawn, unused(observed, record).into_iter().collect())
+        Some(undo) if !undo.returns || !record.has(Mark::Started) => {
+            (Outcome::Withdrawn, after_withdrawal(observed, record).into_iter().collect())
         }
         Some(_) => (Outcome::Undone, steps(observed, record)),
         None => (Outcome::Recovered, steps(observed, record)),
@@ -159,7 +234,7 @@ fn etcd_cluster(observed: &Observed, record: &Record, name: &EtcdCluster) -> Etc
             entries.len(),
             entries.iter().filter(|entry| entry.old.iter().any(|id| observed.volume(id).is_some())).count(),
         ),
-        None => (Change::Restart, members(observed, name).len(), observed.live(name).count()),
+        None => (Change::Restart, observed.members(name).len(), observed.live(name).count()),
     };
     let proven = record.marks.get(&(record.way(), Mark::Proven));
     let member = |one: &String| Some(one.strip_prefix(name.as_str())?.strip_prefix('/')?.to_owned());
@@ -182,7 +257,33 @@ fn steps(observed: &Observed, record: &Record) -> Steps {
     let larger = record.intent.etcd.iter().filter(|_| is_forward);
     let larger = larger.filter_map(|(name, restored)| Some(larger_in_spec(&observed.id_of(name), restored.size?)));
     let steps = unused(observed, record).into_iter().chain(survivors(observed, record).filter(|_| is_forward));
-    steps.chain(larger).chain([terraform(observed, record)]).chain(workers(observed, record)).collect()
+    let steps = steps.chain(larger).chain([terraform(observed, record)]);
+    steps.chain(unstartable(observed, record)).chain(workers(observed, record)).collect()
+}
+
+/// The restored members that etcd-manager cannot start. The others have elected a leader without them, so their logs may have
+/// entries that the leader does not know. If they started now, they could hang, or hold other data (docs/restore.md#two-stages).
+fn unstartable(observed: &Observed, record: &Record) -> Vec<Step> {
+    let mut steps = Vec::new();
+    let Some(proven) = record.marks.get(&(Way::Forward, Mark::Proven)).filter(|_| record.undo.is_none()) else {
+        return steps;
+    };
+    for Entry { lineage, snapshot, .. } in record.entries() {
+        let is_unproven = proven.but.contains(&format!("{}/{}", lineage.etcd_cluster.name, lineage.member));
+        if is_unproven && observed.position(snapshot).is_some_and(|position| !position.can_start) {
+            let members = [lineage.member.clone()].into();
+            let leftovers = Leftovers::of(&observed.volumes, &lineage.etcd_cluster, &members, |_| true);
+            steps.push(Step::new(text![
+                format!(
+                    "Replace member {} of {}, which cannot start. Do not repair its files: its log may not fit the others' any \
+                     more. ",
+                    lineage.member, lineage.etcd_cluster.name
+                ),
+                Text::join(join_empty(1, &leftovers, Some(&record.cluster)), ". "),
+            ]));
+        }
+    }
+    steps
 }
 
 /// The volumes that no member uses any more.
@@ -245,9 +346,9 @@ fn workers(observed: &Observed, record: &Record) -> Vec<Step> {
             && record.when(record.way(), Mark::Down).is_some_and(|down| one.launched.as_second() <= down.as_second());
         one.state == InstanceState::Alive && is_younger && is_worker(one)
     };
-    let unknown: Vec<&str> = observed.instances.iter().filter(is_unknown).map(|one| one.id.as_str()).collect();
+    let unknown: Vec<_> = observed.instances.iter().filter(is_unknown).map(|one| &one.id).collect();
     let unknown = (!unknown.is_empty()).then(|| {
-        let terminate = Shell::new(Tool::Aws, ["ec2", "terminate-instances", "--instance-ids"].iter().chain(&unknown));
+        let terminate = Shell::terminate(unknown);
         Step::new(text![
             "Terminate the nodes that are younger than etcd's data. Kubernetes does not know them, and their \
              groups replace them: ",

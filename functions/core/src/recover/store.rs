@@ -2,17 +2,30 @@
 //! (docs/restore.md#what-destroys-a-healthy-etcd-cluster).
 
 use super::observed::{Observed, Store};
-use super::record::{Record, Restored};
+use super::record::Record;
+use super::versions::Versions;
 use crate::contract::advice::{Shell, Text, Tool};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::recover::Way;
 use crate::ec2::ids::EtcdCluster;
-use crate::ec2::printable;
-use crate::export::upgrades_in_place;
 use crate::text;
 
-/// What is in the way in the store of any etcd cluster that will start, restored or not.
-pub(super) fn refusals(observed: &Observed, record: &Record, way: Way) -> Vec<Refusal> {
+/// What is in the way if the nodes start in the record's direction. The snapshots [to read](Versions::to_read) must be read.
+pub(super) fn refusals(observed: &Observed, record: &Record) -> Vec<Refusal> {
+    let mut refusals = against_any_data(observed, record);
+    for (name, store) in &observed.stores {
+        // Without its marker, it may be another store altogether.
+        if let Ok(store) = store
+            && store.control.has_created
+        {
+            let against = members(record, name, store).or_else(|| Versions { observed, record }.mismatch(name));
+            refusals.extend(against.map(unfit));
+        }
+    }
+    refusals
+}
+
+/// What is in the way in the store of any etcd cluster that will start, whichever data it has.
+pub(super) fn against_any_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
     let with_volumes = observed.with_volumes();
     let starts = |name: &EtcdCluster| with_volumes.contains(name) || record.intent.etcd.contains_key(name);
     let mut refusals = Vec::new();
@@ -21,8 +34,7 @@ pub(super) fn refusals(observed: &Observed, record: &Record, way: Way) -> Vec<Re
             Err(why) => refusals.push(unfit(format!("the store of {name} cannot be read: {why}. Check --store"))),
             Ok(store) => {
                 refusals.extend(store.control.commands.iter().map(|key| command(store, key)));
-                let restored = record.intent.etcd.get(name).filter(|_| way == Way::Forward);
-                refusals.extend(marker(store).or_else(|| spec(observed, store, restored?)).map(unfit));
+                refusals.extend(marker(store).map(unfit));
             }
         }
     }
@@ -51,23 +63,21 @@ fn marker(Store { place, control, .. }: &Store) -> Option<Text> {
     })
 }
 
-fn spec(observed: &Observed, Store { place, spec, .. }: &Store, restored: &Restored) -> Option<Text> {
-    let (members, version) = match spec {
-        Ok(spec) => spec,
-        Err(why) => {
-            return Some(text!["the spec in {place} cannot be read, so etcd-manager would not start etcd: {why}"]);
-        }
+/// Why the spec does not fit the members of a restored etcd cluster.
+fn members(record: &Record, name: &EtcdCluster, Store { place, spec, .. }: &Store) -> Option<Text> {
+    let had = record.intent.etcd.get(name)?.members.len();
+    let (data_have, remedy) = match &record.undo {
+        None => ("the recovery point has", "Take another point, or change"),
+        Some(undo) if undo.returns => ("the old volumes have", "Change"),
+        // A recovery that is only withdrawn leaves this etcd cluster lost.
+        Some(_) => return None,
     };
-    let change = "Take another point, or change the cluster's spec and let kops write it to the store";
-    let had = restored.members.len();
-    if *members != had {
-        return Some(text!["the spec in {place} has {members} members, and the recovery point has {had}. {change}"]);
+    match spec {
+        Err(why) => Some(text!["the spec in {place} cannot be read, so etcd-manager would not start etcd: {why}"]),
+        Ok((members, _)) if *members != had => Some(text![
+            "the spec in {place} has {members} members, and {data_have} {had}. {remedy} the cluster's spec and let kops write \
+             it to the store"
+        ]),
+        Ok(_) => None,
     }
-    let mut data =
-        restored.members.values().filter_map(|(snapshot, ..)| observed.found.get(snapshot)?.etcd_version.as_ref());
-    let (data, version) = (data.find(|data| !upgrades_in_place(data, version))?, printable::value(version));
-    Some(text![
-        "the spec in {place} names etcd {version}, and the recovery point has {data}. etcd-manager would replace the \
-         restored data by a backup of its own. {change}"
-    ])
 }

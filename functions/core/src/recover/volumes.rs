@@ -13,7 +13,7 @@ use super::observed::{Observed, Settings};
 use super::probe::NewSnapshot;
 use super::record::{Entry, Mark, Record};
 use crate::backup::{self, Trigger};
-use crate::contract::advice::{Shell, Tool};
+use crate::contract::advice::Shell;
 use crate::contract::recover::Way;
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
 use crate::ec2::scope::Scope;
@@ -70,6 +70,7 @@ impl<'a> Volumes<'a> {
             let mut request = request(&record.id, observed.id_of(name), Slot::at(restored.point));
             request.apply = Some(Apply { stages: Vec::new(), stage: 1, pins });
             request.overrides.size = restored.size;
+            request.overrides.initialization_rate = record.intent.rate;
             let drawn = restore::blueprints(&seen, &request, stages.into_values().collect(), &settings.restore);
             for mut blueprint in drawn.map_err(|refusal| Action::stop(refusal.message))? {
                 if let Some(name) = blueprint.new.tags.get_mut(tags::NAME) {
@@ -133,9 +134,21 @@ impl<'a> Volumes<'a> {
         self.record.entries().flat_map(of_one)
     }
 
-    /// Whether a member would find one of the new volumes.
+    /// Whether a member would find one of the new volumes, or a control-plane node has one already.
     pub(super) fn is_any_new_one_live(self) -> bool {
-        self.new_ones().any(|(entry, volume)| claims(&volume.tags, &entry.lineage))
+        let is_on_a_node =
+            |volume: &Volume| self.observed.nodes.iter().any(|node| volume.attached_to.contains(&node.id));
+        self.new_ones().any(|(entry, volume)| claims(&volume.tags, &entry.lineage) || is_on_a_node(volume))
+    }
+
+    /// Whether the members still have their old volumes, and no node can have run restored data. An undo then has no reason
+    /// to stop a node, or to wait for one.
+    ///
+    /// No tag changes before a mark `Cut`. Whoever writes that mark looks at the record again before she acts, and so does
+    /// whoever begins an undo. So at least one of two operators sees the other.
+    pub(super) fn are_as_found(self) -> bool {
+        let has_cut = Way::ALL.iter().any(|way| self.record.when(*way, Mark::Cut).is_some());
+        !has_cut && !self.is_any_new_one_live()
     }
 
     /// Nobody else may have tagged or attached a new volume before its time. It may have other data by now,
@@ -201,7 +214,7 @@ impl<'a> Volumes<'a> {
             text![
                 "{id}, the old volume of {lineage}, is attached to {node}. An etcd on it must not meet the restored members. \
                  Terminate that instance at once: ",
-                Shell::new(Tool::Aws, ["ec2", "terminate-instances", "--instance-ids", node.as_str()]),
+                Shell::terminate([node]),
             ]
         }))
     }

@@ -14,6 +14,7 @@ use crate::ec2::fields::{self, parsed, recovery_point};
 use crate::ec2::ids::{EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::scope::ClusterSet;
 use crate::ec2::tags::Membership;
+use crate::ec2::volume::INITIALIZATION_RATES;
 use crate::text;
 
 /// The volume types that EC2 has.
@@ -337,8 +338,9 @@ fn overrides(event: Event) -> Result<Overrides, Text> {
             return Err(about(wrong, "is not a whole number from 1"));
         }
     }
-    if event.initialization_rate.is_some_and(|rate| !(100..=300).contains(&rate)) {
-        return Err(about("initialization_rate", "is not a whole number of MiB/s from 100 to 300"));
+    if event.initialization_rate.is_some_and(|rate| !INITIALIZATION_RATES.contains(&rate)) {
+        let (least, most) = INITIALIZATION_RATES.into_inner();
+        return Err(about("initialization_rate", format!("is not a whole number of MiB/s from {least} to {most}")));
     }
     if event.kms_key.as_deref() == Some("") {
         return Err(about("kms_key", "is empty; omit it to use the snapshot's own key"));

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 
 use super::kops::claimants;
+use super::left_behind::LeftBehind;
 use super::membership::{listed, live};
 use super::plan::{EmptiedPlan, MemberPlan, MemberState};
 use super::request::{Allow, RestoreRequest};
@@ -75,7 +76,10 @@ pub(super) fn lost(volumes: &[Volume], request: &RestoreRequest, sources: &Sourc
     let has_begun = request.apply.is_some() || under_way(volumes).iter().any(|one| one.etcd_cluster == *etcd_cluster);
     let lists = lists(volumes, etcd_cluster);
     let listed = lists.iter().flat_map(|(_, members)| members);
-    Lost::among(listed, has_data).filter(|_| request.cut_over && !has_begun)
+    if !request.cut_over || has_begun {
+        return None;
+    }
+    Some(Lost::among(listed, has_data)?.with_leftovers(volumes, etcd_cluster))
 }
 
 /// Warnings about old volumes that may be retired although they are attached.
@@ -87,6 +91,7 @@ pub(super) fn attached(
     if !request.allows(Allow::Attached) {
         return Vec::new();
     }
+    let left_behind = LeftBehind::of(volumes, request, members, emptied);
     let of_members = members.iter().map(|member| (&member.lineage, &member.old));
     let old = of_members.chain(emptied.iter().map(|member| (&member.lineage, &member.old)));
     let whose: BTreeMap<&VolumeId, &Lineage> =
@@ -94,12 +99,17 @@ pub(super) fn attached(
     let attached = volumes.iter().filter(|volume| volume.is_attached());
     let told = |volume: &Volume| {
         let lineage = whose.get(&volume.id)?;
+        let what_to_do = if left_behind.has(volume) {
+            "If its zone is down, nobody can stop it, and it may come back with newer data. Follow the steps, which keep it \
+             away from the restored members"
+        } else {
+            "Stop it before a restored member starts; otherwise a member with newer data meets one that went back in time"
+        };
         let message = text![
             "allowed by ",
             field("allow_attached"),
             format!(
-                ": {} is `{}` ({}). An etcd that runs on it keeps running when its tags are removed. Stop it before a \
-                 restored member starts; otherwise a member with newer data meets one that went back in time",
+                ": {} is `{}` ({}). An etcd that runs on it keeps running when its tags are removed. {what_to_do}",
                 volume.id,
                 volume.state,
                 join(&volume.attached_to)

@@ -12,9 +12,11 @@ use crate::text;
 /// The masters that a restore is about.
 pub(super) struct Masters<'a> {
     /// The masters to stop, with their groups.
-    masters: Vec<&'a Master>,
+    to_stop: Vec<&'a Master>,
     /// The instances that hold an old volume, but are no masters by their tags.
     others: BTreeSet<&'a InstanceId>,
+    /// The zones whose masters are left out, because they must not start yet.
+    except: String,
 }
 
 impl<'a> Masters<'a> {
@@ -23,7 +25,17 @@ impl<'a> Masters<'a> {
         let concerned = |master: &&Master| whole || holds(master) || zones.contains(&master.zone);
         let is_master = |id: &&InstanceId| observed.masters.iter().any(|master| master.instance == **id);
         let others = attached.iter().flat_map(|volume| &volume.attached_to).filter(|id| !is_master(id));
-        Self { masters: observed.masters.iter().filter(concerned).collect(), others: others.collect() }
+        Self {
+            to_stop: observed.masters.iter().filter(concerned).collect(),
+            others: others.collect(),
+            except: String::new(),
+        }
+    }
+
+    /// The same without the masters in these zones.
+    pub(super) fn outside(&self, zones: &BTreeSet<&Zone>) -> Self {
+        let to_stop = self.to_stop.iter().copied().filter(|master| !zones.contains(&master.zone)).collect();
+        Self { to_stop, others: self.others.clone(), except: join(zones.iter().copied()) }
     }
 
     /// All masters must be down before any of them starts: a member that goes back in time must not meet one that kept
@@ -65,10 +77,13 @@ impl<'a> Masters<'a> {
         let single: Vec<&str> = self.single().map(InstanceId::as_str).collect();
         let start = ["ec2", "start-instances", "--instance-ids"].iter().chain(&single);
         let commands: Vec<Shell> = resized.chain((!single.is_empty()).then(|| Shell::new(Tool::Aws, start))).collect();
-        let what = if several {
-            "Start all control-plane nodes together. If one has run since you stopped it, stop it again first"
+        let together = "together. If one has run since you stopped it, stop it again first";
+        let what = if !self.except.is_empty() {
+            format!("Start the control-plane nodes outside {} {together}", self.except)
+        } else if several {
+            format!("Start all control-plane nodes {together}")
         } else {
-            "Start the control-plane node"
+            "Start the control-plane node".to_owned()
         };
         let how = (!commands.is_empty())
             .then(|| text!["Give each group the size that it had, which is usually 1: ", Text::join(commands, ", ")]);
@@ -80,17 +95,17 @@ impl<'a> Masters<'a> {
 
     /// The groups, each with its instances that still exist.
     fn groups(&self) -> Vec<(&'a str, String)> {
-        let names: BTreeSet<&str> = self.masters.iter().filter_map(|master| master.group.as_deref()).collect();
+        let names: BTreeSet<&str> = self.to_stop.iter().filter_map(|master| master.group.as_deref()).collect();
         let instances = |group: &str| {
             let of_group =
-                self.masters.iter().filter(|master| master.group.as_deref() == Some(group) && !master.is_terminated);
+                self.to_stop.iter().filter(|master| master.group.as_deref() == Some(group) && !master.is_terminated);
             join(of_group.map(|master| &master.instance))
         };
         names.into_iter().map(|group| (group, instances(group))).collect()
     }
 
     fn single(&self) -> impl Iterator<Item = &'a InstanceId> {
-        self.masters
+        self.to_stop
             .iter()
             .filter(|master| master.group.is_none() && !master.is_terminated)
             .map(|master| &master.instance)

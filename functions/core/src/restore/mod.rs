@@ -44,6 +44,7 @@ mod undo_plan;
 
 // The answer: what was done, the next events, and the operator's steps.
 mod events;
+mod left_behind;
 mod list;
 mod masters;
 mod next_steps;
@@ -76,7 +77,7 @@ pub use request::{
     RestoreRequest, Settings, UndoRequest, WhichPoint, WhichSnapshots,
 };
 pub use snapshots::subject;
-pub(crate) use source::{join, ways_out};
+pub(crate) use source::{join, verify_event, ways_out};
 // The steps from which a recovery is made too.
 pub(crate) use blueprint::{Blueprint, blueprints};
 pub(crate) use kops::{claimants, claims};

@@ -277,25 +277,47 @@ pub(super) fn propose<'r>(
     sources: &Sources<'_>,
     volumes: &[Volume],
 ) -> (Cow<'r, RestoreRequest>, Option<Warning>) {
-    let is_open = request.apply.is_none() && request.cut_over && request.overrides.size.is_none();
+    if request.apply.is_none()
+        && request.cut_over
+        && let Some(size) = request.overrides.size
+    {
+        return (Cow::Borrowed(request), larger_than_the_spec(size, sources, volumes));
+    }
+    let is_open = request.apply.is_none() && request.cut_over;
     let chosen = sources.members.iter().find(|source| is_full(source)).map(|source| &source.snapshot.id);
     let Some(full) = chosen.or(sources.full.as_ref()).filter(|_| is_open) else {
         return (Cow::Borrowed(request), None);
     };
     let old = sources.members.iter().map(Source::size_gib).max().unwrap_or_default();
-    let living = |source: &Source<'_>| {
-        let lineage = Lineage { etcd_cluster: sources.etcd_cluster.clone(), member: source.membership.member.clone() };
-        claimants(volumes, &lineage).map(|volume| volume.size_gib).max().unwrap_or_default()
-    };
-    let size = sources.members.iter().map(living).fold(old.saturating_mul(2), u32::max);
+    let size = largest_living(sources, volumes).max(old.saturating_mul(2));
     let message = text![
         "the volume of {full} was full, and etcd would not start from a new one of the same size. So the new volumes \
-         get {size} GiB instead of {old}. You can choose another ",
+         get {size} GiB instead of {old}, and kops will want `volumeSize: {size}`. You can choose another ",
         field("size"),
     ];
     let mut larger = request.clone();
     larger.overrides.size = Some(size);
     (Cow::Owned(larger), Some(sources.etcd_cluster.warning(WarningType::NewVolumeDiffers, message)))
+}
+
+/// The size of the largest volume that one of the members has now, in GiB. 0 if they have none.
+fn largest_living(sources: &Sources<'_>, volumes: &[Volume]) -> u32 {
+    let living = |source: &Source<'_>| {
+        let lineage = Lineage { etcd_cluster: sources.etcd_cluster.clone(), member: source.membership.member.clone() };
+        claimants(volumes, &lineage).map(|volume| volume.size_gib).max()
+    };
+    sources.members.iter().filter_map(living).max().unwrap_or_default()
+}
+
+/// The warning that the operator has asked for larger volumes than the members have, or had.
+fn larger_than_the_spec(size: u32, sources: &Sources<'_>, volumes: &[Volume]) -> Option<Warning> {
+    let known = sources.members.iter().map(Source::size_gib).fold(largest_living(sources, volumes), u32::max);
+    let message = format!(
+        "the new volumes get {size} GiB instead of {known}. kops will want `volumeSize: {size}` for each member of `{}` in the \
+         cluster's spec, or `kops update cluster` fails",
+        sources.etcd_cluster.name
+    );
+    (size > known).then(|| sources.etcd_cluster.warning(WarningType::NewVolumeDiffers, message))
 }
 
 fn is_full(source: &Source<'_>) -> bool {

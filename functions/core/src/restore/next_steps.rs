@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::left_behind::LeftBehind;
 use super::masters::Masters;
 use super::membership::Changed;
 use super::observed::Observed;
@@ -59,19 +60,23 @@ pub(super) fn of_restore(
     let first = sources.unread.map(|slot| read_first(&sources.etcd_cluster, slot));
     let mut before = known(first.into_iter().chain(changed.as_ref().and_then(Changed::step_before)));
     before.push(Planned::Pause);
-    before.extend(known(masters.down().into_iter().chain(wait_for(&attached))));
+    let left_behind = LeftBehind::of(&observed.volumes, request, members, emptied);
+    let detaching: Vec<&Volume> = attached.iter().copied().filter(|volume| !left_behind.has(volume)).collect();
+    before.extend(known(masters.down().into_iter().chain(wait_for(&detaching)).chain(left_behind.not_waited_for())));
     before.push(Planned::Apply);
 
     let growth = Growth::of(members, sources, &observed.volumes);
     let (start, go_on) = if request.is_later_stage() {
         (Vec::new(), Vec::new())
     } else {
-        (vec![check_store(), masters.up(sources.expected.len() > 1)], second_stage(stages))
+        let up = || masters.outside(&left_behind.zones()).up(sources.expected.len() > 1);
+        let up = left_behind.start_in_the_new_zone(cluster).unwrap_or_else(up);
+        ([check_store(), up].into_iter().chain(left_behind.fence()).collect(), second_stage(stages))
     };
     let mut after = known(start);
     after.extend(growth.clone().map(Planned::Grow));
     after.extend(known(go_on.into_iter().chain([check(sources)])));
-    let of_spec = changed.as_ref().map(Changed::step_after).into_iter();
+    let of_spec = left_behind.wait_for_the_zone().into_iter().chain(changed.as_ref().map(Changed::step_after));
     let mut resume = known(of_spec.chain(growth.map(|growth| growth.in_spec(&sources.etcd_cluster))));
     resume.push(Planned::Terraform(Terraform::of(members, emptied, &observed.volumes)));
     resume.push(Planned::Known(resume_kops(cluster, &sources.emptied)));
@@ -283,7 +288,7 @@ fn gone_back(sources: &Sources<'_>) -> String {
 
 /// How the members whose volumes were retired join again.
 fn join_empty(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Option<Step> {
-    let steps = Text::join(lost::join_empty(emptied.len(), Some(cluster)), ". ");
+    let steps = Text::join(lost::join_empty(emptied.len(), &lost::Leftovers::default(), Some(cluster)), ". ");
     let names = join(emptied);
     (!emptied.is_empty()).then(|| Step::new(text!["When the others are healthy, replace {names}. ", steps]))
 }

@@ -297,6 +297,11 @@ fn unfit(point: &RecoveryPoint, needs: Needs) -> Option<Text> {
     if point.is_corrupt() {
         return Some(text!["it was found corrupt",]);
     }
+    if needs.order
+        && let Some(member) = point.unstartable().first()
+    {
+        return Some(text!["etcd-manager cannot start its member {member}"]);
+    }
     let unordered = match point.set() {
         _ if !needs.order => None,
         Set::Contradicts(contradiction) => Some(text!["its members contradict each other: {contradiction}",]),

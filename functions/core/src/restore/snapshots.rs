@@ -11,16 +11,16 @@ use crate::contract::advice::{Remedy, Text, about, field, switch, valued};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, Zone};
-use crate::ec2::printable;
 use crate::ec2::recorded_volume::RecordedVolume;
 use crate::ec2::scope::ClusterSet;
 use crate::ec2::slot::Slot;
 use crate::ec2::tags::{self, Membership};
 use crate::raft::set::{PositionUnknown, Set};
-use crate::raft::verdict::{self, Verdict, Verified};
+use crate::raft::verdict::{Verdict, Verified};
 use crate::raft::{Position, quorum};
 use crate::snapshot::Snapshot;
 use crate::snapshot::marks::Named;
+use crate::snapshot::not_ok;
 use crate::snapshot::provenance::{Provenance, provenance};
 use crate::text;
 
@@ -111,8 +111,8 @@ fn unusable(source: &Source<'_>, request: &RestoreRequest) -> Option<Refusal> {
         return Some(refusal);
     }
     let Snapshot { id, tags, .. } = source.snapshot;
-    let verified = tags.get(tags::VERIFIED).filter(|value| verdict::read(value) == Some(Verdict::Corrupt));
-    verified.filter(|_| !request.allows(Allow::Corrupt)).map(|verdict| {
+    let found = Verified::parse_to_show(tags.get(tags::VERIFIED)?)?;
+    (found.verdict == Verdict::Corrupt && !request.allows(Allow::Corrupt)).then(|| {
         let instead = match request.which {
             WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_) => "Take another snapshot".into(),
             WhichSnapshots::Point { .. } => {
@@ -125,12 +125,7 @@ fn unusable(source: &Source<'_>, request: &RestoreRequest) -> Option<Refusal> {
                 ]
             }
         };
-        let message = text![
-            format!("{id} was found {}. ", printable::sentence(verdict)),
-            instead,
-            "; or set ",
-            field("allow_corrupt"),
-        ];
+        let message = text![not_ok::was_found(id, &found), ". ", instead, "; or set ", field("allow_corrupt"),];
         Refusal::new(RefusalKind::CorruptSnapshot, message)
     })
 }
@@ -139,11 +134,9 @@ fn unusable(source: &Source<'_>, request: &RestoreRequest) -> Option<Refusal> {
 /// begun continues with it.
 fn doubt(etcd_cluster: &EtcdClusterId, source: &Source<'_>) -> Option<Warning> {
     let Snapshot { id, tags, .. } = source.snapshot;
-    let verified = tags.get(tags::VERIFIED)?;
-    let is_doubtful = verdict::read(verified)? != Verdict::Ok;
+    let found = Verified::parse_to_show(tags.get(tags::VERIFIED)?)?;
     let lineage = Lineage { etcd_cluster: etcd_cluster.clone(), member: source.membership.member.clone() };
-    let message = || format!("{id} was found {}", printable::sentence(verified));
-    is_doubtful.then(|| lineage.warning(WarningType::SnapshotNotOk, message()))
+    not_ok::warning(id, &lineage, &found)
 }
 
 pub(super) fn of_set<'a>(

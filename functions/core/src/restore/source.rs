@@ -123,7 +123,7 @@ pub(crate) fn ways_out(etcd_cluster: &EtcdClusterId, slot: Slot, contradiction: 
     Text::join(ways, ". ")
 }
 
-pub(super) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::Event {
+pub(crate) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::Event {
     verify::Event {
         cluster: Some(etcd_cluster.cluster.to_string()),
         etcd_cluster: Some(etcd_cluster.name.to_string()),

@@ -216,8 +216,8 @@ pub(super) fn of_differences(request: &RestoreRequest, sources: &Sources<'_>) ->
         let moved = source.recorded.as_ref().filter(|recorded| recorded.zone != source.zone);
         warnings.extend(moved.map(|recorded| {
             let message = format!(
-                "{lineage} moves from {} to {}. kops cannot move a volume, so its instance group must be in that zone \
-                 too",
+                "{lineage} moves from {} to {}. Restore its other etcd clusters to that zone too, and give its instance group a \
+                 subnet there (docs/restore.md#the-only-member-was-in-that-zone)",
                 recorded.zone, source.zone
             );
             lineage.warning(WarningType::NewVolumeDiffers, message)

@@ -1,6 +1,7 @@
 //! An EBS snapshot, as EC2 lists it, and as one of ours.
 
 pub mod marks;
+pub(crate) mod not_ok;
 pub mod own_and_doubtful;
 pub mod provenance;
 pub mod uncounted;
@@ -136,6 +137,12 @@ impl OurSnapshot {
     #[must_use]
     pub fn position(&self) -> Option<Position> {
         self.found().filter(|found| found.verdict.is_restorable())?.position
+    }
+
+    /// Whether `verify` found its volume full.
+    #[must_use]
+    pub fn was_full(&self) -> bool {
+        self.found().is_some_and(|found| found.full)
     }
 
     fn found(&self) -> Option<Verified> {

@@ -7,6 +7,7 @@ mod need;
 mod report;
 #[cfg(test)]
 mod tests;
+mod trouble;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,6 +19,7 @@ use crate::contract::warning::{Warning, WarningType};
 pub use crate::contract::status::{EtcdClusterStatus, Need, Status};
 use need::Signs;
 pub use report::of_list;
+pub use trouble::Trouble;
 
 use crate::backup::{
     self, EtcdClusterPlan, MemberPlan, MemberProblem, Observed, PlannedPoint, Request, Settings, Trigger,
@@ -61,6 +63,10 @@ pub struct Surveyed {
     pub members: Vec<SurveyedMember>,
     /// Those that have lost their data, with what to do about them.
     pub lost: Option<Lost>,
+    /// Those that have their volumes, and are in trouble all the same.
+    pub troubles: Vec<Trouble>,
+    /// What to do about them, if they are the most urgent thing.
+    pub against_troubles: Vec<Text>,
     /// Its recovery points, newest first.
     pub points: Vec<SurveyedPoint>,
     /// Snapshots with this tool's marks that cannot be trusted.
@@ -150,7 +156,9 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
             listed.warnings.iter().find(is_it).map(|warning| warning.message.clone())
         };
         let (former, replaced) = (warned(WarningType::MigrationNeeded), warned(WarningType::DataReplaced));
+        let troubles = Trouble::all(&plan, observed);
         let signs = Signs {
+            troubles: &troubles,
             is_being_restored: is_under_way,
             has_former_points: former.is_some(),
             is_replaced: replaced.is_some(),
@@ -158,6 +166,7 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
         let need = Need::of(&plan, &signs, settings.period, now);
         Surveyed {
             need,
+            against_troubles: trouble::steps(need, &plan, &troubles, &observed.volumes),
             newest: plan.newest_complete,
             verified: plan.newest_verified,
             told: match need {
@@ -166,7 +175,8 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
                 Need::Recount => plan.only_uncounted,
                 _ => None,
             },
-            members: plan.members.iter().map(|one| member(one, plan.lost.as_ref())).collect(),
+            members: plan.members.iter().map(|one| member(one, plan.lost.as_ref(), &troubles)).collect(),
+            troubles,
             lost: plan.lost,
             points: with_reasons(points.remove(&names).unwrap_or_default(), &plan.prune.points),
             doubtful: doubtful_of(&snapshots.doubtful, &plan.etcd_cluster),
@@ -178,7 +188,8 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
     };
     let mut etcd_clusters: Vec<Surveyed> = planned.etcd_clusters.into_iter().map(surveyed).collect();
     etcd_clusters.sort_by_key(|one| one.need);
-    let warnings = listed.warnings.into_iter().chain(observed.locks_warning()).collect();
+    let warnings =
+        listed.warnings.into_iter().chain(observed.locks_warning()).chain(observed.status_checks.warning()).collect();
     Survey { etcd_clusters, warnings }
 }
 
@@ -187,9 +198,10 @@ fn dry_run(scope: &Scope) -> Request {
     Request { prune: true, dry_run: true, ..Request::new("", Trigger::Manual, scope.clone()) }
 }
 
-fn member(plan: &MemberPlan, lost: Option<&Lost>) -> SurveyedMember {
+fn member(plan: &MemberPlan, lost: Option<&Lost>, troubles: &[Trouble]) -> SurveyedMember {
     let is_blank = || lost.zip(plan.member.as_ref()).is_some_and(|(lost, member)| lost.members.contains(member));
-    let problem = plan.problem.as_ref().map(MemberProblem::message);
+    let trouble = troubles.iter().find(|trouble| plan.member.as_ref() == Some(&trouble.member));
+    let problem = plan.problem.as_ref().map(MemberProblem::message).or_else(|| Some(trouble?.seen().into()));
     SurveyedMember {
         member: plan.member.clone(),
         volume: plan.volume.clone(),

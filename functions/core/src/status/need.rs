@@ -2,8 +2,9 @@
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::trouble::{Trouble, cost_the_quorum};
 use crate::backup::EtcdClusterPlan;
-use crate::contract::status::Need;
+use crate::contract::status::{Need, TroubleKind};
 use crate::ec2::slot::{Period, Slot};
 
 /// The newest verified point may be this much older than the newest point, in addition to three periods. `verify` may
@@ -11,7 +12,8 @@ use crate::ec2::slot::{Period, Slot};
 const READ_WITHIN: SignedDuration = SignedDuration::from_hours(24);
 
 /// What else says what has to be done.
-pub(super) struct Signs {
+pub(super) struct Signs<'a> {
+    pub troubles: &'a [Trouble],
     pub is_being_restored: bool,
     /// Whether there are recovery points of version 0.1.
     pub has_former_points: bool,
@@ -20,19 +22,30 @@ pub(super) struct Signs {
 }
 
 impl Need {
-    pub(super) fn of(plan: &EtcdClusterPlan, signs: &Signs, period: Period, now: Timestamp) -> Self {
+    pub(super) fn of(plan: &EtcdClusterPlan, signs: &Signs<'_>, period: Period, now: Timestamp) -> Self {
         let old = period.length() * 3;
         let is_old = |slot: Slot| now.duration_since(slot.time()) > old;
         let is_unread =
             |slot: Slot| plan.newest_verified.is_none_or(|verified| slot.since(verified) > old + READ_WITHIN);
+        let has = |kind| signs.troubles.iter().any(|trouble| trouble.kind() == kind);
         if signs.is_being_restored {
             Self::FinishRestore
         } else if plan.only_uncounted.is_some() {
             Self::Recount
         } else if plan.is_deleted() {
             Self::Deleted
-        } else if let Some(lost) = &plan.lost {
-            if lost.leaves_quorum() { Self::Rejoin } else { Self::Restore }
+        } else if plan.lost.as_ref().is_some_and(|lost| !lost.leaves_quorum()) {
+            Self::Restore
+        } else if cost_the_quorum(plan, signs.troubles) {
+            Self::Outage
+        } else if plan.lost.is_some() {
+            Self::Rejoin
+        } else if has(TroubleKind::Full) {
+            Self::Enlarge
+        } else if has(TroubleKind::Impaired) {
+            Self::Impaired
+        } else if has(TroubleKind::Damaged) || has(TroubleKind::Stalled) {
+            Self::Repair
         } else if plan.members.iter().any(|member| member.problem.is_some()) {
             Self::Mend
         } else if plan.newest_complete.is_none_or(is_old) {
@@ -54,7 +67,11 @@ impl Need {
         match self {
             Self::FinishRestore => "Restore not finished",
             Self::Restore => "Volumes lost",
+            Self::Outage => "No quorum",
             Self::Rejoin => "Member lost",
+            Self::Enlarge => "Volume full",
+            Self::Impaired => "Member impaired",
+            Self::Repair => "Member not working",
             Self::Mend => "Backup incomplete",
             Self::Backup => "No recent point",
             Self::Verify => "Not verified lately",
@@ -69,7 +86,7 @@ impl Need {
     /// Whether an etcd may be down, or could not start again, until somebody does it.
     #[must_use]
     pub fn is_urgent(self) -> bool {
-        self <= Self::Rejoin
+        self <= Self::Repair
     }
 
     /// Whether there is anything to do.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{EtcdClusterStatus, Need, Status, Survey, Surveyed, SurveyedMember, survey};
+use super::{EtcdClusterStatus, Need, Status, Survey, Surveyed, SurveyedMember, Trouble, survey};
 use crate::backup::{Observed, Settings};
 use crate::contract::advice::{Remedy, Step};
 use crate::contract::point::PointState;
@@ -59,7 +59,11 @@ impl Surveyed {
             && beside.clone().any(|other| other.need != Need::Deleted);
         let need = if is_missed { Need::Restore } else { self.need };
         // Members join on blank volumes, and kops makes those for all etcd clusters at once.
-        let steps = match beside.find(|other| need == Need::Rejoin && other.need < need) {
+        let replaces_members = matches!(need, Need::Rejoin | Need::Repair);
+        let steps = match beside.find(|other| replaces_members && other.need <= Need::Outage) {
+            Some(first) if first.need == Need::Outage => {
+                vec![Step::new(format!("Do nothing until {} has a quorum again", first.etcd_cluster))]
+            }
             Some(first) => vec![Step::new(format!("Do nothing until {} is restored", first.etcd_cluster))],
             None => self.steps(need),
         };
@@ -80,6 +84,7 @@ impl Surveyed {
                     && !is_waiting
                     && (self.recovery.is_none() || one.wrong.is_none())
             }),
+            troubles: self.troubles.iter().map(Trouble::report).collect(),
             points: self.points.len(),
             newest: self.newest.map(Slot::time),
             verified: self.verified.map(Slot::time),
@@ -107,6 +112,9 @@ impl Surveyed {
                 let first = "Restore nothing: the other members are a quorum, with newer data than any snapshot. What \
                              is lost must be replaced";
                 [Step::new(first)].into_iter().chain(lost.into_iter().skip(1).map(Step::new)).collect()
+            }
+            Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => {
+                self.against_troubles.iter().map(Step::new).collect()
             }
             Need::Mend => {
                 let step = |one: &SurveyedMember| {

@@ -27,6 +27,7 @@ pub(crate) fn position(found: &Findings) -> Result<Position, PositionUnknown> {
             cluster: found.cluster_id.map(|id| id.0),
             member: found.member_id.map(|id| id.0),
             voters: found.voters.as_ref().map(|ids| Voters::of(ids.iter().map(|id| id.0))),
+            can_start: !found.unstartable,
         })
     };
     let known = position().filter(|_| found.verdict.is_restorable());

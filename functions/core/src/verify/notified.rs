@@ -100,7 +100,7 @@ impl<'a> Seen<'a> {
         let etcd_cluster = point.snapshots.first().map(|one| &one.lineage.etcd_cluster);
         let all = self.ours.values().filter(|one| Some(&one.lineage.etcd_cluster) == etcd_cluster);
         let points = group(all.cloned().collect()).into_values().next().unwrap_or_default();
-        let told = match periodic.due(&points, point.slot) {
+        let told = match periodic.due(&points, point.slot, self.now) {
             Some(due) if due.slot == point.slot => return Ok(()),
             Some(due) => format!("this time it reads that of {}", due.slot),
             None => "none is complete yet".to_owned(),

@@ -108,7 +108,7 @@ fn sweep(observed: &Observed, settings: &Settings, now: Timestamp) -> Examinatio
     let mut list = Vec::new();
     let wanted = points.values().flat_map(|points| match settings.reads {
         Reads::All => points.iter().collect(),
-        Reads::Periodic(periodic) => periodic.due(points, Slot::at(now)).into_iter().collect(),
+        Reads::Periodic(periodic) => periodic.due(points, Slot::at(now), now).into_iter().collect(),
         Reads::Off => Vec::new(),
     });
     for point in wanted {

@@ -2,14 +2,19 @@
 
 use aws_config::SdkConfig;
 use aws_sdk_autoscaling::Client;
-use aws_sdk_autoscaling::types::{AutoScalingGroup, Filter, Instance, ScalingActivityStatusCode};
+use aws_sdk_autoscaling::types::{
+    Activity, AutoScalingGroup, Filter, Instance, LifecycleState, ScalingActivityStatusCode,
+};
 use etcd_backup_core::ec2::ids::{Cluster, InstanceId, Zone};
 use etcd_backup_core::ec2::tags;
-use etcd_backup_core::recover::{Group, GroupMember, Size};
+use etcd_backup_core::recover::{FailedLaunch, Group, GroupMember, Lifecycle, Size};
+use jiff::Timestamp;
 
 use crate::aws::failure::Failure;
 
 const UPDATE: &str = "UpdateAutoScalingGroup";
+/// More activities than a group of the control plane can have in progress.
+const RECENT_ACTIVITIES: i32 = 20;
 
 /// The client.
 #[derive(Debug, Clone)]
@@ -53,14 +58,12 @@ impl AutoScaling {
         Ok(groups)
     }
 
-    /// Why the group's latest activity failed, if it did.
-    pub async fn failure(&self, group: &str) -> Result<Option<String>, Failure> {
-        let listed = self.0.describe_scaling_activities().auto_scaling_group_name(group).max_records(1).send().await;
-        let listed = listed.map_err(|error| Failure::of("DescribeScalingActivities", &error))?;
-        let failed = listed.activities().first().filter(|one| {
-            matches!(one.status_code(), Some(ScalingActivityStatusCode::Failed | ScalingActivityStatusCode::Cancelled))
-        });
-        Ok(failed.and_then(|one| one.status_message()).map(str::to_owned))
+    /// The newest of the group's recent activities that failed. Those in progress are listed first, and a lifecycle hook keeps
+    /// a termination in progress for minutes, so the first one says nothing.
+    pub async fn failure(&self, group: &str) -> Result<Option<FailedLaunch>, Failure> {
+        let call = self.0.describe_scaling_activities().auto_scaling_group_name(group).max_records(RECENT_ACTIVITIES);
+        let listed = call.send().await.map_err(|error| Failure::of("DescribeScalingActivities", &error))?;
+        Ok(listed.activities().iter().filter_map(failed_launch).max_by_key(|failed| failed.at))
     }
 
     /// The image of a launch configuration. `None` if the configuration is gone.
@@ -103,11 +106,26 @@ fn group(shown: &AutoScalingGroup) -> Option<Group> {
     })
 }
 
+fn failed_launch(activity: &Activity) -> Option<FailedLaunch> {
+    match activity.status_code()? {
+        ScalingActivityStatusCode::Failed | ScalingActivityStatusCode::Cancelled => Some(FailedLaunch {
+            at: Timestamp::from_second(activity.start_time()?.secs()).ok()?,
+            why: activity.status_message()?.to_owned(),
+        }),
+        _ => None,
+    }
+}
+
 fn member(shown: &Instance) -> Option<GroupMember> {
+    let lifecycle = match shown.lifecycle_state().map(LifecycleState::as_str) {
+        // `Terminating`, `Terminating:Wait`, `Terminating:Proceed` and `Terminated`.
+        Some(state) if state.starts_with("Terminat") => Lifecycle::Leaving,
+        Some("Standby") => Lifecycle::Standby,
+        _ => Lifecycle::Staying,
+    };
     Some(GroupMember {
         id: InstanceId::parse(shown.instance_id()?).ok()?,
-        // `Terminating`, `Terminating:Wait`, `Terminating:Proceed` and `Terminated`.
-        is_leaving: shown.lifecycle_state().is_some_and(|state| state.as_str().starts_with("Terminat")),
+        lifecycle,
         template_version: shown.launch_template().and_then(|template| template.version()).map(str::to_owned),
     })
 }

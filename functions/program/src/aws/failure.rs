@@ -5,6 +5,7 @@ mod meaning;
 
 use std::fmt;
 
+use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_ec2::config::http::HttpResponse;
 use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
 use aws_smithy_types::error::metadata::ErrorMetadata;
@@ -41,6 +42,7 @@ impl Failure {
         let SdkError::ServiceError(service) = error else {
             let meaning = match error {
                 SdkError::ConstructionFailure(_) => Meaning::Refused,
+                _ if lacks_credentials(error) => Meaning::Expired,
                 _ => Meaning::Unknown,
             };
             return Self { meaning, message: about(call, &causes(error)) };
@@ -87,6 +89,13 @@ impl Failure {
     pub(crate) fn unreadable(call: &'static str, what: impl fmt::Display) -> Self {
         Self { meaning: Meaning::Unknown, message: about(call, &format!("unreadable response: {what}")) }
     }
+}
+
+/// Whether the call was not sent because the SDK got no new credentials, as after the end of an SSO session.
+fn lacks_credentials(error: &(dyn std::error::Error + 'static)) -> bool {
+    let mut causes = std::iter::successors(Some(error), |error| error.source());
+    let cause = causes.find_map(|cause| cause.downcast_ref::<CredentialsError>());
+    cause.is_some_and(|cause| !matches!(cause, CredentialsError::ProviderTimedOut(_)))
 }
 
 /// The error and all its causes.

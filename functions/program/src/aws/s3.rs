@@ -15,6 +15,7 @@ use aws_sdk_s3::types::{
 };
 use aws_smithy_types::base64;
 use bytes::Bytes;
+use jiff::Timestamp;
 use ring::digest::{Context, Digest, SHA256, digest};
 use tokio::time::timeout;
 
@@ -53,6 +54,8 @@ pub struct Listed {
     pub key: String,
     /// Its size in bytes.
     pub bytes: u64,
+    /// When it was last written.
+    pub written: Option<Timestamp>,
 }
 
 /// The properties of a stored object.
@@ -138,7 +141,8 @@ impl S3 {
                 let (Some(key), Some(bytes)) = (object.key(), bytes) else {
                     return Err(Failure::unreadable(CALL, "an object without key or size"));
                 };
-                listed.push(Listed { key: key.to_owned(), bytes });
+                let written = object.last_modified().and_then(|time| Timestamp::from_second(time.secs()).ok());
+                listed.push(Listed { key: key.to_owned(), bytes, written });
             }
             page = answer.next_continuation_token().filter(|token| !token.is_empty()).map(str::to_owned);
             if page.is_none() {

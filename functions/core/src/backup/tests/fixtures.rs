@@ -66,6 +66,7 @@ pub(crate) fn stood(member: &str, last: u64, commit: u64) -> String {
         cluster: Some(0xc1),
         member: Some(id(member)),
         voters: Some(Voters::of(MEMBERS.map(id))),
+        can_start: true,
     };
     let at = "2026-11-23T02:01:07Z".parse().expect("a time");
     Verified { position: Some(position), ..Verified::new(Verdict::Ok, at) }.to_string()

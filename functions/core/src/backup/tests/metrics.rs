@@ -42,6 +42,7 @@ fn every_figure_has_a_metric_and_an_etcd_cluster_has_only_two_of_its_own() {
     let metrics = EtcdClusterMetrics {
         etcd_cluster: main_of_example(),
         missing: 1,
+        stalled: 9,
         created: 2,
         failed: 3,
         pruned: 4,
@@ -53,6 +54,7 @@ fn every_figure_has_a_metric_and_an_etcd_cluster_has_only_two_of_its_own() {
     let own = [(Metric::MembersMissing, 1.0), (Metric::RecoveryPointAge, 6.0)];
     assert_eq!(metrics.own(), own, "each costs $0.30 a month");
     let others = [
+        (Metric::MembersStalled, 9.0),
         (Metric::SnapshotsCreated, 2.0),
         (Metric::SnapshotsFailed, 3.0),
         (Metric::SnapshotsPruned, 4.0),
@@ -141,4 +143,13 @@ fn the_first_points_of_an_etcd_cluster_count_while_they_are_pending_and_not_if_o
     let of_volumes = age(vec![Volume::of_member("a")], Vec::new());
     assert!(of_volumes > Some(1), "a partial point is none");
     assert_eq!(age(three_volumes(), earlier(Error)), of_volumes);
+}
+
+#[test]
+fn a_member_whose_log_stands_still_is_counted_for_the_alarm() {
+    let read = |slot, others| point(slot, &[Completed; 3]).verified().stood("a", others, 100).stood("c", others, 100);
+    for (others, stalled) in [(100, 0), (139, 1)] {
+        let snapshots = [read("2026-11-23T00:00:00Z", 100).observed(), read("2026-11-23T01:00:00Z", others).observed()];
+        assert_eq!(of(&scheduled(three_volumes(), snapshots.concat())).stalled, stalled);
+    }
 }

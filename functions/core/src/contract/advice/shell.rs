@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ec2::ids::Cluster;
+use crate::ec2::ids::{Cluster, InstanceId};
 
 names! {
     /// A program on the operator's own machine.
@@ -39,6 +39,19 @@ impl Shell {
     #[must_use]
     pub fn kops(verb: &str, cluster: &Cluster, flags: &[&str]) -> Self {
         Self::new(Tool::Kops, [&[verb, "cluster", "--name", cluster.as_str()], flags].concat())
+    }
+
+    /// `aws ec2 terminate-instances` of these instances.
+    pub fn terminate<'i>(instances: impl IntoIterator<Item = &'i InstanceId>) -> Self {
+        let call = ["ec2", "terminate-instances", "--instance-ids"];
+        Self::new(Tool::Aws, call.into_iter().chain(instances.into_iter().map(InstanceId::as_str)))
+    }
+
+    /// The same command with one more flag.
+    #[must_use]
+    pub fn with(mut self, flag: &str) -> Self {
+        self.arguments.push(flag.to_owned());
+        self
     }
 }
 

@@ -29,6 +29,7 @@ fn stands(term: u64, last: u64, commit: u64) -> Position {
         cluster: None,
         member: None,
         voters: None,
+        can_start: true,
     }
 }
 

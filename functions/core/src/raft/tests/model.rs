@@ -25,6 +25,7 @@ fn position(disk: &Disk) -> Position {
         cluster: None,
         member: None,
         voters: None,
+        can_start: true,
     }
 }
 

@@ -36,6 +36,7 @@ proptest! {
             cluster: None,
             member: None,
             voters: None,
+            can_start: true,
         };
         let names = ["a", "b", "c", "d", "e", "f", "g"].map(member);
         let mut members: std::collections::BTreeMap<_, _> =

@@ -9,7 +9,8 @@
 //! `revision` is etcd's revision, and `index` the consistent index of the database. `term` (of the last `HardState`),
 //! `last` (term and index of the log's last entry), `commit` and `commit-term` (the term in which the member learned of
 //! the commit, if it is not `term`) come from raft. `cluster` and `member` are etcd's own ids in hexadecimal, and
-//! `voters` is a digest of the ids of the voting members. The words from `term` on are a [`Position`].
+//! `voters` is a digest of the ids of the voting members. `starts=no` follows if etcd-manager would start no etcd. The words
+//! from `term` on are a [`Position`].
 //!
 //! While a snapshot is read for the first time, the tag contains `begun at=…`, which is no verdict: see [`begun`].
 //!
@@ -30,6 +31,10 @@ const BEGUN: &str = "begun";
 /// The word that says that the volume was full.
 const FULL: &str = "full";
 const YES: &str = "yes";
+
+/// The word that says that etcd-manager would start no etcd.
+const STARTS: &str = "starts";
+const NO: &str = "no";
 
 /// The tag's value while a snapshot without a verdict is read. It is not a verdict, so it does not count as one. If it
 /// is still there later, the reading ended without a result.
@@ -65,6 +70,19 @@ impl Verified {
             reason: reason.map(str::trim).filter(|reason| !reason.is_empty()).map(str::to_owned),
         })
     }
+
+    /// Reads the tag's value for a person. If the tag had no room for the whole reason, that ends with its last whole word.
+    #[must_use]
+    pub fn parse_to_show(value: &str) -> Option<Self> {
+        let mut verified = Self::parse(value)?;
+        // A space at its end was trimmed.
+        let is_cut = value.chars().count() + 1 >= MOST_VALUE;
+        if is_cut && let Some(reason) = &mut verified.reason {
+            reason.truncate(reason.rfind(' ').unwrap_or(reason.len()));
+            reason.push_str(" ...");
+        }
+        Some(verified)
+    }
 }
 
 /// Reads the words of a position. `None` if a word is missing that is needed to judge a set.
@@ -81,6 +99,7 @@ fn position<'a>(word: impl Fn(&str) -> Option<&'a str>) -> Option<Position> {
         cluster: id("cluster"),
         member: id("member"),
         voters: word("voters").and_then(|voters| voters.parse().ok()),
+        can_start: word(STARTS) != Some(NO),
     })
 }
 
@@ -91,7 +110,7 @@ fn split_reason(value: &str) -> (&str, Option<&str>) {
 }
 
 /// A position's words, in their order.
-fn words(position: &Position) -> [(&'static str, Option<String>); 9] {
+fn words(position: &Position) -> [(&'static str, Option<String>); 10] {
     let text = |number: Option<u64>| number.map(|number| number.to_string());
     let id = |id: Option<u64>| id.map(|id| format!("{id:x}"));
     [
@@ -104,6 +123,7 @@ fn words(position: &Position) -> [(&'static str, Option<String>); 9] {
         ("cluster", id(position.cluster)),
         ("member", id(position.member)),
         ("voters", position.voters.map(|voters| voters.to_string())),
+        (STARTS, (!position.can_start).then(|| NO.to_owned())),
     ]
 }
 

@@ -23,6 +23,7 @@ fn known() -> Position {
         cluster: Some(0x6d0a),
         member: Some(0x8e9e),
         voters: Some(Voters { count: 3, digest: 0x1a2b_3c4d }),
+        can_start: true,
     }
 }
 
@@ -143,6 +144,7 @@ prop_compose! {
         of_db: (Option<u32>, Option<u32>),
         ids: (Option<u64>, Option<u64>),
         voters: Option<(u8, u32)>,
+        can_start: bool,
     ) -> Position {
         let (revision, applied) = of_db;
         Position {
@@ -155,6 +157,7 @@ prop_compose! {
             cluster: ids.0,
             member: ids.1,
             voters: voters.map(|(count, digest)| Voters { count: count.into(), digest }),
+            can_start,
         }
     }
 }

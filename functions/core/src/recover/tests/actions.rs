@@ -1,6 +1,6 @@
 //! The table of `next`: what is observed and what the record has, and then the action.
 
-use super::super::{InstanceState, Request, Size};
+use super::super::{FailedLaunch, InstanceState, Lifecycle, Request, Size};
 use super::operator::{roll_back, undo};
 use super::world::{Never, World, zone};
 use crate::ec2::ids::InstanceId;
@@ -136,6 +136,15 @@ fn no_node_is_stopped_until_all_is_ready() {
             then: "wait: EC2 does not list all new volumes yet",
         },
         Row {
+            what: "a zone has gone down",
+            after: "record volumes",
+            change: |world| {
+                world.pass_minutes(1);
+                world.darken("a");
+            },
+            then: "stop: eu-central-1a may be down",
+        },
+        Row {
             what: "a command has appeared in the store",
             after: "record volumes",
             change: |world| {
@@ -206,9 +215,19 @@ fn no_tag_changes_while_an_old_node_may_run() {
             change: |world| {
                 world.pass_minutes(1);
                 let member = &mut world.group("a").members[0];
-                (member.id, member.is_leaving) = (node("i-a2"), false);
+                (member.id, member.lifecycle) = (node("i-a2"), Lifecycle::Staying);
             },
             then: "wait: EC2 does not list i-a2 yet",
+        },
+        Row {
+            what: "EC2 has forgotten a node that was terminated on standby",
+            after: "terminate",
+            change: |world| {
+                world.pass_minutes(1);
+                let member = &mut world.group("a").members[0];
+                (member.id, member.lifecycle) = (node("i-long-ago"), Lifecycle::Standby);
+            },
+            then: "record recover-cut",
         },
         Row {
             what: "a termination would delete a volume",
@@ -265,6 +284,15 @@ fn the_second_stage_waits_for_a_leader_and_no_new_node_is_stopped() {
                 world.pass_minutes(1);
             },
             then: "wait: b.masters.k8s.example.com cannot launch a node: We currently do not have",
+        },
+        Row {
+            what: "a launch failed long before the recovery",
+            after: "set a to 1",
+            change: |world| {
+                let at = "2026-11-01T00:00:00Z".parse().unwrap();
+                world.group("b").failure = Some(FailedLaunch { at, why: "No capacity".to_owned() });
+            },
+            then: "wait: i-b2 has not attached",
         },
         Row {
             what: "the nodes have attached the first stage",

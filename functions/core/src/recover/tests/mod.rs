@@ -5,7 +5,11 @@ mod operator;
 mod world;
 
 mod actions;
+mod bad_days;
 mod groups;
+mod outages;
 mod proof;
 mod proposals;
 mod record;
+mod unstartable;
+mod versions;

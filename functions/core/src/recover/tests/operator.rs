@@ -1,17 +1,18 @@
 //! Runs a recovery in a simulated world, in the same loop as the command `recover`.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 
 use super::world::{World, member_in};
 use crate::backup;
-use crate::contract::advice::Text;
 use crate::ec2::scope::ClusterSet;
 use crate::ec2::tags;
-use crate::recover::{self, Action, Answer, Call, Job, Proposal, Proposed, Request, Settings};
+use crate::recover::{self, Action, Answer, Call, Job, Next, Observed, Proposal, Proposed, Request, Settings, Stop};
 use crate::restore::{self, RestoreId};
 
 /// No run needs so many actions. A loop that gets there would never end.
 const MOST_ACTIONS: usize = 2000;
+
+type Decide = fn(&Observed, &Job, &Settings, Timestamp) -> Next;
 
 fn settings() -> Settings {
     let restore = restore::Settings {
@@ -86,7 +87,7 @@ impl World {
         while !run.log.last().is_some_and(|last| last.starts_with(words)) {
             let action = run.next(self);
             assert!(
-                !matches!(action, Action::Stop(..) | Action::Done),
+                !matches!(action, Action::Stop(..) | Action::Refuse(..) | Action::Done),
                 "never `{words}`: {action:?} after {:#?}",
                 run.log
             );
@@ -99,7 +100,11 @@ impl World {
 impl Run {
     /// The next action. It is not carried out.
     pub(super) fn next(&mut self, world: &World) -> Action {
-        let next = recover::next(&world.aws, &self.job, &settings(), world.now);
+        self.decide(world, recover::next)
+    }
+
+    fn decide(&mut self, world: &World, decide: Decide) -> Action {
+        let next = decide(&world.aws, &self.job, &settings(), world.now);
         if self.job.phase.is_none_or(|(phase, _)| phase != next.phase) {
             self.job.phase = Some((next.phase, world.now));
         }
@@ -131,7 +136,7 @@ impl Run {
             }
             Action::Wait { .. } => world.pass_seconds(15),
             Action::Adopt(other) => self.job.id = other.clone(),
-            Action::Stop(_, probes) => {
+            Action::Stop(_, probes) | Action::Refuse(_, probes) => {
                 for probe in probes {
                     world.make(&Call::Delete(probe.clone()));
                 }
@@ -140,23 +145,42 @@ impl Run {
         }
     }
 
-    /// Goes on until it has ended or has to stop.
-    pub(super) fn finish(&mut self, world: &mut World) -> Answer {
-        if let Err(why) = self.drive(world) {
-            return recover::stopped(&world.aws, &self.job, why);
+    /// Carries out so many actions, or fewer if it has ended or has to stop before.
+    pub(super) fn take_steps(&mut self, world: &mut World, steps: usize) {
+        for _ in 0..steps {
+            match self.next(world) {
+                Action::Stop(..) | Action::Refuse(..) | Action::Done => return,
+                action => self.act(world, &action),
+            }
         }
-        let record = world.aws.records().into_iter().find(|record| record.id == self.job.id).unwrap();
-        recover::ended(&world.aws, &record)
     }
 
-    fn drive(&mut self, world: &mut World) -> Result<(), Text> {
+    /// Goes on until it has ended or has to stop.
+    pub(super) fn finish(&mut self, world: &mut World) -> Answer {
+        match self.drive(world, recover::next) {
+            Action::Refuse(refusals, _) => recover::refused(&world.aws.cluster, self.job.way, refusals),
+            Action::Stop(why, _) => {
+                let nodes_stay_down = match self.drive(world, recover::after_giving_up) {
+                    Action::Stop(why, _) => Some(why),
+                    Action::Refuse(refusals, _) => Some(refusals[0].message.clone()),
+                    _ => None,
+                };
+                recover::stopped(&world.aws, &self.job, Stop { why, nodes_stay_down }, &settings(), world.now)
+            }
+            _ => {
+                let record = world.aws.records().into_iter().find(|record| record.id == self.job.id).unwrap();
+                recover::ended(&world.aws, &record)
+            }
+        }
+    }
+
+    /// Returns the last action.
+    fn drive(&mut self, world: &mut World, decide: Decide) -> Action {
         for _ in 0..MOST_ACTIONS {
-            let action = self.next(world);
+            let action = self.decide(world, decide);
             self.act(world, &action);
-            match action {
-                Action::Done => return Ok(()),
-                Action::Stop(why, _) => return Err(why),
-                _ => {}
+            if matches!(action, Action::Stop(..) | Action::Refuse(..) | Action::Done) {
+                return action;
             }
         }
         panic!("it never ends: {:#?}", &self.log[self.log.len().saturating_sub(10)..]);
@@ -173,6 +197,7 @@ fn in_words(action: &Action, world: &World) -> String {
         Action::Wait { why, .. } => format!("wait: {}", why.as_str()),
         Action::Adopt(_) => "adopt".to_owned(),
         Action::Stop(why, _) => format!("stop: {}", why.as_str()),
+        Action::Refuse(refusals, _) => format!("refuse: {}", refusals[0].message.as_str()),
         Action::Done => "done".to_owned(),
     }
 }

@@ -22,6 +22,7 @@ fn at(member: u64, term: u64, index: u64) -> (VolumeId, Position) {
         cluster: Some(1),
         member: Some(member),
         voters: None,
+        can_start: true,
     };
     (volume(member), position)
 }

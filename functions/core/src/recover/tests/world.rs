@@ -9,12 +9,16 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::super::{Call, Group, GroupMember, Instance, InstanceState, Launch, NewSnapshot, Observed, Size, Store};
+use super::super::{
+    Call, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle, NewSnapshot, Observed, Size,
+    Store,
+};
 use crate::backup::tests::fixtures::{etcd_cluster, our_snapshot};
 use crate::contract::findings::{EtcdId, Findings};
 use crate::contract::point::Verdict;
 use crate::ec2::ids::{Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::slot::Slot;
+use crate::ec2::status_checks::VolumeFault;
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::export::Control;
@@ -176,6 +180,7 @@ impl World {
             bucket: "state".to_owned(),
             control: Control { has_created: true, commands: Vec::new() },
             spec: Ok((self.members.len(), "3.5.16".to_owned())),
+            spec_written: Some(self.now),
         };
         self.aws.stores.insert(id.name, Ok(store));
     }
@@ -203,11 +208,36 @@ impl World {
         self.never.insert((what, zone(member)));
     }
 
+    /// EC2 finds the hosts of the nodes in this member's zone impaired.
+    pub(super) fn impair_host(&mut self, member: &str) {
+        let there = self.aws.nodes.iter().filter(|node| node.zone == zone(member));
+        self.aws.status_checks.bad_hosts.extend(there.map(|node| node.id.clone()));
+    }
+
+    /// The member's zone is down, and EC2's status checks show it.
+    pub(super) fn darken(&mut self, member: &str) {
+        for what in [Never::NodeEnds, Never::NodeStarts, Never::VolumeIsMade, Never::ProbeCompletes, Never::EtcdStarts]
+        {
+            self.never(what, member);
+        }
+        self.impair_host(member);
+        let there = self.aws.volumes.iter().filter(|volume| volume.zone == zone(member));
+        self.aws.status_checks.volumes.extend(there.map(|volume| (volume.id.clone(), VolumeFault::Stalled)));
+    }
+
     /// Deletes the volumes of these members under their running nodes.
     pub(super) fn lose(&mut self, etcd: &str, members: &[&str]) {
         for member in members {
             self.aws.volumes.retain(|volume| volume.id.as_str() != format!("vol-old-{etcd}-{member}"));
         }
+    }
+
+    /// Sets all groups to 0 by hand, and waits until their nodes have ended.
+    pub(super) fn stop_all_nodes(&mut self) {
+        for group in &mut self.aws.groups {
+            group.size = Size::default();
+        }
+        self.pass_minutes(10);
     }
 
     pub(super) fn group(&mut self, member: &str) -> &mut Group {
@@ -225,10 +255,28 @@ impl World {
     /// Writes a version of etcd into the store's spec now.
     pub(super) fn write_spec(&mut self, etcd: &str, version: &str) {
         self.store(etcd).spec = Ok((self.members.len(), version.to_owned()));
+        self.store(etcd).spec_written = Some(self.now);
     }
 
     pub(super) fn content(&mut self, snapshot: &str) -> &mut Findings {
         self.contents.get_mut(&SnapshotId::parse(snapshot).unwrap()).unwrap()
+    }
+
+    // What a test looks at.
+
+    /// The desired capacity of each group.
+    pub(super) fn sizes(&self) -> Vec<u32> {
+        self.aws.groups.iter().map(|group| group.size.desired).collect()
+    }
+
+    /// The volumes of an etcd cluster that a running node has attached.
+    pub(super) fn served(&self, etcd: &str) -> Vec<&str> {
+        let of_etcd = self.aws.volumes.iter().filter(|volume| etcd_of(volume) == etcd);
+        of_etcd.filter(|volume| self.is_on_a_running_node(volume)).map(|volume| volume.id.as_str()).collect()
+    }
+
+    pub(super) fn has_quorum(&self, etcd: &str) -> bool {
+        self.served(etcd).len() >= quorum(self.members.len())
     }
 
     fn is_on_a_running_node(&self, volume: &Volume) -> bool {
@@ -382,12 +430,12 @@ impl World {
         let mut group = self.aws.groups[nth].clone();
         let zone = group.zones.first().unwrap().clone();
         let mut staying = 0;
-        for member in group.members.iter_mut().filter(|member| !member.is_leaving) {
+        for member in group.members.iter_mut().filter(|member| member.lifecycle == Lifecycle::Staying) {
             let Some(node) = self.aws.nodes.iter().find(|node| node.id == member.id) else { continue };
             if node.state == InstanceState::Alive && staying < group.size.desired {
                 staying += 1;
             } else {
-                member.is_leaving = true;
+                member.lifecycle = Lifecycle::Leaving;
                 self.leaves.insert(member.id.clone(), self.now + HOOK);
             }
         }
@@ -395,9 +443,10 @@ impl World {
         if staying < group.size.desired {
             if self.happens(Never::NodeStarts, &zone) {
                 let id = self.launch(&group.name, zone);
-                group.members.push(GroupMember { id, is_leaving: false, template_version: None });
+                group.members.push(GroupMember { id, lifecycle: Lifecycle::Staying, template_version: None });
             } else {
-                group.failure = Some("We currently do not have sufficient capacity".to_owned());
+                group.failure =
+                    Some(FailedLaunch { at: self.now, why: "We currently do not have sufficient capacity".to_owned() });
             }
         }
         self.aws.groups[nth] = group;
@@ -461,7 +510,10 @@ impl World {
 
     fn runs_etcd(&self, volume: &Volume) -> bool {
         let has_started = volume.attached_since.is_some_and(|since| self.now >= since + seconds(self.pace.etcd));
-        has_started && self.is_on_a_running_node(volume) && self.happens(Never::EtcdStarts, &volume.zone)
+        has_started
+            && !self.disks[&volume.id].unstartable
+            && self.is_on_a_running_node(volume)
+            && self.happens(Never::EtcdStarts, &volume.zone)
     }
 
     /// Each log becomes as long as the longest. The first election leaves them as they are, so that a point has stages.

@@ -35,6 +35,18 @@ fn a_plan_proposes_larger_volumes_where_one_was_full() {
     }
 }
 
+/// kops fails when a volume is larger than the cluster's spec says, because it cannot shrink one.
+#[test]
+fn a_plan_says_which_size_kops_will_want() {
+    for (request, snapshots, says_so) in
+        [(of_size(40), snapshots(), true), (of_slot(), with_full_b(), true), (of_size(20), snapshots(), false)]
+    {
+        let warnings = planned(&request, old_volumes(), snapshots).warnings;
+        let said = warnings.iter().any(|warning| warning.message.contains("kops will want `volumeSize: 40`"));
+        assert_eq!(said, says_so, "{warnings:?}");
+    }
+}
+
 /// The only member of an etcd cluster needs no reading by `verify`, so `latest` may be an unread point.
 #[test]
 fn what_was_read_before_shows_that_a_volume_is_full() {

@@ -15,6 +15,7 @@ mod kops_clusters;
 mod larger;
 mod lists;
 mod lost_members;
+mod lost_zone;
 mod membership;
 mod parking;
 mod progress;

@@ -64,7 +64,7 @@ fn a_corrupt_snapshot_is_refused_unless_that_is_allowed() {
     let corrupt = "corrupt at=then reason=crc";
     let found = |verdict: &str| verified_point().found("a", verdict).observed();
     let message = planned(&of_slot(), Vec::new(), found(corrupt)).refusals.remove(0).message;
-    assert!(message.contains("reason=crc") && message.contains("`\"others\": \"empty\"`"), "{message}");
+    assert!(message.contains("was found corrupt: crc") && message.contains("`\"others\": \"empty\"`"), "{message}");
     let allowed = of_slot().allowing(Allow::Corrupt);
     let degraded = stood("a", 100, 100).replacen("ok", "degraded", 1);
     for (verdict, request, refused) in [

@@ -258,3 +258,20 @@ fn after_a_roll_back_the_plan_says_how_clients_notice_it_and_by_how_many_revisio
         }
     }
 }
+
+/// In a bare quorum each member must vote. So one that etcd-manager cannot start would keep the first stage from electing anybody.
+#[test]
+fn a_member_that_cannot_start_is_in_the_last_stage_and_latest_passes_over_its_point() {
+    let later = "2026-11-23T02:10:00Z";
+    let unstartable = format!("{} starts=no", stood("a", 130, 100).replacen("ok", "degraded", 1));
+    let newer = point(later, &[SnapshotState::Completed; 3]).verified().found("a", &unstartable);
+    let both = || [newer.observed(), snapshots()].concat();
+
+    let exactly = planned(&RestoreRequest::of_slot(later), Vec::new(), both());
+    assert_eq!(stages_of(&exactly), [vec!["b", "c"], vec!["a"]]);
+    let warned = exactly.warnings.iter().any(|one| one.message.contains("etcd-manager cannot start member a of main"));
+    assert!(warned, "{:?}", exactly.warnings);
+
+    let latest = planned(&RestoreRequest::of_latest(), Vec::new(), both());
+    assert_eq!(latest.members[0].new.snapshot.as_str(), format!("snap-a-{SLOT}"));
+}

@@ -72,11 +72,27 @@ fn daily_a_notification_has_the_last_point_of_a_day_read_or_the_next_complete_on
     }
     let events = whole(&[FIRST]).into_iter().map(of_events).collect();
     assert_eq!(daily(SECOND, [events, whole(&[SECOND])].concat()), Ok(slots(&[SECOND])), "each etcd cluster by itself");
-    let partial = daily(FIRST, of(FIRST, [Completed, Error, Completed]));
+    let partial = daily(FIRST, of(FIRST, [Error, Error, Completed]));
     assert!(partial.as_ref().is_err_and(|why| why.ends_with("and none is complete yet")), "{partial:?}");
     let judged = whole(&[FIRST]).into_iter().map(|one| one.tagged(tags::VERIFIED, "corrupt"));
     let again = daily(SECOND, judged.chain(whole(&[SECOND])).collect());
     assert_eq!(again, others(FIRST), "whatever was found of it");
+}
+
+/// Automatic exports follow what `verify` reads, so they would stop for as long as a zone is down.
+#[test]
+fn while_no_point_is_complete_the_first_one_with_a_quorum_is_read() {
+    let swept = |minutes, snapshots| {
+        let then = SECOND.parse::<Timestamp>().expect("a time") + SignedDuration::from_mins(minutes);
+        read_at(then, DAILY, &Request::Sweep, snapshots)
+    };
+    let failed = |slot| of(slot, [Completed, Error, Completed]);
+    let hanging = || of(SECOND, [Completed, Pending, Completed]);
+    assert_eq!(swept(5, [failed(FIRST), failed(SECOND)].concat()), Ok(slots(&[FIRST])));
+    assert_eq!(swept(5, hanging()), Ok(slots(&[])), "it may still complete");
+    assert_eq!(swept(45, hanging()), Ok(slots(&[SECOND])));
+    assert_eq!(swept(45, of(SECOND, [Completed, Error, Pending])), Ok(slots(&[])), "no quorum");
+    assert_eq!(notified(DAILY, FIRST, failed(FIRST)), Ok(slots(&[FIRST])));
 }
 
 #[test]
@@ -121,7 +137,7 @@ fn by_hand_what_is_asked_for_is_read_whatever_is_read_otherwise() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
-    /// Each hour has a point, which may be complete or not. Then there are notifications, sweeps, and points that are
+    /// Each hour has a point, which is complete or lacks a quorum. Then there are notifications, sweeps, and points that are
     /// pruned, oldest first.
     #[test]
     fn at_most_one_point_of_each_period_is_read(
@@ -141,7 +157,7 @@ proptest! {
             }
             for is_sweep in [false, true] {
                 let all = there.iter().flat_map(|(slot, complete, judged)| {
-                    let states = if *complete { [Completed; 3] } else { [Completed, Error, Completed] };
+                    let states = if *complete { [Completed; 3] } else { [Error, Error, Completed] };
                     let judge = |one: Snapshot| if *judged { one.tagged(tags::VERIFIED, "corrupt") } else { one };
                     of(slot, states).into_iter().map(judge)
                 });

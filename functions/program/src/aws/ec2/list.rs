@@ -45,16 +45,27 @@ impl Ec2 {
             tokio::try_join!(volumes, snapshots, locked)?;
         let locks_unknown = locked.as_ref().err().map(ToString::to_string);
         let unreadable = merged([unreadable, unreadable_snapshots]);
-        Ok(Observed { volumes, snapshots, locked: locked.unwrap_or_default(), locks_unknown, unreadable })
+        Ok(Observed {
+            volumes,
+            snapshots,
+            locked: locked.unwrap_or_default(),
+            locks_unknown,
+            unreadable,
+            ..Observed::default()
+        })
     }
 
-    /// Lists the same as [`Self::list_for_backup`], and the volumes that restores have replaced, to show which restores can be undone.
+    /// Lists the same as [`Self::list_for_backup`], and beside it EC2's status checks and the volumes that restores have
+    /// replaced. Those show which restores can be undone.
     pub async fn list_for_dashboard(&self) -> Result<Observed, Failure> {
         let replaced = async {
             let _permit = self.permit().await;
             self.retired_volumes().await
         };
-        let (mut observed, (replaced, unreadable)) = tokio::try_join!(self.list_for_backup(), replaced)?;
+        let status_checks = async { Ok(self.status_checks().await) };
+        let (mut observed, (replaced, unreadable), status_checks) =
+            tokio::try_join!(self.list_for_backup(), replaced, status_checks)?;
+        observed.status_checks = status_checks;
         observed.volumes.extend(replaced);
         observed.volumes = unique(observed.volumes);
         observed.unreadable = merged([observed.unreadable, unreadable]);

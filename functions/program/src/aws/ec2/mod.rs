@@ -7,6 +7,7 @@ mod encryption;
 mod instances;
 mod list;
 mod read;
+mod status_checks;
 mod write;
 
 pub use client::{Ec2, Permit};

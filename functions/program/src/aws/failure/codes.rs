@@ -103,8 +103,7 @@ fn passing(code: &str) -> Option<Meaning> {
         "PendingSnapshotLimitExceeded" => Meaning::PendingAtLimit,
         "SnapshotCreationPerVolumeRateExceeded" | "ConcurrentSnapshotLimitExceeded" => Meaning::VolumeAtLimit,
         // A resource between two states, tags that another call is writing, a zone without capacity, a listing that
-        // took too long, data that were damaged on their way, a KMS that did not answer, or credentials that were about
-        // to be renewed.
+        // took too long, data that were damaged on their way, a KMS that did not answer, or a clock that is being corrected.
         "IncorrectState"
         | "IncorrectStateException"
         | "InvalidState"
@@ -124,11 +123,10 @@ fn passing(code: &str) -> Option<Meaning> {
         | "DependencyTimeoutException"
         | "KMSInternalException"
         | "KMS.InternalException"
-        | "ExpiredToken"
-        | "ExpiredTokenException"
-        | "RequestExpired"
-        | "InvalidSecurity.RequestHasExpired"
         | "RequestTimeTooSkewed" => Meaning::Busy,
+        "ExpiredToken" | "ExpiredTokenException" | "RequestExpired" | "InvalidSecurity.RequestHasExpired" => {
+            Meaning::Expired
+        }
         "InternalError"
         | "InternalFailure"
         | "InternalException"
@@ -154,6 +152,13 @@ fn denied(call: &str) -> &'static str {
         "CreateVolume" => {
             "a policy denies it: the caller's role, a permissions boundary, a policy of the organisation or the KMS \
              key's policy. Allow it there. If a policy requires tags, list them in the stack's parameter `VolumeTags`"
+        }
+        // Auto Scaling may check these for a launch template's `$Latest`, which kops uses (its user guide, on the permissions
+        // for launch templates).
+        "UpdateAutoScalingGroup" => {
+            "a policy denies it: the caller's role, a permissions boundary or a policy of the organisation. Allow \
+             `autoscaling:UpdateAutoScalingGroup` there. If the message is about a launch template, also allow \
+             `ec2:RunInstances`, and `iam:PassRole` for the role of the control-plane nodes"
         }
         _ => {
             "a policy denies it: the caller's role, a permissions boundary, a policy of the organisation or the KMS \
@@ -272,7 +277,7 @@ mod tests {
         ("any", "InternalError", 500, Meaning::Unknown),
         ("any", "InternalFailure", 500, Meaning::Unknown),
         ("any", "OptInRequired", 401, Meaning::Refused),
-        ("any", "RequestExpired", 400, Meaning::Busy),
+        ("any", "RequestExpired", 400, Meaning::Expired),
         ("any", "RequestLimitExceeded", 503, Meaning::Throttled),
         ("any", "ServerInternal", 500, Meaning::Unknown),
         ("any", "ServiceUnavailable", 503, Meaning::Unknown),
@@ -310,7 +315,7 @@ mod tests {
         ("CompleteMultipartUpload", "InternalError", 200, Meaning::Unknown),
         ("CompleteMultipartUpload", "InvalidPart", 400, Meaning::Busy),
         ("AbortMultipartUpload", "NoSuchUpload", 404, Meaning::NotFound),
-        ("any", "ExpiredToken", 400, Meaning::Busy),
+        ("any", "ExpiredToken", 400, Meaning::Expired),
         ("any", "RequestTimeTooSkewed", 403, Meaning::Busy),
         ("any", "KMS.ThrottlingException", 400, Meaning::Throttled),
         ("any", "SlowDown", 503, Meaning::Throttled),
@@ -338,6 +343,9 @@ mod tests {
         let says = |call, word| judge(call, Some("UnauthorizedOperation"), 403).1.is_some_and(|it| it.contains(word));
         assert!(says("CreateSnapshot", "`SnapshotTags`") && says("CreateVolume", "`VolumeTags`"));
         assert!(!says("DeleteTags", "Tags`"));
+        assert!(
+            says("UpdateAutoScalingGroup", "`ec2:RunInstances`") && says("UpdateAutoScalingGroup", "`iam:PassRole`")
+        );
         let redirected = judge("HeadObject", None, 301).1;
         assert!(redirected.as_ref().is_some_and(|it| it.contains("`StoreRegion`")), "{redirected:?}");
     }

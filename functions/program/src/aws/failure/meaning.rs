@@ -18,6 +18,8 @@ pub enum Meaning {
     Unknown,
     /// It was refused for now, and nothing happened. The same call succeeds when something else has ended.
     Busy,
+    /// The credentials have expired, and nothing happened. Lambda renews a function's, but nobody renews a terminal's.
+    Expired,
     /// It was a dry run, and the real call would be accepted.
     DryRunAccepted,
     /// A policy denies it, and nothing happened. The same call is denied until somebody changes the policy. Without
@@ -33,7 +35,12 @@ impl Meaning {
     /// Whether the same call may succeed later although nobody changes anything.
     pub(super) fn is_passing(self) -> bool {
         match self {
-            Self::Throttled | Self::VolumeAtLimit | Self::PendingAtLimit | Self::Unknown | Self::Busy => true,
+            Self::Throttled
+            | Self::VolumeAtLimit
+            | Self::PendingAtLimit
+            | Self::Unknown
+            | Self::Busy
+            | Self::Expired => true,
             Self::NotFound | Self::Exists | Self::DryRunAccepted | Self::Denied | Self::Refused | Self::Wrong => false,
         }
     }

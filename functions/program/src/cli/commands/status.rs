@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 use etcd_backup_core::contract::advice::{Text, fields};
 use etcd_backup_core::contract::console::Event;
-use etcd_backup_core::contract::status::{self, EtcdClusterStatus, Need};
+use etcd_backup_core::contract::status::{self, EtcdClusterStatus, Need, TroubleKind};
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::text;
 use jiff::Timestamp;
@@ -102,8 +102,14 @@ fn screen(status::Status { at, etcd_clusters, warnings }: &status::Status, sessi
         if etcd_clusters.iter().any(|one| one.need.is_any()) {
             screen.otherwise("Then look again", asked.clone());
         }
-    } else if !next_step(&mut screen, etcd_clusters, session) {
-        match warnings.len() {
+        return screen;
+    }
+    // Without EC2's status checks, the verdict is worth less. So this warning needs no --verbose.
+    let (unseen, others): (Vec<&Warning>, Vec<&Warning>) =
+        warnings.iter().partition(|warning| warning.kind == WarningType::StatusChecksUnknown);
+    screen.warn(unseen);
+    if !next_step(&mut screen, etcd_clusters, session) {
+        match others.len() {
             0 => screen.command("To see the recovery points", Line { command: "list".into(), ..asked.clone() }),
             some => screen.command(format!("To see {}", count(some, "warning")), asked.clone().switch("verbose")),
         }
@@ -134,7 +140,9 @@ pub(super) fn nothing(warnings: &[Warning]) -> Screen {
 
 /// A screen that begins with what is most urgent. `None` if there is no etcd cluster.
 pub(super) fn verdict(all: &[EtcdClusterStatus], warnings: &[Warning], now: Timestamp) -> Option<Screen> {
-    let EtcdClusterStatus { cluster, etcd_cluster, need, newest, .. } = all.first()?;
+    let EtcdClusterStatus { cluster, etcd_cluster, need, newest, troubles, .. } = all.first()?;
+    let impaired = troubles.iter().filter(|one| one.trouble == TroubleKind::Impaired).map(|one| one.zone.as_str());
+    let zones = Vec::from_iter(impaired.collect::<BTreeSet<_>>()).join(" and ");
     let clusters = |counts: fn(Need) -> bool| {
         all.iter().filter(|one| counts(one.need)).map(|one| one.cluster.as_str()).collect::<BTreeSet<_>>()
     };
@@ -144,6 +152,11 @@ pub(super) fn verdict(all: &[EtcdClusterStatus], warnings: &[Warning], now: Time
             1 => format!("{cluster} has lost etcd."),
             lost => format!("{cluster} has lost {lost} etcd clusters."),
         },
+        (Need::Outage, _) if zones.is_empty() => format!("{cluster} has too few working members of {etcd_cluster}."),
+        (Need::Outage, _) => format!("{cluster} has no quorum of etcd, with a fault in {zones}."),
+        (Need::Enlarge, _) => format!("{cluster} has a full volume of etcd."),
+        (Need::Impaired, _) => format!("{cluster} has a fault in {zones}, but still has a quorum."),
+        (Need::Repair, _) => format!("{cluster} has a member of etcd that does not work."),
         (Need::Rejoin, _) => format!("{cluster} has lost a part of etcd, but still has a quorum."),
         (Need::Mend, _) => format!("{cluster} cannot be backed up completely."),
         (Need::Backup, None) => format!("{cluster} has no usable recovery point of {etcd_cluster}."),

@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use etcd_backup_core::ec2::ids::{EtcdCluster, SnapshotId};
+use etcd_backup_core::ec2::status_checks::StatusChecks;
 use etcd_backup_core::ec2::tags;
 use etcd_backup_core::export::Control;
-use etcd_backup_core::recover::{Group, Launch, Observed, Store};
+use etcd_backup_core::recover::{Group, Launch, Lifecycle, Observed, Phase, Store};
 use etcd_backup_core::snapshot::Snapshot;
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Listing, MOST_BYTES, Template};
 use etcd_backup_etcd::{Depth, Unreadable};
@@ -30,13 +31,14 @@ impl Recovery<'_> {
     pub(crate) async fn survey(&mut self) -> Result<(), Failure> {
         let (ec2, cluster) = (&self.ec2, &self.observed.cluster);
         let encryption = async { Ok(ec2.default_encryption().await.ok()) };
-        let (snapshots, volumes, groups, nodes, instances, encryption) = tokio::try_join!(
+        let (snapshots, volumes, groups, nodes, instances, encryption, status_checks) = tokio::try_join!(
             Box::pin(ec2.snapshots_of_cluster(cluster)),
             Box::pin(ec2.volumes_of_cluster(cluster)),
             Box::pin(self.auto_scaling.groups(cluster)),
             Box::pin(ec2.nodes(cluster)),
             Box::pin(ec2.instances_of(cluster)),
             Box::pin(encryption),
+            Box::pin(async { Ok(ec2.status_checks().await) }),
         )?;
         let (groups, sources): (Vec<Group>, Vec<_>) = groups.into_iter().unzip();
         let found = std::mem::take(&mut self.observed.found);
@@ -47,6 +49,7 @@ impl Recovery<'_> {
             groups,
             nodes,
             instances,
+            status_checks,
             found,
             ..Observed::of(cluster.clone())
         };
@@ -69,18 +72,23 @@ impl Recovery<'_> {
     }
 
     /// Lists what may have changed, in one round of calls.
-    pub(super) async fn look(&mut self, with_stores: bool) -> Result<(), Failure> {
+    pub(super) async fn look(&mut self, phase: Phase) -> Result<(), Failure> {
         let (ec2, cluster) = (&self.ec2, &self.observed.cluster);
-        let stores = async { if with_stores { self.stores().await.map(Some) } else { Ok(None) } };
-        let (snapshots, volumes, groups, nodes, stores) = tokio::try_join!(
+        // The stores matter until the nodes start, and the status checks until they are stopped.
+        let stores = async { if phase <= Phase::CutOver { self.stores().await.map(Some) } else { Ok(None) } };
+        // Checks that could not be read once would slow down every look.
+        let wants_checks = phase <= Phase::Stop && self.observed.status_checks.unknown.is_none();
+        let status_checks = async { Ok(if wants_checks { Some(ec2.status_checks().await) } else { None }) };
+        let (snapshots, volumes, groups, nodes, stores, status_checks) = tokio::try_join!(
             Box::pin(ec2.snapshots_of_recoveries(cluster)),
             Box::pin(ec2.volumes_of_cluster(cluster)),
             Box::pin(self.auto_scaling.groups(cluster)),
             Box::pin(ec2.nodes(cluster)),
             Box::pin(stores),
+            Box::pin(status_checks),
         )?;
         let with_failure = async |(mut group, _): (Group, _)| {
-            let staying = group.members.iter().filter(|member| !member.is_leaving).count();
+            let staying = group.members.iter().filter(|member| member.lifecycle == Lifecycle::Staying).count();
             if staying < group.size.desired as usize && group.short_name(cluster).is_some() {
                 // It only explains a wait.
                 group.failure = self.auto_scaling.failure(&group.name).await.unwrap_or_default();
@@ -90,6 +98,12 @@ impl Recovery<'_> {
         self.observed.groups = join_all(groups.into_iter().map(with_failure)).await;
         (self.observed.volumes, self.observed.nodes) = (volumes, nodes);
         self.observed.stores.extend(stores.into_iter().flatten());
+        match status_checks {
+            // What was impaired a moment ago still counts.
+            Some(StatusChecks { unknown: Some(why), .. }) => self.observed.status_checks.unknown = Some(why),
+            Some(status_checks) => self.observed.status_checks = status_checks,
+            None => {}
+        }
         self.learn(snapshots);
         Ok(())
     }
@@ -158,14 +172,15 @@ async fn store(s3: &S3, template: &Template, cluster: &str, name: &str) -> Resul
     let Listing { has_created, commands, .. } =
         Listing::of(&place, objects.iter().map(|one| (one.key.as_str(), one.bytes)));
     let spec = Place { bucket: place.bucket.clone(), key: place.spec() };
-    let spec =
-        if objects.iter().any(|one| one.key == spec.key) { s3.get(&spec, MOST_BYTES as u64).await? } else { None };
+    let listed_spec = objects.iter().find(|one| one.key == spec.key);
+    let spec = if listed_spec.is_some() { s3.get(&spec, MOST_BYTES as u64).await? } else { None };
     let spec = spec.ok_or_else(|| "`control/etcd-cluster-spec` is missing".to_owned());
     let spec = spec.and_then(|bytes| ClusterSpec::read(&bytes).map_err(|why| why.to_string()));
     Ok(Store {
         place: place.to_string(),
         control: Control { has_created, commands },
         spec: spec.map(|spec| (usize::try_from(spec.members).unwrap_or_default(), spec.etcd_version)),
+        spec_written: listed_spec.and_then(|one| one.written),
         bucket: place.bucket,
     })
 }

@@ -2,15 +2,17 @@
 
 mod calls;
 mod look;
+mod streak;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::error::Refusal;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::ec2::ids::{Cluster, SnapshotId, VolumeId};
 use etcd_backup_core::recover::{
-    self, Action, Answer, Call, Job, Next, Observed, Phase, Proposal, Proposed, Request, Settings, Way,
+    self, Action, Answer, Call, Job, Next, Observed, Phase, Proposal, Proposed, Request, Settings, Stop, Way,
 };
 use etcd_backup_core::restore::RestoreId;
 use etcd_backup_core::text;
@@ -18,11 +20,12 @@ use etcd_backup_etcd::etcd_manager::Template;
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, sleep};
 
+use self::streak::{LongWait, Streak};
 use crate::aws::autoscaling::AutoScaling;
 use crate::aws::clients::SdkConfig;
 use crate::aws::ebs::Ebs;
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Failure;
+use crate::aws::failure::{Failure, Meaning};
 use crate::aws::s3::S3;
 use crate::operations::sink::{Progress, Sink};
 
@@ -32,6 +35,9 @@ const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_sec
 const READ_AGAIN: u32 = 5;
 /// How long a call is repeated that fails for now, or has no effect.
 const REPEATED_FOR: SignedDuration = SignedDuration::from_mins(15);
+
+/// The beginning of the message about credentials that have expired.
+pub(crate) const RENEW_CREDENTIALS: &str = "your AWS credentials have expired. Renew them, and run the same command";
 
 /// One run for one cluster.
 pub(crate) struct Recovery<'a> {
@@ -53,18 +59,33 @@ pub(crate) struct Recovery<'a> {
     left_out: Vec<(Call, Failure)>,
 }
 
-/// What has happened in a row since some time: the same action, or a failure.
-struct Streak<T>(Option<(T, Timestamp)>);
+/// A function of the core that makes the next action.
+type Decide = fn(&Observed, &Job, &Settings, Timestamp) -> Next;
 
-impl<T: PartialEq> Streak<T> {
-    /// For how long it has happened already. `None` the first time.
-    fn again(&mut self, what: T, now: Timestamp) -> Option<SignedDuration> {
-        match &self.0 {
-            Some((before, since)) if *before == what => Some(now.duration_since(*since)),
-            _ => {
-                self.0 = Some((what, now));
-                None
-            }
+/// Why a run did not get to its end.
+enum Halt {
+    /// It waited in vain, or something is in its way.
+    GaveUp(Text),
+    /// It may not begin, and has changed nothing.
+    Refused(Vec<Refusal>),
+    /// It can make no call any more.
+    Expired(Text),
+}
+
+impl From<Failure> for Halt {
+    fn from(failure: Failure) -> Self {
+        if failure.meaning == Meaning::Expired {
+            return Self::Expired(text![RENEW_CREDENTIALS, ". ", failure.message]);
+        }
+        Self::GaveUp(failure.message)
+    }
+}
+
+impl Halt {
+    fn into_text(self) -> Text {
+        match self {
+            Self::GaveUp(why) | Self::Expired(why) => why,
+            Self::Refused(refusals) => Text::join(refusals.into_iter().map(|refusal| refusal.message), ". Also, "),
         }
     }
 }
@@ -116,15 +137,26 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    /// Does what the operator has confirmed, until it has ended or has to stop.
-    pub(crate) async fn run(&mut self, Proposal { record, answer, begin, .. }: Proposal) -> Answer {
+    /// Does what the operator has confirmed, until it has ended or has to stop. `tell` shows her advice while it waits.
+    pub(crate) async fn run(
+        &mut self,
+        Proposal { record, answer, begin, .. }: Proposal,
+        tell: &dyn Fn(Text),
+    ) -> Answer {
         let mut job = Job { id: record.id, way: answer.way, since: self.ec2.now(), phase: None };
-        let mut answer = match self.drive(&begin, &mut job).await {
-            Err(why) => recover::stopped(&self.observed, &job, why),
+        let mut answer = match self.begin_and_drive(&begin, &mut job, tell).await {
             Ok(()) => match self.observed.records().iter().find(|record| record.id == job.id) {
                 Some(record) => recover::ended(&self.observed, record),
-                None => recover::stopped(&self.observed, &job, "its record is gone".into()),
+                None => self.stopped(&job, "its record is gone".into(), None),
             },
+            Err(Halt::Refused(refusals)) => recover::refused(&self.observed.cluster, job.way, refusals),
+            Err(Halt::Expired(why)) => self.stopped(&job, why, None),
+            Err(Halt::GaveUp(why)) => {
+                // The phase has not ended, so it is not shown as passed.
+                let mut giving_up = Job { phase: None, ..job.clone() };
+                let given_back = self.drive(recover::after_giving_up, &mut giving_up, tell).await;
+                self.stopped(&job, why, given_back.err().map(Halt::into_text))
+            }
         };
         answer.warnings.extend(self.left_out.iter().map(|(call, failure)| match call {
             Call::Snapshot(new) => {
@@ -141,55 +173,77 @@ impl<'a> Recovery<'a> {
         answer
     }
 
-    async fn drive(&mut self, begin: &[Call], job: &mut Job) -> Result<(), Text> {
+    fn stopped(&self, job: &Job, why: Text, nodes_stay_down: Option<Text>) -> Answer {
+        recover::stopped(&self.observed, job, Stop { why, nodes_stay_down }, &self.settings, self.ec2.now())
+    }
+
+    async fn begin_and_drive(&mut self, begin: &[Call], job: &mut Job, tell: &dyn Fn(Text)) -> Result<(), Halt> {
         for call in begin {
-            self.make(std::slice::from_ref(call)).await.map_err(|failure| failure.message)?;
+            self.make(std::slice::from_ref(call)).await?;
         }
-        let (mut actions, mut failures) = (Streak(None), Streak(None));
+        self.drive(recover::next, job, tell).await?;
+        // An old listing may lack some probes at the end.
+        self.delete(self.probes.iter().cloned().collect()).await;
+        Ok(())
+    }
+
+    /// Does what `decide` says, until that is done or has to stop.
+    async fn drive(&mut self, decide: Decide, job: &mut Job, tell: &dyn Fn(Text)) -> Result<(), Halt> {
+        let (mut actions, mut failures, mut long_wait) = (Streak::default(), Streak::default(), LongWait::default());
         loop {
-            let before = job.phase.map_or(Phase::Prepare, |(phase, _)| phase);
-            let done = match self.decide(job, before).await {
+            let done = match self.look_and_decide(decide, job).await {
                 Ok(Next { action: Action::Done, .. }) => {
-                    self.try_out(&self.probes.iter().cloned().map(Call::Delete).collect::<Vec<_>>()).await;
                     self.enter(job, None);
                     return Ok(());
                 }
                 Ok(Next { action: Action::Stop(why, probes), .. }) => {
-                    self.try_out(&probes.into_iter().map(Call::Delete).collect::<Vec<_>>()).await;
-                    return Err(why);
+                    self.delete(probes).await;
+                    return Err(Halt::GaveUp(why));
                 }
-                Ok(Next { phase: now_in, action }) => {
-                    self.enter(job, Some(now_in));
+                Ok(Next { action: Action::Refuse(refusals, probes), .. }) => {
+                    self.delete(probes).await;
+                    return Err(Halt::Refused(refusals));
+                }
+                Ok(Next { phase, action }) => {
+                    self.enter(job, Some(phase));
+                    if let Some(advice) = long_wait.advice(&action, self.ec2.now()) {
+                        tell(advice);
+                    }
                     let repeated = actions.again(action.clone(), self.ec2.now());
                     if repeated.is_some() && !matches!(action, Action::Wait { .. }) {
                         sleep(PAUSES.0).await;
-                        if repeated > Some(REPEATED_FOR) && failures.0.is_none() {
-                            return Err(
-                                "AWS accepts a change, and does not show it. Does something else undo it?".into()
-                            );
+                        if repeated > Some(REPEATED_FOR) && failures.is_empty() {
+                            let why = "AWS accepts a change, and does not show it. Does something else undo it?";
+                            return Err(Halt::GaveUp(why.into()));
                         }
                     }
-                    self.act(action, job, now_in).await
+                    self.act(action, job, phase).await
                 }
                 Err(failure) => Err(failure),
             };
             let Err(failure) = done else {
-                failures = Streak(None);
+                failures = Streak::default();
                 continue;
             };
-            // A second operator may have been faster. Then the next look leads to another action.
+            // Every failure gets a second try. A second operator may have been faster, and then the next look leads to
+            // another action. Or a request has expired on its way, while the laptop slept.
             let lasts = failures.again(failure.meaning, self.ec2.now());
-            if lasts > Some(REPEATED_FOR) || (lasts.is_some() && !failure.is_passing()) {
-                return Err(failure.message);
+            let may_pass = failure.is_passing() && failure.meaning != Meaning::Expired;
+            if lasts > Some(REPEATED_FOR) || (lasts.is_some() && !may_pass) {
+                return Err(failure.into());
             }
             self.sink.progress(Progress::Waiting(&failure.message));
             sleep(PAUSES.0).await;
         }
     }
 
-    /// The stores matter only until the nodes start.
-    async fn decide(&mut self, job: &Job, phase: Phase) -> Result<Next, Failure> {
-        self.look(phase <= Phase::CutOver).await?;
+    async fn delete(&mut self, probes: Vec<SnapshotId>) {
+        self.try_out(&probes.into_iter().map(Call::Delete).collect::<Vec<_>>()).await;
+    }
+
+    async fn look_and_decide(&mut self, decide: Decide, job: &Job) -> Result<Next, Failure> {
+        let phase = job.phase.map_or(Phase::Prepare, |(phase, _)| phase);
+        self.look(phase).await?;
         let known = &self.observed.snapshots;
         self.unlisted
             .retain(|id, taken| taken.elapsed() < recover::LAG.unsigned_abs() && known.iter().all(|one| one.id != *id));
@@ -197,7 +251,7 @@ impl<'a> Recovery<'a> {
             Some(snapshot) => {
                 Next { phase, action: Action::Wait { why: text!["EC2 does not list {snapshot} yet"], help: None } }
             }
-            None => recover::next(&self.observed, job, &self.settings, self.ec2.now()),
+            None => decide(&self.observed, job, &self.settings, self.ec2.now()),
         })
     }
 
@@ -211,10 +265,15 @@ impl<'a> Recovery<'a> {
             }
             Action::Wait { why, .. } => {
                 self.sink.progress(Progress::Waiting(&why));
-                sleep(if matches!(phase, Phase::Stop | Phase::CutOver) { PAUSES.0 } else { PAUSES.1 }).await;
+                sleep(if matches!(phase, Phase::Stop | Phase::GiveBack | Phase::CutOver) {
+                    PAUSES.0
+                } else {
+                    PAUSES.1
+                })
+                .await;
             }
             Action::Adopt(other) => job.id = other,
-            Action::Stop(..) | Action::Done => {}
+            Action::Stop(..) | Action::Refuse(..) | Action::Done => {}
         }
         Ok(())
     }
@@ -239,6 +298,7 @@ fn in_words(phase: Phase, way: Way) -> &'static str {
         (Phase::Prepare, Way::Forward) => "Make the new volumes",
         (Phase::Prepare, Way::Back) => "Check the old volumes",
         (Phase::Stop, _) => "Stop the control-plane nodes",
+        (Phase::GiveBack, _) => "Give the groups their sizes back",
         (Phase::CutOver, _) => "Give the members their volumes",
         (Phase::Start, _) => "Start new nodes, until etcd has a quorum",
         (Phase::Join, _) => "Let the other members join",

@@ -37,13 +37,15 @@ async fn main() -> ExitCode {
         ["many", binary, ref before @ ..] if before.len() <= 1 => {
             many::bench(binary, before.first().copied()).map_err(|error| error.to_string())
         }
-        ["recover", binary] => Box::pin(recover::bench(binary)).await,
+        ["recover", binary, ref before @ ..] if before.len() <= 1 => {
+            Box::pin(recover::bench(binary, before.first().copied())).await
+        }
         ["undelete", binary] => undelete::bench(binary).await.map_err(|error| error.to_string()),
         ["verify", binary] => verify::bench(binary).await,
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
-        _ => Err("usage: bench backup|console|objects|recover|undelete|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, \
-             bench many PROGRAM [OTHER], or bench export PROGRAM DISK, with a larger disk"
+        _ => Err("usage: bench backup|console|objects|undelete|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, \
+             bench many|recover PROGRAM [OTHER], or bench export PROGRAM DISK, with a larger disk"
             .to_owned()),
     };
     match met {

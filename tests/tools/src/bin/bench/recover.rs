@@ -1,4 +1,5 @@
-//! `recover`: for how long a roll-back keeps the API down, beside the runbook's commands as a script.
+//! `recover`: for how long a roll-back keeps the API down, beside the runbook's commands as a script, and beside another
+//! version.
 
 use std::time::Duration;
 
@@ -28,19 +29,28 @@ aws s3 ls --recursive "$KOPS_STATE_STORE/k8s.example.com/backups/etcd/main/contr
 resize 1
 "#;
 
-/// Returns whether the target is met.
-pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
+/// `recover` looks once a second, so two runs of the same program differ by up to so many seconds.
+const BETWEEN_LOOKS: f64 = 1.0;
+
+/// Returns whether the targets are met. `other` is the program of another version, which must not be faster.
+pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, String> {
     println!(
         "recover: a roll-back of three members. A node shuts down in {SHUTDOWN} s and boots in {BOOT} s; \
          a call takes {LATENCY:?}."
     );
     let recover = "etcd-backup recover --replace --yes";
+    let of_other = async |hook_seconds| match other {
+        Some(other) => outage(other, recover, hook_seconds).await.map(Some),
+        None => Ok(None),
+    };
     // Each mostly waits, so they run at once.
-    let (ours, script, ours_with_hook, script_with_hook) = tokio::try_join!(
+    let (ours, script, others, ours_with_hook, script_with_hook, others_with_hook) = tokio::try_join!(
         outage(binary, recover, 0),
         outage(binary, RUNBOOK, 0),
+        of_other(0),
         outage(binary, recover, 300),
-        outage(binary, RUNBOOK, 300)
+        outage(binary, RUNBOOK, 300),
+        of_other(300)
     )?;
     for (what, ours, script) in
         [("no lifecycle hook", ours, script), ("the hook of kops since 1.28", ours_with_hook, script_with_hook)]
@@ -48,7 +58,13 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
         println!("{what:<30} recover {ours:>5.1} s, runbook {script:>5.1} s: {:.2} times as long", script / ours);
     }
     let own = ours.max(ours_with_hook) - SHUTDOWN - BOOT;
-    Ok(print_targets(&[("ms down without waiting for a node", 15_000.0, own * 1000.0)]))
+    let mut targets = vec![("ms down without waiting for a node", 15_000.0, own * 1000.0)];
+    if let Some((others, others_with_hook)) = others.zip(others_with_hook) {
+        println!("{:<30} recover {others:>5.1} s, and {others_with_hook:.1} s with the hook", "the other version");
+        let longer = (ours - others).max(ours_with_hook - others_with_hook);
+        targets.push(("ms down longer than with the other version", BETWEEN_LOOKS * 1000.0, longer * 1000.0));
+    }
+    Ok(print_targets(&targets))
 }
 
 /// The seconds from the shutdown of a quorum of nodes, until a quorum of new ones has its volumes. The API still answers

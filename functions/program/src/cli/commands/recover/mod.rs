@@ -9,6 +9,7 @@ use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::restore;
 use etcd_backup_core::ec2::ids::{Cluster, EtcdCluster};
+use etcd_backup_core::ec2::volume::INITIALIZATION_RATES;
 use etcd_backup_core::recover::{self, Answer, Call, Outcome, Proposal, Proposed, Request, Way};
 use etcd_backup_core::text;
 use serde_json::json;
@@ -22,10 +23,11 @@ use crate::cli::flags::trimmed;
 use crate::cli::line::Line;
 use crate::cli::output::{Shown, ask, print};
 use crate::cli::saved::Saved;
+use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
 use crate::cli::settings::{Given, Settings};
 use crate::operations::Stopped;
-use crate::workflows::recover::Recovery;
+use crate::workflows::recover::{RENEW_CREDENTIALS, Recovery};
 
 /// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
 #[derive(Debug, Args)]
@@ -53,11 +55,14 @@ pub(crate) struct Recover {
     /// Takes an etcd that has its volumes back in time
     #[arg(long)]
     replace: bool,
+    /// 100 to 300. EBS then loads all blocks of the new volumes at once, for a fee. A recovery that has begun keeps its rate
+    #[arg(long, value_name = "MIB/S", value_parser = trimmed(initialization_rate), hide_short_help = true)]
+    initialization_rate: Option<u32>,
     /// Begins another recovery, although one has ended less than an hour ago, or its etcd does not start
     #[arg(long, hide_short_help = true)]
     again: bool,
     /// Takes the last recovery back
-    #[arg(long, conflicts_with_all = ["etcd_cluster", "at", "replace", "again"])]
+    #[arg(long, conflicts_with_all = ["etcd_cluster", "at", "replace", "initialization_rate", "again"])]
     undo: bool,
     /// Does not check etcd-manager's store. A wrong file there destroys the restored data
     #[arg(long, conflicts_with = "STORE", hide_short_help = true)]
@@ -117,6 +122,7 @@ impl Recover {
             cluster: self.cluster.as_ref().map(ToString::to_string),
             etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
             at: None,
+            initialization_rate: self.initialization_rate,
             replace: self.replace,
             again: self.again,
             undo: self.undo,
@@ -137,10 +143,8 @@ impl Recover {
         };
         session.related.asked = session.related.asked.clone().flag("cluster", Some(&cluster));
         let etcd_clusters = self.etcd_cluster.iter().cloned().collect();
-        Ok((
-            cluster,
-            Request { etcd_clusters, replace: self.replace, again: self.again, undo: self.undo, ..Request::default() },
-        ))
+        let Self { initialization_rate, replace, again, undo, .. } = *self;
+        Ok((cluster, Request { etcd_clusters, initialization_rate, replace, again, undo, ..Request::default() }))
     }
 
     async fn recover(
@@ -188,7 +192,12 @@ impl Recover {
         if let Err(failure) = recovery.ask(confirmed.asked.iter().filter(|call| is_update(call))).await {
             return Ok(self.refused(recovery, not_permitted(failure, Some(&confirmed))?));
         }
-        Ok(Box::pin(recovery.run(confirmed)).await)
+        let tell = |advice: Text| {
+            session.spinner.clear();
+            // Nobody has to read it.
+            drop(print(&mut io::stderr(), &Screen::new(Tone::Attention, advice), session));
+        };
+        Ok(Box::pin(recovery.run(confirmed, &tell)).await)
     }
 
     /// What can be confirmed, or else the result.
@@ -232,6 +241,12 @@ impl Recover {
     }
 }
 
+fn initialization_rate(typed: &str) -> Result<u32, String> {
+    let (least, most) = INITIALIZATION_RATES.into_inner();
+    let rate = typed.parse().ok().filter(|rate| INITIALIZATION_RATES.contains(rate));
+    rate.ok_or_else(|| format!("it is not a whole number of MiB/s from {least} to {most}"))
+}
+
 /// Auto Scaling can only be asked by an update, which a dry run must not send.
 fn is_update(call: &Call) -> bool {
     matches!(call, Call::Resize { .. })
@@ -239,6 +254,9 @@ fn is_update(call: &Call) -> bool {
 
 /// The refusal, if AWS has denied a call before the first change. Any other failure may pass.
 fn not_permitted(failure: Failure, proposal: Option<&Proposal>) -> Result<Refusal, Stopped> {
+    if failure.meaning == Meaning::Expired {
+        return Err(Stopped::outside(text!["nothing was changed: ", RENEW_CREDENTIALS, ". ", failure.message]));
+    }
     if failure.is_passing() {
         return Err(Stopped::outside(text!["nothing was changed: ", failure.message, "; ", Remedy::again()]));
     }

@@ -71,6 +71,10 @@ fn consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
     let groups = |runs_etcd: bool| answer.groups.iter().filter(move |group| group.runs_etcd == runs_etcd);
     let nodes = |runs_etcd| groups(runs_etcd).map(|group| group.starts.max(group.found) as usize).sum::<usize>();
     let replaced = (!answer.groups.is_empty()).then(|| {
+        if !answer.stops_nodes {
+            return "No member has got a new volume yet. So it only gives the groups their sizes back, and waits for no node."
+                .to_owned();
+        }
         let more = match nodes(false) {
             0 => String::new(),
             some => format!(" and {}", count(some, "API server node")),
@@ -144,7 +148,9 @@ fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
     let runs = if answer.is_success() { "runs again" } else { "has started, but not all members are proven to run" };
     let lost = without_old_quorum(answer);
     let verdict = match answer.outcome {
-        Outcome::Withdrawn if lost.is_empty() => format!("Withdrawn{when}: {cluster} is as the recovery found it."),
+        Outcome::Withdrawn if lost.is_empty() => {
+            format!("Withdrawn{when}: {cluster} has the volumes that the recovery found.")
+        }
         Outcome::Withdrawn => format!("Withdrawn{when}: {cluster} has lost {lost}, and no recovery is under way."),
         Outcome::Undone => format!("Undone{when}: etcd of {cluster} {runs}."),
         _ => format!("Recovered{when}: etcd of {cluster} {runs}."),

@@ -118,7 +118,7 @@ async fn attempts(
             // complete.
             Meaning::PendingAtLimit => permit = Some(held),
             // The account is at no limit, so the other callers continue.
-            Meaning::VolumeAtLimit | Meaning::Busy => drop(held),
+            Meaning::VolumeAtLimit | Meaning::Busy | Meaning::Expired => drop(held),
             Meaning::Unknown => {
                 drop(held);
                 return Ok(reconcile(new, &failure, ec2, deadline).await);

@@ -1,3 +1,5 @@
+mod troubles;
+
 use jiff::Timestamp;
 
 use super::{Need, Survey, Surveyed, survey};

@@ -1,0 +1,80 @@
+"""EC2's status checks of volumes and of the instances of groups, as its API reference describes them.
+
+In a zone that is down, the volumes of the nodes and the nodes' hosts are impaired. A test can also impair a single volume.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from moto.core.responses import EmptyResult
+from moto.ec2.models import ec2_backends
+
+import views
+from account import Account
+from groups import Group, Node
+from nodes import NodeCalls
+from rules import Fields, select
+
+IO_ENABLED, IO_PERFORMANCE = "io-enabled", "io-performance"
+
+
+class StatusCheckCalls(NodeCalls):
+    def describe_volume_status(self) -> str:
+        self.error_on_dryrun()
+        fields: Fields = {"volume-status.status": lambda volume: summary(self._failed_check(volume) is not None)}
+        found = select(self.ec2_backend.volumes.values(), self._get_param("Filters", []), fields, {})
+        page, token = self._page("volumeStatusSet", found, whole=False)
+        shown = [volume_status(volume, self._failed_check(volume)) for volume in page]
+        return views.response("DescribeVolumeStatus", volumeStatusSet=shown, nextToken=token)
+
+    def describe_instance_status(self) -> str:
+        """It lists only running instances."""
+        self.error_on_dryrun()
+        statuses = [self._instance_status(group, node) for group, node in self._nodes() if node.state == "running"]
+        fields: Fields = {
+            "system-status.status": lambda status: status["systemStatus"]["status"],
+            "attached-ebs-status.status": lambda status: status["attachedEbsStatus"]["status"],
+        }
+        found = select(statuses, self._get_param("Filters", []), fields, {})
+        page, token = self._page("instanceStatusSet", found, whole=False)
+        return views.response("DescribeInstanceStatus", instanceStatusSet=page, nextToken=token)
+
+    def enable_volume_io(self) -> EmptyResult:
+        [volume] = self._found_volumes([self._get_param("VolumeId")])
+        if self._failed_check(volume) == IO_ENABLED:
+            volume.failed_check = None
+        return EmptyResult()
+
+    def _failed_check(self, volume: Any) -> str | None:
+        if any(group.zone_is_down and volume.zone.name == node.zone for group, node in self._nodes()):
+            return IO_PERFORMANCE
+        return getattr(volume, "failed_check", None)
+
+    def _instance_status(self, group: Group, node: Node) -> dict[str, Any]:
+        is_cut_off = any(self._failed_check(volume) for volume in node.volumes.values())
+        return {
+            "instanceId": node.id,
+            "availabilityZone": node.zone,
+            "systemStatus": {"status": summary(group.zone_is_down)},
+            "attachedEbsStatus": {"status": summary(is_cut_off)},
+        }
+
+
+def summary(is_impaired: bool) -> str:
+    return "impaired" if is_impaired else "ok"
+
+
+def volume_status(volume: Any, failed_check: str | None) -> dict[str, Any]:
+    details = [
+        {"name": IO_ENABLED, "status": "failed" if failed_check == IO_ENABLED else "passed"},
+        {"name": IO_PERFORMANCE, "status": "stalled" if failed_check == IO_PERFORMANCE else "normal"},
+    ]
+    status = {"status": summary(failed_check is not None), "details": details}
+    return {"volumeId": volume.id, "availabilityZone": volume.zone.name, "volumeStatus": status}
+
+
+def put_failed_check(owner: Account, asked: dict[str, str]) -> None:
+    ec2_backends[owner.id][asked["region"]].volumes[asked["volume"]].failed_check = asked["check"]
+
+
+ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {("PUT", "failed_check"): put_failed_check}
