@@ -25,7 +25,8 @@ from documents import DOCUMENTS, FILES, REPOSITORY, blocks, matching, quoted, re
 GLOBAL = {"--cli-binary-format", "--cli-read-timeout", "--output", "--query", "--region"}
 OWN = {
     "cloudformation deploy": {"--capabilities", "--parameter-overrides", "--s3-bucket", "--stack-name", "--tags", "--template-file"},
-    "s3 cp": {"--recursive"},
+    "ec2 wait": {"--instance-ids"},
+    "s3 cp": {"--exclude", "--recursive"},
     "s3 ls": {"--recursive"},
     "s3 mb": set(),
     "s3 rm": set(),
@@ -35,7 +36,7 @@ OWN = {
 # Programs whose arguments nothing here can check.
 OTHERS = set(
     """
-    basename cp crictl date etcd-manager-ctl etcdctl etcdutl findmnt gh grep head jq kops kubectl ls mount nsenter openssl pgrep
+    basename cp crictl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls mount nsenter openssl pgrep
     pip ps resize2fs rustup sha256sum tail tar terraform xxd
     """.split()
 )

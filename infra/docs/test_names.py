@@ -14,7 +14,7 @@ TESTS = matching(r"(functions|tests)/.*\.rs|.*\.toml")
 OF_OTHERS = set(
     """
     CERT COMPLIANCE GOVERNANCE EBS:SnapshotUsage ETCD_INITIAL_CLUSTER_STATE ListChangedBlocks UsePreviousValue
-    RUSTC_WRAPPER etcdClusters[].image
+    RUSTC_WRAPPER backupStore configBase discoveryStore etcdClusters[].image unstarted
     aws:PrincipalOrgID cloudLabels cluster-admin defrag encryptionconfig gh lambda:GetFunctionConfiguration lambda:InvokeFunction lambda:ListFunctions
     k8s.example.com/backups/etcd/ parameter_overrides update-stack-set /opt/kops/bin /var/log/etcd.log /var/log/etcd-events.log
     """.split()

@@ -9,6 +9,8 @@ account gets a call:
   until its hook has ended.
 - A control-plane node attaches the volumes that have its cluster's tags, one of each etcd cluster, and looks for no other
   (etcd-manager `pkg/volumes/mounter.go`). They are detached when it has ended.
+- With etcd-manager v3.0.20260707, a node that lacks a volume looks again every 60 s, and a member on a blank volume joins after
+  up to two minutes. Here that takes as long as a test says.
 - In a zone that is down, nothing ends or starts. EC2 goes on listing what it last saw there.
 """
 
@@ -35,7 +37,8 @@ class Node:
     tags: dict[str, str]
     launch_time: datetime
     template_version: int
-    boots_at: float
+    # When it next looks for volumes. The first time is the end of its boot.
+    looks_at: float
     state: str = "running"
     # When EC2 will have terminated it, and when its group will no longer list it.
     ends_at: float | None = None
@@ -56,6 +59,9 @@ class Group:
     hook_seconds: float = 0
     boot_seconds: float = 0
     shutdown_seconds: float = 0
+    # How often a node looks for volumes, and how long a member on a blank one takes to join.
+    look_seconds: float = 0
+    join_seconds: float = 0
     protected: bool = False
     suspended: list[str] = field(default_factory=list)
     has_warm_pool: bool = False
@@ -112,14 +118,20 @@ class Groups:
             for node in group.nodes:
                 if node.state == "shutting-down" and time.monotonic() >= (node.ends_at or 0):
                     self.end(node)
-                if node.state == "running" and time.monotonic() >= node.boots_at and "k8s.io/role/master" in group.tags:
+                if node.state == "running" and time.monotonic() >= node.looks_at and "k8s.io/role/master" in group.tags:
+                    node.looks_at = time.monotonic() + group.look_seconds
                     self.attach(group, node)
         running = [Running(name, volume) for _, node in self.nodes() for name, volume in node.volumes.items()]
         if [one.volume.id for one in running] != [one.volume.id for one in self.running]:
             self.running = running
             self.watch()
-        self.members.run(running)
+        self.members.run([one for one in running if not self.waits_to_join(one.volume)])
         self.time_the_outage()
+
+    def waits_to_join(self, volume: Any) -> bool:
+        """Whether etcd-manager has not yet let the member on this blank volume join."""
+        [group] = [group for group, node in self.nodes() if volume in node.volumes.values()]
+        return not getattr(volume, "blocks", None) and time.monotonic() < volume.mounted_at + group.join_seconds
 
     def scale(self, group: Group) -> None:
         now = time.monotonic()
@@ -159,6 +171,7 @@ class Groups:
         volume.attachment.attach_time = self.owner.now()
         node.block_device_mapping[device] = SimpleNamespace(volume_id=volume.id, delete_on_termination=group.deletes_volumes)
         node.volumes[name] = volume
+        volume.mounted_at = time.monotonic()
 
     def end(self, node: Node) -> None:
         for mapping in node.block_device_mapping.values():

@@ -53,7 +53,9 @@ class Members:
     term to each log. Without a quorum a member only raises its own term, as etcd does without pre-vote.
 
     The first members of an etcd cluster count as running already. A member that lags does not get the entries that it
-    lacks, so a point that is taken after an election may contradict itself."""
+    lacks, so a point that is taken after an election may contradict itself. A member on a blank volume gets a copy of
+    another's disk, and so no id of its own. Neither is so with real etcds (etcds.py). Nothing here reads a store's spec,
+    `state` or `pki/`."""
 
     def __init__(self) -> None:
         # Members that start no etcd, as `<etcd cluster>/<member>`.

@@ -91,7 +91,7 @@ def put_group(groups: Groups, recorded: dict[str, Any]) -> None:
     groups.all[group.name] = group
     for each in recorded["nodes"]:
         launched = utc(each["launch_time"])
-        node = Node(each["id"], each["zone"], each["tags"], launched, template_version=1, boots_at=0, state=each["state"])
+        node = Node(each["id"], each["zone"], each["tags"], launched, template_version=1, looks_at=0, state=each["state"])
         if each["is_leaving"]:
             node.leaves_at = time.monotonic() + group.hook_seconds
         group.nodes.append(node)

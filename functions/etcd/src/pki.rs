@@ -29,8 +29,8 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
         return Ok(None);
     }
     Ok(Some(format!(
-        "etcd-manager starts no etcd, because files under `pki/` are empty: {}. Delete them, and it makes them anew \
-         (docs/restore.md#etcd-manager-does-not-start-etcd)",
+        "etcd-manager starts no etcd, because files under `pki/` are empty: {}. Delete them, and reboot the node. It then \
+         makes them anew (docs/restore.md#etcd-manager-does-not-start-etcd)",
         empty.join(", ")
     )))
 }

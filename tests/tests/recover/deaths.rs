@@ -55,6 +55,7 @@ async fn a_roll_back_that_dies_at_any_change_can_be_undone() {
         let has_died = account.dying(&shell, "recover --replace --yes", nth).await;
         let ran = shell.run("recover --undo --yes").await;
         assert_eq!((ran.code, live(&plane).await), (0, before), "{nth}: {ran:?}");
+        let_the_hooks_end(&plane).await;
         assert!(replaced_in_the_end(&account, &plane).await.iter().all(|times| *times <= 2), "{nth}");
         account.close().await;
         has_died
@@ -84,6 +85,7 @@ async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_i
             assert!(is_restored(&account, &plane, "main").await, "{nth}");
         } else {
             assert_eq!((ran.code, live(&plane).await), (0, before), "{nth}: {ran:?}");
+            let_the_hooks_end(&plane).await;
             assert!(replaced_in_the_end(&account, &plane).await.iter().all(|times| *times <= 2), "{nth}");
         }
         account.close().await;

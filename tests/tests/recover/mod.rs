@@ -5,6 +5,7 @@ mod deaths;
 mod etcds;
 mod flows;
 pub(crate) mod interference;
+mod members;
 mod others;
 mod outages;
 mod refusals;
@@ -79,6 +80,11 @@ pub(crate) async fn live(plane: &ControlPlane<'_>) -> Vec<Option<String>> {
         live.push(plane.live(&volume.etcd, &volume.member).await);
     }
     live
+}
+
+/// An undo before the cut terminates no node. One whose group was at 0 for a moment runs on until its hook has ended.
+pub(crate) async fn let_the_hooks_end(plane: &ControlPlane<'_>) {
+    plane.change_groups("master-", json!({"hooks_end": true})).await;
 }
 
 /// Returns how often the control-plane nodes were replaced, which must be the same in all groups.

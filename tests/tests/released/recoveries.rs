@@ -8,7 +8,7 @@ use scenarios::control_plane::ControlPlane;
 use scenarios::terminal::Terminal;
 
 use super::*;
-use crate::recover::{is_restored, live, replaced_in_the_end, succeeds};
+use crate::recover::{is_restored, let_the_hooks_end, live, replaced_in_the_end, succeeds};
 
 async fn start(account: &Account) -> ControlPlane<'_> {
     Kops::cluster(CLUSTER).etcd(["main"]).create(account).await.start().await
@@ -101,6 +101,7 @@ async fn a_roll_back_or_an_undo_that_dies_at_any_phase_is_undone() {
         in_each_state(series, async |_, plane, old_volumes| {
             let ran = plane.terminal().run("recover --undo --yes").await;
             assert_eq!((ran.code, &json!(live(plane).await)), (0, old_volumes), "{ran:?}");
+            let_the_hooks_end(plane).await;
         })
         .await;
     }

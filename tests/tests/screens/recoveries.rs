@@ -4,8 +4,8 @@ use scenarios::control_plane::ControlPlane;
 use serde_json::json;
 
 use super::*;
-use crate::recover::ALL;
 use crate::recover::interference::killed_at;
+use crate::recover::{ALL, let_the_hooks_end};
 
 /// A running cluster with a recovery point at [`POINT`], and its snapshots of `main`.
 async fn running<'a>(account: &'a Account, etcd: &[&str]) -> (ControlPlane<'a>, Vec<String>) {
@@ -91,7 +91,7 @@ async fn a_run_that_cannot_stop_the_nodes_is_withdrawn_and_begun_anew() {
     person.run("recover --replace --yes").await;
     person.note("She gets the permission, and new nodes have started.");
     account.clear_faults().await;
-    plane.change_groups("master-", json!({"hooks_end": true})).await;
+    let_the_hooks_end(&plane).await;
     person.follow().await;
     person.follow().await;
     person.decline("kops rolling-update");

@@ -90,6 +90,9 @@ async fn one_member_is_lost() {
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
     person.follow_all("kops ").await;
+    // These come when the member has joined, and this cluster has no nodes.
+    person.decline("etcd-backup backup");
+    person.decline("etcd-backup verify");
     assert!(height(&person.run("plan").await.out) <= 30);
     assert_eq!(person.run("backup").await.code, 1);
     person.note("events loses all volumes. kops would make blank ones for it too.");

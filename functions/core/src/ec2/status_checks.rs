@@ -65,7 +65,8 @@ impl StatusChecks {
     }
 
     /// The warning that some checks could not be read.
-    pub(crate) fn warning(&self) -> Option<Warning> {
+    #[must_use]
+    pub fn warning(&self) -> Option<Warning> {
         let why = self.unknown.as_ref()?;
         let message =
             format!("EC2's status checks could not be read, so a zone that is down would go unnoticed. {why}");

@@ -5,14 +5,15 @@
 
 use jiff::Timestamp;
 
-use super::action::{Action, Due, Next, Phase, stop_if};
+use super::action::{Action, Due, Next, Phase};
 use super::course::{Course, Job};
-use super::history::Contradiction;
+use super::history::{self, Contradiction};
+use super::nodes::Nodes;
 use super::observed::{Observed, Settings};
-use super::record::Mark;
-use super::store;
+use super::probe;
+use super::record::{Mark, Record};
+use super::versions::Versions;
 use super::way_back::Initiator;
-use crate::contract::error::Refusal;
 use crate::contract::recover::Way;
 use crate::ec2::volume::VolumeState;
 use crate::text;
@@ -30,7 +31,10 @@ pub fn after_giving_up(observed: &Observed, job: &Job, settings: &Settings, now:
     let is_stopping_nodes = record.has(Mark::Down) && !record.has(Mark::Cut) && !record.has(Mark::Ended);
     let due = match (job.way, &record.undo) {
         (Way::Forward, None) if is_stopping_nodes => course.withdraw(),
-        (Way::Forward, Some(undo)) if undo.automatic => course.due(&records, course.is_overdue(Phase::GiveBack)),
+        (Way::Forward, Some(undo)) if undo.automatic && !record.has(Mark::Ended) => {
+            course.due(&records, course.is_overdue(Phase::GiveBack))
+        }
+        (Way::Forward, Some(_)) => course.leave_to_the_undo(&records),
         (Way::Back, Some(_)) if is_stopping_nodes => course.restart_the_restored_members(),
         _ => Ok(()),
     };
@@ -56,6 +60,22 @@ impl Course<'_> {
         self.begin_undo(Initiator::Run)
     }
 
+    /// An undo before the cut takes only seconds. A run that did not see it in time may have set the groups to 0 again, after the
+    /// undo had given them their sizes. Nobody else would repair that.
+    fn leave_to_the_undo(self, records: &[Record]) -> Due {
+        let record = self.record;
+        let is_overtaken = history::open(records).is_some_and(|open| open.id != record.id);
+        let may_start = record.has(Mark::Proven) || self.volumes().are_as_found();
+        if is_overtaken || !may_start || !record.has_come_to_the_nodes() {
+            return Ok(());
+        }
+        let resizing = self.nodes().start();
+        if resizing.is_err() {
+            self.check_stores()?;
+        }
+        resizing
+    }
+
     /// An undo that cannot stop all nodes lets the others run on the restored volumes again. Its record stays open, and a
     /// later run waits for the slow node before it stops any other.
     fn restart_the_restored_members(self) -> Due {
@@ -67,11 +87,16 @@ impl Course<'_> {
         if let Some(Contradiction::Overtaken(why)) = record.contradiction(&observed.volumes) {
             return Err(Action::stop(why));
         }
-        stop_if(Refusal::all(&store::against_any_data(observed, record)).map(|refusal| refusal.message))?;
+        // The stores must fit the restored data, and not those that the undo was checked for.
+        let forward = Record { undo: None, ..record.clone() };
+        probe::read(observed, Versions { observed, record: &forward }.to_read())?;
+        Course { record: &forward, ..self }.check_stores()?;
         self.volumes().keep_old_ones_retired()?;
         if record.when(Way::Forward, Mark::Quorum).is_some() {
             self.volumes().tag(2)?;
+            return self.nodes().put_back_as_found();
         }
-        self.nodes().put_back_as_found()
+        // The undo's record has the sizes from before the recovery then, which may have started groups that were at 0.
+        Nodes { observed, record: &forward }.start()
     }
 }

@@ -25,7 +25,7 @@ pub(super) fn refusals(observed: &Observed, record: &Record) -> Vec<Refusal> {
 }
 
 /// What is in the way in the store of any etcd cluster that will start, whichever data it has.
-pub(super) fn against_any_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
+fn against_any_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
     let with_volumes = observed.with_volumes();
     let starts = |name: &EtcdCluster| with_volumes.contains(name) || record.intent.etcd.contains_key(name);
     let mut refusals = Vec::new();

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::trouble::read_a_new_point;
 use super::{EtcdClusterStatus, Need, Status, Survey, Surveyed, SurveyedMember, Trouble, survey};
 use crate::backup::{Observed, Settings};
 use crate::contract::advice::{Remedy, Step};
@@ -111,7 +112,8 @@ impl Surveyed {
             Need::Rejoin => {
                 let first = "Restore nothing: the other members are a quorum, with newer data than any snapshot. What \
                              is lost must be replaced";
-                [Step::new(first)].into_iter().chain(lost.into_iter().skip(1).map(Step::new)).collect()
+                let replace = lost.into_iter().skip(1).chain([read_a_new_point(&self.etcd_cluster)]);
+                [Step::new(first)].into_iter().chain(replace.map(Step::new)).collect()
             }
             Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => {
                 self.against_troubles.iter().map(Step::new).collect()

@@ -228,13 +228,13 @@ fn to_repair(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble], volumes: &[Vol
     steps
 }
 
-/// Only a newer snapshot can show that an ailment has ended.
-fn read_a_new_point(EtcdClusterId { cluster, name }: &EtcdClusterId) -> Text {
+/// Only a newer snapshot can show that an ailment has ended. One from the first minute of a member can have its files empty.
+pub(super) fn read_a_new_point(EtcdClusterId { cluster, name }: &EtcdClusterId) -> Text {
     let (cluster, etcd_cluster) = (Some(cluster.to_string()), Some(name.to_string()));
     let take = backup::Event { cluster: cluster.clone(), ..backup::Event::default() };
     let read = verify::Event { cluster, etcd_cluster, ..verify::Event::default() };
     text![
-        "Only a newer recovery point shows that the member works again. To take one now, ",
+        "Only a newer recovery point shows that the member works again. When it has run for two minutes, ",
         Remedy::send(take),
         ". To have it read when it is complete, ",
         Remedy::send(read),

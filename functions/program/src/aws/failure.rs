@@ -7,7 +7,7 @@ use std::fmt;
 
 use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_ec2::config::http::HttpResponse;
-use aws_sdk_ec2::error::{ProvideErrorMetadata, SdkError};
+use aws_sdk_ec2::error::{ConnectorError, ProvideErrorMetadata, SdkError};
 use aws_smithy_types::error::metadata::ErrorMetadata;
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::ec2::printable;
@@ -91,11 +91,14 @@ impl Failure {
     }
 }
 
-/// Whether the call was not sent because the SDK got no new credentials, as after the end of an SSO session.
+/// Whether the call was not sent because the SDK got no new credentials, as after the end of an SSO session. If it only could not
+/// reach their source, the next try may get them.
 fn lacks_credentials(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |error| error.source());
-    let cause = causes.find_map(|cause| cause.downcast_ref::<CredentialsError>());
-    cause.is_some_and(|cause| !matches!(cause, CredentialsError::ProviderTimedOut(_)))
+    match causes.find_map(|cause| cause.downcast_ref::<CredentialsError>()) {
+        None | Some(CredentialsError::ProviderTimedOut(_)) => false,
+        Some(_) => !causes.any(|cause| cause.is::<ConnectorError>() || cause.is::<std::io::Error>()),
+    }
 }
 
 /// The error and all its causes.
@@ -107,4 +110,19 @@ pub(crate) fn causes(error: &dyn std::error::Error) -> String {
 /// Makes the text safe to show: EC2 quotes the request, which may contain text that others wrote into tags.
 fn about(call: &str, what: &str) -> Text {
     format!("{call}: {}", printable::sentence(what)).into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The SDK wraps the error of a provider of credentials in that of the call.
+    #[test]
+    fn credentials_whose_source_cannot_be_reached_have_not_expired() {
+        let of_call = |cause: CredentialsError| ConnectorError::other(cause.into(), None);
+        let unreachable = ConnectorError::io("connection reset".into());
+        assert!(!lacks_credentials(&of_call(CredentialsError::provider_error(unreachable))));
+        assert!(lacks_credentials(&of_call(CredentialsError::provider_error("the SSO token has expired"))));
+        assert!(!lacks_credentials(&ConnectorError::io("connection reset".into())));
+    }
 }

@@ -211,6 +211,41 @@ fn probes_that_never_complete_do_not_keep_an_undo_from_starting_the_nodes() {
     }
 }
 
+#[test]
+fn an_undo_that_gives_up_starts_the_groups_that_the_recovery_had_started() {
+    let mut world = World::new(&["a", "b", "c", "d", "e"], &["main"]);
+    world.stop_all_nodes();
+    world.run_until(&roll_back(), "set a to 1");
+    world.pass_minutes(3);
+    world.never(Never::NodeEnds, "a");
+    assert_eq!(world.recover(&undo()).outcome, Outcome::Stopped);
+    world.pass_minutes(10);
+    assert!(world.has_quorum("main"), "{:?}", world.sizes());
+}
+
+#[test]
+fn an_undo_that_gives_up_starts_no_restored_member_that_the_spec_no_longer_fits() {
+    let mut world = World::of_three();
+    world.recover(&roll_back());
+    world.never(Never::NodeEnds, "a");
+    let mut run = world.run_until(&undo(), "terminate");
+    world.write_spec("main", "3.4.13");
+    let said = words(&run.finish(&mut world));
+    assert!(said.contains("nodes stay down, because the spec in"), "{said}");
+    assert_eq!(world.sizes(), [0, 0, 0]);
+}
+
+#[test]
+fn a_run_that_has_not_seen_an_undo_in_time_gives_the_groups_their_sizes_again() {
+    let mut world = World::of_three();
+    let mut slow = world.run_until(&roll_back(), "terminate");
+    assert_eq!(world.recover(&undo()).outcome, Outcome::Withdrawn);
+    // Its listing had the groups' new sizes, and not yet the undo.
+    world.stop_all_nodes();
+    assert_eq!(slow.finish(&mut world).outcome, Outcome::Stopped);
+    assert_eq!(world.sizes(), [1, 1, 1]);
+}
+
 /// One bad day.
 #[derive(Debug, Clone)]
 struct Day {

@@ -76,8 +76,9 @@ impl Recovery<'_> {
         let (ec2, cluster) = (&self.ec2, &self.observed.cluster);
         // The stores matter until the nodes start, and the status checks until they are stopped.
         let stores = async { if phase <= Phase::CutOver { self.stores().await.map(Some) } else { Ok(None) } };
-        // Checks that could not be read once would slow down every look.
-        let wants_checks = phase <= Phase::Stop && self.observed.status_checks.unknown.is_none();
+        // Checks that hang would slow down every look, which matters once the API is down.
+        let were_read = self.observed.status_checks.unknown.is_none();
+        let wants_checks = phase == Phase::Prepare || (phase == Phase::Stop && were_read);
         let status_checks = async { Ok(if wants_checks { Some(ec2.status_checks().await) } else { None }) };
         let (snapshots, volumes, groups, nodes, stores, status_checks) = tokio::try_join!(
             Box::pin(ec2.snapshots_of_recoveries(cluster)),

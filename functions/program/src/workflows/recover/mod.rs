@@ -144,6 +144,7 @@ impl<'a> Recovery<'a> {
         tell: &dyn Fn(Text),
     ) -> Answer {
         let mut job = Job { id: record.id, way: answer.way, since: self.ec2.now(), phase: None };
+        let was_warned = answer.warnings.iter().any(|warning| warning.kind == WarningType::StatusChecksUnknown);
         let mut answer = match self.begin_and_drive(&begin, &mut job, tell).await {
             Ok(()) => match self.observed.records().iter().find(|record| record.id == job.id) {
                 Some(record) => recover::ended(&self.observed, record),
@@ -158,6 +159,9 @@ impl<'a> Recovery<'a> {
                 self.stopped(&job, why, given_back.err().map(Halt::into_text))
             }
         };
+        if !was_warned {
+            answer.warnings.extend(self.observed.status_checks.warning());
+        }
         answer.warnings.extend(self.left_out.iter().map(|(call, failure)| match call {
             Call::Snapshot(new) => {
                 Warning::new(WarningType::NotExamined, format!("{} got no snapshot: {failure}", new.volume))

@@ -185,7 +185,8 @@ fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
         screen.otherwise("To see how things stand", status);
     } else {
         screen.command(
-            "First make sure that all members run (docs/restore.md#etcdctl-on-a-master). To see their volumes",
+            "First make sure that all members run (docs/restore.md#etcdctl-on-a-master), and replace one that cannot start \
+             (docs/restore.md#one-of-three-members-is-lost). To see their volumes",
             status,
         );
     }
