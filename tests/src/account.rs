@@ -28,7 +28,13 @@ macro_rules! config {
             .behavior_version($service::config::BehaviorVersion::latest())
             .http_client($crate::account::http())
             .region($service::config::Region::new($crate::REGION))
-            .credentials_provider($service::config::Credentials::new($id, "local", None, None, "scenarios"))
+            .credentials_provider($service::config::Credentials::new(
+                $id,
+                "local",
+                None,
+                None,
+                "scenarios",
+            ))
             .endpoint_url($url)
     };
 }
@@ -45,7 +51,8 @@ pub struct Account {
 
 impl Account {
     pub(crate) fn new(url: &str, id: &str) -> Self {
-        // A call that prepares a test must not be retried: a retry would use up a fault that is meant for the function.
+        // A call that prepares a test must not be retried: a retry would use up a fault that is
+        // meant for the function.
         let ec2 = config!(aws_sdk_ec2, id, url).retry_config(RetryConfig::disabled());
         let ebs = config!(aws_sdk_ebs, id, url);
         Self {
@@ -97,7 +104,8 @@ impl Account {
         self.set("damaged_blocks", blocks).await;
     }
 
-    /// Sends only the first half of each of the next `blocks` requested blocks, with the checksum of that half.
+    /// Sends only the first half of each of the next `blocks` requested blocks, with the checksum
+    /// of that half.
     pub async fn shorten_next_blocks(&self, blocks: u32) {
         self.set("short_blocks", blocks).await;
     }
@@ -113,7 +121,9 @@ impl Account {
     }
 
     async fn set(&self, setting: &str, value: impl Serialize) {
-        self.control.put("settings", &json!({ setting: value })).await;
+        self.control
+            .put("settings", &json!({ setting: value }))
+            .await;
     }
 
     /// Stops the account's clock at this time (RFC 3339). New snapshots and volumes get this time.
@@ -128,10 +138,13 @@ impl Account {
 
     /// Sets the account's clock this many seconds behind the machine's clock.
     pub async fn clock_behind(&self, seconds: u8) {
-        self.control.put("clock", &json!({ "now": null, "behind": seconds })).await;
+        self.control
+            .put("clock", &json!({ "now": null, "behind": seconds }))
+            .await;
     }
 
-    /// All calls of this action so far, in the order of arrival, including the fixtures' calls. Dry runs are left out.
+    /// All calls of this action so far, in the order of arrival, including the fixtures' calls. Dry
+    /// runs are left out.
     pub async fn calls(&self, action: &str) -> Vec<Call> {
         let mut calls = self.all_calls().await;
         calls.retain(|call| call.action == action && call.param("DryRun") != Some("true"));
@@ -172,29 +185,47 @@ impl Account {
         }
     }
 
-    /// Waits until this many calls of the action have arrived, so that a test can do something in the middle of a run.
+    /// Waits until this many calls of the action have arrived, so that a test can do something in
+    /// the middle of a run.
     pub async fn until_called(&self, action: &str, times: usize) -> Vec<Call> {
         self.until_found(times, action, Some).await
     }
 
-    /// Waits until this many calls have made a volume. Returns the volumes in the order of the calls.
+    /// Waits until this many calls have made a volume. Returns the volumes in the order of the
+    /// calls.
     pub async fn until_made(&self, volumes: usize) -> Vec<String> {
-        self.until_found(volumes, "CreateVolume", |call| call.made).await
+        self.until_found(volumes, "CreateVolume", |call| call.made)
+            .await
     }
 
-    async fn until_found<T>(&self, times: usize, action: &str, found: fn(Call) -> Option<T>) -> Vec<T> {
+    async fn until_found<T>(
+        &self,
+        times: usize,
+        action: &str,
+        found: fn(Call) -> Option<T>,
+    ) -> Vec<T> {
         let limit = Instant::now() + Duration::from_secs(30);
         loop {
-            let calls: Vec<T> = self.calls(action).await.into_iter().filter_map(found).collect();
+            let calls: Vec<T> = self
+                .calls(action)
+                .await
+                .into_iter()
+                .filter_map(found)
+                .collect();
             if calls.len() >= times {
                 return calls;
             }
-            assert!(Instant::now() < limit, "{action} was called {} times, never {times}", calls.len());
+            assert!(
+                Instant::now() < limit,
+                "{action} was called {} times, never {times}",
+                calls.len()
+            );
             sleep(Duration::from_millis(10)).await;
         }
     }
 
-    /// Removes the account and everything in it. The local AWS keeps accounts in memory, and a long test has thousands.
+    /// Removes the account and everything in it. The local AWS keeps accounts in memory, and a long
+    /// test has thousands.
     pub async fn close(&self) {
         self.control.delete("").await;
     }
@@ -217,7 +248,10 @@ impl Account {
 
     /// One snapshot.
     pub async fn snapshot(&self, id: &str) -> Option<Snapshot> {
-        self.snapshots().await.into_iter().find(|snapshot| snapshot.id == id)
+        self.snapshots()
+            .await
+            .into_iter()
+            .find(|snapshot| snapshot.id == id)
     }
 
     /// Every volume, by id, including the root volumes of instances.
@@ -229,15 +263,19 @@ impl Account {
 
     /// One volume.
     pub async fn volume(&self, id: &str) -> Option<Volume> {
-        self.volumes().await.into_iter().find(|volume| volume.id == id)
+        self.volumes()
+            .await
+            .into_iter()
+            .find(|volume| volume.id == id)
     }
 
     async fn listed<T: DeserializeOwned>(&self, what: &str) -> Vec<T> {
-        serde_json::from_value(self.control.get(what).await).unwrap_or_else(|error| panic!("{what}: {error}"))
+        serde_json::from_value(self.control.get(what).await)
+            .unwrap_or_else(|error| panic!("{what}: {error}"))
     }
 
-    /// All volumes and snapshots with their ids and times, and EC2's time, so that a test can put back what an earlier
-    /// version left behind.
+    /// All volumes and snapshots with their ids and times, and EC2's time, so that a test can put
+    /// back what an earlier version left behind.
     pub async fn recording(&self) -> Value {
         self.control.get("recording").await
     }

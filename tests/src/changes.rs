@@ -1,4 +1,5 @@
-//! Changes that EC2 makes by itself, or that a test makes without a call to EC2: states, times, owners.
+//! Changes that EC2 makes by itself, or that a test makes without a call to EC2: states, times,
+//! owners.
 //!
 //! To make a change, await it. It returns the ids of the changed resources:
 //! `account.change_snapshots(id).state("error").await`.
@@ -59,12 +60,16 @@ impl Account {
 
     /// Completes every pending snapshot.
     pub async fn settle_snapshots(&self) -> Vec<String> {
-        self.change_snapshots(Which::InState("pending".into())).state("completed").await
+        self.change_snapshots(Which::InState("pending".into()))
+            .state("completed")
+            .await
     }
 
     /// Makes every volume `available` that is still being created.
     pub async fn settle_volumes(&self) -> Vec<String> {
-        self.change_volumes(Which::InState("creating".into())).state("available").await
+        self.change_volumes(Which::InState("creating".into()))
+            .state("available")
+            .await
     }
 
     /// Changes instances. A test can give them tags that only AWS can write.
@@ -77,12 +82,18 @@ impl Account {
             Which::Ids(ids) => json!({ "ids": ids, "set": {} }),
             Which::InState(state) => json!({ "where": { "state": state }, "set": {} }),
         };
-        Change { account: self, collection, patch }
+        Change {
+            account: self,
+            collection,
+            patch,
+        }
     }
 
     /// Replaces all tags of the snapshot. Keys that start with `aws:` are allowed.
     pub async fn set_snapshot_tags(&self, id: &str, tags: &Tags) {
-        self.control.put(&format!("snapshots/{id}/tags"), &json!(tags)).await;
+        self.control
+            .put(&format!("snapshots/{id}/tags"), &json!(tags))
+            .await;
     }
 }
 
@@ -110,7 +121,8 @@ impl Change<'_> {
     /// Encrypts the volume or snapshot with this KMS key, or makes it unencrypted.
     pub fn encrypted_with<'k>(self, kms_key: impl Into<Option<&'k str>>) -> Self {
         let kms_key = kms_key.into();
-        self.set("encrypted", kms_key.is_some()).set("kms_key_id", kms_key)
+        self.set("encrypted", kms_key.is_some())
+            .set("kms_key_id", kms_key)
     }
 
     /// Adds tags. Keys that start with `aws:` are allowed.
@@ -129,11 +141,21 @@ impl<'a> IntoFuture for Change<'a> {
     type IntoFuture = Pin<Box<dyn Future<Output = Vec<String>> + Send + 'a>>;
 
     fn into_future(self) -> Self::IntoFuture {
-        Box::pin(async move { ids(&self.account.control.patch(self.collection, &self.patch).await["changed"]) })
+        Box::pin(async move {
+            ids(&self
+                .account
+                .control
+                .patch(self.collection, &self.patch)
+                .await["changed"])
+        })
     }
 }
 
 pub(crate) fn ids(list: &Value) -> Vec<String> {
-    let Value::Array(ids) = list else { panic!("not a list of ids: {list}") };
-    ids.iter().map(|id| id.as_str().expect("an id").to_owned()).collect()
+    let Value::Array(ids) = list else {
+        panic!("not a list of ids: {list}")
+    };
+    ids.iter()
+        .map(|id| id.as_str().expect("an id").to_owned())
+        .collect()
 }

@@ -14,17 +14,21 @@ use serde_json::{Value, json};
 /// If the answer does not have this type. The error contains the answer.
 pub fn read<T: DeserializeOwned>(answer: Value) -> Result<T, String> {
     let shown = answer.to_string();
-    serde_json::from_value(answer).map_err(|error| format!("an unexpected answer ({error}): {shown}"))
+    serde_json::from_value(answer)
+        .map_err(|error| format!("an unexpected answer ({error}): {shown}"))
 }
 
 /// Whether one of an answer's warnings has this type and all these words.
 pub fn warns(answer: &Value, kind: &str, words: &[&str]) -> bool {
     let kind: WarningType = read(json!(kind)).unwrap();
     let warnings: Vec<Warning> = read(answer["warnings"].clone()).unwrap();
-    warnings.iter().any(|one| one.kind == kind && words.iter().all(|word| one.message.contains(word)))
+    warnings
+        .iter()
+        .any(|one| one.kind == kind && words.iter().all(|word| one.message.contains(word)))
 }
 
-/// Checks that the answer of this function has exactly the fields of its type. The harness calls this for every answer.
+/// Checks that the answer of this function has exactly the fields of its type. The harness calls
+/// this for every answer.
 pub fn check_answer(function: &str, answer: &Value) {
     // We skip the HTML for a dashboard, and the batch response for a queue.
     if !answer.is_object() || answer.get("batchItemFailures").is_some() {
@@ -51,5 +55,9 @@ pub(crate) fn check_notification(detail_type: &str, detail: &Value) {
 
 fn check<T: DeserializeOwned + Serialize>(given: &Value) {
     let read: T = read(given.clone()).unwrap();
-    assert_eq!(json!(read), *given, "the type in functions/core/src/contract has other fields");
+    assert_eq!(
+        json!(read),
+        *given,
+        "the type in functions/core/src/contract has other fields"
+    );
 }

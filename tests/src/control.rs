@@ -15,9 +15,15 @@ pub(crate) struct Control {
 
 impl Control {
     pub(crate) fn new(url: &str, account: &str) -> Self {
-        // Connections are not reused, because a connection would be bound to one test's tokio runtime.
-        let http = Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build_http();
-        Self { base: format!("{url}/_local/{account}"), http }
+        // Connections are not reused, because a connection would be bound to one test's tokio
+        // runtime.
+        let http = Client::builder(TokioExecutor::new())
+            .pool_max_idle_per_host(0)
+            .build_http();
+        Self {
+            base: format!("{url}/_local/{account}"),
+            http,
+        }
     }
 
     pub(crate) async fn get(&self, path: &str) -> Value {
@@ -43,17 +49,24 @@ impl Control {
     async fn send(&self, method: Method, path: &str, body: Option<&Value>) -> Value {
         let url = format!("{}/{path}", self.base);
         let what = format!("{method} {url}");
-        let request = Request::builder().method(method).uri(url).header("Content-Type", "application/json");
+        let request = Request::builder()
+            .method(method)
+            .uri(url)
+            .header("Content-Type", "application/json");
         let request = request.body(body.map_or_else(Body::empty, |body| body.to_string().into()));
         let response = self.http.request(request.expect("a request")).await;
         let response = response.unwrap_or_else(|error| panic!("{what}: {error:?}"));
         let status = response.status();
         let text = to_bytes(Body::new(response.into_body()), usize::MAX).await;
         let text = text.unwrap_or_else(|error| panic!("{what}: {error:?}"));
-        assert!(status.is_success(), "{what} with {body:?} was answered {status}: {text:?}");
+        assert!(
+            status.is_success(),
+            "{what} with {body:?} was answered {status}: {text:?}"
+        );
         if text.trim_ascii().is_empty() {
             return Value::Null;
         }
-        serde_json::from_slice(&text).unwrap_or_else(|error| panic!("{what} was answered {text:?}: {error}"))
+        serde_json::from_slice(&text)
+            .unwrap_or_else(|error| panic!("{what} was answered {text:?}: {error}"))
     }
 }

@@ -1,4 +1,5 @@
-//! A kops cluster that runs: groups whose instances attach the volumes, members on these, and etcd-manager's stores.
+//! A kops cluster that runs: groups whose instances attach the volumes, members on these, and
+//! etcd-manager's stores.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -61,36 +62,76 @@ pub struct Node {
 }
 
 impl<'a> Kops<'a> {
-    /// Starts simulated members, at most three. Their volumes are those of a real etcd, whose member `a` lags behind.
+    /// Starts simulated members, at most three. Their volumes are those of a real etcd, whose
+    /// member `a` lags behind.
     pub async fn start(self) -> ControlPlane<'a> {
-        self.account.control.put("members", &json!({"region": REGION})).await;
+        self.account
+            .control
+            .put("members", &json!({"region": REGION}))
+            .await;
         for volume in self.volumes() {
-            self.account.put_disk_onto(&volume.id, &Disk::fixture(&format!("member-{}", volume.member)).bytes).await;
+            self.account
+                .put_disk_onto(
+                    &volume.id,
+                    &Disk::fixture(&format!("member-{}", volume.member)).bytes,
+                )
+                .await;
         }
         self.launch("3.5.16").await
     }
 
     /// Starts this etcd for each member, as a new etcd cluster.
     pub async fn start_real(self, etcd: &Path, version: &str) -> ControlPlane<'a> {
-        self.account.control.put("members", &json!({"region": REGION, "etcd": etcd})).await;
+        self.account
+            .control
+            .put("members", &json!({"region": REGION, "etcd": etcd}))
+            .await;
         self.launch(version).await
     }
 
     /// The groups have the names, tags and hook of kops 1.30.
     async fn launch(self, version: &str) -> ControlPlane<'a> {
-        let plane = ControlPlane { state: self.account.bucket(STATE).await, account: self.account, kops: self };
+        let plane = ControlPlane {
+            state: self.account.bucket(STATE).await,
+            account: self.account,
+            kops: self,
+        };
         let first = plane.kops.volumes().next().expect("a volume").etcd.clone();
-        let members: Vec<&KopsVolume> = plane.kops.volumes().filter(|volume| volume.etcd == first).collect();
+        let members: Vec<&KopsVolume> = plane
+            .kops
+            .volumes()
+            .filter(|volume| volume.etcd == first)
+            .collect();
         for KopsVolume { member, zone, .. } in &members {
             let roles = ["k8s.io/role/master", "k8s.io/role/control-plane"];
             plane
-                .add_group(&format!("master-{member}.masters"), &roles, json!({"zones": [zone], "hook_seconds": 300}))
+                .add_group(
+                    &format!("master-{member}.masters"),
+                    &roles,
+                    json!({"zones": [zone], "hook_seconds": 300}),
+                )
                 .await;
         }
         let spec = json!({"memberCount": members.len(), "etcdVersion": version}).to_string();
-        for volume in plane.kops.volumes().filter(|volume| volume.member == members[0].member) {
-            plane.state.put(&plane.control(&volume.etcd, "etcd-cluster-spec"), spec.clone()).await;
-            plane.state.put(&plane.control(&volume.etcd, "etcd-cluster-created"), r#"{"timestamp":1}"#).await;
+        for volume in plane
+            .kops
+            .volumes()
+            .filter(|volume| volume.member == members[0].member)
+        {
+            plane
+                .state
+                .put(
+                    &plane.control(&volume.etcd, "etcd-cluster-spec"),
+                    spec.clone(),
+                )
+                .await;
+            plane
+                .state
+                .put(
+                    &plane.control(&volume.etcd, "etcd-cluster-created"),
+                    r#"{"timestamp":1}"#,
+                )
+                .await;
         }
         plane
     }
@@ -107,18 +148,29 @@ impl ControlPlane<'_> {
         format!("{}/backups/etcd/{etcd}/control/{file}", self.kops.name)
     }
 
-    /// Adds a group whose name begins so. `more` are fields of `Group` in `infra/local-aws/groups.py`.
+    /// Adds a group whose name begins so. `more` are fields of `Group` in
+    /// `infra/local-aws/groups.py`.
     pub async fn add_group(&self, name: &str, roles: &[&str], mut more: Value) {
         let name = format!("{name}.{}", self.kops.name);
-        let own = [("KubernetesCluster", self.kops.name.as_str()), ("Name", &name)];
-        more["tags"] = json!(own.into_iter().chain(roles.iter().map(|role| (*role, "1"))).collect::<BTreeMap<_, _>>());
+        let own = [
+            ("KubernetesCluster", self.kops.name.as_str()),
+            ("Name", &name),
+        ];
+        more["tags"] = json!(
+            own.into_iter()
+                .chain(roles.iter().map(|role| (*role, "1")))
+                .collect::<BTreeMap<_, _>>()
+        );
         more["name"] = json!(name);
         self.account.add_group(&more).await;
     }
 
     /// Changes the groups whose names begin so.
     pub async fn change_groups(&self, name: &str, set: Value) {
-        self.account.control.patch("groups", &json!({"name": name, "set": set})).await;
+        self.account
+            .control
+            .patch("groups", &json!({"name": name, "set": set}))
+            .await;
     }
 
     /// What the groups have done.
@@ -126,12 +178,14 @@ impl ControlPlane<'_> {
         serde_json::from_value(self.account.control.get("groups").await).expect("groups")
     }
 
-    /// Its volumes, snapshots, groups and nodes, so that a test can put back what an earlier version left unfinished.
+    /// Its volumes, snapshots, groups and nodes, so that a test can put back what an earlier
+    /// version left unfinished.
     pub async fn recording(&self) -> Value {
         self.account.control.get("control_plane").await
     }
 
-    /// Replaces its volumes, snapshots, groups and nodes by recorded ones. EC2's clock runs on from the recorded time.
+    /// Replaces its volumes, snapshots, groups and nodes by recorded ones. EC2's clock runs on from
+    /// the recorded time.
     pub async fn put_back(&self, recording: &Value) {
         let mut recording = recording.clone();
         recording["region"] = REGION.into();
@@ -141,18 +195,34 @@ impl ControlPlane<'_> {
     /// Deletes volumes under their running nodes.
     pub async fn lose(&self, etcd: &str, members: &[&str]) {
         for member in members {
-            self.account.control.post("lost", &json!(self.live(etcd, member).await.expect("it has a volume"))).await;
+            self.account
+                .control
+                .post(
+                    "lost",
+                    &json!(self.live(etcd, member).await.expect("it has a volume")),
+                )
+                .await;
         }
     }
 
     /// The zone of this member goes down, or comes back.
     pub async fn zone_is_down(&self, member: &str, is_down: bool) {
-        self.change_groups(&format!("master-{member}"), json!({"zone_is_down": is_down})).await;
+        self.change_groups(
+            &format!("master-{member}"),
+            json!({"zone_is_down": is_down}),
+        )
+        .await;
     }
 
     /// A volume fails this status check: `io-enabled` or `io-performance`.
     pub async fn fail_check(&self, volume: &str, check: &str) {
-        self.account.control.put("failed_check", &json!({"region": REGION, "volume": volume, "check": check})).await;
+        self.account
+            .control
+            .put(
+                "failed_check",
+                &json!({"region": REGION, "volume": volume, "check": check}),
+            )
+            .await;
     }
 
     /// Puts another disk onto a volume.
@@ -162,18 +232,25 @@ impl ControlPlane<'_> {
 
     /// Puts into a snapshot what is on a volume now.
     pub async fn capture(&self, volume: &str, snapshot: &str) {
-        self.account.control.post("captured", &json!({"volume": volume, "snapshot": snapshot})).await;
+        self.account
+            .control
+            .post("captured", &json!({"volume": volume, "snapshot": snapshot}))
+            .await;
     }
 
     /// Erases all that is on a volume.
     pub async fn wipe(&self, volume: &str) {
-        self.account.control.put("volume_disks", &json!({"id": volume, "content": null})).await;
+        self.account
+            .control
+            .put("volume_disks", &json!({"id": volume, "content": null}))
+            .await;
     }
 
     /// The volume that a member would find.
     pub async fn live(&self, etcd: &str, member: &str) -> Option<String> {
         let volumes = self.account.volumes().await.into_iter();
-        let mut live = volumes.filter(|volume| crate::ledger::claims(&volume.tags, &self.kops.name, etcd, member));
+        let mut live = volumes
+            .filter(|volume| crate::ledger::claims(&volume.tags, &self.kops.name, etcd, member));
         let one = live.next().map(|volume| volume.id);
         assert!(live.next().is_none(), "{etcd}/{member} has several volumes");
         one
@@ -184,19 +261,31 @@ impl ControlPlane<'_> {
         self.account.control.put("silent", &json!(members)).await;
     }
 
-    /// `kops update cluster --yes` (`ebsvolume.go` and `autoscalinggroup.go` in `upup/pkg/fi/cloudup/awstasks`): it makes a
-    /// blank volume where it finds none by `Name`, gives one that it finds exactly its own tags, and resets each minimum.
+    /// `kops update cluster --yes` (`ebsvolume.go` and `autoscalinggroup.go` in
+    /// `upup/pkg/fi/cloudup/awstasks`): it makes a blank volume where it finds none by `Name`,
+    /// gives one that it finds exactly its own tags, and resets each minimum.
     pub async fn kops_update(&self) {
         let volumes = self.account.volumes().await;
         for KopsVolume { zone, tags, .. } in self.kops.volumes() {
             let is_it = |one: &&crate::observed::Volume| {
-                ["Name", "KubernetesCluster"].iter().all(|key| one.tags.get(*key) == tags.get(*key))
+                ["Name", "KubernetesCluster"]
+                    .iter()
+                    .all(|key| one.tags.get(*key) == tags.get(*key))
             };
             match volumes.iter().filter(is_it).collect::<Vec<_>>()[..] {
-                [] => drop(RawVolume::in_zone(zone).tags(tags).create(self.account).await),
+                [] => drop(
+                    RawVolume::in_zone(zone)
+                        .tags(tags)
+                        .create(self.account)
+                        .await,
+                ),
                 [found] => {
-                    let unknown: Vec<&str> =
-                        found.tags.keys().filter(|key| !tags.contains_key(*key)).map(String::as_str).collect();
+                    let unknown: Vec<&str> = found
+                        .tags
+                        .keys()
+                        .filter(|key| !tags.contains_key(*key))
+                        .map(String::as_str)
+                        .collect();
                     self.account.tag(&found.id, tags).await;
                     if !unknown.is_empty() {
                         self.account.untag(&found.id, &unknown).await;
@@ -205,18 +294,28 @@ impl ControlPlane<'_> {
                 _ => {}
             }
         }
-        self.change_groups("master-", json!({"min": 1, "desired": 1})).await;
+        self.change_groups("master-", json!({"min": 1, "desired": 1}))
+            .await;
     }
 
     /// Writes this many keys below the prefix into a real etcd.
     pub async fn write(&self, etcd: &str, prefix: &str, count: u32) {
-        self.account.control.post("etcd/writes", &json!({"name": etcd, "prefix": prefix, "count": count})).await;
+        self.account
+            .control
+            .post(
+                "etcd/writes",
+                &json!({"name": etcd, "prefix": prefix, "count": count}),
+            )
+            .await;
     }
 
-    /// Writes through each real member. Returns its `hashkv` in `hashes`, and in `keys` how many keys it has below each
-    /// prefix.
+    /// Writes through each real member. Returns its `hashkv` in `hashes`, and in `keys` how many
+    /// keys it has below each prefix.
     pub async fn state_of(&self, etcd: &str, prefixes: &[&str]) -> Value {
-        self.account.control.post("etcd/state", &json!({"name": etcd, "prefixes": prefixes})).await
+        self.account
+            .control
+            .post("etcd/state", &json!({"name": etcd, "prefixes": prefixes}))
+            .await
     }
 }
 
@@ -226,19 +325,39 @@ impl Account {
         self.control.post("groups", group).await;
     }
 
-    /// Runs a command that dies right after its `nth` call that changes something. Returns whether it came so far.
+    /// Runs a command that dies right after its `nth` call that changes something. Returns whether
+    /// it came so far.
     pub async fn dying(&self, terminal: &Terminal, arguments: &str, nth: usize) -> bool {
-        let process = format!("process-{}", self.control.get("calls/counts").await["arrived"]);
-        self.control.post("changes_left", &json!({&process: nth})).await;
-        let is_dead = async || self.control.get("killed").await.as_array().expect("a list").contains(&json!(process));
+        let process = format!(
+            "process-{}",
+            self.control.get("calls/counts").await["arrived"]
+        );
+        self.control
+            .post("changes_left", &json!({&process: nth}))
+            .await;
+        let is_dead = async || {
+            self.control
+                .get("killed")
+                .await
+                .as_array()
+                .expect("a list")
+                .contains(&json!(process))
+        };
         let death = async {
             while !is_dead().await {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         };
-        terminal.clone().env("AWS_SESSION_TOKEN", &process).killed(arguments, death).await;
-        let arrived = self.control.get("calls/counts").await["arrived"].as_u64().expect("a number");
-        self.until_ended(usize::try_from(arrived).expect("it fits")).await;
+        terminal
+            .clone()
+            .env("AWS_SESSION_TOKEN", &process)
+            .killed(arguments, death)
+            .await;
+        let arrived = self.control.get("calls/counts").await["arrived"]
+            .as_u64()
+            .expect("a number");
+        self.until_ended(usize::try_from(arrived).expect("it fits"))
+            .await;
         is_dead().await
     }
 }

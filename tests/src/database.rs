@@ -1,4 +1,5 @@
-//! Writes a snapshot file of etcd with any keys, page by page, so that it can be larger than memory.
+//! Writes a snapshot file of etcd with any keys, page by page, so that it can be larger than
+//! memory.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -22,11 +23,22 @@ pub fn field(number: u8, bytes: &[u8]) -> Vec<u8> {
 
 /// A `ConfigMap` as the API server stores it.
 pub fn config_map(namespace: &str, name: &str, data: &[(&str, &str)]) -> Vec<u8> {
-    let mut object = field(1, &[field(1, name.as_bytes()), field(3, namespace.as_bytes())].concat());
+    let mut object = field(
+        1,
+        &[field(1, name.as_bytes()), field(3, namespace.as_bytes())].concat(),
+    );
     for (key, value) in data {
-        object.extend_from_slice(&field(2, &[field(1, key.as_bytes()), field(2, value.as_bytes())].concat()));
+        object.extend_from_slice(&field(
+            2,
+            &[field(1, key.as_bytes()), field(2, value.as_bytes())].concat(),
+        ));
     }
-    [b"k8s\0".to_vec(), field(1, &[field(1, b"v1"), field(2, b"ConfigMap")].concat()), field(2, &object)].concat()
+    [
+        b"k8s\0".to_vec(),
+        field(1, &[field(1, b"v1"), field(2, b"ConfigMap")].concat()),
+        field(2, &object),
+    ]
+    .concat()
 }
 
 struct Pages {
@@ -35,8 +47,14 @@ struct Pages {
 }
 
 impl Pages {
-    /// Writes a branch (1) or a leaf (2). `head` makes an element's head from its place and its position.
-    fn add(&mut self, flags: u16, elements: &[(Vec<u8>, Vec<u8>)], head: impl Fn(usize, [u8; 4]) -> Vec<u8>) -> u64 {
+    /// Writes a branch (1) or a leaf (2). `head` makes an element's head from its place and its
+    /// position.
+    fn add(
+        &mut self,
+        flags: u16,
+        elements: &[(Vec<u8>, Vec<u8>)],
+        head: impl Fn(usize, [u8; 4]) -> Vec<u8>,
+    ) -> u64 {
         let (mut heads, mut data) = (Vec::new(), Vec::new());
         for (at, (key, value)) in elements.iter().enumerate() {
             heads.extend_from_slice(&head(at, four((elements.len() - at) * 16 + data.len())));
@@ -45,15 +63,30 @@ impl Pages {
         }
         let (id, overflow) = (self.next, (15 + heads.len() + data.len()) / PAGE);
         let count = u16::try_from(elements.len()).expect("few enough for one page");
-        let page = [&id.to_le_bytes()[..], &flags.to_le_bytes(), &count.to_le_bytes(), &four(overflow), &heads, &data];
-        self.file.write_all_at(&page.concat(), id * PAGE as u64).expect("there is room");
+        let page = [
+            &id.to_le_bytes()[..],
+            &flags.to_le_bytes(),
+            &count.to_le_bytes(),
+            &four(overflow),
+            &heads,
+            &data,
+        ];
+        self.file
+            .write_all_at(&page.concat(), id * PAGE as u64)
+            .expect("there is room");
         self.next += 1 + overflow as u64;
         id
     }
 
     fn leaf(&mut self, elements: &[(Vec<u8>, Vec<u8>)], are_buckets: bool) -> u64 {
         let head = |at: usize, position| {
-            [four(usize::from(are_buckets)), position, four(elements[at].0.len()), four(elements[at].1.len())].concat()
+            [
+                four(usize::from(are_buckets)),
+                position,
+                four(elements[at].0.len()),
+                four(elements[at].1.len()),
+            ]
+            .concat()
         };
         self.add(2, elements, head)
     }
@@ -65,28 +98,64 @@ fn four(number: usize) -> [u8; 4] {
 
 /// Writes a database with these keys and values. The checksum at its end is all zeros.
 pub fn write(path: &Path, values: impl IntoIterator<Item = (String, Vec<u8>)>) {
-    let mut pages = Pages { file: File::create(path).expect("a file can be made"), next: 2 };
-    let mut revisions = values.into_iter().zip(2_u64..).map(|((key, value), revision)| {
-        ([&revision.to_be_bytes()[..], b"_", &[0; 8]].concat(), [field(1, key.as_bytes()), field(5, &value)].concat())
-    });
+    let mut pages = Pages {
+        file: File::create(path).expect("a file can be made"),
+        next: 2,
+    };
+    let mut revisions = values
+        .into_iter()
+        .zip(2_u64..)
+        .map(|((key, value), revision)| {
+            (
+                [&revision.to_be_bytes()[..], b"_", &[0; 8]].concat(),
+                [field(1, key.as_bytes()), field(5, &value)].concat(),
+            )
+        });
     let (mut firsts, mut leaves) = (Vec::new(), Vec::new());
     loop {
         let elements: Vec<_> = revisions.by_ref().take(IN_LEAF).collect();
-        let Some((first, _)) = elements.first() else { break };
+        let Some((first, _)) = elements.first() else {
+            break;
+        };
         firsts.push((first.clone(), Vec::new()));
         leaves.push(pages.leaf(&elements, false));
     }
-    let child = |at: usize, position: [u8; 4]| [&position[..], &four(17), &leaves[at].to_le_bytes()].concat();
-    let keys = if leaves.is_empty() { pages.leaf(&[], false) } else { pages.add(1, &firsts, child) };
-    let root = pages.leaf(&[(b"key".to_vec(), [keys.to_le_bytes(), [0; 8]].concat())], true);
+    let child = |at: usize, position: [u8; 4]| {
+        [&position[..], &four(17), &leaves[at].to_le_bytes()].concat()
+    };
+    let keys = if leaves.is_empty() {
+        pages.leaf(&[], false)
+    } else {
+        pages.add(1, &firsts, child)
+    };
+    let root = pages.leaf(
+        &[(b"key".to_vec(), [keys.to_le_bytes(), [0; 8]].concat())],
+        true,
+    );
     for id in 0..2 {
         let mut meta = [0xED0C_DAED, 2, PAGE, 0].map(four).concat();
-        meta.extend([root, 0, u64::MAX, pages.next, id].map(u64::to_le_bytes).concat());
-        let fnv = meta
-            .iter()
-            .fold(0xcbf2_9ce4_8422_2325_u64, |sum, byte| (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3));
-        let page = [&id.to_le_bytes()[..], &4_u64.to_le_bytes(), &meta, &fnv.to_le_bytes()].concat();
-        pages.file.write_all_at(&page, id * PAGE as u64).expect("there is room");
+        meta.extend(
+            [root, 0, u64::MAX, pages.next, id]
+                .map(u64::to_le_bytes)
+                .concat(),
+        );
+        let fnv = meta.iter().fold(0xcbf2_9ce4_8422_2325_u64, |sum, byte| {
+            (sum ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+        });
+        let page = [
+            &id.to_le_bytes()[..],
+            &4_u64.to_le_bytes(),
+            &meta,
+            &fnv.to_le_bytes(),
+        ]
+        .concat();
+        pages
+            .file
+            .write_all_at(&page, id * PAGE as u64)
+            .expect("there is room");
     }
-    pages.file.set_len(pages.next * PAGE as u64 + 32).expect("there is room");
+    pages
+        .file
+        .set_len(pages.next * PAGE as u64 + 32)
+        .expect("there is room");
 }

@@ -26,12 +26,17 @@ pub fn written(mut image: impl Read) -> Written {
     let mut blocks = Written::new();
     for index in 0.. {
         let mut block = Vec::with_capacity(BLOCK);
-        image.by_ref().take(BLOCK as u64).read_to_end(&mut block).expect("a readable image");
+        image
+            .by_ref()
+            .take(BLOCK as u64)
+            .read_to_end(&mut block)
+            .expect("a readable image");
         if block.is_empty() {
             break;
         }
         block.resize(BLOCK, 0);
-        // Slices are compared, because a comparison byte by byte takes seconds without optimisation.
+        // Slices are compared, because a comparison byte by byte takes seconds without
+        // optimisation.
         if block != zeros {
             blocks.insert(index, block);
         }
@@ -51,16 +56,24 @@ pub struct Disk {
 impl Disk {
     /// The fixture of that name.
     pub fn fixture(name: &str) -> Self {
-        Self { bytes: image(name), truth: truth(name) }
+        Self {
+            bytes: image(name),
+            truth: truth(name),
+        }
     }
 
-    /// A member's volume from a set of three real etcds, copied some time apart. `truth` describes the whole set.
+    /// A member's volume from a set of three real etcds, copied some time apart. `truth` describes
+    /// the whole set.
     pub fn of_set(set: &str, member: &str) -> Self {
-        Self { bytes: image(&format!("sets/{set}-{member}")), truth: truth(&format!("sets/{set}")) }
+        Self {
+            bytes: image(&format!("sets/{set}-{member}")),
+            truth: truth(&format!("sets/{set}")),
+        }
     }
 }
 
-/// The blocks of an etcd with Kubernetes' objects, `before` or `after` somebody deleted the namespace `payments`.
+/// The blocks of an etcd with Kubernetes' objects, `before` or `after` somebody deleted the
+/// namespace `payments`.
 pub fn of_objects(when: &str) -> Written {
     image(&format!("objects/{when}"))
 }
@@ -85,23 +98,45 @@ impl LargeDisk {
     /// The fixture of that name.
     pub fn fixture(name: &str) -> Self {
         let mut blocks = Vec::new();
-        unpacked(&packed(name, "blocks.zst")).read_to_end(&mut blocks).expect("a whole zstd frame");
+        unpacked(&packed(name, "blocks.zst"))
+            .read_to_end(&mut blocks)
+            .expect("a whole zstd frame");
         Self::of(truth(name), &Bytes::from(blocks))
     }
 
-    /// A disk outside the repository. `make fixtures` wrote it, uncompressed, to `<path>.blocks` and `<path>.json`.
+    /// A disk outside the repository. `make fixtures` wrote it, uncompressed, to `<path>.blocks`
+    /// and `<path>.json`.
     pub fn at(path: &str) -> Self {
-        let read =
-            |kind: &str| fs::read(format!("{path}.{kind}")).unwrap_or_else(|error| panic!("{path}.{kind}: {error}"));
-        Self::of(serde_json::from_slice(&read("json")).expect("JSON"), &Bytes::from(read("blocks")))
+        let read = |kind: &str| {
+            fs::read(format!("{path}.{kind}"))
+                .unwrap_or_else(|error| panic!("{path}.{kind}: {error}"))
+        };
+        Self::of(
+            serde_json::from_slice(&read("json")).expect("JSON"),
+            &Bytes::from(read("blocks")),
+        )
     }
 
     fn of(truth: Value, bytes: &Bytes) -> Self {
-        let indexes = truth["blocks"].as_array().expect("a list").iter().map(|index| index.as_u64().expect("an index"));
-        let blocks: BTreeMap<u64, Bytes> =
-            indexes.enumerate().map(|(nth, index)| (index, bytes.slice(nth * BLOCK..(nth + 1) * BLOCK))).collect();
-        assert_eq!(bytes.len(), blocks.len() * BLOCK, "as many blocks as are listed");
-        Self { blocks, volume_gib: truth["volume_gib"].as_u64().expect("a size"), truth }
+        let indexes = truth["blocks"]
+            .as_array()
+            .expect("a list")
+            .iter()
+            .map(|index| index.as_u64().expect("an index"));
+        let blocks: BTreeMap<u64, Bytes> = indexes
+            .enumerate()
+            .map(|(nth, index)| (index, bytes.slice(nth * BLOCK..(nth + 1) * BLOCK)))
+            .collect();
+        assert_eq!(
+            bytes.len(),
+            blocks.len() * BLOCK,
+            "as many blocks as are listed"
+        );
+        Self {
+            blocks,
+            volume_gib: truth["volume_gib"].as_u64().expect("a size"),
+            truth,
+        }
     }
 }
 
@@ -118,7 +153,9 @@ fn unpacked(packed: &[u8]) -> impl Read {
 fn image(name: &str) -> Written {
     static UNPACKED: Mutex<BTreeMap<String, Written>> = Mutex::new(BTreeMap::new());
     let mut all = UNPACKED.lock().unwrap_or_else(PoisonError::into_inner);
-    all.entry(name.to_owned()).or_insert_with(|| written(unpacked(&packed(name, "img.zst")))).clone()
+    all.entry(name.to_owned())
+        .or_insert_with(|| written(unpacked(&packed(name, "img.zst"))))
+        .clone()
 }
 
 fn truth(name: &str) -> Value {

@@ -5,7 +5,13 @@ use serde_json::{Value, json};
 use crate::REGION;
 
 /// An event with the envelope that EventBridge gives it.
-pub fn delivered(source: &str, kind: &str, time: &str, resources: &[String], detail: &Value) -> Value {
+pub fn delivered(
+    source: &str,
+    kind: &str,
+    time: &str,
+    resources: &[String],
+    detail: &Value,
+) -> Value {
     json!({
         "version": "0",
         "id": "53dc4d37-cffa-4f76-80c9-8b7d4a4d2eaa",
@@ -25,7 +31,8 @@ pub fn scheduled(time: &str) -> Value {
     delivered("aws.events", "Scheduled Event", time, &[rule], &json!({}))
 }
 
-/// The event of EventBridge Scheduler if its target's input is `{"scheduled_time": "<aws.scheduler.scheduled-time>"}`.
+/// The event of EventBridge Scheduler if its target's input is `{"scheduled_time":
+/// "<aws.scheduler.scheduled-time>"}`.
 pub fn from_scheduler(time: &str) -> Value {
     json!({ "scheduled_time": time })
 }
@@ -47,10 +54,17 @@ pub fn snapshot_taken(snapshot: &str, result: &str) -> Value {
         "source": format!("arn:aws:ec2::{REGION}:volume/vol-01234567"),
         "startTime": "2026-11-23T02:00:02Z", "endTime": "2026-11-23T02:01:00Z"
     });
-    delivered("aws.ec2", "EBS Snapshot Notification", "2026-11-23T02:01:00Z", &[arn], &detail)
+    delivered(
+        "aws.ec2",
+        "EBS Snapshot Notification",
+        "2026-11-23T02:01:00Z",
+        &[arn],
+        &detail,
+    )
 }
 
-/// The event with which Lambda delivers messages from a queue. The ids of the messages are `1`, `2`, ...
+/// The event with which Lambda delivers messages from a queue. The ids of the messages are `1`,
+/// `2`, ...
 pub fn queued(events: &[Value]) -> Value {
     let message = |(nth, event): (usize, &Value)| {
         json!({
@@ -68,9 +82,15 @@ pub fn queued(events: &[Value]) -> Value {
     json!({"Records": events.iter().enumerate().map(message).collect::<Vec<_>>()})
 }
 
-/// What EventBridge Scheduler sends to a function if its target has no input of its own (its user guide, "Templated
-/// targets"; aws/aws-lambda-java-libs#479). `detail` is a text.
+/// What EventBridge Scheduler sends to a function if its target has no input of its own (its user
+/// guide, "Templated targets"; aws/aws-lambda-java-libs#479). `detail` is a text.
 pub fn from_scheduler_by_default(time: &str) -> Value {
     let schedule = format!("arn:aws:scheduler:{REGION}:123456789012:schedule/default/hourly");
-    delivered("aws.scheduler", "Scheduled Event", time, &[schedule], &json!("{}"))
+    delivered(
+        "aws.scheduler",
+        "Scheduled Event",
+        time,
+        &[schedule],
+        &json!("{}"),
+    )
 }

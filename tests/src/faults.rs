@@ -1,7 +1,8 @@
 //! Faults: rules for the calls of one account.
 //!
 //! To arm a rule, await it:
-//! `account.fail_next("CreateSnapshot").on_volume(id).with("RequestLimitExceeded", 503).times(2).await`.
+//! `account.fail_next("CreateSnapshot").on_volume(id).with("RequestLimitExceeded",
+//! 503).times(2).await`.
 
 use std::future::{Future, IntoFuture};
 use std::pin::Pin;
@@ -19,20 +20,27 @@ pub struct Fault<'a> {
 }
 
 impl Account {
-    /// The next call of the action fails. By default the error is `InternalError`, and nothing is done.
+    /// The next call of the action fails. By default the error is `InternalError`, and nothing is
+    /// done.
     pub fn fail_next(&self, action: &str) -> Fault<'_> {
-        let fault = Fault { account: self, rule: json!({ "action": action, "where": {} }) };
+        let fault = Fault {
+            account: self,
+            rule: json!({ "action": action, "where": {} }),
+        };
         fault.saying("InternalError", "An internal error has occurred", 500)
     }
 
-    /// The same as [`fail_next`](Self::fail_next). This name suits effects that are not failures, such as a delay.
+    /// The same as [`fail_next`](Self::fail_next). This name suits effects that are not failures,
+    /// such as a delay.
     pub fn on_next(&self, action: &str) -> Fault<'_> {
         self.fail_next(action)
     }
 
     /// Drops all further calls of the process with this session token.
     pub(crate) async fn lose_all_of(&self, session_token: &str) {
-        self.control.post("killed", &json!({ "session_token": session_token })).await;
+        self.control
+            .post("killed", &json!({ "session_token": session_token }))
+            .await;
     }
 
     /// Removes all rules.
@@ -58,12 +66,14 @@ impl Fault<'_> {
         self
     }
 
-    /// Affects only calls whose body has this text. A test can imitate an organisation's policy that refuses a tag.
+    /// Affects only calls whose body has this text. A test can imitate an organisation's policy
+    /// that refuses a tag.
     pub fn with_text(self, text: &str) -> Self {
         self.set("contains", text)
     }
 
-    /// Affects only calls whose body lacks this text. A test can imitate an organisation's policy that requires a tag.
+    /// Affects only calls whose body lacks this text. A test can imitate an organisation's policy
+    /// that requires a tag.
     pub fn without_text(self, text: &str) -> Self {
         self.set("lacks", text)
     }
@@ -90,7 +100,10 @@ impl Fault<'_> {
 
     /// EC2 refuses with this code, message and HTTP status, and does nothing.
     pub fn saying(self, code: &str, message: &str, status: u16) -> Self {
-        self.set("effect", json!({ "error": { "code": code, "message": message, "status": status } }))
+        self.set(
+            "effect",
+            json!({ "error": { "code": code, "message": message, "status": status } }),
+        )
     }
 
     /// Adds a reason to the error, as the EBS direct APIs do.
@@ -116,17 +129,28 @@ impl Fault<'_> {
 
     /// EC2 carries out the call at once, and answers after this delay.
     pub fn answered_after(self, delay: Duration) -> Self {
-        self.set("effect", json!({ "delay_ms": delay.as_millis(), "when": "after" }))
+        self.set(
+            "effect",
+            json!({ "delay_ms": delay.as_millis(), "when": "after" }),
+        )
     }
 
-    /// EC2 carries out the call only after this delay, and then answers. The call was delayed on its way.
+    /// EC2 carries out the call only after this delay, and then answers. The call was delayed on
+    /// its way.
     pub fn done_after(self, delay: Duration) -> Self {
-        self.set("effect", json!({ "delay_ms": delay.as_millis(), "when": "before" }))
+        self.set(
+            "effect",
+            json!({ "delay_ms": delay.as_millis(), "when": "before" }),
+        )
     }
 
-    /// EC2 carries out the call, but the answer is lost. Listings show the new resource only after this delay.
+    /// EC2 carries out the call, but the answer is lost. Listings show the new resource only after
+    /// this delay.
     pub fn seen_only_after(self, delay: Duration) -> Self {
-        self.set("effect", json!({ "late": { "seconds": delay.as_secs_f64() } }))
+        self.set(
+            "effect",
+            json!({ "late": { "seconds": delay.as_secs_f64() } }),
+        )
     }
 
     fn set(mut self, field: &str, value: impl Into<Value>) -> Self {

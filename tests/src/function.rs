@@ -1,5 +1,5 @@
-//! Runs the functions as Lambda does: the real binary, with the runtime interface and Lambda's environment, and no
-//! other environment.
+//! Runs the functions as Lambda does: the real binary, with the runtime interface and Lambda's
+//! environment, and no other environment.
 
 mod binary;
 mod builder;
@@ -28,7 +28,8 @@ const DEADLINE: Duration = Duration::from_mins(1);
 /// How long a function may run beyond its deadline before the scenario fails.
 const GRACE: Duration = Duration::from_secs(10);
 
-/// A function's process. It answers one invocation at a time, so two concurrent deliveries need two processes.
+/// A function's process. It answers one invocation at a time, so two concurrent deliveries need two
+/// processes.
 pub struct RunningFunction {
     name: String,
     session_token: String,
@@ -56,17 +57,25 @@ impl RunningFunction {
         self.deliver(request_id, DEADLINE, &event, None).await
     }
 
-    /// Invokes the function with this timeout. The harness does not stop the function at its deadline: the function
-    /// must watch it.
+    /// Invokes the function with this timeout. The harness does not stop the function at its
+    /// deadline: the function must watch it.
     ///
     /// # Errors
     /// As [`invoke`](Self::invoke).
-    pub async fn invoke_within(&self, time: Duration, event: Value) -> Result<Value, FunctionError> {
+    pub async fn invoke_within(
+        &self,
+        time: Duration,
+        event: Value,
+    ) -> Result<Value, FunctionError> {
         self.deliver(&request_id(), time, &event, None).await
     }
 
     /// Invokes the function with a client context.
-    pub(crate) async fn invoke_for(&self, client: Option<String>, event: Value) -> Result<Value, FunctionError> {
+    pub(crate) async fn invoke_for(
+        &self,
+        client: Option<String>,
+        event: Value,
+    ) -> Result<Value, FunctionError> {
         self.deliver(&request_id(), DEADLINE, &event, client).await
     }
 
@@ -91,8 +100,8 @@ impl RunningFunction {
         }
     }
 
-    /// Kills the process. A running invocation ends with `Runtime.ExitError`. Calls that the account has already begun
-    /// take effect. All later ones are lost.
+    /// Kills the process. A running invocation ends with `Runtime.ExitError`. Calls that the
+    /// account has already begun take effect. All later ones are lost.
     pub async fn kill(&self, account: &Account) {
         self.process.kill();
         account.lose_all_of(&self.session_token).await;
@@ -106,7 +115,9 @@ impl RunningFunction {
     /// The lines in CloudWatch's embedded metric format.
     pub fn metrics(&self) -> Vec<Value> {
         let output = self.process.output();
-        let lines = output.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        let lines = output
+            .lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok());
         lines.filter(|line| line.get("_aws").is_some()).collect()
     }
 
@@ -115,12 +126,17 @@ impl RunningFunction {
         let names: Vec<&str> = dimensions.iter().map(|(name, _)| *name).collect();
         let has_it = |line: &Value| {
             let directive = &line["_aws"]["CloudWatchMetrics"][0];
-            let is_declared =
-                directive["Metrics"].as_array().is_some_and(|all| all.iter().any(|one| one["Name"] == name));
+            let is_declared = directive["Metrics"]
+                .as_array()
+                .is_some_and(|all| all.iter().any(|one| one["Name"] == name));
             let has_values = dimensions.iter().all(|(name, value)| line[*name] == *value);
             is_declared && directive["Dimensions"] == json!([names]) && has_values
         };
-        self.metrics().iter().filter(|line| has_it(line)).filter_map(|line| line[name].as_f64()).collect()
+        self.metrics()
+            .iter()
+            .filter(|line| has_it(line))
+            .filter_map(|line| line[name].as_f64())
+            .collect()
     }
 
     /// The time from the start of the process to its first poll for an invocation.
@@ -128,13 +144,14 @@ impl RunningFunction {
         self.init_time
     }
 
-    /// How long the last invocation took from its delivery to its answer, by the function's own clock. Lambda would
-    /// bill this time.
+    /// How long the last invocation took from its delivery to its answer, by the function's own
+    /// clock. Lambda would bill this time.
     pub fn run_time(&self) -> Duration {
         *self.run_time.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The most memory that the process has used, in bytes. `None` without `/proc`, or if the process has ended.
+    /// The most memory that the process has used, in bytes. `None` without `/proc`, or if the
+    /// process has ended.
     pub fn peak_memory(&self) -> Option<u64> {
         self.process.peak_memory()
     }

@@ -1,7 +1,8 @@
 //! Recovery points of the past, as earlier runs of `backup` left them.
 //!
 //! To plant a point, await it. It returns the snapshots' ids by member: `cluster.past_point("main",
-//! "2026-11-22T02:00:00Z").without("c").await`. By default the point is complete, has no skew, and has no verdicts.
+//! "2026-11-22T02:00:00Z").without("c").await`. By default the point is complete, has no skew, and
+//! has no verdicts.
 
 use std::collections::BTreeMap;
 use std::future::{Future, IntoFuture};
@@ -50,10 +51,14 @@ impl<'a> Kops<'a> {
 
     /// A point in which `verify` found all members sound, at the same position.
     pub fn verified_point(&'a self, etcd: &str, slot: &str) -> PastPoint<'a> {
-        PastPoint { is_read: true, ..self.past_point(etcd, slot) }
+        PastPoint {
+            is_read: true,
+            ..self.past_point(etcd, slot)
+        }
     }
 
-    /// Plants `count` complete points of one etcd cluster, an hour apart. The newest one is for this slot.
+    /// Plants `count` complete points of one etcd cluster, an hour apart. The newest one is for
+    /// this slot.
     pub async fn past_hours(&self, etcd: &str, newest: &str, count: u32) {
         let newest: Timestamp = newest.parse().expect("a slot is a time in RFC 3339");
         for hours in 0..count {
@@ -82,24 +87,27 @@ impl PastPoint<'_> {
         self
     }
 
-    /// Sets this member's raft position: its log ended at `last`, and it knew the entries up to `commit` to be
-    /// committed.
+    /// Sets this member's raft position: its log ended at `last`, and it knew the entries up to
+    /// `commit` to be committed.
     pub fn stood(mut self, member: &str, last: u64, commit: u64) -> Self {
         self.stood.insert(member.to_owned(), (last, commit));
         self.is_read = true;
         self
     }
 
-    /// Raises etcd's revision by this much. In a long history it must never fall, or etcd seems to have lost its data.
+    /// Raises etcd's revision by this much. In a long history it must never fall, or etcd seems to
+    /// have lost its data.
     pub fn ahead(mut self, revisions: u64) -> Self {
         self.ahead = revisions;
         self
     }
 
-    /// Gives the members positions that need stages. c and a must be healthy before b starts: if all members started at
-    /// once, c could stay stuck.
+    /// Gives the members positions that need stages. c and a must be healthy before b starts: if
+    /// all members started at once, c could stay stuck.
     pub fn that_needs_stages(self) -> Self {
-        self.stood("a", 584, 584).stood("b", 528, 524).stood("c", 648, 645)
+        self.stood("a", 584, 584)
+            .stood("b", 528, 524)
+            .stood("c", 648, 645)
     }
 
     /// Adds a tag to every snapshot.
@@ -117,7 +125,10 @@ impl PastPoint<'_> {
         let slot = self.slot.to_string();
         let start = self.slot + SignedDuration::from_secs(2);
         let start = start + self.late.get(&member.member).copied().unwrap_or_default();
-        let state = self.states.get(&member.member).map_or("completed", String::as_str);
+        let state = self
+            .states
+            .get(&member.member)
+            .map_or("completed", String::as_str);
         RawSnapshot::of(&member.id, &start.to_string())
             .state(state)
             .tags(&tags::snapshot(&member.tags, &slot, &description(volume)))
@@ -134,9 +145,12 @@ impl PastPoint<'_> {
             return Tags::new();
         }
         let (last, commit) = self.stood.get(member).copied().unwrap_or((100, 100));
-        let id = member.bytes().fold(0xa0_u64, |id, byte| id << 4 ^ u64::from(byte));
+        let id = member
+            .bytes()
+            .fold(0xa0_u64, |id, byte| id << 4 ^ u64::from(byte));
         let value = format!(
-            "ok at=2026-11-23T02:10:00Z revision={} index={last} term=2 last=2.{last} commit={commit} cluster=c1 member={id:x}",
+            "ok at=2026-11-23T02:10:00Z revision={} index={last} term=2 last=2.{last} \
+             commit={commit} cluster=c1 member={id:x}",
             last + self.ahead
         );
         tags::of([("etcd-backup/verified", value.as_str())])
@@ -156,7 +170,10 @@ impl<'a> IntoFuture for PastPoint<'a> {
                 .volumes()
                 .filter(|member| member.etcd == self.etcd && !self.without.contains(&member.member))
                 .map(|member| {
-                    let volume = volumes.iter().find(|volume| volume.id == member.id).expect("the volume is there");
+                    let volume = volumes
+                        .iter()
+                        .find(|volume| volume.id == member.id)
+                        .expect("the volume is there");
                     (member.member.clone(), self.snapshot(member, volume))
                 })
                 .unzip();
@@ -169,10 +186,20 @@ impl<'a> IntoFuture for PastPoint<'a> {
 
 /// The value of `etcd-backup/volume`.
 fn description(volume: &Volume) -> String {
-    let Volume { id, volume_type, size, zone, .. } = volume;
+    let Volume {
+        id,
+        volume_type,
+        size,
+        zone,
+        ..
+    } = volume;
     let mut words = vec![format!("id={id} type={volume_type} size={size}")];
     words.extend(volume.iops.map(|iops| format!("iops={iops}")));
-    words.extend(volume.throughput.map(|throughput| format!("throughput={throughput}")));
+    words.extend(
+        volume
+            .throughput
+            .map(|throughput| format!("throughput={throughput}")),
+    );
     words.push(format!("zone={zone} encrypted={}", volume.encrypted));
     if volume.encrypted {
         words.extend(volume.kms_key.as_ref().map(|key| format!("kms={key}")));

@@ -14,8 +14,8 @@ pub enum Hangs {
     Unreachable,
     /// It accepts the connection and the call, but never answers.
     Silent,
-    /// It answers with one byte per second, by the clock of a function that runs this many times [as
-    /// fast](crate::Function::faster).
+    /// It answers with one byte per second, by the clock of a function that runs this many times
+    /// [as fast](crate::Function::faster).
     Trickling(u32),
 }
 
@@ -29,22 +29,33 @@ impl HungEndpoint {
     /// Starts an endpoint that hangs in this way.
     pub async fn start(how: Hangs) -> Self {
         let socket = TcpSocket::new_v4().expect("a socket");
-        socket.bind("127.0.0.1:0".parse().expect("an address")).expect("a free port");
-        let listener = socket.listen(if how == Hangs::Unreachable { 0 } else { 1024 }).expect("it can listen");
+        socket
+            .bind("127.0.0.1:0".parse().expect("an address"))
+            .expect("a free port");
+        let listener = socket
+            .listen(if how == Hangs::Unreachable { 0 } else { 1024 })
+            .expect("it can listen");
         let address = listener.local_addr().expect("a bound address");
         let server = match how {
             Hangs::Unreachable => {
                 // The queue of this listener holds one connection. This connection fills it.
-                let waiting = TcpStream::connect(address).await.expect("the first connection waits");
+                let waiting = TcpStream::connect(address)
+                    .await
+                    .expect("the first connection waits");
                 tokio::spawn(async move {
                     let _kept = (listener, waiting);
                     std::future::pending::<()>().await;
                 })
             }
             Hangs::Silent => tokio::spawn(serve(listener, None)),
-            Hangs::Trickling(speed) => tokio::spawn(serve(listener, Some(Duration::from_secs(1) / speed))),
+            Hangs::Trickling(speed) => {
+                tokio::spawn(serve(listener, Some(Duration::from_secs(1) / speed)))
+            }
         };
-        Self { url: format!("http://{address}"), server }
+        Self {
+            url: format!("http://{address}"),
+            server,
+        }
     }
 
     /// The endpoint's URL.
@@ -69,7 +80,9 @@ async fn serve(listener: TcpListener, pause: Option<Duration>) {
 async fn hang(mut connection: TcpStream, pause: Option<Duration>) {
     let mut call = vec![0; 65_536];
     let _ = connection.read(&mut call).await;
-    let Some(pause) = pause else { return std::future::pending().await };
+    let Some(pause) = pause else {
+        return std::future::pending().await;
+    };
     let head = b"HTTP/1.1 200 OK\r\ncontent-type: text/xml\r\ncontent-length: 524288\r\n\r\n";
     let mut is_open = connection.write_all(head).await.is_ok();
     while is_open {

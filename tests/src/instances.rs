@@ -1,4 +1,5 @@
-//! Actions of others in the account: they run instances with volumes, write tags, and lock snapshots.
+//! Actions of others in the account: they run instances with volumes, write tags, and lock
+//! snapshots.
 
 use aws_sdk_ec2::types::{InstanceType, LockMode, Placement, Tag};
 use jiff::{SignedDuration, Timestamp};
@@ -28,46 +29,86 @@ impl Account {
 
     /// Attaches a volume as this device, e.g. `/dev/xvdu`.
     pub async fn attach(&self, volume: &str, instance: &str, device: &str) {
-        let call = self.ec2().attach_volume().volume_id(volume).instance_id(instance).device(device);
+        let call = self
+            .ec2()
+            .attach_volume()
+            .volume_id(volume)
+            .instance_id(instance)
+            .device(device);
         call.send().await.expect("AttachVolume");
     }
 
     /// Attaches these volumes to new instances, as if that had happened this many seconds ago.
     pub async fn attached_for(&self, volumes: &[&str], seconds: i64) {
-        self.clock(&(Timestamp::now() - SignedDuration::from_secs(seconds)).to_string()).await;
+        self.clock(&(Timestamp::now() - SignedDuration::from_secs(seconds)).to_string())
+            .await;
         for volume in volumes {
             let zone = self.volume(volume).await.expect("a volume").zone;
-            self.attach(volume, &self.run_instance(&zone).await, "/dev/xvdu").await;
+            self.attach(volume, &self.run_instance(&zone).await, "/dev/xvdu")
+                .await;
         }
         self.real_clock().await;
     }
 
     /// Detaches a volume.
     pub async fn detach(&self, volume: &str) {
-        let instance = self.volume(volume).await.and_then(|volume| volume.instance).expect("an attached volume");
-        let call = self.ec2().detach_volume().volume_id(volume).instance_id(instance);
+        let instance = self
+            .volume(volume)
+            .await
+            .and_then(|volume| volume.instance)
+            .expect("an attached volume");
+        let call = self
+            .ec2()
+            .detach_volume()
+            .volume_id(volume)
+            .instance_id(instance);
         call.send().await.expect("DetachVolume");
     }
 
     /// Locks a snapshot for a day.
     pub async fn lock_snapshot(&self, snapshot: &str) {
-        let call = self.ec2().lock_snapshot().snapshot_id(snapshot).lock_mode(LockMode::Governance).lock_duration(1);
+        let call = self
+            .ec2()
+            .lock_snapshot()
+            .snapshot_id(snapshot)
+            .lock_mode(LockMode::Governance)
+            .lock_duration(1);
         call.send().await.expect("LockSnapshot");
     }
 
     /// Writes tags on a resource.
     pub async fn tag(&self, resource: &str, tags: &Tags) {
-        self.ec2().create_tags().resources(resource).set_tags(Some(sdk_tags(tags))).send().await.expect("CreateTags");
+        self.ec2()
+            .create_tags()
+            .resources(resource)
+            .set_tags(Some(sdk_tags(tags)))
+            .send()
+            .await
+            .expect("CreateTags");
     }
 
     /// Removes the tags with these keys from a resource.
     pub async fn untag(&self, resource: &str, keys: &[&str]) {
-        let tags = keys.iter().map(|key| Tag::builder().key(*key).build()).collect();
-        self.ec2().delete_tags().resources(resource).set_tags(Some(tags)).send().await.expect("DeleteTags");
+        let tags = keys
+            .iter()
+            .map(|key| Tag::builder().key(*key).build())
+            .collect();
+        self.ec2()
+            .delete_tags()
+            .resources(resource)
+            .set_tags(Some(tags))
+            .send()
+            .await
+            .expect("DeleteTags");
     }
 
     /// Deletes a volume, as an operator would by mistake.
     pub async fn delete_volume(&self, volume: &str) {
-        self.ec2().delete_volume().volume_id(volume).send().await.expect("DeleteVolume");
+        self.ec2()
+            .delete_volume()
+            .volume_id(volume)
+            .send()
+            .await
+            .expect("DeleteVolume");
     }
 }

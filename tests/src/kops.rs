@@ -12,7 +12,8 @@ pub struct Blueprint {
     name: String,
     zones: Vec<String>,
     etcd: Vec<String>,
-    /// The members' names, if a zone has several members. Otherwise there is one member for each zone.
+    /// The members' names, if a zone has several members. Otherwise there is one member for each
+    /// zone.
     members: Vec<String>,
     labels: Tags,
 }
@@ -41,10 +42,16 @@ pub struct Kops<'a> {
 }
 
 impl Kops<'_> {
-    /// A cluster that by default has `main` and `events` in three zones, with members `a`, `b` and `c`.
+    /// A cluster that by default has `main` and `events` in three zones, with members `a`, `b` and
+    /// `c`.
     pub fn cluster(name: &str) -> Blueprint {
-        let blueprint = Blueprint { name: name.to_owned(), ..Blueprint::default() };
-        blueprint.zones(["eu-central-1a", "eu-central-1b", "eu-central-1c"]).etcd(["main", "events"])
+        let blueprint = Blueprint {
+            name: name.to_owned(),
+            ..Blueprint::default()
+        };
+        blueprint
+            .zones(["eu-central-1a", "eu-central-1b", "eu-central-1c"])
+            .etcd(["main", "events"])
     }
 }
 
@@ -74,15 +81,26 @@ impl Blueprint {
     }
 
     /// Adds kops' `cloudLabels` to every volume.
-    pub fn cloud_labels<'a>(mut self, labels: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+    pub fn cloud_labels<'a>(
+        mut self,
+        labels: impl IntoIterator<Item = (&'a str, &'a str)>,
+    ) -> Self {
         self.labels.extend(tags::of(labels));
         self
     }
 
     /// Creates the volumes.
     pub async fn create(self, account: &Account) -> Kops<'_> {
-        let by_zone = self.zones.iter().map(|zone| zone[zone.len() - 1..].to_owned()).collect();
-        let members = if self.members.is_empty() { by_zone } else { self.members.clone() };
+        let by_zone = self
+            .zones
+            .iter()
+            .map(|zone| zone[zone.len() - 1..].to_owned())
+            .collect();
+        let members = if self.members.is_empty() {
+            by_zone
+        } else {
+            self.members.clone()
+        };
         let mut volumes = BTreeMap::new();
         for etcd in &self.etcd {
             for (zone, member) in self.zones.iter().cycle().zip(&members) {
@@ -90,10 +108,23 @@ impl Blueprint {
                 tags.extend(self.labels.clone());
                 let id = RawVolume::in_zone(zone).tags(&tags).create(account).await;
                 let (etcd, member, zone) = (etcd.clone(), member.clone(), zone.clone());
-                volumes.insert((etcd.clone(), member.clone()), KopsVolume { id, etcd, member, zone, tags });
+                volumes.insert(
+                    (etcd.clone(), member.clone()),
+                    KopsVolume {
+                        id,
+                        etcd,
+                        member,
+                        zone,
+                        tags,
+                    },
+                );
             }
         }
-        Kops { account, name: self.name, volumes }
+        Kops {
+            account,
+            name: self.name,
+            volumes,
+        }
     }
 }
 
@@ -122,20 +153,33 @@ impl Kops<'_> {
         id
     }
 
-    /// Deletes a member's volume, and makes a blank one with the same tags, as kops does. Returns the new id.
+    /// Deletes a member's volume, and makes a blank one with the same tags, as kops does. Returns
+    /// the new id.
     pub async fn replace(&mut self, etcd: &str, member: &str) -> String {
         let lost = self.get(etcd, member).clone();
         self.lose(etcd, member).await;
-        let id = RawVolume::in_zone(&lost.zone).tags(&lost.tags).create(self.account).await;
+        let id = RawVolume::in_zone(&lost.zone)
+            .tags(&lost.tags)
+            .create(self.account)
+            .await;
         let place = (lost.etcd.clone(), lost.member.clone());
-        self.volumes.insert(place, KopsVolume { id: id.clone(), ..lost });
+        self.volumes.insert(
+            place,
+            KopsVolume {
+                id: id.clone(),
+                ..lost
+            },
+        );
         id
     }
 
     /// Makes a second volume with the tags of a member's volume. Returns its id.
     pub async fn duplicate(&self, etcd: &str, member: &str) -> String {
         let volume = self.get(etcd, member);
-        RawVolume::in_zone(&volume.zone).tags(&volume.tags).create(self.account).await
+        RawVolume::in_zone(&volume.zone)
+            .tags(&volume.tags)
+            .create(self.account)
+            .await
     }
 
     /// Starts a master in this zone, in its own Auto Scaling group. Returns the instance's id.
@@ -152,11 +196,14 @@ impl Kops<'_> {
         instance
     }
 
-    /// Starts a new master in the member's zone, and attaches the member's volume to it. Returns the instance's id.
+    /// Starts a new master in the member's zone, and attaches the member's volume to it. Returns
+    /// the instance's id.
     pub async fn attach(&self, etcd: &str, member: &str) -> String {
         let volume = self.get(etcd, member);
         let instance = self.account.run_instance(&volume.zone).await;
-        self.account.attach(&volume.id, &instance, "/dev/xvdu").await;
+        self.account
+            .attach(&volume.id, &instance, "/dev/xvdu")
+            .await;
         instance
     }
 }

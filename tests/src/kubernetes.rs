@@ -1,5 +1,6 @@
-//! A real control plane of Kubernetes on loopback: etcd, kube-apiserver and kube-controller-manager. No kubelet and no
-//! storage driver runs. `make test-kubernetes` installs the programs.
+//! A real control plane of Kubernetes on loopback: etcd, kube-apiserver and
+//! kube-controller-manager. No kubelet and no storage driver runs. `make test-kubernetes` installs
+//! the programs.
 
 use std::fs::{self, File};
 use std::net::TcpListener;
@@ -33,7 +34,8 @@ pub struct Setup {
     pub data: Option<PathBuf>,
 }
 
-/// A running control plane. Its programs end when their standard input closes, and so also if this process is killed.
+/// A running control plane. Its programs end when their standard input closes, and so also if this
+/// process is killed.
 pub struct Kubernetes {
     folder: PathBuf,
     /// A `PATH` with its programs.
@@ -50,46 +52,75 @@ impl Kubernetes {
     /// Starts one, and waits until it works.
     pub async fn start(setup: Setup) -> Self {
         let listeners = [(); 4].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-        let [client, peer, secure, plain] = listeners.map(|it| it.local_addr().expect("a bound address").port());
+        let [client, peer, secure, plain] =
+            listeners.map(|it| it.local_addr().expect("a bound address").port());
         let folder = env::temp_dir().join(format!("kubernetes-{}-{secure}", std::process::id()));
         fs::create_dir_all(&folder).expect("a folder can be made");
-        let names = iter::repeat_n("OLD_KUBERNETES", usize::from(setup.is_old)).chain(["KUBERNETES", "PATH"]);
-        let path: Vec<String> =
-            names.map(|name| env::var(name).expect("`make test-kubernetes` names the folders")).collect();
+        let names = iter::repeat_n("OLD_KUBERNETES", usize::from(setup.is_old))
+            .chain(["KUBERNETES", "PATH"]);
+        let path: Vec<String> = names
+            .map(|name| env::var(name).expect("`make test-kubernetes` names the folders"))
+            .collect();
         let at = |scheme, port| format!("{scheme}://127.0.0.1:{port}");
         let (etcd, url, peer) = (at("http", client), at("https", secure), at("http", peer));
-        let mut it = Self { folder, path: path.join(":"), etcd, url, plain: at("http", plain), programs: Vec::new() };
-        it.run("openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 -keyout key -out cert");
-        let write = |name, text: String| fs::write(it.folder.join(name), text).expect("a file can be written");
-        write("tokens", format!("{},admin,1,system:masters\n{},guest,2\n", TOKENS[0], TOKENS[1]));
+        let mut it = Self {
+            folder,
+            path: path.join(":"),
+            etcd,
+            url,
+            plain: at("http", plain),
+            programs: Vec::new(),
+        };
+        it.run(
+            "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=test -addext \
+             subjectAltName=IP:127.0.0.1 -keyout key -out cert",
+        );
+        let write = |name, text: String| {
+            fs::write(it.folder.join(name), text).expect("a file can be written")
+        };
+        write(
+            "tokens",
+            format!(
+                "{},admin,1,system:masters\n{},guest,2\n",
+                TOKENS[0], TOKENS[1]
+            ),
+        );
         write("config", it.kubeconfig("default").to_string());
-        let encrypts =
-            setup.encryption.map(|text| write("encryption", text)).map(|()| "--encryption-provider-config=encryption");
+        let encrypts = setup
+            .encryption
+            .map(|text| write("encryption", text))
+            .map(|()| "--encryption-provider-config=encryption");
         if let Some(data) = setup.data {
             // From etcd 3.6 on, only etcdutl restores a snapshot file.
             it.run(&format!(
-                "gzip -dc '{}' > begin.db && $(command -v etcdutl || echo etcdctl) snapshot restore begin.db \
-                 --data-dir=data --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}",
+                "gzip -dc '{}' > begin.db && $(command -v etcdutl || echo etcdctl) snapshot \
+                 restore begin.db --data-dir=data --initial-advertise-peer-urls={peer} \
+                 --initial-cluster=default={peer}",
                 data.display()
             ));
         }
         let etcd = it.etcd.clone();
         it.spawn(&format!(
-            "etcd --data-dir=data --listen-client-urls={etcd} --advertise-client-urls={etcd} --listen-peer-urls={peer} \
-             --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}"
+            "etcd --data-dir=data --listen-client-urls={etcd} --advertise-client-urls={etcd} \
+             --listen-peer-urls={peer} --initial-advertise-peer-urls={peer} \
+             --initial-cluster=default={peer}"
         ));
-        // The advertised address and those of the Services are from the ranges for documentation. Nothing connects to them.
+        // The advertised address and those of the Services are from the ranges for documentation.
+        // Nothing connects to them.
         it.spawn(&format!(
-            "kube-apiserver --etcd-servers={etcd} --bind-address=127.0.0.1 --secure-port={secure} --tls-cert-file=cert \
-             --tls-private-key-file=key --cert-dir=certs --token-auth-file=tokens --authorization-mode=RBAC \
-             --advertise-address=192.0.2.1 --endpoint-reconciler-type=none --service-cluster-ip-range=203.0.113.0/24 \
+            "kube-apiserver --etcd-servers={etcd} --bind-address=127.0.0.1 --secure-port={secure} \
+             --tls-cert-file=cert --tls-private-key-file=key --cert-dir=certs \
+             --token-auth-file=tokens --authorization-mode=RBAC --advertise-address=192.0.2.1 \
+             --endpoint-reconciler-type=none --service-cluster-ip-range=203.0.113.0/24 \
              --service-account-issuer=https://issuer.invalid --service-account-key-file=cert \
              --service-account-signing-key-file=key {}",
             encrypts.unwrap_or_default()
         ));
         it.spawn(&format!("kubectl proxy --address=127.0.0.1 --port={plain}"));
         let is_there = async |it: &Self, path| {
-            it.forward(Request::get(path).body(Bytes::new()).unwrap()).await.is_some_and(|it| it.status() == 200)
+            it.forward(Request::get(path).body(Bytes::new()).unwrap())
+                .await
+                .is_some_and(|it| it.status() == 200)
         };
         until("the API server is ready", async || {
             is_there(&it, "/readyz").await && is_there(&it, "/api/v1/namespaces/kube-system").await
@@ -97,9 +128,10 @@ impl Kubernetes {
         .await;
         if !setup.is_bare {
             it.spawn(&format!(
-                "kube-controller-manager --kubeconfig=config --secure-port=0 --leader-elect=false --root-ca-file=cert \
-                 --service-account-private-key-file=key --kube-api-qps=500 --kube-api-burst=1000 \
-                 --pvclaimbinder-sync-period=1s --flex-volume-plugin-dir=flex {}",
+                "kube-controller-manager --kubeconfig=config --secure-port=0 --leader-elect=false \
+                 --root-ca-file=cert --service-account-private-key-file=key --kube-api-qps=500 \
+                 --kube-api-burst=1000 --pvclaimbinder-sync-period=1s \
+                 --flex-volume-plugin-dir=flex {}",
                 if setup.is_old { "--port=0" } else { "" }
             ));
             until("the controllers run", async || {
@@ -122,39 +154,91 @@ impl Kubernetes {
 
     fn shell(&self, line: &str) -> Command {
         let mut shell = Command::new("/bin/sh");
-        let own = [("PATH", &*self.path), ("HOME", "."), ("KUBECONFIG", "config"), ("ETCDCTL_ENDPOINTS", &self.etcd)];
-        shell.args(["-c", line]).current_dir(&self.folder).env_clear().envs(own);
+        let own = [
+            ("PATH", &*self.path),
+            ("HOME", "."),
+            ("KUBECONFIG", "config"),
+            ("ETCDCTL_ENDPOINTS", &self.etcd),
+        ];
+        shell
+            .args(["-c", line])
+            .current_dir(&self.folder)
+            .env_clear()
+            .envs(own);
         shell
     }
 
     fn spawn(&mut self, line: &str) {
         let name = line.split(' ').next().unwrap_or_default();
-        let line = format!("{line} > {name}.log 2>&1 & echo $! > {name}.pid; read -r _; kill -KILL $!; rm -rf data");
-        self.programs.push(self.shell(&line).stdin(Stdio::piped()).spawn().expect("a shell starts"));
+        let line = format!(
+            "{line} > {name}.log 2>&1 & echo $! > {name}.pid; read -r _; kill -KILL $!; rm -rf \
+             data"
+        );
+        self.programs.push(
+            self.shell(&line)
+                .stdin(Stdio::piped())
+                .spawn()
+                .expect("a shell starts"),
+        );
     }
 
-    /// Runs a line of a shell that must succeed, with `kubectl` and `etcdctl` for this control plane.
+    /// Runs a line of a shell that must succeed, with `kubectl` and `etcdctl` for this control
+    /// plane.
     pub fn run(&self, line: &str) {
         let ran = self.shell(line).output().expect("a shell starts");
-        assert!(ran.status.success(), "{line}: {}", String::from_utf8_lossy(&ran.stderr));
+        assert!(
+            ran.status.success(),
+            "{line}: {}",
+            String::from_utf8_lossy(&ran.stderr)
+        );
     }
 
     /// Sends a request as an administrator. `None` if there is no answer.
     pub async fn forward(&self, mut request: Request<Bytes>) -> Option<Response<Bytes>> {
-        *request.uri_mut() = format!("{}{}", self.plain, request.uri()).parse().expect("an address");
-        // Connections are not reused, because a connection would be bound to one test's tokio runtime.
-        let http = Client::builder(TokioExecutor::new()).pool_max_idle_per_host(0).build_http();
-        let (head, body) = http.request(request.map(Body::from)).await.ok()?.into_parts();
-        Some(Response::from_parts(head, to_bytes(Body::new(body), usize::MAX).await.ok()?))
+        *request.uri_mut() = format!("{}{}", self.plain, request.uri())
+            .parse()
+            .expect("an address");
+        // Connections are not reused, because a connection would be bound to one test's tokio
+        // runtime.
+        let http = Client::builder(TokioExecutor::new())
+            .pool_max_idle_per_host(0)
+            .build_http();
+        let (head, body) = http
+            .request(request.map(Body::from))
+            .await
+            .ok()?
+            .into_parts();
+        Some(Response::from_parts(
+            head,
+            to_bytes(Body::new(body), usize::MAX).await.ok()?,
+        ))
     }
 
-    /// The answer to a call that must succeed, or `null` if there is no such object. A patch is a merge patch.
+    /// The answer to a call that must succeed, or `null` if there is no such object. A patch is a
+    /// merge patch.
     pub async fn call(&self, method: Method, path: &str, body: &Value) -> Value {
-        let form = if method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
-        let (is_read, bytes) =
-            (method == Method::GET, if body.is_null() { Bytes::new() } else { body.to_string().into() });
-        let request = Request::builder().method(method).uri(path).header("Content-Type", form).body(bytes);
-        let answer = self.forward(request.expect("a request")).await.expect("the API server answers");
+        let form = if method == Method::PATCH {
+            "application/merge-patch+json"
+        } else {
+            "application/json"
+        };
+        let (is_read, bytes) = (
+            method == Method::GET,
+            if body.is_null() {
+                Bytes::new()
+            } else {
+                body.to_string().into()
+            },
+        );
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header("Content-Type", form)
+            .body(bytes);
+        let answer = self
+            .forward(request.expect("a request"))
+            .await
+            .expect("the API server answers");
         if is_read && answer.status() == 404 {
             return Value::Null;
         }
@@ -172,8 +256,9 @@ impl Kubernetes {
     pub async fn volume(&self) -> Written {
         sleep(Duration::from_millis(250)).await;
         self.run(
-            "rm -rf volume image; mkdir -p volume/var/etcd; kill -STOP $(cat etcd.pid); cp -r data volume/var/etcd; \
-             kill -CONT $(cat etcd.pid); PATH=$PATH:/sbin:/usr/sbin mke2fs -q -t ext4 -b 4096 -d volume image 400M",
+            "rm -rf volume image; mkdir -p volume/var/etcd; kill -STOP $(cat etcd.pid); cp -r \
+             data volume/var/etcd; kill -CONT $(cat etcd.pid); PATH=$PATH:/sbin:/usr/sbin mke2fs \
+             -q -t ext4 -b 4096 -d volume image 400M",
         );
         let blocks = written(File::open(self.folder.join("image")).expect("an image"));
         self.run("rm -r volume image");

@@ -1,4 +1,5 @@
-//! The harness for the functions: a local AWS with kops clusters, and the real binaries with Lambda's runtime API.
+//! The harness for the functions: a local AWS with kops clusters, and the real binaries with
+//! Lambda's runtime API.
 //!
 //! ```ignore
 //! let account = LocalAws::account();
@@ -11,7 +12,8 @@
 //! assert_eq!(account.snapshots().await.len(), 6);
 //! ```
 //!
-//! The harness does not look inside the functions. It invokes them as AWS does, and reads the results from AWS.
+//! The harness does not look inside the functions. It invokes them as AWS does, and reads the
+//! results from AWS.
 
 #![allow(
     clippy::unwrap_used,

@@ -33,19 +33,30 @@ struct Line {
 }
 
 impl Link {
-    /// A line to this server with so many bits a second, by the clock of a program that runs `speed` times as fast.
+    /// A line to this server with so many bits a second, by the clock of a program that runs
+    /// `speed` times as fast.
     pub async fn to(url: &str, bits: u32, speed: u32) -> Self {
         let each = Duration::from_secs(8) / bits / speed;
-        let line = Arc::new(Line { each, free: Mutex::new(Instant::now()), stalls: AtomicUsize::new(0) });
+        let line = Arc::new(Line {
+            each,
+            free: Mutex::new(Instant::now()),
+            stalls: AtomicUsize::new(0),
+        });
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let (far, shared) = (url.trim_start_matches("http://").to_owned(), Arc::clone(&line));
+        let (far, shared) = (
+            url.trim_start_matches("http://").to_owned(),
+            Arc::clone(&line),
+        );
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
         let server = tokio::spawn(async move {
             let mut carried = JoinSet::new();
             while let Ok((near, _)) = listener.accept().await {
                 let far = TcpStream::connect(&far).await.expect("the server listens");
-                near.set_nodelay(true).and(far.set_nodelay(true)).expect("two connections");
-                let ((calls, to_program), (answers, to_server)) = (near.into_split(), far.into_split());
+                near.set_nodelay(true)
+                    .and(far.set_nodelay(true))
+                    .expect("two connections");
+                let ((calls, to_program), (answers, to_server)) =
+                    (near.into_split(), far.into_split());
                 carried.spawn(Arc::clone(&shared).carry(calls, to_server));
                 carried.spawn(Arc::clone(&shared).carry(answers, to_program));
             }
@@ -76,12 +87,17 @@ impl Line {
         while let Ok(length @ 1..) = from.read(&mut piece).await {
             carried += length;
             let one_less = |stalls: usize| stalls.checked_sub(1).filter(|_| carried > 300_000);
-            if self.stalls.fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less).is_ok() {
+            if self
+                .stalls
+                .fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_less)
+                .is_ok()
+            {
                 return std::future::pending().await;
             }
             let passed = {
                 let mut free = self.free.lock().await;
-                *free = (*free).max(Instant::now() - SLACK) + self.each * u32::try_from(length).expect("a piece");
+                *free = (*free).max(Instant::now() - SLACK)
+                    + self.each * u32::try_from(length).expect("a piece");
                 *free
             };
             if passed > Instant::now() {

@@ -1,4 +1,5 @@
-//! The local AWS. All tests of an executable share its processes, and each test has its own account.
+//! The local AWS. All tests of an executable share its processes, and each test has its own
+//! account.
 
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -15,11 +16,13 @@ static ACCOUNTS: AtomicU64 = AtomicU64::new(111_122_220_001);
 static THREADS: AtomicUsize = AtomicUsize::new(0);
 
 thread_local! {
-    /// Each test has its own thread. All its accounts are in the same process, so that they can share snapshots.
+    /// Each test has its own thread. All its accounts are in the same process, so that they can
+    /// share snapshots.
     static PROCESS: usize = THREADS.fetch_add(1, Ordering::Relaxed) % SHARED.len();
 }
 
-/// A running local AWS. It ends when its standard input closes, and so it also ends if this process is killed.
+/// A running local AWS. It ends when its standard input closes, and so it also ends if this process
+/// is killed.
 pub struct LocalAws {
     url: String,
     _process: Child,
@@ -43,7 +46,12 @@ impl LocalAws {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
-            .unwrap_or_else(|error| panic!("no local AWS: {} does not start ({error}). {HINT}", python.display()));
+            .unwrap_or_else(|error| {
+                panic!(
+                    "no local AWS: {} does not start ({error}). {HINT}",
+                    python.display()
+                )
+            });
 
         let stdin = process.stdin.take().expect("standard input is piped");
         let mut stdout = BufReader::new(process.stdout.take().expect("standard output is piped"));
@@ -54,15 +62,22 @@ impl LocalAws {
         };
         // A full pipe would stop the server.
         thread::spawn(move || io::copy(&mut stdout, &mut io::sink()));
-        Self { url, _process: process, _stdin: stdin }
+        Self {
+            url,
+            _process: process,
+            _stdin: stdin,
+        }
     }
 }
 
-const HINT: &str = "It needs the Python environment that the Makefile makes; run: make test (or make demo)";
+const HINT: &str =
+    "It needs the Python environment that the Makefile makes; run: make test (or make demo)";
 
 /// The folder of the workspace.
 pub(crate) fn repository() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package is in the repository")
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the package is in the repository")
 }
 
 /// The Python that has the local AWS's packages.
@@ -71,6 +86,10 @@ pub fn python() -> PathBuf {
         return python.into();
     }
     let python = repository().join(".venv/bin/python");
-    assert!(python.exists(), "no local AWS: there is no {}. {HINT}", python.display());
+    assert!(
+        python.exists(),
+        "no local AWS: there is no {}. {HINT}",
+        python.display()
+    );
     python
 }

@@ -66,8 +66,8 @@ pub struct Call {
     pub params: BTreeMap<String, Value>,
     /// Arrival, in seconds since 1970.
     pub started: f64,
-    /// When AWS carried out the call, in seconds since 1970, even if the answer was lost. `None` if the call was
-    /// refused or lost.
+    /// When AWS carried out the call, in seconds since 1970, even if the answer was lost. `None` if
+    /// the call was refused or lost.
     #[serde(default)]
     pub done: Option<f64>,
     /// When it was answered, in seconds since 1970. `None` if it has not been answered yet.
@@ -79,7 +79,8 @@ pub struct Call {
     /// Whether the call reached EC2. An injected error prevents that, and a lost answer does not.
     #[serde(default)]
     pub performed: bool,
-    /// The volume that `CreateVolume` created, or returned for a repeated token, even if the answer was lost.
+    /// The volume that `CreateVolume` created, or returned for a repeated token, even if the answer
+    /// was lost.
     #[serde(default)]
     pub made: Option<String>,
     /// In an account with groups: the tags that the resources that it names had when it arrived.
@@ -90,7 +91,9 @@ pub struct Call {
 impl Call {
     /// Whether the call changes nothing, either because of its action or because it is a dry run.
     pub fn is_question(&self) -> bool {
-        let asks = ["Describe", "List", "Get", "Head"].iter().any(|word| self.action.starts_with(word));
+        let asks = ["Describe", "List", "Get", "Head"]
+            .iter()
+            .any(|word| self.action.starts_with(word));
         asks || self.param("DryRun") == Some("true")
     }
 
@@ -98,9 +101,13 @@ impl Call {
     pub fn tags(&self) -> Tags {
         let field = |n: usize, name: &str| {
             let nested = self.param(&format!("TagSpecification.1.Tag.{n}.{name}"));
-            nested.or_else(|| self.param(&format!("Tag.{n}.{name}"))).map(str::to_owned)
+            nested
+                .or_else(|| self.param(&format!("Tag.{n}.{name}")))
+                .map(str::to_owned)
         };
-        (1..).map_while(|n| Some((field(n, "Key")?, field(n, "Value").unwrap_or_default()))).collect()
+        (1..)
+            .map_while(|n| Some((field(n, "Key")?, field(n, "Value").unwrap_or_default())))
+            .collect()
     }
 
     /// One field of the request.

@@ -19,8 +19,8 @@ impl From<kops_volumes::Volume> for RawVolume {
 }
 
 impl RawVolume {
-    /// A volume in this zone without tags. Its settings are those of a new kops cluster: gp3, 20 GiB, 3000 IOPS, 125
-    /// MiB/s, encrypted.
+    /// A volume in this zone without tags. Its settings are those of a new kops cluster: gp3, 20
+    /// GiB, 3000 IOPS, 125 MiB/s, encrypted.
     pub fn in_zone(zone: &str) -> Self {
         Self(kops_volumes::Volume {
             zone: zone.to_owned(),
@@ -53,7 +53,15 @@ impl RawVolume {
 
     /// Creates the volume. Returns its id.
     pub async fn create(self, account: &Account) -> String {
-        let kops_volumes::Volume { zone, size_gib, volume_type, iops, throughput, encrypted, tags } = self.0;
+        let kops_volumes::Volume {
+            zone,
+            size_gib,
+            volume_type,
+            iops,
+            throughput,
+            encrypted,
+            tags,
+        } = self.0;
         let number = |number: u32| i32::try_from(number).expect("EC2 takes no more");
         let call = account
             .ec2()
@@ -64,14 +72,26 @@ impl RawVolume {
             .set_iops(iops.map(number))
             .set_throughput(throughput.map(number))
             .encrypted(encrypted);
-        let named = TagSpecification::builder().resource_type(ResourceType::Volume).set_tags(Some(sdk_tags(&tags)));
-        let call = if tags.is_empty() { call } else { call.tag_specifications(named.build()) };
-        call.send().await.expect("CreateVolume").volume_id.expect("a volume has an id")
+        let named = TagSpecification::builder()
+            .resource_type(ResourceType::Volume)
+            .set_tags(Some(sdk_tags(&tags)));
+        let call = if tags.is_empty() {
+            call
+        } else {
+            call.tag_specifications(named.build())
+        };
+        call.send()
+            .await
+            .expect("CreateVolume")
+            .volume_id
+            .expect("a volume has an id")
     }
 }
 
 pub(crate) fn sdk_tags(tags: &Tags) -> Vec<Tag> {
-    tags.iter().map(|(key, value)| Tag::builder().key(key).value(value).build()).collect()
+    tags.iter()
+        .map(|(key, value)| Tag::builder().key(key).value(value).build())
+        .collect()
 }
 
 /// A snapshot to plant. It can have properties that a test cannot set through EC2's API.
@@ -91,8 +111,8 @@ pub struct RawSnapshot {
 }
 
 impl RawSnapshot {
-    /// A completed snapshot of this volume, started at this time (RFC 3339), without tags. The volume may have been
-    /// deleted.
+    /// A completed snapshot of this volume, started at this time (RFC 3339), without tags. The
+    /// volume may have been deleted.
     pub fn of(volume: &str, start_time: &str) -> Self {
         Self {
             volume_id: volume.to_owned(),
@@ -130,7 +150,8 @@ impl RawSnapshot {
         self
     }
 
-    /// Sets the description that the invocation with this request id would write for the snapshot's current tags.
+    /// Sets the description that the invocation with this request id would write for the snapshot's
+    /// current tags.
     pub fn taken_by(self, request: &str) -> Self {
         let description = tags::description(&self.tags, request);
         self.description(&description)

@@ -1,10 +1,10 @@
-//! A stand-in for EC2 that is never the bottleneck. It works in memory, accepts any number of calls at once, and
-//! answers each after the same time. It is for the benchmark, which measures a function's own time and its rounds of
-//! dependent calls.
+//! A stand-in for EC2 that is never the bottleneck. It works in memory, accepts any number of calls
+//! at once, and answers each after the same time. It is for the benchmark, which measures a
+//! function's own time and its rounds of dependent calls.
 //!
-//! It supports six calls of the query protocol, the two reading calls of the EBS direct APIs, and S3's calls that write
-//! an object. It ignores filters, except that by the ids of snapshots, because a function may see the whole fleet. Every
-//! snapshot has the same blocks.
+//! It supports six calls of the query protocol, the two reading calls of the EBS direct APIs, and
+//! S3's calls that write an object. It ignores filters, except that by the ids of snapshots,
+//! because a function may see the whole fleet. Every snapshot has the same blocks.
 
 mod ebs;
 mod fleet;
@@ -70,12 +70,24 @@ impl StandIn {
 
     /// Serves this fleet with EC2's limits on calls. Other callers use this share of the limits.
     pub async fn serve_limited(fleet: Fleet, latency: Duration, taken_by_others: f64) -> Self {
-        Self::start(fleet, ebs::Blocks::default(), latency, Some(Limits::new(taken_by_others))).await
+        Self::start(
+            fleet,
+            ebs::Blocks::default(),
+            latency,
+            Some(Limits::new(taken_by_others)),
+        )
+        .await
     }
 
-    /// Serves this fleet with EC2's limits on calls, and with its limit on pending snapshots. While `most` snapshots
-    /// are pending, it refuses new ones. On average, each is pending for the time `each`.
-    pub async fn serve_with_pending(fleet: Fleet, latency: Duration, most: usize, each: Duration) -> Self {
+    /// Serves this fleet with EC2's limits on calls, and with its limit on pending snapshots. While
+    /// `most` snapshots are pending, it refuses new ones. On average, each is pending for the time
+    /// `each`.
+    pub async fn serve_with_pending(
+        fleet: Fleet,
+        latency: Duration,
+        most: usize,
+        each: Duration,
+    ) -> Self {
         let limits = Limits::new(0.0).with_pending(most, each);
         Self::start(fleet, ebs::Blocks::default(), latency, Some(limits)).await
     }
@@ -85,7 +97,12 @@ impl StandIn {
         Self::start(fleet, ebs::Blocks::of(disk), latency, None).await
     }
 
-    async fn start(fleet: Fleet, blocks: ebs::Blocks, latency: Duration, limits: Option<Limits>) -> Self {
+    async fn start(
+        fleet: Fleet,
+        blocks: ebs::Blocks,
+        latency: Duration,
+        limits: Option<Limits>,
+    ) -> Self {
         let ec2 = Arc::new(Ec2 {
             latency,
             fleet: Mutex::new(fleet),
@@ -94,12 +111,21 @@ impl StandIn {
             arrivals: Mutex::default(),
             limits: limits.map(Mutex::new),
         });
-        let router = Router::new().fallback(answer).layer(DefaultBodyLimit::disable()).with_state(Arc::clone(&ec2));
+        let router = Router::new()
+            .fallback(answer)
+            .layer(DefaultBodyLimit::disable())
+            .with_state(Arc::clone(&ec2));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
-        // Otherwise the end of a large answer could wait 40 ms for the acknowledgement of the part before it.
-        let listener = listener.tap_io(|connection| connection.set_nodelay(true).expect("a connection"));
-        let server = tokio::spawn(async move { axum::serve(listener, router).await.expect("serving never fails") });
+        // Otherwise the end of a large answer could wait 40 ms for the acknowledgement of the part
+        // before it.
+        let listener =
+            listener.tap_io(|connection| connection.set_nodelay(true).expect("a connection"));
+        let server = tokio::spawn(async move {
+            axum::serve(listener, router)
+                .await
+                .expect("serving never fails")
+        });
         Self { url, ec2, server }
     }
 
@@ -110,7 +136,12 @@ impl StandIn {
 
     /// Every call so far, in the order of arrival.
     pub fn arrivals(&self) -> Vec<Arrival> {
-        let mut arrivals = self.ec2.arrivals.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        let mut arrivals = self
+            .ec2
+            .arrivals
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
         arrivals.sort_by_key(|arrival| arrival.at);
         arrivals
     }
@@ -129,71 +160,113 @@ async fn answer(State(ec2): State<Arc<Ec2>>, method: Method, uri: Uri, body: Byt
         [""] => ec2.perform(at, &Query::parse(&String::from_utf8_lossy(&body))),
         ["snapshots", _, "blocks"] => {
             let token = Query::parse(uri.query().unwrap_or_default()).number("pageToken");
-            (Arrival::of("ListSnapshotBlocks", at), ec2.blocks.list(token.unwrap_or_default()))
+            (
+                Arrival::of("ListSnapshotBlocks", at),
+                ec2.blocks.list(token.unwrap_or_default()),
+            )
         }
-        ["snapshots", _, "blocks", index] => (Arrival::of("GetSnapshotBlock", at), ec2.blocks.get(index)),
+        ["snapshots", _, "blocks", index] => {
+            (Arrival::of("GetSnapshotBlock", at), ec2.blocks.get(index))
+        }
         _ => {
             let mut objects = ec2.objects.lock().unwrap_or_else(PoisonError::into_inner);
             let (action, answer) = objects.perform(&method, &uri, &body);
             (Arrival::of(action, at), answer)
         }
     };
-    ec2.arrivals.lock().unwrap_or_else(PoisonError::into_inner).push(arrival);
+    ec2.arrivals
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .push(arrival);
     sleep_until(at + ec2.latency).await;
     answer
 }
 
 impl Arrival {
     fn of(action: &str, at: Instant) -> Self {
-        Self { action: action.to_owned(), at, etcd_cluster: None, throttled: false }
+        Self {
+            action: action.to_owned(),
+            at,
+            etcd_cluster: None,
+            throttled: false,
+        }
     }
 }
 
 impl Ec2 {
     /// Asks the limits, if there are any.
     fn limited<T>(&self, without: T, ask: impl FnOnce(&mut Limits) -> T) -> T {
-        self.limits.as_ref().map_or(without, |limits| ask(&mut limits.lock().unwrap_or_else(PoisonError::into_inner)))
+        self.limits.as_ref().map_or(without, |limits| {
+            ask(&mut limits.lock().unwrap_or_else(PoisonError::into_inner))
+        })
     }
 
     fn perform(&self, at: Instant, query: &Query) -> (Arrival, Response) {
         let mut fleet = self.fleet.lock().unwrap_or_else(PoisonError::into_inner);
         let action = query.get("Action").unwrap_or_default();
-        let volume = query.get("VolumeId").and_then(|id| fleet.volume(id)).cloned();
+        let volume = query
+            .get("VolumeId")
+            .and_then(|id| fleet.volume(id))
+            .cloned();
         let etcd_cluster = volume.as_ref().map(|volume| volume.etcd_cluster.clone());
         let done = "<return>true</return>".to_owned();
         let answer = match (action, volume) {
-            _ if !self.limited(true, |limits| limits.take(action, at)) => Err("RequestLimitExceeded"),
+            _ if !self.limited(true, |limits| limits.take(action, at)) => {
+                Err("RequestLimitExceeded")
+            }
             ("DescribeVolumes", _) => {
                 let (page, token) = query.page(&fleet.volumes);
                 Ok(xml::page("volumeSet", page.iter().map(xml::volume), token))
             }
             ("DescribeSnapshots", _) => {
                 let named: Option<Vec<Snapshot>> = query.filter("snapshot-id").map(|ids| {
-                    ids.into_iter().filter_map(|id| Some(fleet.snapshots[fleet.place(id)?].clone())).collect()
+                    ids.into_iter()
+                        .filter_map(|id| Some(fleet.snapshots[fleet.place(id)?].clone()))
+                        .collect()
                 });
                 let (page, token) = query.page(named.as_ref().unwrap_or(&fleet.snapshots));
-                Ok(xml::page("snapshotSet", page.iter().map(|one| xml::snapshot(one, at)), token))
+                Ok(xml::page(
+                    "snapshotSet",
+                    page.iter().map(|one| xml::snapshot(one, at)),
+                    token,
+                ))
             }
-            ("DescribeLockedSnapshots", _) => Ok(xml::page("snapshotSet", std::iter::empty(), None)),
-            ("DescribeVolumeStatus", _) => Ok(xml::page("volumeStatusSet", std::iter::empty(), None)),
-            ("DescribeInstanceStatus", _) => Ok(xml::page("instanceStatusSet", std::iter::empty(), None)),
-            ("CreateSnapshot", Some(volume)) => match self.limited(Some(at), |limits| limits.begin(at)) {
-                Some(complete) => {
-                    let description = query.get("Description").unwrap_or_default();
-                    let begun = fleet.add(&volume, description.to_owned(), query.tags());
-                    begun.complete = Some(complete);
-                    Ok(xml::snapshot(begun, at))
+            ("DescribeLockedSnapshots", _) => {
+                Ok(xml::page("snapshotSet", std::iter::empty(), None))
+            }
+            ("DescribeVolumeStatus", _) => {
+                Ok(xml::page("volumeStatusSet", std::iter::empty(), None))
+            }
+            ("DescribeInstanceStatus", _) => {
+                Ok(xml::page("instanceStatusSet", std::iter::empty(), None))
+            }
+            ("CreateSnapshot", Some(volume)) => {
+                match self.limited(Some(at), |limits| limits.begin(at)) {
+                    Some(complete) => {
+                        let description = query.get("Description").unwrap_or_default();
+                        let begun = fleet.add(&volume, description.to_owned(), query.tags());
+                        begun.complete = Some(complete);
+                        Ok(xml::snapshot(begun, at))
+                    }
+                    None => Err("PendingSnapshotLimitExceeded"),
                 }
-                None => Err("PendingSnapshotLimitExceeded"),
-            },
+            }
             ("CreateSnapshot", None) => Err("InvalidVolume.NotFound"),
-            ("DeleteSnapshot", _) if fleet.forget(query.get("SnapshotId").unwrap_or_default()) => Ok(done),
+            ("DeleteSnapshot", _) if fleet.forget(query.get("SnapshotId").unwrap_or_default()) => {
+                Ok(done)
+            }
             ("DeleteSnapshot", _) => Err("InvalidSnapshot.NotFound"),
             ("CreateTags", _) => Ok(done),
             _ => Err("InvalidAction"),
         };
-        let throttled = answer.as_ref().is_err_and(|code| code.ends_with("LimitExceeded"));
-        let arrival = Arrival { etcd_cluster, throttled, ..Arrival::of(action, at) };
+        let throttled = answer
+            .as_ref()
+            .is_err_and(|code| code.ends_with("LimitExceeded"));
+        let arrival = Arrival {
+            etcd_cluster,
+            throttled,
+            ..Arrival::of(action, at)
+        };
         (arrival, xml::answer(action, answer).into_response())
     }
 }

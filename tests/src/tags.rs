@@ -1,5 +1,5 @@
-//! The tags of kops and of `backup`. We define them here a second time, so that a test notices if the functions' tags
-//! differ.
+//! The tags of kops and of `backup`. We define them here a second time, so that a test notices if
+//! the functions' tags differ.
 
 use std::collections::BTreeMap;
 
@@ -13,25 +13,35 @@ pub fn kops(cluster: &str, etcd: &str, member: &str, members: &[String]) -> Tags
     of([
         ("Name", format!("{member}.etcd-{etcd}.{cluster}").as_str()),
         ("KubernetesCluster", cluster),
-        (&format!("k8s.io/etcd/{etcd}"), &format!("{member}/{}", members.join(","))),
+        (
+            &format!("k8s.io/etcd/{etcd}"),
+            &format!("{member}/{}", members.join(",")),
+        ),
         ("k8s.io/role/master", "1"),
         ("k8s.io/role/control-plane", "1"),
         (&format!("kubernetes.io/cluster/{cluster}"), "owned"),
     ])
 }
 
-/// Every tag of a scheduled snapshot: the backup's marks, with the volume's tags packed in them, and the volume's `Name`
-/// and labels.
+/// Every tag of a scheduled snapshot: the backup's marks, with the volume's tags packed in them,
+/// and the volume's `Name` and labels.
 ///
 /// `volume` is the description of the volume, `id=vol-… type=gp3 …`.
 pub fn snapshot(of_volume: &Tags, slot: &str, volume: &str) -> Tags {
-    let is_kops = |key: &str| key == "KubernetesCluster" || key.contains("k8s.io/") || key.contains("kubernetes.io/");
-    let etcd = of_volume.iter().find_map(|(key, value)| Some((key.strip_prefix("k8s.io/etcd/")?, value)));
+    let is_kops = |key: &str| {
+        key == "KubernetesCluster" || key.contains("k8s.io/") || key.contains("kubernetes.io/")
+    };
+    let etcd = of_volume
+        .iter()
+        .find_map(|(key, value)| Some((key.strip_prefix("k8s.io/etcd/")?, value)));
     let (etcd, member) = etcd.expect("an etcd volume");
     let mut tags = of_volume.clone();
     tags.retain(|key, _| !is_kops(key));
     tags.extend(of([
-        ("etcd-backup/cluster", of_volume["KubernetesCluster"].as_str()),
+        (
+            "etcd-backup/cluster",
+            of_volume["KubernetesCluster"].as_str(),
+        ),
         ("etcd-backup/etcd-cluster", etcd),
         ("etcd-backup/member", member),
         ("etcd-backup/recovery-point", slot),
@@ -47,30 +57,65 @@ pub fn packed(of_volume: &Tags) -> Tags {
     let plain = |byte: u8| byte.is_ascii_graphic() && !b"%;=".contains(&byte);
     let escaped = |text: &str| -> String {
         text.bytes()
-            .map(|byte| if plain(byte) { char::from(byte).to_string() } else { format!("%{byte:02X}") })
+            .map(|byte| {
+                if plain(byte) {
+                    char::from(byte).to_string()
+                } else {
+                    format!("%{byte:02X}")
+                }
+            })
             .collect()
     };
-    let whole: Vec<String> =
-        of_volume.iter().map(|(key, value)| format!("{}={}", escaped(key), escaped(value))).collect();
+    let whole: Vec<String> = of_volume
+        .iter()
+        .map(|(key, value)| format!("{}={}", escaped(key), escaped(value)))
+        .collect();
     let whole = whole.join(";");
-    let cut = whole.as_bytes().chunks(256).map(|part| str::from_utf8(part).expect("ASCII"));
-    (1..).zip(cut).map(|(n, part)| (format!("etcd-backup/tags/{n}"), part.to_owned())).collect()
+    let cut = whole
+        .as_bytes()
+        .chunks(256)
+        .map(|part| str::from_utf8(part).expect("ASCII"));
+    (1..)
+        .zip(cut)
+        .map(|(n, part)| (format!("etcd-backup/tags/{n}"), part.to_owned()))
+        .collect()
 }
 
 /// The description that the invocation with this request id writes on a snapshot with these tags.
 pub fn description(marks: &Tags, request: &str) -> String {
     let is_mark = |key: &str| {
-        let words = ["cluster", "etcd-cluster", "member", "recovery-point", "volume", "trigger"];
-        key.strip_prefix("etcd-backup/").is_some_and(|rest| words.contains(&rest) || rest.starts_with("tags/"))
+        let words = [
+            "cluster",
+            "etcd-cluster",
+            "member",
+            "recovery-point",
+            "volume",
+            "trigger",
+        ];
+        key.strip_prefix("etcd-backup/")
+            .is_some_and(|rest| words.contains(&rest) || rest.starts_with("tags/"))
     };
-    let names = ["cluster", "etcd-cluster"].map(|word| marks.get(&format!("etcd-backup/{word}")).map_or("", |it| it));
-    let marks = marks.iter().filter(|(key, _)| is_mark(key)).flat_map(|(key, value)| [key.as_str(), value]);
-    format!("etcd-volume-backup request={request} etcd-cluster={} marks={}", digest(names), digest(marks))
+    let names = ["cluster", "etcd-cluster"].map(|word| {
+        marks
+            .get(&format!("etcd-backup/{word}"))
+            .map_or("", |it| it)
+    });
+    let marks = marks
+        .iter()
+        .filter(|(key, _)| is_mark(key))
+        .flat_map(|(key, value)| [key.as_str(), value]);
+    format!(
+        "etcd-volume-backup request={request} etcd-cluster={} marks={}",
+        digest(names),
+        digest(marks)
+    )
 }
 
 fn digest<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
     let mut hash = Sha256::new();
-    texts.into_iter().for_each(|text| hash.update([text.as_bytes(), &[0xff]].concat()));
+    texts
+        .into_iter()
+        .for_each(|text| hash.update([text.as_bytes(), &[0xff]].concat()));
     let digest = hash.finalize();
     let [high, low] = [0, 8].map(|at| u64::from_be_bytes(std::array::from_fn(|n| digest[at + n])));
     format!("{high:016x}{low:016x}")
@@ -78,5 +123,8 @@ fn digest<'a>(texts: impl IntoIterator<Item = &'a str>) -> String {
 
 /// Tags from pairs.
 pub fn of<'a>(pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Tags {
-    pairs.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
+    pairs
+        .into_iter()
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .collect()
 }

@@ -1,5 +1,5 @@
-//! The program as a person runs it: with her credentials, and without a stack. Or beside one, whose functions it can send
-//! events to.
+//! The program as a person runs it: with her credentials, and without a stack. Or beside one, whose
+//! functions it can send events to.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -23,15 +23,26 @@ impl Ran {
     /// All that it wrote, as one line, whatever the width of a screen is.
     #[must_use]
     pub fn words(&self) -> String {
-        self.out.split_whitespace().chain(self.err.split_whitespace()).collect::<Vec<_>>().join(" ")
+        self.out
+            .split_whitespace()
+            .chain(self.err.split_whitespace())
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     /// The command with which its screen ends.
     #[must_use]
     pub fn next_command(&self) -> &str {
-        let screen = if self.out.is_empty() { &self.err } else { &self.out };
+        let screen = if self.out.is_empty() {
+            &self.err
+        } else {
+            &self.out
+        };
         let last = screen.lines().last().unwrap_or_default().trim();
-        assert!(last.starts_with("etcd-backup "), "the screen does not end with a command: {self:?}");
+        assert!(
+            last.starts_with("etcd-backup "),
+            "the screen does not end with a command: {self:?}"
+        );
         last
     }
 }
@@ -56,9 +67,19 @@ pub struct Ran {
 }
 
 impl From<Output> for Ran {
-    fn from(Output { status, stdout, stderr }: Output) -> Self {
+    fn from(
+        Output {
+            status,
+            stdout,
+            stderr,
+        }: Output,
+    ) -> Self {
         let text = |bytes| String::from_utf8(bytes).expect("the program writes UTF-8");
-        Self { code: status.code().expect("no signal ends it"), out: text(stdout), err: text(stderr) }
+        Self {
+            code: status.code().expect("no signal ends it"),
+            out: text(stdout),
+            err: text(stderr),
+        }
     }
 }
 
@@ -66,7 +87,8 @@ impl Terminal {
     /// A shell with the credentials of this account, in an empty folder of its own.
     #[must_use]
     pub fn of(account: &Account) -> Self {
-        let folder = std::env::temp_dir().join(format!("terminal-{}-{}", std::process::id(), account.id()));
+        let folder =
+            std::env::temp_dir().join(format!("terminal-{}-{}", std::process::id(), account.id()));
         std::fs::create_dir_all(&folder).expect("a folder can be made");
         let home = folder.to_str().expect("a path is text").to_owned();
         let env = [
@@ -77,7 +99,13 @@ impl Terminal {
             ("AWS_REGION", REGION),
             ("AWS_EC2_METADATA_DISABLED", "true"),
         ];
-        Self { program: None, folder, env: env.map(|(name, value)| (name.to_owned(), value.to_owned())).into() }
+        Self {
+            program: None,
+            folder,
+            env: env
+                .map(|(name, value)| (name.to_owned(), value.to_owned()))
+                .into(),
+        }
     }
 
     /// Runs the program in this executable's own folder, as it is. Otherwise it is built.
@@ -103,7 +131,11 @@ impl Terminal {
 
     /// Makes time pass this many times as fast for the program.
     pub fn faster(mut self, times: u32) -> Self {
-        self.env.extend(fast_clock::environment(times).into_iter().map(|(name, value)| (name.to_owned(), value)));
+        self.env.extend(
+            fast_clock::environment(times)
+                .into_iter()
+                .map(|(name, value)| (name.to_owned(), value)),
+        );
         self
     }
 
@@ -132,24 +164,47 @@ impl Terminal {
 
     fn in_folder(&self, program: &Path) -> Command {
         let mut command = Command::new(program);
-        command.current_dir(&self.folder).env_clear().envs(&self.env).stdin(Stdio::null()).kill_on_drop(true);
+        command
+            .current_dir(&self.folder)
+            .env_clear()
+            .envs(&self.env)
+            .stdin(Stdio::null())
+            .kill_on_drop(true);
         command
     }
 
-    /// Runs a line as a shell reads it, with quotes and pipes. It finds the program as `etcd-backup`.
+    /// Runs a line as a shell reads it, with quotes and pipes. It finds the program as
+    /// `etcd-backup`.
     pub async fn line(&self, line: &str) -> Ran {
         let program = self.program();
-        let folder = program.parent().expect("a program is in a folder").display();
-        let path = self.env.get("PATH").cloned().or_else(|| std::env::var("PATH").ok());
+        let folder = program
+            .parent()
+            .expect("a program is in a folder")
+            .display();
+        let path = self
+            .env
+            .get("PATH")
+            .cloned()
+            .or_else(|| std::env::var("PATH").ok());
         let path = format!("{folder}:{}", path.unwrap_or_default());
         let mut shell = self.in_folder(Path::new("/bin/sh"));
-        shell.env("PATH", path).args(["-c", line]).output().await.expect("a shell starts").into()
+        shell
+            .env("PATH", path)
+            .args(["-c", line])
+            .output()
+            .await
+            .expect("a shell starts")
+            .into()
     }
 
     /// Starts the program, and kills it when `until` happens, unless it has ended before.
     pub async fn killed(&self, arguments: &str, until: impl Future) {
         let mut command = self.command(arguments);
-        let mut process = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the program starts");
+        let mut process = command
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .spawn()
+            .expect("the program starts");
         tokio::select! {
             _ = until => process.kill().await.expect("it can be killed"),
             _ = process.wait() => {}
@@ -158,17 +213,26 @@ impl Terminal {
 
     /// Runs the program with these arguments, separated by spaces.
     pub async fn run(&self, arguments: &str) -> Ran {
-        self.interrupted(arguments, std::future::pending::<()>()).await
+        self.interrupted(arguments, std::future::pending::<()>())
+            .await
     }
 
     /// Runs the program, and presses Ctrl-C when `until` happens.
     pub async fn interrupted(&self, arguments: &str, until: impl Future) -> Ran {
         let mut command = self.command(arguments);
-        let process = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the program starts");
+        let process = command
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the program starts");
         let ctrl_c = format!("kill -INT {}", process.id().expect("it runs"));
         let pressing = async {
             until.await;
-            Command::new("sh").args(["-c", &ctrl_c]).status().await.expect("a shell starts");
+            Command::new("sh")
+                .args(["-c", &ctrl_c])
+                .status()
+                .await
+                .expect("a shell starts");
             std::future::pending().await
         };
         let output = tokio::select! {
@@ -181,12 +245,19 @@ impl Terminal {
     /// Runs a command that succeeds, and returns its answer.
     pub async fn answer(&self, arguments: &str) -> Value {
         let ran = self.run(&format!("{arguments} --json")).await;
-        assert_eq!((ran.code, ran.err.as_str()), (0, ""), "{arguments}: {}", ran.out);
-        serde_json::from_str(&ran.out).unwrap_or_else(|error| panic!("{arguments}: {error}: {}", ran.out))
+        assert_eq!(
+            (ran.code, ran.err.as_str()),
+            (0, ""),
+            "{arguments}: {}",
+            ran.out
+        );
+        serde_json::from_str(&ran.out)
+            .unwrap_or_else(|error| panic!("{arguments}: {error}: {}", ran.out))
     }
 }
 
-/// The APIs of Lambda and CloudWatch, for the functions of a stack that is deployed beside the terminal.
+/// The APIs of Lambda and CloudWatch, for the functions of a stack that is deployed beside the
+/// terminal.
 #[derive(Debug)]
 pub struct Deployed {
     /// The endpoint.
@@ -197,12 +268,24 @@ type Functions = Arc<(BTreeMap<String, RunningFunction>, Value)>;
 
 impl Deployed {
     /// Serves these functions. Each has these variables.
-    pub async fn serve(functions: impl IntoIterator<Item = (&str, RunningFunction)>, variables: Value) -> Self {
-        let functions = functions.into_iter().map(|(name, running)| (name.to_owned(), running)).collect();
+    pub async fn serve(
+        functions: impl IntoIterator<Item = (&str, RunningFunction)>,
+        variables: Value,
+    ) -> Self {
+        let functions = functions
+            .into_iter()
+            .map(|(name, running)| (name.to_owned(), running))
+            .collect();
         let router = Router::new()
             .route("/2015-03-31/functions/{name}/invocations", post(invoke))
-            .route("/2015-03-31/functions/{name}/configuration", get(configuration))
-            .route("/service/{name}/operation/GetMetricStatistics", post(statistics))
+            .route(
+                "/2015-03-31/functions/{name}/configuration",
+                get(configuration),
+            )
+            .route(
+                "/service/{name}/operation/GetMetricStatistics",
+                post(statistics),
+            )
             .with_state(Arc::new((functions, variables)));
         Self::listening(router).await
     }
@@ -211,11 +294,22 @@ impl Deployed {
     pub async fn answering(answers: Vec<Value>) -> Self {
         let answers = Arc::new(Mutex::new(answers.into_iter()));
         let next = async move || {
-            let answer = answers.lock().expect("nobody panics").next().expect("an answer is left");
-            (answer.get("errorType").map(|_| [("X-Amz-Function-Error", "Unhandled")]), Json(answer))
+            let answer = answers
+                .lock()
+                .expect("nobody panics")
+                .next()
+                .expect("an answer is left");
+            (
+                answer
+                    .get("errorType")
+                    .map(|_| [("X-Amz-Function-Error", "Unhandled")]),
+                Json(answer),
+            )
         };
         Self::listening(
-            Router::new().route("/2015-03-31/functions/{name}/invocations", post(next)).fallback(async || not_found()),
+            Router::new()
+                .route("/2015-03-31/functions/{name}/invocations", post(next))
+                .fallback(async || not_found()),
         )
         .await
     }
@@ -223,12 +317,17 @@ impl Deployed {
     async fn listening(router: Router) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let url = format!("http://{}", listener.local_addr().expect("a bound address"));
-        tokio::spawn(async move { axum::serve(listener, router).await.expect("serving never fails") });
+        tokio::spawn(async move {
+            axum::serve(listener, router)
+                .await
+                .expect("serving never fails")
+        });
         Self { url }
     }
 }
 
-/// Lambda decodes the client context, and hands it to the runtime (`Invoke` and the runtime API in its developer guide).
+/// Lambda decodes the client context, and hands it to the runtime (`Invoke` and the runtime API in
+/// its developer guide).
 async fn invoke(
     State(functions): State<Functions>,
     InUrl(name): InUrl<String>,
@@ -236,15 +335,19 @@ async fn invoke(
     event: String,
 ) -> Response {
     let client = headers.get("X-Amz-Client-Context").map(|context| {
-        let decoded = aws_smithy_types::base64::decode(context.to_str().expect("ASCII")).expect("base64");
+        let decoded =
+            aws_smithy_types::base64::decode(context.to_str().expect("ASCII")).expect("base64");
         String::from_utf8(decoded).expect("JSON")
     });
     let event = serde_json::from_str(&event).expect("an event is JSON");
-    let Some(function) = functions.0.get(&name) else { return not_found() };
+    let Some(function) = functions.0.get(&name) else {
+        return not_found();
+    };
     match function.invoke_for(client, event).await {
         Ok(answer) => Json(answer).into_response(),
         Err(error) => {
-            let failed = json!({"errorType": error.error_type, "errorMessage": error.error_message});
+            let failed =
+                json!({"errorType": error.error_type, "errorMessage": error.error_message});
             ([("X-Amz-Function-Error", "Unhandled")], Json(failed)).into_response()
         }
     }
@@ -258,19 +361,40 @@ async fn configuration(State(functions): State<Functions>, InUrl(name): InUrl<St
 }
 
 fn not_found() -> Response {
-    (StatusCode::NOT_FOUND, [("X-Amzn-ErrorType", "ResourceNotFoundException")], Json(json!({}))).into_response()
+    (
+        StatusCode::NOT_FOUND,
+        [("X-Amzn-ErrorType", "ResourceNotFoundException")],
+        Json(json!({})),
+    )
+        .into_response()
 }
 
-/// Answers with a data point if a function has logged the metric that is asked for. CloudWatch speaks CBOR.
+/// Answers with a data point if a function has logged the metric that is asked for. CloudWatch
+/// speaks CBOR.
 async fn statistics(State(functions): State<Functions>, asked: Bytes) -> Response {
     let asked = String::from_utf8_lossy(&asked);
     let is_asked = |name: &Value| name.as_str().is_some_and(|name| asked.contains(name));
-    let is_logged = functions.0.values().flat_map(RunningFunction::metrics).any(|line| {
-        let logged = &line["_aws"]["CloudWatchMetrics"][0];
-        is_asked(&logged["Namespace"]) && is_asked(&logged["Metrics"][0]["Name"])
-    });
-    let answer: &[u8] = if is_logged { b"\xa1\x6aDatapoints\x81\xa0" } else { b"\xa0" };
-    ([("smithy-protocol", "rpc-v2-cbor"), ("content-type", "application/cbor")], answer).into_response()
+    let is_logged = functions
+        .0
+        .values()
+        .flat_map(RunningFunction::metrics)
+        .any(|line| {
+            let logged = &line["_aws"]["CloudWatchMetrics"][0];
+            is_asked(&logged["Namespace"]) && is_asked(&logged["Metrics"][0]["Name"])
+        });
+    let answer: &[u8] = if is_logged {
+        b"\xa1\x6aDatapoints\x81\xa0"
+    } else {
+        b"\xa0"
+    };
+    (
+        [
+            ("smithy-protocol", "rpc-v2-cbor"),
+            ("content-type", "application/cbor"),
+        ],
+        answer,
+    )
+        .into_response()
 }
 
 /// Writes a file as an editor or a shell would.

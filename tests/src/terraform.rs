@@ -1,4 +1,5 @@
-//! The real Terraform, if it is installed. It shows whether the rules of `kops_volumes::terraform` are right.
+//! The real Terraform, if it is installed. It shows whether the rules of `kops_volumes::terraform`
+//! are right.
 
 use std::path::Path;
 use std::process::Command;
@@ -9,24 +10,35 @@ use serde_json::{Map, Value, json};
 
 use crate::{Account, REGION};
 
-/// The summary line of `terraform plan` for these volumes. Terraform's state contains each of `imported` (address and
-/// id).
+/// The summary line of `terraform plan` for these volumes. Terraform's state contains each of
+/// `imported` (address and id).
 pub fn plan(account: &Account, wanted: &[Volume], imported: &[(&str, &str)]) -> String {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/terraform").join(account.id());
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../target/terraform")
+        .join(account.id());
     std::fs::create_dir_all(&folder).expect("a folder");
     let configuration = configuration(account, wanted, imported).to_string();
     std::fs::write(folder.join("main.tf.json"), configuration).expect("a file");
     run(&folder, &["init", "-no-color"]);
     let said = run(&folder, &["plan", "-no-color"]);
-    let summary = said.lines().find(|line| line.starts_with("Plan: ") || line.starts_with("No changes."));
+    let summary = said
+        .lines()
+        .find(|line| line.starts_with("Plan: ") || line.starts_with("No changes."));
     summary.unwrap_or_else(|| panic!("{said}")).to_owned()
 }
 
 fn run(folder: &Path, arguments: &[&str]) -> String {
-    let output =
-        Command::new("terraform").args(arguments).current_dir(folder).output().expect("terraform is on the PATH");
+    let output = Command::new("terraform")
+        .args(arguments)
+        .current_dir(folder)
+        .output()
+        .expect("terraform is on the PATH");
     let said = String::from_utf8_lossy(&output.stdout).into_owned();
-    assert!(output.status.success(), "terraform {arguments:?}: {said}{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "terraform {arguments:?}: {said}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     said
 }
 
@@ -42,10 +54,14 @@ fn configuration(account: &Account, wanted: &[Volume], imported: &[(&str, &str)]
                 attributes[name] = json!(value);
             }
         }
-        let name = address(volume).trim_start_matches("aws_ebs_volume.").to_owned();
+        let name = address(volume)
+            .trim_start_matches("aws_ebs_volume.")
+            .to_owned();
         (name, attributes)
     };
-    let imported = imported.iter().map(|(address, id)| json!({"to": address, "id": id}));
+    let imported = imported
+        .iter()
+        .map(|(address, id)| json!({"to": address, "id": id}));
     json!({
         "terraform": {"required_providers": {"aws": {"source": "hashicorp/aws"}}},
         "provider": {"aws": {

@@ -8,14 +8,16 @@ use serde_json::{Value, json};
 
 use crate::Account;
 
-/// How fast time passes for functions in bad weather. Otherwise they would wait for seconds at each time-out.
+/// How fast time passes for functions in bad weather. Otherwise they would wait for seconds at each
+/// time-out.
 pub const SPEED: u32 = 10;
 /// Longer than any function waits for EC2's answer.
 const TOO_LATE: Duration = Duration::from_secs(16);
 /// How far EC2's listings may lag behind.
 const LAG: Duration = Duration::from_mins(1);
 
-/// A seed and a sort. The same values cause the same problems, as long as the calls arrive in the same order.
+/// A seed and a sort. The same values cause the same problems, as long as the calls arrive in the
+/// same order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Weather {
     /// Decides when something happens.
@@ -64,8 +66,8 @@ impl Sort {
 }
 
 impl Account {
-    /// From now on, the functions' calls have these problems. Start the functions [faster](crate::Function::faster) by
-    /// [`SPEED`].
+    /// From now on, the functions' calls have these problems. Start the functions
+    /// [faster](crate::Function::faster) by [`SPEED`].
     pub async fn weather(&self, weather: Weather) {
         let scaled = |time: Duration| (time / SPEED).as_millis();
         let weather = json!({ "seed": weather.seed, "sort": weather.sort,

@@ -1,5 +1,6 @@
-//! An attacker takes over a cluster's masters, and tries to destroy the backups with the rights that kops gives them.
-//! Afterwards all our snapshots still exist, the metric of an alarm shows the problem, and `latest` is a genuine point.
+//! An attacker takes over a cluster's masters, and tries to destroy the backups with the rights
+//! that kops gives them. Afterwards all our snapshots still exist, the metric of an alarm shows the
+//! problem, and `latest` is a genuine point.
 
 mod attacker;
 mod claims;
@@ -15,14 +16,24 @@ use crate::backup::hours_ago;
 
 const CLUSTER: &str = "k8s.example.com";
 
-/// Creates a cluster with verified backups of four hours. The policy keeps only the last four points.
+/// Creates a cluster with verified backups of four hours. The policy keeps only the last four
+/// points.
 async fn backed_up(account: &Account) -> (Kops<'_>, RunningFunction, Vec<String>) {
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(account).await;
     for hours in (2..6).rev() {
         cluster.verified_point("main", &hours_ago(hours)).await;
     }
-    let backup = Function::named("backup").account(account).env("RETENTION", "keep-last=4").start().await;
-    let ours = account.snapshots().await.into_iter().map(|snapshot| snapshot.id).collect();
+    let backup = Function::named("backup")
+        .account(account)
+        .env("RETENTION", "keep-last=4")
+        .start()
+        .await;
+    let ours = account
+        .snapshots()
+        .await
+        .into_iter()
+        .map(|snapshot| snapshot.id)
+        .collect();
     (cluster, backup, ours)
 }
 
@@ -31,12 +42,21 @@ async fn latest(account: &Account) -> String {
     let restore = Function::named("restore").account(account).start().await;
     let event = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": "latest", "replace": true});
     let plan = restore.invoke(event).await.unwrap();
-    assert_eq!(plan["members"].as_array().map(Vec::len), Some(3), "{plan:#}");
+    assert_eq!(
+        plan["members"].as_array().map(Vec::len),
+        Some(3),
+        "{plan:#}"
+    );
     plan["recovery_point"].as_str().unwrap().to_owned()
 }
 
 async fn all_there(account: &Account, ours: &[String]) {
-    let there: Vec<String> = account.snapshots().await.into_iter().map(|snapshot| snapshot.id).collect();
+    let there: Vec<String> = account
+        .snapshots()
+        .await
+        .into_iter()
+        .map(|snapshot| snapshot.id)
+        .collect();
     let gone: Vec<&String> = ours.iter().filter(|id| !there.contains(id)).collect();
     assert!(gone.is_empty(), "{gone:?} are gone");
 }
@@ -47,14 +67,35 @@ async fn the_attacker_has_kops_rights_and_no_others() {
     let (cluster, _, ours) = backed_up(&account).await;
     let attacker = Attacker::of(&account, CLUSTER);
     let volume = cluster.volume("main", "a");
-    assert!(attacker.tag(volume, &[("team", "x")]).await, "kops lets masters tag the cluster's volumes");
-    assert!(attacker.snapshot(volume, "mine", &[("team", "x")]).await.is_none(), "only with the cluster's tag");
-    let made = attacker.snapshot(volume, "mine", &[("KubernetesCluster", CLUSTER)]).await.unwrap();
-    assert!(!attacker.untag(&made, "KubernetesCluster").await, "the tag that betrays a forgery stays");
+    assert!(
+        attacker.tag(volume, &[("team", "x")]).await,
+        "kops lets masters tag the cluster's volumes"
+    );
+    assert!(
+        attacker
+            .snapshot(volume, "mine", &[("team", "x")])
+            .await
+            .is_none(),
+        "only with the cluster's tag"
+    );
+    let made = attacker
+        .snapshot(volume, "mine", &[("KubernetesCluster", CLUSTER)])
+        .await
+        .unwrap();
+    assert!(
+        !attacker.untag(&made, "KubernetesCluster").await,
+        "the tag that betrays a forgery stays"
+    );
     for id in &ours {
-        assert!(!attacker.delete(id).await, "none of ours bears the tag that gives rights");
+        assert!(
+            !attacker.delete(id).await,
+            "none of ours bears the tag that gives rights"
+        );
         assert!(!attacker.untag(id, "etcd-backup/recovery-point").await);
-        for tag in [("etcd-backup/verified", "corrupt"), ("KubernetesCluster", CLUSTER)] {
+        for tag in [
+            ("etcd-backup/verified", "corrupt"),
+            ("KubernetesCluster", CLUSTER),
+        ] {
             assert!(!attacker.tag(id, &[tag]).await, "{tag:?}");
         }
     }

@@ -1,4 +1,5 @@
-//! The functions' answers to a CloudWatch dashboard. `make test-console` tests how they look and work in a browser.
+//! The functions' answers to a CloudWatch dashboard. `make test-console` tests how they look and
+//! work in a browser.
 
 use scenarios::{Function, Kops, LocalAws, RunningFunction};
 use serde_json::{Value, json};
@@ -11,14 +12,23 @@ async fn shown(function: &RunningFunction, event: &Value) -> String {
     let mut event = event.clone();
     event["widgetContext"] = json!({"theme": "dark", "forms": {"all": {}}, "params": {}});
     let view = function.invoke(event).await.unwrap();
-    view.as_str().unwrap_or_else(|| panic!("no view: {view}")).to_owned()
+    view.as_str()
+        .unwrap_or_else(|| panic!("no view: {view}"))
+        .to_owned()
 }
 
 /// The event that a button sends.
 fn sent(view: &str, label: &str) -> Value {
-    let (_, behind) =
-        view.split_once(&format!(">{label}</button><cwdb-action ")).unwrap_or_else(|| panic!("no {label}: {view}"));
-    let parameters = behind.split_once('>').unwrap().1.split_once("</cwdb-action>").unwrap().0;
+    let (_, behind) = view
+        .split_once(&format!(">{label}</button><cwdb-action "))
+        .unwrap_or_else(|| panic!("no {label}: {view}"));
+    let parameters = behind
+        .split_once('>')
+        .unwrap()
+        .1
+        .split_once("</cwdb-action>")
+        .unwrap()
+        .0;
     serde_json::from_str(parameters).unwrap()
 }
 
@@ -28,17 +38,43 @@ async fn a_dashboard_is_shown_views_and_errors_and_everybody_else_gets_json() {
     let cluster = Kops::cluster(CLUSTER).create(&account).await;
     cluster.verified_point("main", POINT).await;
     let point = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINT});
-    let plan = Function::plan().in_stack("plan").account(&account).start().await;
-    let verify = Function::named("verify").in_stack("verify").account(&account).start().await;
+    let plan = Function::plan()
+        .in_stack("plan")
+        .account(&account)
+        .start()
+        .await;
+    let verify = Function::named("verify")
+        .in_stack("verify")
+        .account(&account)
+        .start()
+        .await;
 
-    assert!(shown(&plan, &point).await.contains("Something stands in the way"));
-    assert_eq!(plan.invoke(point.clone()).await.unwrap()["outcome"], "planned");
+    assert!(
+        shown(&plan, &point)
+            .await
+            .contains("Something stands in the way")
+    );
+    assert_eq!(
+        plan.invoke(point.clone()).await.unwrap()["outcome"],
+        "planned"
+    );
     let apply = json!({"mode": "apply", "cluster": CLUSTER});
-    assert!(shown(&plan, &apply).await.contains("the plan function changes nothing"));
-    assert_eq!(plan.invoke(apply).await.unwrap_err().error_type, "InvalidRequest");
+    assert!(
+        shown(&plan, &apply)
+            .await
+            .contains("the plan function changes nothing")
+    );
+    assert_eq!(
+        plan.invoke(apply).await.unwrap_err().error_type,
+        "InvalidRequest"
+    );
     assert!(shown(&verify, &point).await.contains("Back to the point"));
     assert_eq!(verify.invoke(point).await.unwrap()["outcome"], "verified");
-    assert!(shown(&verify, &json!({"snapshot": "snap-0123456789abcdef0"})).await.contains("This was not done"));
+    assert!(
+        shown(&verify, &json!({"snapshot": "snap-0123456789abcdef0"}))
+            .await
+            .contains("This was not done")
+    );
 }
 
 #[tokio::test]
@@ -46,17 +82,37 @@ async fn a_point_that_was_only_partly_read_shows_what_was_found() {
     let account = LocalAws::account();
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
     let snapshots = cluster.past_point("main", POINT).await;
-    let verify = Function::named("verify").in_stack("verify").account(&account).start().await;
-    let denied = account.fail_next("ListSnapshotBlocks").on_snapshot(&snapshots["b"]).always();
+    let verify = Function::named("verify")
+        .in_stack("verify")
+        .account(&account)
+        .start()
+        .await;
+    let denied = account
+        .fail_next("ListSnapshotBlocks")
+        .on_snapshot(&snapshots["b"])
+        .always();
     denied.with("AccessDeniedException", 403).await;
 
-    let view = shown(&verify, &json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINT})).await;
+    let view = shown(
+        &verify,
+        &json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINT}),
+    )
+    .await;
 
-    assert!(view.contains("1 of 3 snapshots were not examined"), "{view}");
+    assert!(
+        view.contains("1 of 3 snapshots were not examined"),
+        "{view}"
+    );
     for member in ["a", "c"] {
-        assert!(view.contains(&format!("<td class=\"id\">{}</td>", snapshots[member])), "{member}: {view}");
+        assert!(
+            view.contains(&format!("<td class=\"id\">{}</td>", snapshots[member])),
+            "{member}: {view}"
+        );
     }
-    assert!(sent(&view, "Try again")["recovery_point"] == POINT, "{view}");
+    assert!(
+        sent(&view, "Try again")["recovery_point"] == POINT,
+        "{view}"
+    );
 }
 
 #[tokio::test]
@@ -65,9 +121,17 @@ async fn the_view_of_a_point_shows_its_snapshots_tags() {
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
     cluster.verified_point("main", POINT).await;
     cluster.verified_point("main", "2026-11-23T01:00:00Z").await;
-    let console = Function::named("console").in_stack("console").account(&account).start().await;
+    let console = Function::named("console")
+        .in_stack("console")
+        .account(&account)
+        .start()
+        .await;
 
-    let view = shown(&console, &json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINT})).await;
+    let view = shown(
+        &console,
+        &json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINT}),
+    )
+    .await;
 
     assert_eq!(view.matches("'s snapshot</summary>").count(), 3, "{view}");
     assert!(view.contains("k8s.io/etcd/main=a/a,b,c"), "{view}");
@@ -79,20 +143,39 @@ async fn a_restore_whose_answer_was_lost_can_still_be_taken_back() {
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
     cluster.verified_point("main", POINT).await;
     let before = account.volumes().await;
-    let restore = Function::named("restore").in_stack("restore").account(&account).start().await;
+    let restore = Function::named("restore")
+        .in_stack("restore")
+        .account(&account)
+        .start()
+        .await;
     let event = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": POINT, "replace": true});
     let plan = restore.invoke(event).await.unwrap();
     let applied = restore.invoke(plan["apply"].clone()).await.unwrap();
-    let console = Function::named("console").in_stack("console").account(&account).start().await;
+    let console = Function::named("console")
+        .in_stack("console")
+        .account(&account)
+        .start()
+        .await;
 
-    let view = shown(&console, &json!({"cluster": CLUSTER, "etcd_cluster": "main"})).await;
+    let view = shown(
+        &console,
+        &json!({"cluster": CLUSTER, "etcd_cluster": "main"}),
+    )
+    .await;
 
     assert!(view.contains("Restored a moment ago"), "{view}");
     let undo = sent(&view, "Undo");
     assert_eq!(undo, applied["undo"]);
-    assert!(shown(&restore, &undo).await.contains("The members have their old volumes again"));
+    assert!(
+        shown(&restore, &undo)
+            .await
+            .contains("The members have their old volumes again")
+    );
     let after = account.volumes().await;
-    assert!(before.iter().all(|old| after.contains(old)), "every tag is as it was");
+    assert!(
+        before.iter().all(|old| after.contains(old)),
+        "every tag is as it was"
+    );
 }
 
 #[tokio::test]
@@ -103,14 +186,32 @@ async fn an_interrupted_restore_goes_on_by_the_plan_that_its_view_leads_to() {
     for member in ["a", "b", "c"] {
         cluster.lose("main", member).await;
     }
-    let restore = Function::named("restore").in_stack("restore").account(&account).start().await;
-    let plan = Function::plan().in_stack("plan").account(&account).start().await;
-    let console = Function::named("console").in_stack("console").account(&account).start().await;
+    let restore = Function::named("restore")
+        .in_stack("restore")
+        .account(&account)
+        .start()
+        .await;
+    let plan = Function::plan()
+        .in_stack("plan")
+        .account(&account)
+        .start()
+        .await;
+    let console = Function::named("console")
+        .in_stack("console")
+        .account(&account)
+        .start()
+        .await;
     let etcd_cluster = json!({"cluster": CLUSTER, "etcd_cluster": "main"});
     let first = sent(&shown(&plan, &etcd_cluster).await, "Apply this plan");
-    account.fail_next("CreateVolume").with("UnauthorizedOperation", 403).await;
+    account
+        .fail_next("CreateVolume")
+        .with("UnauthorizedOperation", 403)
+        .await;
     let stopped = shown(&restore, &first).await;
-    assert!(stopped.contains("It stopped before the end") && sent(&stopped, "Continue") == first, "{stopped}");
+    assert!(
+        stopped.contains("It stopped before the end") && sent(&stopped, "Continue") == first,
+        "{stopped}"
+    );
 
     // Somebody closed the dashboard, so its contents are lost.
     let go_on = sent(&shown(&console, &etcd_cluster).await, "Continue");
@@ -118,7 +219,10 @@ async fn an_interrupted_restore_goes_on_by_the_plan_that_its_view_leads_to() {
     assert_eq!(apply["id"], first["id"]);
     let done = shown(&restore, &apply).await;
 
-    assert!(done.contains("The members have their new volumes: ok"), "{done}");
+    assert!(
+        done.contains("The members have their new volumes: ok"),
+        "{done}"
+    );
     let volumes = account.volumes().await;
     assert_eq!(volumes.len(), 3, "one a member: {volumes:#?}");
 }
@@ -126,9 +230,21 @@ async fn an_interrupted_restore_goes_on_by_the_plan_that_its_view_leads_to() {
 #[tokio::test]
 async fn the_dashboard_shows_a_zone_that_is_down() {
     let account = LocalAws::account();
-    let plane = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await.start().await;
+    let plane = Kops::cluster(CLUSTER)
+        .etcd(["main"])
+        .create(&account)
+        .await
+        .start()
+        .await;
     plane.zone_is_down("b", true).await;
-    let console = Function::named("console").in_stack("console").account(&account).start().await;
+    let console = Function::named("console")
+        .in_stack("console")
+        .account(&account)
+        .start()
+        .await;
     let view = shown(&console, &json!({})).await;
-    assert!(view.contains("Member impaired") && view.contains("eu-central-1b may be down"), "{view}");
+    assert!(
+        view.contains("Member impaired") && view.contains("eu-central-1b may be down"),
+        "{view}"
+    );
 }

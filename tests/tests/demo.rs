@@ -1,4 +1,5 @@
-//! `make demo` and `make tour` must work, and the demo must print the screens that the README and the pages show.
+//! `make demo` and `make tour` must work, and the demo must print the screens that the README and
+//! the pages show.
 
 use scenarios::Function;
 use tokio::process::Command;
@@ -7,19 +8,35 @@ use tokio::process::Command;
 async fn printed(program: &str) -> String {
     // It runs the product from its own folder.
     drop(Function::program());
-    let output = Command::new(program).kill_on_drop(true).output().await.unwrap();
+    let output = Command::new(program)
+        .kill_on_drop(true)
+        .output()
+        .await
+        .unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{printed}\n{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{printed}\n{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     printed
 }
 
 #[tokio::test]
 async fn the_demo_prints_what_the_pages_show() {
     let printed = printed(env!("CARGO_BIN_EXE_demo")).await;
-    assert_eq!(crate::readme::screens_are_in(&printed, |screen| !screen.starts_with("etcd-backup undelete")), 4);
+    assert_eq!(
+        crate::readme::screens_are_in(&printed, |screen| !screen
+            .starts_with("etcd-backup undelete")),
+        4
+    );
 }
 
 #[tokio::test]
 async fn the_tour_finds_everything_as_promised() {
-    assert!(printed(env!("CARGO_BIN_EXE_tour")).await.contains("Everything was as promised"));
+    assert!(
+        printed(env!("CARGO_BIN_EXE_tour"))
+            .await
+            .contains("Everything was as promised")
+    );
 }

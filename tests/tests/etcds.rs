@@ -8,12 +8,15 @@ use scenarios::{Account, Disk, Kops};
 pub(crate) const CLUSTER: &str = "k8s.example.com";
 pub(crate) const POINT: &str = "2026-11-23T02:00:00Z";
 
-/// Etcd `main` with three members and a recovery point, whose snapshots contain the volumes of a real etcd cluster.
+/// Etcd `main` with three members and a recovery point, whose snapshots contain the volumes of a
+/// real etcd cluster.
 pub(crate) async fn three(account: &Account) -> (Kops<'_>, BTreeMap<String, String>) {
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(account).await;
     let snapshots = cluster.past_point("main", POINT).await;
     for (member, snapshot) in &snapshots {
-        account.put_disk(snapshot, &Disk::fixture(&format!("member-{member}")).bytes).await;
+        account
+            .put_disk(snapshot, &Disk::fixture(&format!("member-{member}")).bytes)
+            .await;
     }
     (cluster, snapshots)
 }

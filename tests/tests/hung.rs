@@ -1,5 +1,5 @@
-//! AWS accepts a call and never answers it. Each function reports this before Lambda ends it, and early enough to send
-//! an event about it.
+//! AWS accepts a call and never answers it. Each function reports this before Lambda ends it, and
+//! early enough to send an event about it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,31 +27,59 @@ fn functions() -> [(Function, Value, Duration); 6] {
         (Function::named("backup"), events::scheduled(POINT), SHORT),
         (Function::plan(), etcd.clone(), SHORT),
         (Function::named("restore"), undo, LONG),
-        (Function::named("verify").env("VERIFY", "all"), events::scheduled(POINT), LONG),
-        (Function::named("export").env("STORE", STORE), etcd.clone(), LONG),
+        (
+            Function::named("verify").env("VERIFY", "all"),
+            events::scheduled(POINT),
+            LONG,
+        ),
+        (
+            Function::named("export").env("STORE", STORE),
+            etcd.clone(),
+            LONG,
+        ),
         (Function::named("objects"), etcd, LONG),
     ]
 }
 
 async fn hangs(how: Hangs) {
     let endpoint = HungEndpoint::start(how).await;
-    let tested = functions().into_iter().map(|(function, ..)| function.name().to_owned()).chain(["console".to_owned()]);
-    assert_eq!(tested.collect::<BTreeSet<_>>(), Function::names().into_iter().collect(), "each function is tested");
+    let tested = functions()
+        .into_iter()
+        .map(|(function, ..)| function.name().to_owned())
+        .chain(["console".to_owned()]);
+    assert_eq!(
+        tested.collect::<BTreeSet<_>>(),
+        Function::names().into_iter().collect(),
+        "each function is tested"
+    );
     let runs = functions().map(async |(function, event, time)| {
-        let function = function.endpoint(endpoint.url(), "111122223333").faster(SPEED).start().await;
+        let function = function
+            .endpoint(endpoint.url(), "111122223333")
+            .faster(SPEED)
+            .start()
+            .await;
         let error = function.invoke_within(time, event).await.unwrap_err();
-        assert!(function.run_time() < time / 2, "{how:?}: {:?}: {error}", function.run_time());
+        assert!(
+            function.run_time() < time / 2,
+            "{how:?}: {:?}: {error}",
+            function.run_time()
+        );
         assert!(error.sentence().contains("time"), "{error}");
         assert!(error.error_type != "Runtime.ExitError", "{error}");
     });
     for run in runs {
         run.await;
     }
-    let console = Function::named("console").in_stack("console").endpoint(endpoint.url(), "111122223333");
+    let console = Function::named("console")
+        .in_stack("console")
+        .endpoint(endpoint.url(), "111122223333");
     let console = console.faster(SPEED).start().await;
     // A dashboard can show an error only in the view.
     let view = console.invoke_within(SHORT, json!({})).await.unwrap();
-    assert!(console.run_time() < SHORT / 2 && view.as_str().unwrap().contains("time"), "{how:?}: {view}");
+    assert!(
+        console.run_time() < SHORT / 2 && view.as_str().unwrap().contains("time"),
+        "{how:?}: {view}"
+    );
 }
 
 #[tokio::test]
@@ -70,24 +98,52 @@ async fn where_aws_answers_a_byte_a_second_every_function_says_so_in_time() {
 }
 
 /// Runs the function in an account in which one service hangs.
-async fn without(service: &str, how: Hangs, function: Function, account: &Account) -> (HungEndpoint, Function) {
+async fn without(
+    service: &str,
+    how: Hangs,
+    function: Function,
+    account: &Account,
+) -> (HungEndpoint, Function) {
     let endpoint = HungEndpoint::start(how).await;
-    let function = function.account(account).env(&format!("AWS_ENDPOINT_URL_{service}"), endpoint.url()).faster(SPEED);
+    let function = function
+        .account(account)
+        .env(&format!("AWS_ENDPOINT_URL_{service}"), endpoint.url())
+        .faster(SPEED);
     (endpoint, function)
 }
 
 #[tokio::test]
 async fn a_backup_is_taken_though_eventbridge_never_answers_and_waits_for_it_but_briefly() {
     let account = LocalAws::account();
-    let _etcd = scenarios::Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
-    let (_hung, backup) = without("EVENTBRIDGE", Hangs::Silent, Function::named("backup"), &account).await;
+    let _etcd = scenarios::Kops::cluster(CLUSTER)
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    let (_hung, backup) = without(
+        "EVENTBRIDGE",
+        Hangs::Silent,
+        Function::named("backup"),
+        &account,
+    )
+    .await;
     let backup = backup.start().await;
 
     let result = backup.invoke_within(SHORT, json!({})).await.unwrap();
 
     assert_eq!(account.snapshots().await.len(), 3);
-    assert!(warns(&result, "EventNotSent", &["`Etcd Backup Taken` was not published to default"]), "{result:#}");
-    assert!(backup.run_time() < Duration::from_secs(40), "{:?}", backup.run_time());
+    assert!(
+        warns(
+            &result,
+            "EventNotSent",
+            &["`Etcd Backup Taken` was not published to default"]
+        ),
+        "{result:#}"
+    );
+    assert!(
+        backup.run_time() < Duration::from_secs(40),
+        "{:?}",
+        backup.run_time()
+    );
 }
 
 #[tokio::test]
@@ -97,10 +153,17 @@ async fn where_no_block_comes_the_readers_say_so_in_time() {
         let snapshot = one(&account, &written([1].as_slice())).await;
         account.bucket("backups").await;
         let verify = Function::named("verify").env("VERIFY", "all");
-        for function in [verify, Function::named("export").env("STORE", STORE), Function::named("objects")] {
+        for function in [
+            verify,
+            Function::named("export").env("STORE", STORE),
+            Function::named("objects"),
+        ] {
             let (_hung, function) = without("EBS", how, function, &account).await;
             let function = function.start().await;
-            let error = function.invoke_within(LONG, json!({"snapshot": snapshot})).await.unwrap_err();
+            let error = function
+                .invoke_within(LONG, json!({"snapshot": snapshot}))
+                .await
+                .unwrap_err();
             assert!(error.sentence().contains("ListSnapshotBlocks"), "{error}");
             assert!(function.run_time() < LONG / 2, "{:?}", function.run_time());
         }
@@ -109,7 +172,11 @@ async fn where_no_block_comes_the_readers_say_so_in_time() {
 
 #[tokio::test]
 async fn where_the_store_hangs_an_export_says_so_in_time_however_little_there_is() {
-    for (how, time) in [(Hangs::Silent, LONG), (Hangs::Trickling(SPEED), LONG), (Hangs::Silent, LONG / 10)] {
+    for (how, time) in [
+        (Hangs::Silent, LONG),
+        (Hangs::Trickling(SPEED), LONG),
+        (Hangs::Silent, LONG / 10),
+    ] {
         let account = LocalAws::account();
         three(&account).await;
         let export = Function::named("export").env("STORE", STORE);

@@ -1,6 +1,7 @@
-//! Tests `backup` against a reference model. Random sequences of hours, deliveries, faults and interference run with
-//! the real binary on the local AWS. After every delivery, the model checks the promises from outside, with its own
-//! short version of the rules. [`crate::sequences`] runs the sequences.
+//! Tests `backup` against a reference model. Random sequences of hours, deliveries, faults and
+//! interference run with the real binary on the local AWS. After every delivery, the model checks
+//! the promises from outside, with its own short version of the rules. [`crate::sequences`] runs
+//! the sequences.
 
 mod delivery;
 mod finale;
@@ -19,8 +20,8 @@ use world::World;
 
 use crate::sequences::{Kept, Sequences, pick};
 
-/// The default cases must contain all of these. Otherwise the test could pass without testing anything. Operations,
-/// troubles and verdicts have the names of their variants.
+/// The default cases must contain all of these. Otherwise the test could pass without testing
+/// anything. Operations, troubles and verdicts have the names of their variants.
 const SEEN: [&str; 24] = [
     "Hour",
     "redelivery",
@@ -50,14 +51,21 @@ const SEEN: [&str; 24] = [
 
 #[test]
 fn the_promises_hold_whatever_happens() {
-    let sequences = Sequences { name: "model", cases: 30, seen: &SEEN };
-    sequences.run(operations::made_up, async |account, setup, operations, tally| {
-        let mut world = World::new(account, setup, tally).await;
-        for operation in operations {
-            world.carry_out(operation).await?;
-        }
-        world.finale().await
-    });
+    let sequences = Sequences {
+        name: "model",
+        cases: 30,
+        seen: &SEEN,
+    };
+    sequences.run(
+        operations::made_up,
+        async |account, setup, operations, tally| {
+            let mut world = World::new(account, setup, tally).await;
+            for operation in operations {
+                world.carry_out(operation).await?;
+            }
+            world.finale().await
+        },
+    );
 }
 
 impl World<'_> {
@@ -65,42 +73,79 @@ impl World<'_> {
         match operation {
             Op::Hour { hours, troubles } => {
                 self.slot += i64::from(*hours) * 3600;
-                let run = self.scheduled(self.slot, SignedDuration::from_secs(2), 1, troubles).await?;
+                let run = self
+                    .scheduled(self.slot, SignedDuration::from_secs(2), 1, troubles)
+                    .await?;
                 self.check(&run)?;
             }
-            Op::Again { same_request, troubles } => {
-                let Some(mut last) = self.last.clone() else { return Ok(()) };
-                self.tally.add(if *same_request { "redelivery, same request" } else { "redelivery" }, 1);
+            Op::Again {
+                same_request,
+                troubles,
+            } => {
+                let Some(mut last) = self.last.clone() else {
+                    return Ok(());
+                };
+                self.tally.add(
+                    if *same_request {
+                        "redelivery, same request"
+                    } else {
+                        "redelivery"
+                    },
+                    1,
+                );
                 if !same_request {
                     last.request = self.request_id();
                 }
-                let run = self.deliver_last(last, SignedDuration::from_secs(40), 1, troubles).await?;
+                let run = self
+                    .deliver_last(last, SignedDuration::from_secs(40), 1, troubles)
+                    .await?;
                 self.check(&run)?;
             }
-            Op::Retry { slot, minutes, troubles } => {
-                let Some(slot) = pick(&self.slots, *slot).copied() else { return Ok(()) };
+            Op::Retry {
+                slot,
+                minutes,
+                troubles,
+            } => {
+                let Some(slot) = pick(&self.slots, *slot).copied() else {
+                    return Ok(());
+                };
                 let late = SignedDuration::from_mins((*minutes).into());
                 let run = self.scheduled(slot, late, 1, troubles).await?;
                 self.check(&run)?;
             }
-            Op::Together { hours, apart, troubles } => {
+            Op::Together {
+                hours,
+                apart,
+                troubles,
+            } => {
                 self.slot += i64::from(*hours) * 3600;
-                let run = self.scheduled(self.slot, SignedDuration::from_secs(3), 2, troubles).await?;
+                let run = self
+                    .scheduled(self.slot, SignedDuration::from_secs(3), 2, troubles)
+                    .await?;
                 self.check(&run)?;
                 self.spread(run.slot, *apart).await;
             }
-            Op::ByHand { keep, prune, one_cluster, deliveries } => {
+            Op::ByHand {
+                keep,
+                prune,
+                one_cluster,
+                deliveries,
+            } => {
                 let request = self.request_id();
                 let first = self.by_hand(*keep, *prune, *one_cluster, &request).await?;
                 self.check(&first)?;
                 if *deliveries > 1 {
                     let second = self.by_hand(*keep, *prune, *one_cluster, &request).await?;
                     self.check(&second)?;
-                    // If the second run cannot list the snapshots, it uses its own slot, and must take nothing.
+                    // If the second run cannot list the snapshots, it uses its own slot, and must
+                    // take nothing.
                     let is_harmless = second.answers[0].is_blind() && second.creates.is_empty();
                     proptest::prop_assert!(
-                        second.slot == first.slot || is_harmless || !first.creates.iter().any(|call| call.performed),
-                        "promise 1: the same invocation by hand, delivered again, took another slot"
+                        second.slot == first.slot
+                            || is_harmless
+                            || !first.creates.iter().any(|call| call.performed),
+                        "promise 1: the same invocation by hand, delivered again, took another \
+                         slot"
                     );
                 }
             }
@@ -112,7 +157,11 @@ impl World<'_> {
             Op::Replace(which) => self.replace(*which).await,
             Op::Pin(which) => self.pin(*which).await,
             Op::Unpin(which) => self.unpin(*which).await,
-            Op::Judge { found, which, alone } => self.judge(found, *which, *alone).await,
+            Op::Judge {
+                found,
+                which,
+                alone,
+            } => self.judge(found, *which, *alone).await,
             Op::Foreign(how, which) => self.foreign(*how, *which).await,
         }
         Ok(())

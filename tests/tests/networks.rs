@@ -1,4 +1,5 @@
-//! The networks that people have: slow lines, proxies that inspect TLS, NAT gateways, bastions, and a busy Lambda.
+//! The networks that people have: slow lines, proxies that inspect TLS, NAT gateways, bastions, and
+//! a busy Lambda.
 
 use std::collections::BTreeSet;
 use std::process::Stdio;
@@ -31,24 +32,37 @@ async fn serve(router: Router) -> String {
     url
 }
 
-/// A block has 4 Mbit, and the journal of this volume is read ahead. So each of its blocks takes longer than a call may.
+/// A block has 4 Mbit, and the journal of this volume is read ahead. So each of its blocks takes
+/// longer than a call may.
 #[tokio::test]
 async fn objects_and_verify_finish_over_a_line_with_2_mbit() {
     let over_the_line = async |command: &str| {
         let account = LocalAws::account();
         let snapshot = one(&account, &Disk::fixture("dirty-journal-3.5").bytes).await;
         let link = Link::to(account.url(), LINE, SPEED).await;
-        let shell = Terminal::of(&account).env("AWS_ENDPOINT_URL_EBS", link.url()).faster(SPEED);
-        let answer = shell.answer(&format!("{command} --snapshot {snapshot}")).await;
+        let shell = Terminal::of(&account)
+            .env("AWS_ENDPOINT_URL_EBS", link.url())
+            .faster(SPEED);
+        let answer = shell
+            .answer(&format!("{command} --snapshot {snapshot}"))
+            .await;
         let calls = account.calls("GetSnapshotBlock").await;
         let blocks: BTreeSet<_> = calls.iter().map(|call| call.param("BlockIndex")).collect();
         // A busy machine may hold up a few.
-        assert!(calls.len() < blocks.len() * 3 / 2, "{command}: {} calls for {} blocks", calls.len(), blocks.len());
+        assert!(
+            calls.len() < blocks.len() * 3 / 2,
+            "{command}: {} calls for {} blocks",
+            calls.len(),
+            blocks.len()
+        );
         answer
     };
     let (verified, listed) = tokio::join!(over_the_line("verify"), over_the_line("objects list"));
     assert_eq!(verified["members"][0]["verdict"], "ok", "{verified:#}");
-    assert!(listed["objects"][0]["count"].as_u64() > Some(0), "{listed:#}");
+    assert!(
+        listed["objects"][0]["count"].as_u64() > Some(0),
+        "{listed:#}"
+    );
 }
 
 #[tokio::test]
@@ -56,40 +70,79 @@ async fn a_block_that_stalls_is_asked_for_again_and_then_given_up() {
     let account = LocalAws::account();
     let snapshot = one(&account, &of_objects("before")).await;
     let link = Link::to(account.url(), 100 * LINE, SPEED).await;
-    let shell = Terminal::of(&account).env("AWS_ENDPOINT_URL_EBS", link.url()).faster(SPEED);
+    let shell = Terminal::of(&account)
+        .env("AWS_ENDPOINT_URL_EBS", link.url())
+        .faster(SPEED);
     link.stall(1);
-    assert_eq!(shell.answer(&format!("verify --snapshot {snapshot}")).await["members"][0]["verdict"], "ok");
+    assert_eq!(
+        shell.answer(&format!("verify --snapshot {snapshot}")).await["members"][0]["verdict"],
+        "ok"
+    );
     link.stall(usize::MAX);
-    let ran = shell.run(&format!("objects list --snapshot {snapshot}")).await;
-    assert!(ran.code == 1 && ran.err.contains("GetSnapshotBlock"), "{ran:?}");
+    let ran = shell
+        .run(&format!("objects list --snapshot {snapshot}"))
+        .await;
+    assert!(
+        ran.code == 1 && ran.err.contains("GetSnapshotBlock"),
+        "{ran:?}"
+    );
 }
 
 /// The AWS CLI reads both settings (botocore, `configprovider.py`).
 #[tokio::test]
 async fn the_authority_of_a_companys_proxy_is_trusted_as_by_the_aws_cli() {
     let account = LocalAws::account();
-    let shell = Terminal::of(&account).env("AWS_MAX_ATTEMPTS", "1").faster(SPEED);
+    let shell = Terminal::of(&account)
+        .env("AWS_MAX_ATTEMPTS", "1")
+        .faster(SPEED);
     let mut proxy = Command::new(scenarios::local_aws::python());
-    proxy.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../infra/local-aws/inspecting_proxy.py"));
+    proxy.arg(concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../infra/local-aws/inspecting_proxy.py"
+    ));
     proxy
         .arg(account.url().rsplit(':').next().unwrap())
         .arg(shell.file(""))
         .stdout(Stdio::piped())
         .stderr(Stdio::null());
     let mut proxy = proxy.kill_on_drop(true).spawn().unwrap();
-    let port = BufReader::new(proxy.stdout.take().unwrap()).lines().next_line().await.unwrap().unwrap();
-    let shell = shell.env("AWS_ENDPOINT_URL", &format!("https://127.0.0.1:{port}")).env("AWS_CONFIG_FILE", "config");
+    let port = BufReader::new(proxy.stdout.take().unwrap())
+        .lines()
+        .next_line()
+        .await
+        .unwrap()
+        .unwrap();
+    let shell = shell
+        .env("AWS_ENDPOINT_URL", &format!("https://127.0.0.1:{port}"))
+        .env("AWS_CONFIG_FILE", "config");
 
     let authority = std::fs::read_to_string(shell.file("authority.pem")).unwrap();
     let broken = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
-    std::fs::write(shell.file("windows.pem"), format!("\u{feff}{authority}# old\n{broken}").replace('\n', "\r\n"))
-        .unwrap();
-    std::fs::write(shell.file("config"), "[profile work]\nca_bundle = authority.pem\n").unwrap();
-    shell.clone().env("AWS_CA_BUNDLE", "windows.pem").answer("list").await;
-    shell.clone().env("AWS_PROFILE", "work").answer("list").await;
+    std::fs::write(
+        shell.file("windows.pem"),
+        format!("\u{feff}{authority}# old\n{broken}").replace('\n', "\r\n"),
+    )
+    .unwrap();
+    std::fs::write(
+        shell.file("config"),
+        "[profile work]\nca_bundle = authority.pem\n",
+    )
+    .unwrap();
+    shell
+        .clone()
+        .env("AWS_CA_BUNDLE", "windows.pem")
+        .answer("list")
+        .await;
+    shell
+        .clone()
+        .env("AWS_PROFILE", "work")
+        .answer("list")
+        .await;
     let ran = shell.env("AWS_CA_BUNDLE", "config").run("list").await;
     assert!(
-        ran.code == 1 && ran.err.contains("config has no certificate") && ran.err.contains("UnknownIssuer"),
+        ran.code == 1
+            && ran.err.contains("config has no certificate")
+            && ran.err.contains("UnknownIssuer"),
         "{ran:?}"
     );
 }
@@ -98,34 +151,57 @@ async fn the_authority_of_a_companys_proxy_is_trusted_as_by_the_aws_cli() {
 #[tokio::test]
 async fn on_a_bastion_the_region_is_that_of_the_instance() {
     let token = put(async || ([("x-aws-ec2-metadata-token-ttl-seconds", "21600")], "token"));
-    let instance =
-        Router::new().route("/latest/api/token", token).route("/latest/meta-data/placement/region", get(REGION));
+    let instance = Router::new()
+        .route("/latest/api/token", token)
+        .route("/latest/meta-data/placement/region", get(REGION));
     let account = LocalAws::account();
     Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
-    let shell = Terminal::of(&account).env("AWS_EC2_METADATA_SERVICE_ENDPOINT", &serve(instance).await);
-    let shell = shell.without("AWS_REGION").without("AWS_EC2_METADATA_DISABLED");
-    assert_eq!(shell.answer("backup --dry-run").await["recovery_points"][0]["cluster"], CLUSTER);
+    let shell =
+        Terminal::of(&account).env("AWS_EC2_METADATA_SERVICE_ENDPOINT", &serve(instance).await);
+    let shell = shell
+        .without("AWS_REGION")
+        .without("AWS_EC2_METADATA_DISABLED");
+    assert_eq!(
+        shell.answer("backup --dry-run").await["recovery_points"][0]["cluster"],
+        CLUSTER
+    );
 }
 
-/// Lambda's model: the caller of a long invocation needs TCP's keep-alive. A NAT gateway waits for 350 s.
+/// Lambda's model: the caller of a long invocation needs TCP's keep-alive. A NAT gateway waits for
+/// 350 s.
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn the_connection_of_an_invocation_is_kept_alive() {
-    let (account, lambda) = (LocalAws::account(), TcpListener::bind("127.0.0.1:0").await.unwrap());
-    let shell =
-        Terminal::of(&account).env("AWS_ENDPOINT_URL_LAMBDA", &format!("http://{}", lambda.local_addr().unwrap()));
+    let (account, lambda) = (
+        LocalAws::account(),
+        TcpListener::bind("127.0.0.1:0").await.unwrap(),
+    );
+    let shell = Terminal::of(&account).env(
+        "AWS_ENDPOINT_URL_LAMBDA",
+        &format!("http://{}", lambda.local_addr().unwrap()),
+    );
     let timer = async {
         let (mut connection, program) = lambda.accept().await.unwrap();
         let _called = connection.read(&mut [0; 4096]).await.unwrap();
-        let ends = format!(":{:04X} 0100007F:{:04X} 01 ", program.port(), lambda.local_addr().unwrap().port());
-        // `proc_net_tcp(5)`: after the queues comes the timer, and in how many hundredths of a second it ends.
+        let ends = format!(
+            ":{:04X} 0100007F:{:04X} 01 ",
+            program.port(),
+            lambda.local_addr().unwrap().port()
+        );
+        // `proc_net_tcp(5)`: after the queues comes the timer, and in how many hundredths of a
+        // second it ends.
         loop {
             let sockets = std::fs::read_to_string("/proc/net/tcp").unwrap();
-            let timer = sockets.split_once(&ends).and_then(|(_, rest)| rest.split(' ').nth(1)?.split_once(':'));
+            let timer = sockets
+                .split_once(&ends)
+                .and_then(|(_, rest)| rest.split(' ').nth(1)?.split_once(':'));
             match timer {
-                // The call has not been acknowledged yet, or the list has changed while it was read.
+                // The call has not been acknowledged yet, or the list has changed while it was
+                // read.
                 None | Some(("01", _)) => tokio::task::yield_now().await,
-                Some((kind, left)) => break (kind.to_owned(), u32::from_str_radix(left, 16).unwrap()),
+                Some((kind, left)) => {
+                    break (kind.to_owned(), u32::from_str_radix(left, 16).unwrap());
+                }
             }
         }
     };
@@ -136,10 +212,16 @@ async fn the_connection_of_an_invocation_is_kept_alive() {
 }
 
 fn error(status: StatusCode, kind: &'static str) -> Response {
-    (status, [("X-Amzn-ErrorType", kind)], Json(json!({"message": "no"}))).into_response()
+    (
+        status,
+        [("X-Amzn-ErrorType", kind)],
+        Json(json!({"message": "no"})),
+    )
+        .into_response()
 }
 
-/// Lambda's model: `TooManyRequestsException` means that nothing ran. After `ServiceException`, nobody knows.
+/// Lambda's model: `TooManyRequestsException` means that nothing ran. After `ServiceException`,
+/// nobody knows.
 #[tokio::test]
 async fn a_call_that_lambda_has_throttled_is_repeated_and_no_other_invocation() {
     let calls = Arc::new(AtomicUsize::new(0));
@@ -151,20 +233,41 @@ async fn a_call_that_lambda_has_throttled_is_repeated_and_no_other_invocation() 
         }
     };
     let functions = |name: &str| format!("/2015-03-31/functions/etcd-volume-backup-{name}");
-    let settings = || Json(json!({"Environment": {"Variables": {"CLUSTERS": "other.example.com"}}})).into_response();
+    let settings = || {
+        Json(json!({"Environment": {"Variables": {"CLUSTERS": "other.example.com"}}}))
+            .into_response()
+    };
     let lambda = Router::new()
         .route(&functions("plan/configuration"), get(each_second(settings)))
-        .route(&functions("plan/invocations"), post(each_second(|| Json(json!({"outcome": "listed"})).into_response())))
+        .route(
+            &functions("plan/invocations"),
+            post(each_second(|| {
+                Json(json!({"outcome": "listed"})).into_response()
+            })),
+        )
         .route(
             &functions("backup/invocations"),
-            post(each_second(|| error(StatusCode::INTERNAL_SERVER_ERROR, "ServiceException"))),
+            post(each_second(|| {
+                error(StatusCode::INTERNAL_SERVER_ERROR, "ServiceException")
+            })),
         );
-    let shell = Terminal::of(&LocalAws::account()).env("AWS_ENDPOINT_URL_LAMBDA", &serve(lambda).await).faster(SPEED);
+    let shell = Terminal::of(&LocalAws::account())
+        .env("AWS_ENDPOINT_URL_LAMBDA", &serve(lambda).await)
+        .faster(SPEED);
 
     let ran = shell.run(&format!("list --cluster {CLUSTER}")).await;
-    assert!(ran.err.contains("is not one of CLUSTERS"), "the stack's settings apply: {ran:?}");
+    assert!(
+        ran.err.contains("is not one of CLUSTERS"),
+        "the stack's settings apply: {ran:?}"
+    );
     assert_eq!(shell.answer("list --invoke").await["outcome"], "listed");
-    assert_eq!((shell.run("backup --invoke").await.code, calls.load(Ordering::Relaxed)), (1, 6));
+    assert_eq!(
+        (
+            shell.run("backup --invoke").await.code,
+            calls.load(Ordering::Relaxed)
+        ),
+        (1, 6)
+    );
 }
 
 /// Lambda's model: `EnvironmentResponse` has either the variables or an error.
@@ -172,18 +275,36 @@ async fn a_call_that_lambda_has_throttled_is_repeated_and_no_other_invocation() 
 async fn settings_that_cannot_be_decrypted_are_not_taken_for_none() {
     let sealed = json!({"Environment": {"Error": {"ErrorCode": "AccessDeniedException", "Message": "no kms:Decrypt"}}});
     let lambda = Router::new()
-        .route("/2015-03-31/functions/{name}/configuration", get(Json(sealed)))
+        .route(
+            "/2015-03-31/functions/{name}/configuration",
+            get(Json(sealed)),
+        )
         .fallback(async || error(StatusCode::NOT_FOUND, "ResourceNotFoundException"));
-    let shell = Terminal::of(&LocalAws::account()).env("AWS_ENDPOINT_URL_LAMBDA", &serve(lambda).await);
+    let shell =
+        Terminal::of(&LocalAws::account()).env("AWS_ENDPOINT_URL_LAMBDA", &serve(lambda).await);
     let ran = shell.run("list").await;
     assert!(
-        ran.code == 0 && ran.err.contains("so the defaults apply") && ran.err.contains("no kms:Decrypt"),
+        ran.code == 0
+            && ran.err.contains("so the defaults apply")
+            && ran.err.contains("no kms:Decrypt"),
         "{ran:?}"
     );
-    assert!(shell.run("verify --snapshot snap-01234567").await.err.contains("add --invoke"), "the stack is there");
+    assert!(
+        shell
+            .run("verify --snapshot snap-01234567")
+            .await
+            .err
+            .contains("add --invoke"),
+        "the stack is there"
+    );
 
-    for (command, parameter) in [("objects list", "Objects=on"), ("export", "parameter Store")] {
-        let ran = shell.run(&format!("{command} --cluster {CLUSTER} --invoke")).await;
+    for (command, parameter) in [
+        ("objects list", "Objects=on"),
+        ("export", "parameter Store"),
+    ] {
+        let ran = shell
+            .run(&format!("{command} --cluster {CLUSTER} --invoke"))
+            .await;
         assert!(ran.code == 1 && ran.err.contains(parameter), "{ran:?}");
     }
 }

@@ -1,5 +1,5 @@
-//! The README and docs/ must show what the functions really accept and return. `make check-docs` checks the links, names
-//! and commands in them.
+//! The README and docs/ must show what the functions really accept and return. `make check-docs`
+//! checks the links, names and commands in them.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,7 +10,10 @@ use scenarios::{Function, Kops, LocalAws, Stack};
 use serde_json::{Value, json};
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("..").canonicalize().unwrap()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("..")
+        .canonicalize()
+        .unwrap()
 }
 
 /// The files in a folder of the repository whose names end like this, as paths in the repository.
@@ -32,67 +35,117 @@ fn files(folder: &str, end: &str) -> Vec<String> {
 /// README.md and every page under docs/, one after the other: the README first, then by path.
 pub(crate) fn pages() -> String {
     let pages = std::iter::once("README.md".to_owned()).chain(files("docs", ".md"));
-    pages.map(|page| std::fs::read_to_string(root().join(page)).unwrap()).collect()
+    pages
+        .map(|page| std::fs::read_to_string(root().join(page)).unwrap())
+        .collect()
 }
 
 /// The JSON blocks of a text, in order.
 fn blocks(text: &str) -> Vec<Value> {
-    let blocks = text.split("```json\n").skip(1).map(|rest| rest.split("```").next().unwrap());
-    blocks.map(|block| serde_json::from_str(block).unwrap_or_else(|error| panic!("{error}: {block}"))).collect()
+    let blocks = text
+        .split("```json\n")
+        .skip(1)
+        .map(|rest| rest.split("```").next().unwrap());
+    blocks
+        .map(|block| serde_json::from_str(block).unwrap_or_else(|error| panic!("{error}: {block}")))
+        .collect()
 }
 
 /// Replaces the ids and times, because they differ in each run.
 fn without_ids(text: &str) -> String {
-    let text = Regex::new("(vol|snap)-[0-9a-f]{17}").unwrap().replace_all(text, "$1-id");
-    let text = Regex::new(r"\d{4}-\d\d-\d\d\s+[\d:]+\s+UTC").unwrap().replace_all(&text, "time");
-    let text = Regex::new(r"\d+m \d\ds").unwrap().replace_all(&text, "duration");
+    let text = Regex::new("(vol|snap)-[0-9a-f]{17}")
+        .unwrap()
+        .replace_all(text, "$1-id");
+    let text = Regex::new(r"\d{4}-\d\d-\d\d\s+[\d:]+\s+UTC")
+        .unwrap()
+        .replace_all(&text, "time");
+    let text = Regex::new(r"\d+m \d\ds")
+        .unwrap()
+        .replace_all(&text, "duration");
     // A line may end elsewhere after a time of another length.
-    Regex::new(r"\s+").unwrap().replace_all(&text, " ").into_owned()
+    Regex::new(r"\s+")
+        .unwrap()
+        .replace_all(&text, " ")
+        .into_owned()
 }
 
-/// Checks the screens of the pages whose commands are meant, and returns how many there are. `...` stands for any lines.
+/// Checks the screens of the pages whose commands are meant, and returns how many there are. `...`
+/// stands for any lines.
 pub(crate) fn screens_are_in(printed: &str, is_meant: impl Fn(&str) -> bool) -> usize {
     let (pages, printed) = (pages(), without_ids(printed));
-    let screens = pages.split("```\n$ ").skip(1).map(|rest| rest.split("```").next().unwrap());
+    let screens = pages
+        .split("```\n$ ")
+        .skip(1)
+        .map(|rest| rest.split("```").next().unwrap());
     let screens: Vec<&str> = screens.filter(|screen| is_meant(screen)).collect();
     for screen in &screens {
         let mut rest = printed.as_str();
         for part in without_ids(&format!("$ {screen}")).split("... ") {
-            (_, rest) = rest.split_once(part).unwrap_or_else(|| panic!("not printed, or not here:\n{part}\n{printed}"));
+            (_, rest) = rest
+                .split_once(part)
+                .unwrap_or_else(|| panic!("not printed, or not here:\n{part}\n{printed}"));
         }
     }
     screens.len()
 }
 
-/// Checks the events within the sentences of the reference pages, such as `{"only_prune": true}`, and the fields.
+/// Checks the events within the sentences of the reference pages, such as `{"only_prune": true}`,
+/// and the fields.
 #[tokio::test]
 async fn each_page_has_events_that_its_function_takes_and_all_their_fields() {
     let account = LocalAws::account();
     account.bucket("state-store").await;
     let cluster = Kops::cluster("k8s.example.com").create(&account).await;
-    let snapshot = cluster.past_point("main", "2026-11-23T02:00:00Z").await.remove("a").unwrap();
+    let snapshot = cluster
+        .past_point("main", "2026-11-23T02:00:00Z")
+        .await
+        .remove("a")
+        .unwrap();
     account.clock("2026-11-23T03:00:02Z").await;
     let mut sent = 0;
     // `console` answers with HTML, also if it refuses an event.
     for name in Function::names().iter().filter(|name| *name != "console") {
         let store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
-        let function = Function::named(name).account(&account).env("STORE", store).start().await;
-        let page = std::fs::read_to_string(root().join(format!("docs/reference/{name}.md"))).unwrap();
+        let function = Function::named(name)
+            .account(&account)
+            .env("STORE", store)
+            .start()
+            .await;
+        let page =
+            std::fs::read_to_string(root().join(format!("docs/reference/{name}.md"))).unwrap();
         for span in page.split('`').filter(|span| span.starts_with("{\"")) {
-            let event = span.replace("snap-…", &snapshot).replace("<time>", "2026-11-23T03:00:00Z");
+            let event = span
+                .replace("snap-…", &snapshot)
+                .replace("<time>", "2026-11-23T03:00:00Z");
             let event = event.replace("<aws.scheduler.scheduled-time>", "2026-11-23T03:00:00Z");
-            let event = serde_json::from_str(&event).unwrap_or_else(|error| panic!("{name}: {error}: {event}"));
+            let event = serde_json::from_str(&event)
+                .unwrap_or_else(|error| panic!("{name}: {error}: {event}"));
             if let Err(error) = function.invoke(event).await {
-                assert_ne!(error.error_type, "InvalidRequest", "{name}: {span}: {error}");
+                assert_ne!(
+                    error.error_type, "InvalidRequest",
+                    "{name}: {span}: {error}"
+                );
             }
             sent += 1;
         }
-        let refused = function.invoke(json!({"no_such_field": true})).await.unwrap_err().error_message;
-        let (fields, accepted) = refused.split("expected ").nth(1).unwrap().split_once(". ").unwrap();
+        let refused = function
+            .invoke(json!({"no_such_field": true}))
+            .await
+            .unwrap_err()
+            .error_message;
+        let (fields, accepted) = refused
+            .split("expected ")
+            .nth(1)
+            .unwrap()
+            .split_once(". ")
+            .unwrap();
         for field in fields.trim_start_matches("one of ").split(", ") {
             // `restore` has fields that only the events of its answers contain.
             let is_named = name == "restore" || accepted.contains(field.trim_matches('`'));
-            assert!(is_named, "{name}: the refusal does not say what {field} is for: {refused}");
+            assert!(
+                is_named,
+                "{name}: the refusal does not say what {field} is for: {refused}"
+            );
             let is_there = page.contains(field) || page.contains(&field.replace('`', "\""));
             assert!(is_there, "{name}: {field} is not on its page");
         }
@@ -103,23 +156,44 @@ async fn each_page_has_events_that_its_function_takes_and_all_their_fields() {
 /// The words of each command in the runbook, without the comment after it.
 fn commands() -> Vec<Vec<&'static str>> {
     let runbook = include_str!("../../docs/restore.md");
-    let block = runbook.split("  invoke() {").nth(1).unwrap().split("```").next().unwrap();
-    let commands = block.lines().map(|line| line.split('#').next().unwrap().split_whitespace().collect::<Vec<_>>());
-    commands.filter(|words| matches!(words[..], ["plan" | "restore" | "jq", _, ..])).collect()
+    let block = runbook
+        .split("  invoke() {")
+        .nth(1)
+        .unwrap()
+        .split("```")
+        .next()
+        .unwrap();
+    let commands = block.lines().map(|line| {
+        line.split('#')
+            .next()
+            .unwrap()
+            .split_whitespace()
+            .collect::<Vec<_>>()
+    });
+    commands
+        .filter(|words| matches!(words[..], ["plan" | "restore" | "jq", _, ..]))
+        .collect()
 }
 
 #[tokio::test]
 async fn the_commands_of_the_runbook_restore_a_lost_etcd_cluster_in_stages() {
     let account = LocalAws::account();
-    let mut cluster = Kops::cluster("k8s.example.com").etcd(["main"]).create(&account).await;
-    cluster.past_point("main", "2026-11-23T02:00:00Z").that_needs_stages().await;
+    let mut cluster = Kops::cluster("k8s.example.com")
+        .etcd(["main"])
+        .create(&account)
+        .await;
+    cluster
+        .past_point("main", "2026-11-23T02:00:00Z")
+        .that_needs_stages()
+        .await;
     for member in ["a", "b", "c"] {
         cluster.lose("main", member).await;
     }
     let plan = Function::plan().account(&account).start().await;
     let restore = Function::named("restore").account(&account).start().await;
     let mut files = BTreeMap::new();
-    let event = serde_json::from_str::<Value>(include_str!("../../events/plan/plan-lost.json")).unwrap();
+    let event =
+        serde_json::from_str::<Value>(include_str!("../../events/plan/plan-lost.json")).unwrap();
     files.insert("events/plan/plan-lost.json", event);
     for command in commands() {
         match command[..] {
@@ -127,7 +201,9 @@ async fn the_commands_of_the_runbook_restore_a_lost_etcd_cluster_in_stages() {
                 if event == "then.json" {
                     let members = files["applied.json"]["members"].as_array().unwrap().iter();
                     let first = members.filter(|member| member["stage"] == 1);
-                    let first: Vec<&str> = first.map(|member| member["new_volume"].as_str().unwrap()).collect();
+                    let first: Vec<&str> = first
+                        .map(|member| member["new_volume"].as_str().unwrap())
+                        .collect();
                     account.attached_for(&first, 90).await;
                 }
                 let function = if name == "plan" { &plan } else { &restore };
@@ -145,26 +221,49 @@ async fn the_commands_of_the_runbook_restore_a_lost_etcd_cluster_in_stages() {
         }
     }
     // An instance's own volume was not made from a snapshot.
-    for volume in account.volumes().await.into_iter().filter(|volume| volume.snapshot.is_some()) {
-        assert!(volume.tags.contains_key("k8s.io/etcd/main"), "all are the members' now: {volume:?}");
+    for volume in account
+        .volumes()
+        .await
+        .into_iter()
+        .filter(|volume| volume.snapshot.is_some())
+    {
+        assert!(
+            volume.tags.contains_key("k8s.io/etcd/main"),
+            "all are the members' now: {volume:?}"
+        );
         if volume.instance.is_some() {
             account.detach(&volume.id).await;
         }
     }
-    assert_eq!(restore.invoke(files["undo.json"].clone()).await.unwrap()["outcome"], "undone");
+    assert_eq!(
+        restore.invoke(files["undo.json"].clone()).await.unwrap()["outcome"],
+        "undone"
+    );
 }
 
 #[test]
 fn who_has_the_runbooks_policy_may_look_and_not_restore() {
-    let policies =
-        blocks(include_str!("../../docs/restore.md")).into_iter().filter(|block| block["Statement"].is_array());
+    let policies = blocks(include_str!("../../docs/restore.md"))
+        .into_iter()
+        .filter(|block| block["Statement"].is_array());
     let [policy] = <[Value; 1]>::try_from(policies.collect::<Vec<_>>()).unwrap();
     let looker = Role::named("on-call", policy);
     for (function, properties) in Stack::by_default().all("AWS::Lambda::Function") {
         let name = properties["FunctionName"].as_str().unwrap();
         let resource = format!("arn:aws:lambda:eu-central-1:123456789012:function:{name}");
-        let request = Request { action: "lambda:InvokeFunction".to_owned(), resource, context: json!({}) };
-        assert_eq!(looker.allows(&[request]), [function == "PlanFunction"], "{name}");
+        let request = Request {
+            action: "lambda:InvokeFunction".to_owned(),
+            resource,
+            context: json!({}),
+        };
+        assert_eq!(
+            looker.allows(&[request]),
+            [function == "PlanFunction"],
+            "{name}"
+        );
     }
-    assert_eq!(looker.actions(), ["lambda:InvokeFunction".to_owned()].into());
+    assert_eq!(
+        looker.actions(),
+        ["lambda:InvokeFunction".to_owned()].into()
+    );
 }

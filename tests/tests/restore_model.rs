@@ -1,7 +1,7 @@
-//! Tests `restore` against a reference model. Random sequences of plans, applies, second stages and undos run with the
-//! real binary on the local AWS. The function can die at any call, and others change the account meanwhile. After every
-//! delivery, the model checks the promises from outside, for each change of a tag. [`crate::sequences`] runs the
-//! sequences.
+//! Tests `restore` against a reference model. Random sequences of plans, applies, second stages and
+//! undos run with the real binary on the local AWS. The function can die at any call, and others
+//! change the account meanwhile. After every delivery, the model checks the promises from outside,
+//! for each change of a tag. [`crate::sequences`] runs the sequences.
 
 mod answers;
 mod delivery;
@@ -21,7 +21,8 @@ use world::World;
 
 use crate::sequences::{Kept, Sequences};
 
-/// The default cases must contain all of these. Otherwise the test could pass without testing anything.
+/// The default cases must contain all of these. Otherwise the test could pass without testing
+/// anything.
 const SEEN: [&str; 11] = [
     "applied",
     "already",
@@ -38,14 +39,21 @@ const SEEN: [&str; 11] = [
 
 #[test]
 fn the_promises_hold_whatever_happens() {
-    let sequences = Sequences { name: "restore_model", cases: 48, seen: &SEEN };
-    sequences.run(operations::made_up, async |account, setup, operations, tally| {
-        let mut world = World::new(account, setup, tally).await;
-        for operation in operations {
-            world.carry_out(operation).await?;
-        }
-        world.finale().await
-    });
+    let sequences = Sequences {
+        name: "restore_model",
+        cases: 48,
+        seen: &SEEN,
+    };
+    sequences.run(
+        operations::made_up,
+        async |account, setup, operations, tally| {
+            let mut world = World::new(account, setup, tally).await;
+            for operation in operations {
+                world.carry_out(operation).await?;
+            }
+            world.finale().await
+        },
+    );
 }
 
 impl World<'_> {
@@ -57,8 +65,14 @@ impl World<'_> {
                 self.send_newest(0, Sent::Apply, *trouble).await?;
             }
             Op::Apply(which, trouble) => self.send_newest(*which, Sent::Apply, *trouble).await?,
-            Op::Then { which, allow_unattached, trouble } => {
-                let then = Sent::Then { allow_unattached: *allow_unattached };
+            Op::Then {
+                which,
+                allow_unattached,
+                trouble,
+            } => {
+                let then = Sent::Then {
+                    allow_unattached: *allow_unattached,
+                };
                 self.send_newest(*which, then, *trouble).await?;
             }
             Op::Undo(which, trouble) => self.send_newest(*which, Sent::Undo, *trouble).await?,

@@ -1,6 +1,10 @@
 //! Scenarios: the functions as Lambda runs them, in a local AWS. Each module has one subject.
 
-#![allow(clippy::unwrap_used, clippy::expect_used, reason = "a test fails by panicking")]
+#![allow(
+    clippy::unwrap_used,
+    clippy::expect_used,
+    reason = "a test fails by panicking"
+)]
 
 mod attacks;
 mod backup;

@@ -1,9 +1,11 @@
-//! Runs random sequences of operations for the model tests in a few threads, and counts what happened in them.
+//! Runs random sequences of operations for the model tests in a few threads, and counts what
+//! happened in them.
 //!
-//! Each seed generates a sequence. We first run the seeds in `seeds/<test>`, which once broke a promise. `MODEL_SEED`
-//! is the first of the other seeds, and `MODEL_CASES` is their number. With `MODEL_MINUTES`, the test runs for this
-//! long, even after failures: `make soak` uses this. A failure is shrunk and printed with its seed. To print what each
-//! delivery did, also set `MODEL_TELL=1 MODEL_CASES=1`.
+//! Each seed generates a sequence. We first run the seeds in `seeds/<test>`, which once broke a
+//! promise. `MODEL_SEED` is the first of the other seeds, and `MODEL_CASES` is their number. With
+//! `MODEL_MINUTES`, the test runs for this long, even after failures: `make soak` uses this. A
+//! failure is shrunk and printed with its seed. To print what each delivery did, also set
+//! `MODEL_TELL=1 MODEL_CASES=1`.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -24,7 +26,8 @@ use serde_json::json;
 
 /// A case mostly waits.
 const THREADS: u32 = 3;
-/// A case takes seconds. So we stop shrinking a sequence after this many attempts, or this many milliseconds.
+/// A case takes seconds. So we stop shrinking a sequence after this many attempts, or this many
+/// milliseconds.
 const SHRINKING: u32 = 60;
 const SHRINKING_MS: u32 = 60_000;
 
@@ -43,7 +46,12 @@ impl Tally {
     /// Counts an operation or a trouble by the name of its variant.
     pub(crate) fn saw(&self, what: &impl Debug) {
         let text = format!("{what:?}");
-        self.add(text.split(|c: char| !c.is_alphanumeric()).next().unwrap_or_default(), 1);
+        self.add(
+            text.split(|c: char| !c.is_alphanumeric())
+                .next()
+                .unwrap_or_default(),
+            1,
+        );
     }
 }
 
@@ -53,7 +61,8 @@ pub(crate) struct Sequences {
     pub(crate) name: &'static str,
     /// The default number of cases.
     pub(crate) cases: u32,
-    /// The default cases must contain all of these. Otherwise the test could pass without testing anything.
+    /// The default cases must contain all of these. Otherwise the test could pass without testing
+    /// anything.
     pub(crate) seen: &'static [&'static str],
 }
 
@@ -81,7 +90,10 @@ impl Sequences {
             for operation in operations {
                 tally.saw(operation);
             }
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+            let runtime = tokio::runtime::Builder::new_current_thread()
+                .enable_all()
+                .build()
+                .unwrap();
             runtime.block_on(async {
                 let account = LocalAws::account();
                 let kept = case(&account, setup, operations, &tally).await;
@@ -112,17 +124,30 @@ impl Sequences {
         assert!(failures.is_empty(), "{}", failures.join("\n\n"));
         let is_default = schedule.until.is_none() && schedule.cases >= self.cases.into();
         for what in self.seen.iter().filter(|_| is_default) {
-            assert!(tally.get(*what).is_some_and(|times| *times > 0), "no case had this: {what}");
+            assert!(
+                tally.get(*what).is_some_and(|times| *times > 0),
+                "no case had this: {what}"
+            );
         }
     }
 
     fn schedule(&self) -> Schedule {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/seeds").join(self.name);
-        let kept = fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-        let seeds = kept.lines().filter_map(|line| line.split('#').next()?.split_whitespace().next());
+        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("tests/seeds")
+            .join(self.name);
+        let kept =
+            fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        let seeds = kept
+            .lines()
+            .filter_map(|line| line.split('#').next()?.split_whitespace().next());
         let minutes = number("MODEL_MINUTES").map(Duration::from_mins);
         Schedule {
-            seeds: seeds.map(|seed| seed.parse().unwrap_or_else(|error| panic!("{seed}: {error}"))).collect(),
+            seeds: seeds
+                .map(|seed| {
+                    seed.parse()
+                        .unwrap_or_else(|error| panic!("{seed}: {error}"))
+                })
+                .collect(),
             first: number("MODEL_SEED").unwrap_or_default(),
             cases: number("MODEL_CASES").unwrap_or_else(|| self.cases.into()),
             until: minutes.map(|time| Instant::now() + time),
@@ -154,9 +179,20 @@ pub(crate) fn tell_delivery(of: &str, calls: &[Call], answer: &str) {
     }
     let mut text = format!("{of}\n");
     for call in calls {
-        let Call { action, params, made, error, done, .. } = call;
+        let Call {
+            action,
+            params,
+            made,
+            error,
+            done,
+            ..
+        } = call;
         let done = if done.is_some() { "done" } else { "not done" };
-        let _ = writeln!(text, "  {action}, {done}, made {made:?}, error {error:?}: {}", json!(params));
+        let _ = writeln!(
+            text,
+            "  {action}, {done}, made {made:?}, error {error:?}: {}",
+            json!(params)
+        );
     }
     tell(&format!("{text}  = {answer}"));
 }
@@ -168,11 +204,18 @@ pub(crate) fn weather() -> impl Strategy<Value = Weather> {
 
 /// Selects an item by a number.
 pub(crate) fn pick<T>(list: &[T], choice: u8) -> Option<&T> {
-    if list.is_empty() { None } else { list.get(usize::from(choice) % list.len()) }
+    if list.is_empty() {
+        None
+    } else {
+        list.get(usize::from(choice) % list.len())
+    }
 }
 
 fn number(variable: &str) -> Option<u64> {
-    env::var(variable).ok().map(|text| text.parse().unwrap_or_else(|error| panic!("{variable}: {error}")))
+    env::var(variable).ok().map(|text| {
+        text.parse()
+            .unwrap_or_else(|error| panic!("{variable}: {error}"))
+    })
 }
 
 fn run<O: Debug, S: Debug, M: Strategy<Value = (Vec<O>, S)>>(
@@ -195,16 +238,24 @@ fn run<O: Debug, S: Debug, M: Strategy<Value = (Vec<O>, S)>>(
         // We print the failure at once, because shrinking takes a while.
         case(&setup, &operations).inspect_err(|why| {
             if !is_known.replace(true) {
-                tell(&format!("MODEL_SEED={seed}: {why}\n{}", listed(&setup, &operations)));
+                tell(&format!(
+                    "MODEL_SEED={seed}: {why}\n{}",
+                    listed(&setup, &operations)
+                ));
             }
         })
     };
-    TestRunner::new_with_rng(config, rng).run(made_up, case).map_err(|error| match error {
-        TestError::Fail(why, (operations, setup)) => {
-            format!("{why}\nMODEL_SEED={seed} MODEL_CASES=1\n{}", listed(&setup, &operations))
-        }
-        TestError::Abort(why) => why.to_string(),
-    })
+    TestRunner::new_with_rng(config, rng)
+        .run(made_up, case)
+        .map_err(|error| match error {
+            TestError::Fail(why, (operations, setup)) => {
+                format!(
+                    "{why}\nMODEL_SEED={seed} MODEL_CASES=1\n{}",
+                    listed(&setup, &operations)
+                )
+            }
+            TestError::Abort(why) => why.to_string(),
+        })
 }
 
 fn listed(setup: &impl Debug, operations: &[impl Debug]) -> String {

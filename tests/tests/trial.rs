@@ -1,4 +1,5 @@
-//! `etcd-backup try` proves the chain in an account with real clusters. It touches none of them, and leaves nothing.
+//! `etcd-backup try` proves the chain in an account with real clusters. It touches none of them,
+//! and leaves nothing.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -23,32 +24,59 @@ const SPEED: u32 = 10;
 /// The ids of all volumes and snapshots.
 async fn everything(account: &Account) -> BTreeSet<String> {
     let volumes = account.volumes().await.into_iter().map(|one| one.id);
-    volumes.chain(account.snapshots().await.into_iter().map(|one| one.id)).collect()
+    volumes
+        .chain(account.snapshots().await.into_iter().map(|one| one.id))
+        .collect()
 }
 
 /// An account with a real cluster, and with a recovery point of it.
 async fn with_a_cluster(account: &Account) -> (Terminal, BTreeSet<String>) {
-    let cluster = Kops::cluster("k8s.example.com").etcd(["main"]).create(account).await;
+    let cluster = Kops::cluster("k8s.example.com")
+        .etcd(["main"])
+        .create(account)
+        .await;
     cluster.past_point("main", "2026-11-23T02:00:00Z").await;
     account.forget_calls().await;
-    (Terminal::of(account).faster(SPEED), everything(account).await)
+    (
+        Terminal::of(account).faster(SPEED),
+        everything(account).await,
+    )
 }
 
 fn steps(report: &Value) -> Vec<(&str, &str)> {
     let steps = report["steps"].as_array().unwrap().iter();
-    steps.map(|step| (step["step"].as_str().unwrap(), step["state"].as_str().unwrap())).collect()
+    steps
+        .map(|step| {
+            (
+                step["step"].as_str().unwrap(),
+                step["state"].as_str().unwrap(),
+            )
+        })
+        .collect()
 }
 
 fn last_steps(ran: &Ran) -> Vec<String> {
     let report = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{ran:?}"));
-    steps(&report).iter().rev().take(2).rev().map(|(step, state)| format!("{step} {state}")).collect()
+    steps(&report)
+        .iter()
+        .rev()
+        .take(2)
+        .rev()
+        .map(|(step, state)| format!("{step} {state}"))
+        .collect()
 }
 
 /// The account is as before, and no change named anything that was there.
 async fn is_untouched(account: &Account, before: &BTreeSet<String>) {
     assert_eq!(everything(account).await, *before);
     for call in account.writes().await {
-        assert!(!call.params.values().any(|value| value.as_str().is_some_and(|id| before.contains(id))), "{call:?}");
+        assert!(
+            !call
+                .params
+                .values()
+                .any(|value| value.as_str().is_some_and(|id| before.contains(id))),
+            "{call:?}"
+        );
     }
 }
 
@@ -58,36 +86,73 @@ async fn without_a_stack_everything_is_tried_with_the_callers_rights() {
     let (shell, before) = with_a_cluster(&account).await;
     // The real EBS does this with new snapshots: awslabs/coldsnap#43 and #141.
     for action in ["PutSnapshotBlock", "ListSnapshotBlocks"] {
-        account.on_next(action).times(2).with("ResourceNotFoundException", 404).await;
+        account
+            .on_next(action)
+            .times(2)
+            .with("ResourceNotFoundException", 404)
+            .await;
     }
     let ran = shell.run(TRY).await;
     assert_eq!(ran.code, 0, "{ran:?}");
     let report: Value = serde_json::from_str(&ran.out).unwrap();
     let steps = steps(&report);
-    let not_ok: Vec<_> = steps.iter().filter(|(step, state)| *state != "ok" && *step != "rights to clean up").collect();
+    let not_ok: Vec<_> = steps
+        .iter()
+        .filter(|(step, state)| *state != "ok" && *step != "rights to clean up")
+        .collect();
     assert_eq!(not_ok, [&("prune", "not-tried")], "{report:#}");
-    assert_eq!(steps[steps.len() - 2..], [("objects", "ok"), ("clean-up", "ok")]);
+    assert_eq!(
+        steps[steps.len() - 2..],
+        [("objects", "ok"), ("clean-up", "ok")]
+    );
     is_untouched(&account, &before).await;
-    assert_eq!(account.calls("StartSnapshot").await[0].params["Encrypted"], true);
-    let called: BTreeSet<String> = account.all_calls().await.into_iter().map(|call| call.action).collect();
-    assert_eq!(called, NEEDED_BY.map(|(action, _)| action.to_owned()).into());
+    assert_eq!(
+        account.calls("StartSnapshot").await[0].params["Encrypted"],
+        true
+    );
+    let called: BTreeSet<String> = account
+        .all_calls()
+        .await
+        .into_iter()
+        .map(|call| call.action)
+        .collect();
+    assert_eq!(
+        called,
+        NEEDED_BY.map(|(action, _)| action.to_owned()).into()
+    );
     let rights = include_str!("../../docs/reference/terminal.md");
     for (action, _) in NEEDED_BY.iter().filter(|(_, step)| step.is_some()) {
-        assert!(rights.contains(&format!("`{action}`")), "the reference does not name {action}");
+        assert!(
+            rights.contains(&format!("`{action}`")),
+            "the reference does not name {action}"
+        );
     }
 
     for flag in ["--with-export", "--with-mail", "--invoke"] {
         let ran = shell.run(&format!("{TRY} {flag}")).await;
-        assert!(ran.code == 2 && ran.words().contains("there is no function etcd-volume-backup-backup"), "{ran:?}");
+        assert!(
+            ran.code == 2
+                && ran
+                    .words()
+                    .contains("there is no function etcd-volume-backup-backup"),
+            "{ran:?}"
+        );
     }
 }
 
 /// Tells `verify` of each new snapshot, as EC2, EventBridge and the queue do.
-async fn notifications(account: &Account, verify: &RunningFunction, mut known: BTreeSet<String>) -> Infallible {
+async fn notifications(
+    account: &Account,
+    verify: &RunningFunction,
+    mut known: BTreeSet<String>,
+) -> Infallible {
     loop {
         for snapshot in account.snapshots().await {
             if snapshot.state == "completed" && known.insert(snapshot.id.clone()) {
-                verify.invoke(queued(&[snapshot_taken(&snapshot.id, "succeeded")])).await.unwrap();
+                verify
+                    .invoke(queued(&[snapshot_taken(&snapshot.id, "succeeded")]))
+                    .await
+                    .unwrap();
             }
         }
         sleep(Duration::from_millis(100)).await;
@@ -107,15 +172,36 @@ async fn a_stack_is_tried_with_its_notifications_an_export_and_a_mail() {
         ("etcd-volume-backup-verify", Function::named("verify")),
         ("etcd-volume-backup-console", Function::named("console")),
         ("etcd-volume-backup-objects", Function::named("objects")),
-        ("etcd-volume-backup-export", Function::named("export").env("STORE", STORE)),
+        (
+            "etcd-volume-backup-export",
+            Function::named("export").env("STORE", STORE),
+        ),
     ] {
-        functions.push((name, function.env("VOLUME_TAGS", TAG).account(&account).start().await));
+        functions.push((
+            name,
+            function
+                .env("VOLUME_TAGS", TAG)
+                .account(&account)
+                .start()
+                .await,
+        ));
     }
     for action in ["StartSnapshot", "CreateVolume"] {
-        account.on_next(action).without_text("CostCenter").always().with("UnauthorizedOperation", 403).await;
+        account
+            .on_next(action)
+            .without_text("CostCenter")
+            .always()
+            .with("UnauthorizedOperation", 403)
+            .await;
     }
-    let stack = Deployed::serve(functions, json!({"VERIFY": "3h", "SNAPSHOT_TAGS": TAG, "VOLUME_TAGS": TAG})).await;
-    let shell = shell.env("AWS_ENDPOINT_URL_LAMBDA", &stack.url).env("AWS_ENDPOINT_URL_CLOUDWATCH", &stack.url);
+    let stack = Deployed::serve(
+        functions,
+        json!({"VERIFY": "3h", "SNAPSHOT_TAGS": TAG, "VOLUME_TAGS": TAG}),
+    )
+    .await;
+    let shell = shell
+        .env("AWS_ENDPOINT_URL_LAMBDA", &stack.url)
+        .env("AWS_ENDPOINT_URL_CLOUDWATCH", &stack.url);
     let notified = Function::named("verify").account(&account).start().await;
 
     let all = format!("{TRY} --with-export --with-mail");
@@ -127,17 +213,38 @@ async fn a_stack_is_tried_with_its_notifications_an_export_and_a_mail() {
     assert_eq!(ran.code, 0, "{ran:?}");
     let report: Value = serde_json::from_str(&ran.out).unwrap();
     let steps = steps(&report);
-    assert!(steps[1..].iter().all(|(_, state)| *state == "ok"), "{report:#}");
+    assert!(
+        steps[1..].iter().all(|(_, state)| *state == "ok"),
+        "{report:#}"
+    );
     assert_eq!(steps[4], ("notification of the snapshot", "ok"));
-    let last = ["dashboard", "metrics", "export", "clean-up", "failing backup"].map(|step| (step, "ok"));
+    let last = [
+        "dashboard",
+        "metrics",
+        "export",
+        "clean-up",
+        "failing backup",
+    ]
+    .map(|step| (step, "ok"));
     assert_eq!(steps[steps.len() - 5..], last);
     is_untouched(&account, &before).await;
     let exported = bucket.keys().await;
-    assert!(exported.iter().any(|key| key.ends_with("etcd.backup.gz")), "{exported:?}");
+    assert!(
+        exported.iter().any(|key| key.ends_with("etcd.backup.gz")),
+        "{exported:?}"
+    );
 
-    account.on_next("CreateSnapshot").always().with("UnauthorizedOperation", 403).await;
+    account
+        .on_next("CreateSnapshot")
+        .always()
+        .with("UnauthorizedOperation", 403)
+        .await;
     let ran = shell.run(&all).await;
-    assert_eq!(last_steps(&ran), ["backup failed", "clean-up ok"], "no second backup fails");
+    assert_eq!(
+        last_steps(&ran),
+        ["backup failed", "clean-up ok"],
+        "no second backup fails"
+    );
     is_untouched(&account, &before).await;
 }
 
@@ -151,7 +258,10 @@ const NEEDED_BY: [(&str, Option<&str>); 18] = [
     ("StartSnapshot", Some("write a snapshot")),
     ("PutSnapshotBlock", Some("write a snapshot")),
     ("CompleteSnapshot", Some("write a snapshot")),
-    ("DescribeAvailabilityZones", Some("make the cluster's volume")),
+    (
+        "DescribeAvailabilityZones",
+        Some("make the cluster's volume"),
+    ),
     ("CreateVolume", Some("make the cluster's volume")),
     ("DeleteTags", Some("make the cluster's volume")),
     ("CreateSnapshot", Some("backup")),
@@ -169,29 +279,62 @@ async fn a_missing_permission_is_named_and_nothing_is_left() {
         let account = LocalAws::account();
         let (shell, before) = with_a_cluster(&account).await;
         let words = "User: arn:aws:iam::111122223333:user/x is not authorized";
-        account.on_next(action).always().saying("UnauthorizedOperation", words, 403).await;
+        account
+            .on_next(action)
+            .always()
+            .saying("UnauthorizedOperation", words, 403)
+            .await;
         let ran = shell.run(TRY).await;
-        let report: Value = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{action}: {ran:?}"));
-        let failed = steps(&report).into_iter().find(|(_, state)| *state == "failed").map(|(step, _)| step);
-        assert_eq!((ran.code, failed), (i32::from(step.is_some()), step), "{action}: {report:#}");
-        assert_eq!(ran.out.contains("::<account>:user/x is not authorized"), step.is_some(), "{action}: {report:#}");
+        let report: Value =
+            serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{action}: {ran:?}"));
+        let failed = steps(&report)
+            .into_iter()
+            .find(|(_, state)| *state == "failed")
+            .map(|(step, _)| step);
+        assert_eq!(
+            (ran.code, failed),
+            (i32::from(step.is_some()), step),
+            "{action}: {report:#}"
+        );
+        assert_eq!(
+            ran.out.contains("::<account>:user/x is not authorized"),
+            step.is_some(),
+            "{action}: {report:#}"
+        );
         account.clear_faults().await;
         is_untouched(&account, &before).await;
     };
-    stream::iter(NEEDED_BY).for_each_concurrent(3, without).await;
+    stream::iter(NEEDED_BY)
+        .for_each_concurrent(3, without)
+        .await;
 }
 
-/// EC2's model: only `DryRunOperation` says that a call would be allowed. EC2 may look for an id before it asks a policy.
+/// EC2's model: only `DryRunOperation` says that a call would be allowed. EC2 may look for an id
+/// before it asks a policy.
 #[tokio::test]
 async fn the_right_to_clean_up_is_proven_on_the_first_real_snapshot() {
     let account = LocalAws::account();
     let (shell, _) = with_a_cluster(&account).await;
-    account.on_next("DeleteSnapshot").with_text("snap-00000000").always().with("InvalidSnapshot.NotFound", 400).await;
-    account.on_next("DeleteSnapshot").with_text("DryRun").always().with("UnauthorizedOperation", 403).await;
+    account
+        .on_next("DeleteSnapshot")
+        .with_text("snap-00000000")
+        .always()
+        .with("InvalidSnapshot.NotFound", 400)
+        .await;
+    account
+        .on_next("DeleteSnapshot")
+        .with_text("DryRun")
+        .always()
+        .with("UnauthorizedOperation", 403)
+        .await;
     let report = serde_json::from_str(&shell.run(TRY).await.out).unwrap();
     assert_eq!(
         steps(&report),
-        [("rights to clean up", "not-tried"), ("write a snapshot", "failed"), ("clean-up", "ok")]
+        [
+            ("rights to clean up", "not-tried"),
+            ("write a snapshot", "failed"),
+            ("clean-up", "ok")
+        ]
     );
 }
 
@@ -199,15 +342,39 @@ async fn the_right_to_clean_up_is_proven_on_the_first_real_snapshot() {
 #[tokio::test]
 async fn a_stack_that_exports_every_point_exports_none_of_a_trial() {
     let account = LocalAws::account();
-    let (name, point) = ("try-20261123t020000-00ff.etcd-backup.invalid", "2026-11-23T02:00:00Z");
-    let cluster = Kops::cluster(name).etcd(["main"]).single_master().create(&account).await;
-    account.put_disk(&cluster.past_point("main", point).await["a"], &of_objects("before")).await;
+    let (name, point) = (
+        "try-20261123t020000-00ff.etcd-backup.invalid",
+        "2026-11-23T02:00:00Z",
+    );
+    let cluster = Kops::cluster(name)
+        .etcd(["main"])
+        .single_master()
+        .create(&account)
+        .await;
+    account
+        .put_disk(
+            &cluster.past_point("main", point).await["a"],
+            &of_objects("before"),
+        )
+        .await;
     let bucket = account.bucket("backups").await;
-    let export = Function::named("export").env("STORE", STORE).env("EXPORT", "all").account(&account).start().await;
+    let export = Function::named("export")
+        .env("STORE", STORE)
+        .env("EXPORT", "all")
+        .account(&account)
+        .start()
+        .await;
     let verified = json!({"source": "etcd-volume-backup", "detail-type": "Etcd Snapshot Verified",
         "detail": {"cluster": name, "etcd_cluster": "main", "recovery_point": point}});
-    assert_eq!(export.invoke(verified).await.unwrap()["outcome"], "nothing-to-do");
-    assert_eq!(export.invoke(scheduled(point)).await.unwrap()["stores"], json!([]), "no alarm about its store");
+    assert_eq!(
+        export.invoke(verified).await.unwrap()["outcome"],
+        "nothing-to-do"
+    );
+    assert_eq!(
+        export.invoke(scheduled(point)).await.unwrap()["stores"],
+        json!([]),
+        "no alarm about its store"
+    );
     assert_eq!(bucket.keys().await, [""; 0]);
 }
 
@@ -216,19 +383,29 @@ async fn another_backup_meanwhile_does_not_fail_it_and_is_deleted_too() {
     let account = LocalAws::account();
     let shell = Terminal::of(&account).faster(SPEED);
     // The trial waits in its step `verify`, for less than a time-out.
-    account.on_next("ListSnapshotBlocks").always().with("ResourceNotFoundException", 404).await;
+    account
+        .on_next("ListSnapshotBlocks")
+        .always()
+        .with("ResourceNotFoundException", 404)
+        .await;
     let hourly = Function::named("backup").account(&account).start().await;
     let meanwhile = async {
         account.until_called("ListSnapshotBlocks", 1).await;
         account.snapshots_stay_pending().await;
-        account.clock(&(Timestamp::now() + SignedDuration::from_mins(5)).to_string()).await;
+        account
+            .clock(&(Timestamp::now() + SignedDuration::from_mins(5)).to_string())
+            .await;
         let taken = hourly.invoke(json!({})).await.unwrap();
         account.clear_faults().await;
         taken
     };
     let (ran, taken) = tokio::join!(shell.run(TRY), meanwhile);
     assert_eq!(taken["recovery_points"][0]["state"], "pending");
-    assert_eq!((ran.code, everything(&account).await), (0, BTreeSet::new()), "{ran:?}");
+    assert_eq!(
+        (ran.code, everything(&account).await),
+        (0, BTreeSet::new()),
+        "{ran:?}"
+    );
 }
 
 #[tokio::test]
@@ -237,15 +414,27 @@ async fn ctrl_c_leaves_nothing_or_says_so() {
     let (shell, before) = with_a_cluster(&account).await;
     // For the program, EC2 lists the volume after twenty seconds.
     let late = Duration::from_secs(20) / SPEED;
-    account.on_next("CreateVolume").without_text("DryRun").seen_only_after(late).await;
+    account
+        .on_next("CreateVolume")
+        .without_text("DryRun")
+        .seen_only_after(late)
+        .await;
     let ran = shell.interrupted(TRY, account.until_made(1)).await;
-    assert_eq!(last_steps(&ran), ["make the cluster's volume stopped", "clean-up ok"]);
+    assert_eq!(
+        last_steps(&ran),
+        ["make the cluster's volume stopped", "clean-up ok"]
+    );
     sleep(late).await;
     is_untouched(&account, &before).await;
 
     account.forget_calls().await;
-    let ran = shell.interrupted("try --yes", account.until_called("DeleteVolume", 2)).await;
-    assert!(ran.code == 1 && ran.out.contains("Something may be left"), "{ran:?}");
+    let ran = shell
+        .interrupted("try --yes", account.until_called("DeleteVolume", 2))
+        .await;
+    assert!(
+        ran.code == 1 && ran.out.contains("Something may be left"),
+        "{ran:?}"
+    );
     assert_eq!(ran.next_command(), "etcd-backup try --clean-up");
 }
 
@@ -260,13 +449,19 @@ async fn what_cannot_be_deleted_is_named_and_a_later_clean_up_deletes_it() {
         .saying("UnauthorizedOperation", "not you", 403)
         .await;
     let ran = shell.run(TRY).await;
-    assert!(ran.code == 1 && ran.out.contains("Left: ") && ran.out.contains("not you"), "{ran:?}");
+    assert!(
+        ran.code == 1 && ran.out.contains("Left: ") && ran.out.contains("not you"),
+        "{ran:?}"
+    );
     account.clear_faults().await;
     let cleaned = shell.answer("try --clean-up").await;
     assert_eq!(cleaned["outcome"], "cleaned-up");
     assert_eq!(everything(&account).await, before);
     let unasked = shell.run("try").await;
-    assert!(unasked.code == 2 && unasked.err.contains("add --yes"), "{unasked:?}");
+    assert!(
+        unasked.code == 2 && unasked.err.contains("add --yes"),
+        "{unasked:?}"
+    );
 }
 
 #[tokio::test]
@@ -277,8 +472,14 @@ async fn whatever_call_it_dies_at_a_clean_up_leaves_the_account_as_it_was() {
         let account = LocalAws::account();
         let (shell, before) = with_a_cluster(&account).await;
         shell.killed(TRY, account.until_arrived(nth)).await;
-        assert_eq!(shell.answer("try --clean-up").await["outcome"], "cleaned-up", "{nth}");
+        assert_eq!(
+            shell.answer("try --clean-up").await["outcome"],
+            "cleaned-up",
+            "{nth}"
+        );
         is_untouched(&account, &before).await;
     };
-    stream::iter(1..=account.all_calls().await.len()).for_each_concurrent(6, dying_at).await;
+    stream::iter(1..=account.all_calls().await.len())
+        .for_each_concurrent(6, dying_at)
+        .await;
 }

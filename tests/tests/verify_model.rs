@@ -1,6 +1,7 @@
-//! Tests `verify` against a reference model. Random sequences run with the real binary on the local AWS: snapshots
-//! complete or fail, notifications come once, twice or never, and sweeps run or die. The model knows the contents of
-//! each snapshot, and checks the promises from outside after every delivery. [`crate::sequences`] runs the sequences.
+//! Tests `verify` against a reference model. Random sequences run with the real binary on the local
+//! AWS: snapshots complete or fail, notifications come once, twice or never, and sweeps run or die.
+//! The model knows the contents of each snapshot, and checks the promises from outside after every
+//! delivery. [`crate::sequences`] runs the sequences.
 
 mod operations;
 mod promises;
@@ -11,20 +12,36 @@ use world::World;
 
 use crate::sequences::{Kept, Sequences, pick};
 
-/// The default cases must contain all of these. Otherwise the test could pass without testing anything. Operations have
-/// the names of their variants.
-const SEEN: [&str; 8] = ["a snapshot fails", "Lost", "Notified", "Sweep", "Together", "killed", "bad weather", "told"];
+/// The default cases must contain all of these. Otherwise the test could pass without testing
+/// anything. Operations have the names of their variants.
+const SEEN: [&str; 8] = [
+    "a snapshot fails",
+    "Lost",
+    "Notified",
+    "Sweep",
+    "Together",
+    "killed",
+    "bad weather",
+    "told",
+];
 
 #[test]
 fn the_promises_hold_whatever_happens() {
-    let sequences = Sequences { name: "verify_model", cases: 24, seen: &SEEN };
-    sequences.run(operations::made_up, async |account, (), operations, tally| {
-        let mut world = World::new(account, tally).await;
-        for operation in operations {
-            world.carry_out(operation).await?;
-        }
-        world.finale().await
-    });
+    let sequences = Sequences {
+        name: "verify_model",
+        cases: 24,
+        seen: &SEEN,
+    };
+    sequences.run(
+        operations::made_up,
+        async |account, (), operations, tally| {
+            let mut world = World::new(account, tally).await;
+            for operation in operations {
+                world.carry_out(operation).await?;
+            }
+            world.finale().await
+        },
+    );
 }
 
 impl World<'_> {
@@ -35,17 +52,22 @@ impl World<'_> {
             Op::AllEnd => self.all_end().await,
             Op::Lost(which) => {
                 if !self.notifications.is_empty() {
-                    self.notifications.remove(usize::from(*which) % self.notifications.len());
+                    self.notifications
+                        .remove(usize::from(*which) % self.notifications.len());
                 }
             }
             Op::Notified { which, trouble } => {
                 // The notification stays in the list, because it may come again.
-                let Some(event) = pick(&self.notifications, *which).cloned() else { return Ok(()) };
+                let Some(event) = pick(&self.notifications, *which).cloned() else {
+                    return Ok(());
+                };
                 self.deliver(&event, *trouble).await;
             }
             Op::Sweep(trouble) => self.deliver(&World::sweep(), *trouble).await,
             Op::Together(which) => {
-                let event = pick(&self.notifications, *which).cloned().unwrap_or_else(World::sweep);
+                let event = pick(&self.notifications, *which)
+                    .cloned()
+                    .unwrap_or_else(World::sweep);
                 self.deliver_both(&event, &World::sweep()).await;
             }
         }

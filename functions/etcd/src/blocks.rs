@@ -7,17 +7,19 @@ pub trait Blocks: Send + Sync {
     /// The volume's size in bytes.
     fn size(&self) -> u64;
 
-    /// Fills `into` with the bytes from `offset` on. The readers never read beyond [`Blocks::size`].
+    /// Fills `into` with the bytes from `offset` on. The readers never read beyond
+    /// [`Blocks::size`].
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Unreadable>;
 
-    /// Whether to continue. The readers call this before each read, even if the data are known to be zeros. Between two
-    /// calls they do at most the work for one page, record or block. An error ends the examination.
+    /// Whether to continue. The readers call this before each read, even if the data are known to
+    /// be zeros. Between two calls they do at most the work for one page, record or block. An error
+    /// ends the examination.
     fn go_on(&self) -> Result<(), Unreadable> {
         Ok(())
     }
 
-    /// A hint that these ranges, in bytes, will be read next. One hint covers at most a few dozen MiB, and not all of
-    /// it is always read.
+    /// A hint that these ranges, in bytes, will be read next. One hint covers at most a few dozen
+    /// MiB, and not all of it is always read.
     fn prefetch(&self, ranges: &[Range<u64>]) {
         let _ = ranges;
     }
@@ -36,11 +38,17 @@ pub struct Unreadable {
 impl Unreadable {
     /// The same read may succeed later.
     pub fn for_now(why: impl Into<String>) -> Self {
-        Self { why: why.into(), is_passing: true }
+        Self {
+            why: why.into(),
+            is_passing: true,
+        }
     }
 
     /// The same read fails until somebody changes something.
     pub fn for_good(why: impl Into<String>) -> Self {
-        Self { why: why.into(), is_passing: false }
+        Self {
+            why: why.into(),
+            is_passing: false,
+        }
     }
 }

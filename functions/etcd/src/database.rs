@@ -1,4 +1,5 @@
-//! Copies etcd's database out of a volume, in the order of the file and each byte once, and checks such a copy.
+//! Copies etcd's database out of a volume, in the order of the file and each byte once, and checks
+//! such a copy.
 
 use std::sync::Arc;
 
@@ -15,8 +16,8 @@ const AHEAD: u64 = 16 << 20;
 /// How many bytes one hint covers.
 const HINTED: u64 = 8 << 20;
 
-/// The database of a data directory. After its last used page the file may contain anything, which does not belong to
-/// the database.
+/// The database of a data directory. After its last used page the file may contain anything, which
+/// does not belong to the database.
 pub struct Database {
     file: Box<dyn File>,
     bytes: u64,
@@ -31,7 +32,8 @@ impl Database {
         Ok(Self { file, bytes })
     }
 
-    /// The database of a volume that has a single data directory, as is usual. Of several, only an examination can choose.
+    /// The database of a volume that has a single data directory, as is usual. Of several, only an
+    /// examination can choose.
     #[must_use]
     pub fn sole(blocks: Arc<dyn Blocks>) -> Option<Self> {
         let files = mount(blocks).ok()?;
@@ -52,7 +54,10 @@ impl Database {
     }
 
     /// Passes on all its bytes, in order and in pieces, and hints at the next ones.
-    pub fn copy<E: From<Fault>>(&self, mut take: impl FnMut(&[u8]) -> Result<(), E>) -> Result<(), E> {
+    pub fn copy<E: From<Fault>>(
+        &self,
+        mut take: impl FnMut(&[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
         let mut piece = vec![0; index(CHUNK.min(self.bytes))?];
         let (mut at, mut hinted) = (0, 0);
         while at < self.bytes {
@@ -74,7 +79,8 @@ impl Database {
 /// The facts in a sound database.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DbFacts {
-    /// The cluster's version, e.g. `3.5`, without the patch level. `None` in the first seconds of a cluster's life.
+    /// The cluster's version, e.g. `3.5`, without the patch level. `None` in the first seconds of a
+    /// cluster's life.
     pub etcd_version: Option<String>,
     /// The last revision.
     pub revision: i64,
@@ -90,7 +96,11 @@ pub fn check_db(file: &dyn File) -> Result<DbFacts, Fault> {
         return Err(Fault::Unsupported(unknown));
     }
     store::read_all(&db)?;
-    Ok(DbFacts { etcd_version: store.etcd_version, revision: store.revision, consistent_index: store.consistent_index })
+    Ok(DbFacts {
+        etcd_version: store.etcd_version,
+        revision: store.revision,
+        consistent_index: store.consistent_index,
+    })
 }
 
 #[cfg(test)]

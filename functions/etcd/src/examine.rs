@@ -23,8 +23,8 @@ use crate::version::V3_7;
 use crate::wal::Replay;
 
 /// This also applies to the volume of a new cluster whose etcd has not started yet.
-const NO_DATA_DIRECTORY: &str = "no etcd data directory: neither data/<token>/member nor var/etcd/data*/member; has etcd \
-                                 ever started on this volume?";
+const NO_DATA_DIRECTORY: &str = "no etcd data directory: neither data/<token>/member nor \
+                                 var/etcd/data*/member; has etcd ever started on this volume?";
 
 /// Reads the volume and says whether an etcd is structurally restorable from it.
 ///
@@ -36,26 +36,40 @@ pub fn examine(blocks: Arc<dyn Blocks>, depth: Depth) -> Result<Findings, Unread
     }
 }
 
-/// Adds what keeps etcd from starting on this volume, although its data are whole: a copy of the data starts elsewhere. So
-/// it makes the verdict `degraded`, and never `corrupt`.
+/// Adds what keeps etcd from starting on this volume, although its data are whole: a copy of the
+/// data starts elsewhere. So it makes the verdict `degraded`, and never `corrupt`.
 pub fn judge_volume(examined: ExaminedVolume, files: &dyn Files) -> Result<Findings, Unreadable> {
-    let ExaminedVolume { mut found, data_dir, .. } = examined;
-    let Some(path) = data_dir.filter(|_| found.verdict.is_restorable()) else { return Ok(found) };
+    let ExaminedVolume {
+        mut found,
+        data_dir,
+        ..
+    } = examined;
+    let Some(path) = data_dir.filter(|_| found.verdict.is_restorable()) else {
+        return Ok(found);
+    };
     let lacks = room::lacks(files, &path)?;
     found.full = lacks.is_some();
-    let of_etcd_manager: Vec<String> =
-        state::unfit(files, &path)?.into_iter().chain(pki::unfit(files, &path)?).collect();
+    let of_etcd_manager: Vec<String> = state::unfit(files, &path)?
+        .into_iter()
+        .chain(pki::unfit(files, &path)?)
+        .collect();
     found.unstartable = !of_etcd_manager.is_empty();
     let around: Vec<String> = lacks.into_iter().chain(of_etcd_manager).collect();
     if !around.is_empty() {
         found.verdict = Verdict::Degraded;
-        found.reason = Some(around.into_iter().chain(found.reason).collect::<Vec<_>>().join("; "));
+        found.reason = Some(
+            around
+                .into_iter()
+                .chain(found.reason)
+                .collect::<Vec<_>>()
+                .join("; "),
+        );
     }
     Ok(found)
 }
 
-/// Judges only etcd's data, for a copy of them. It also returns the members, the data directory and the file system, if
-/// they can be read.
+/// Judges only etcd's data, for a copy of them. It also returns the members, the data directory and
+/// the file system, if they can be read.
 pub fn mount_and_examine(
     blocks: Arc<dyn Blocks>,
     depth: Depth,
@@ -68,31 +82,52 @@ pub fn mount_and_examine(
     }
 }
 
-/// Judges the data directory at this path, which has the folder `member`. It is for a folder that is no volume.
+/// Judges the data directory at this path, which has the folder `member`. It is for a folder that
+/// is no volume.
 pub fn examine_data_dir(files: &dyn Files, path: &str) -> Result<Findings, Unreadable> {
-    Ok(Survey::of(files, path, Depth::Shallow, u64::MAX)?.examined().found)
+    Ok(Survey::of(files, path, Depth::Shallow, u64::MAX)?
+        .examined()
+        .found)
 }
 
 /// Judges the contents of a file system.
 fn survey(files: &dyn Files, depth: Depth, volume: u64) -> Result<ExaminedVolume, Unreadable> {
     let mut problems = Problems::default();
-    let Some(found) = problems.note(data_dir::find(files))? else { return Ok(nothing(problems)) };
-    let surveys = found.iter().map(|path| Survey::of(files, path, depth, volume));
-    // If there are several data directories, the most recently used one counts. etcd-manager leaves only one, so
-    // somebody else made the others.
-    let newest = surveys.collect::<Result<Vec<_>, _>>()?.into_iter().max_by_key(Survey::index);
+    let Some(found) = problems.note(data_dir::find(files))? else {
+        return Ok(nothing(problems));
+    };
+    let surveys = found
+        .iter()
+        .map(|path| Survey::of(files, path, depth, volume));
+    // If there are several data directories, the most recently used one counts. etcd-manager leaves
+    // only one, so somebody else made the others.
+    let newest = surveys
+        .collect::<Result<Vec<_>, _>>()?
+        .into_iter()
+        .max_by_key(Survey::index);
     let Some(mut survey) = newest else {
         problems.corrupt(NO_DATA_DIRECTORY);
         return Ok(nothing(problems));
     };
     if found.len() > 1 {
-        survey.problems.degraded(format!("{} etcd data directories: {}", found.len(), found.join(", ")));
+        survey.problems.degraded(format!(
+            "{} etcd data directories: {}",
+            found.len(),
+            found.join(", ")
+        ));
     }
     Ok(survey.examined())
 }
 
 fn nothing(problems: Problems) -> ExaminedVolume {
-    Survey { problems, path: None, db_bytes: None, store: None, log: None }.examined()
+    Survey {
+        problems,
+        path: None,
+        db_bytes: None,
+        store: None,
+        log: None,
+    }
+    .examined()
 }
 
 /// The problems in one data directory.
@@ -109,9 +144,24 @@ impl Survey {
         let mut problems = Problems::default();
         // The log is fetched while the database is read page by page.
         log::hint(files, path, depth);
-        let (db_bytes, store) = db(files, &format!("{path}/member/snap/db"), depth, &mut problems)?;
-        let mut survey = Self { problems, path: Some(path.to_owned()), db_bytes, store, log: None };
-        if let Some(unknown) = survey.store.as_ref().and_then(|store| store.unknown_version.clone()) {
+        let (db_bytes, store) = db(
+            files,
+            &format!("{path}/member/snap/db"),
+            depth,
+            &mut problems,
+        )?;
+        let mut survey = Self {
+            problems,
+            path: Some(path.to_owned()),
+            db_bytes,
+            store,
+            log: None,
+        };
+        if let Some(unknown) = survey
+            .store
+            .as_ref()
+            .and_then(|store| store.unknown_version.clone())
+        {
             // The rules do not apply to an unknown version.
             survey.problems.unsupported(unknown);
             return Ok(survey);
@@ -124,7 +174,9 @@ impl Survey {
 
     fn judge(&mut self, log: &Log<'_>) -> Result<(), Unreadable> {
         self.log = start::judge(log, self.store.as_ref(), &mut self.problems)?;
-        let Some(store) = &self.store else { return Ok(()) };
+        let Some(store) = &self.store else {
+            return Ok(());
+        };
         if let Some(torn) = self.problems.note(log.half_replaced_db(store))?.flatten() {
             self.problems.corrupt(torn);
         }
@@ -137,15 +189,25 @@ impl Survey {
     /// How far its data go.
     fn index(&self) -> u64 {
         let log = self.log.as_ref().map_or(0, |log| log.last.index);
-        log.max(self.store.as_ref().map_or(0, |store| store.consistent_index))
+        log.max(
+            self.store
+                .as_ref()
+                .map_or(0, |store| store.consistent_index),
+        )
     }
 
     fn examined(self) -> ExaminedVolume {
         let (verdict, reason) = self.problems.verdict();
         let replay = self.log;
         let identity = replay.as_ref().and_then(|replay| replay.identity);
-        let etcd_version = self.store.as_ref().and_then(|store| store.etcd_version.clone());
-        let store = self.store.as_ref().filter(|store| store.unknown_version.is_none());
+        let etcd_version = self
+            .store
+            .as_ref()
+            .and_then(|store| store.etcd_version.clone());
+        let store = self
+            .store
+            .as_ref()
+            .filter(|store| store.unknown_version.is_none());
         let found = Findings {
             verdict,
             reason,
@@ -157,37 +219,74 @@ impl Survey {
             wal_last_index: replay.as_ref().map(|replay| replay.last.index),
             wal_last_term: replay.as_ref().map(|replay| replay.last.term),
             // Without a readable WAL it is the term of the last entry in the database (since 3.5).
-            term: replay.as_ref().map(|replay| replay.state.term).or_else(|| store.and_then(|store| store.term)),
+            term: replay
+                .as_ref()
+                .map(|replay| replay.state.term)
+                .or_else(|| store.and_then(|store| store.term)),
             commit: replay.as_ref().map(|replay| replay.state.commit),
             commit_term: replay.as_ref().map(|replay| replay.state.commit_term),
             db_bytes: self.db_bytes,
             full: false,
             unstartable: false,
-            voters: store.and_then(|store| Some(voters(store, identity?.0)?.into_iter().map(EtcdId).collect())),
+            voters: store.and_then(|store| {
+                Some(
+                    voters(store, identity?.0)?
+                        .into_iter()
+                        .map(EtcdId)
+                        .collect(),
+                )
+            }),
         };
         let members = store.map(|store| store.members.clone()).unwrap_or_default();
-        ExaminedVolume { found, members, data_dir: self.path }
+        ExaminedVolume {
+            found,
+            members,
+            data_dir: self.path,
+        }
     }
 }
 
 /// The members that have a vote, according to a list that contains this member.
 ///
-/// `confState` (since 3.5) is raft's own list, and `etcdutl snapshot restore` leaves the old cluster's list in it.
-/// `members` is rebuilt by that command, but can contain members that were removed (etcd-io/etcd#20967). So `confState`
-/// counts if it contains this member. Since 3.7, etcd rebuilds it from `members` when it starts.
+/// `confState` (since 3.5) is raft's own list, and `etcdutl snapshot restore` leaves the old
+/// cluster's list in it. `members` is rebuilt by that command, but can contain members that were
+/// removed (etcd-io/etcd#20967). So `confState` counts if it contains this member. Since 3.7, etcd
+/// rebuilds it from `members` when it starts.
 fn voters(store: &Store, member: u64) -> Option<Vec<u64>> {
-    let with_a_vote = store.members.iter().filter(|one| !one.is_learner).map(|one| one.id).collect();
+    let with_a_vote = store
+        .members
+        .iter()
+        .filter(|one| !one.is_learner)
+        .map(|one| one.id)
+        .collect();
     let is_of_raft = store.version.is_none_or(|version| version < V3_7);
-    let of_raft = store.conf_state.as_ref().and_then(|raft| raft.as_ref().ok()).filter(|_| is_of_raft);
-    let lists = [of_raft.map(|raft| raft.voters().to_vec()), Some(with_a_vote)];
-    lists.into_iter().flatten().find(|voters| voters.contains(&member))
+    let of_raft = store
+        .conf_state
+        .as_ref()
+        .and_then(|raft| raft.as_ref().ok())
+        .filter(|_| is_of_raft);
+    let lists = [
+        of_raft.map(|raft| raft.voters().to_vec()),
+        Some(with_a_vote),
+    ];
+    lists
+        .into_iter()
+        .flatten()
+        .find(|voters| voters.contains(&member))
 }
 
 /// etcd up to 3.5 never reads `confState`. etcd 3.6.0 to 3.6.4 panics if it cannot read it
 /// (`UnsafeConfStateFromBackend`).
 fn conf_state(store: &Store) -> Option<String> {
-    let why = store.conf_state.as_ref()?.as_ref().err().filter(|_| store.version < Some(V3_7))?;
-    Some(format!("confState in `meta`: {why}; etcd 3.6 before 3.6.5 would not accept it"))
+    let why = store
+        .conf_state
+        .as_ref()?
+        .as_ref()
+        .err()
+        .filter(|_| store.version < Some(V3_7))?;
+    Some(format!(
+        "confState in `meta`: {why}; etcd 3.6 before 3.6.5 would not accept it"
+    ))
 }
 
 /// The size of the database, and the facts in it.
@@ -197,19 +296,28 @@ fn db(
     depth: Depth,
     problems: &mut Problems,
 ) -> Result<(Option<u64>, Option<Store>), Unreadable> {
-    let Some(file) = problems.note(files.open(path))? else { return Ok((None, None)) };
+    let Some(file) = problems.note(files.open(path))? else {
+        return Ok((None, None));
+    };
     let size = Some(file.size());
     let place = |fault: Fault| fault.within(&format!("/{path}"));
-    let Some(db) = problems.note(Db::open(file.as_ref()).map_err(place))? else { return Ok((size, None)) };
+    let Some(db) = problems.note(Db::open(file.as_ref()).map_err(place))? else {
+        return Ok((size, None));
+    };
     if let Some(weakness) = &db.weakness {
-        problems
-            .degraded(format!("/{path}: {weakness}; the other meta page is used, which may be one transaction older"));
+        problems.degraded(format!(
+            "/{path}: {weakness}; the other meta page is used, which may be one transaction older"
+        ));
     }
     let store = problems.note(store::read(&db).map_err(place))?;
     if let Some(weakness) = store.as_ref().and_then(conf_state) {
         problems.degraded(format!("/{path}: {weakness}"));
     }
-    if depth == Depth::Deep && store.as_ref().is_some_and(|store| store.unknown_version.is_none()) {
+    if depth == Depth::Deep
+        && store
+            .as_ref()
+            .is_some_and(|store| store.unknown_version.is_none())
+    {
         problems.note(store::read_all(&db).map_err(place))?;
     }
     Ok((size, store))

@@ -5,11 +5,11 @@ use etcd_backup_core::contract::findings::Findings;
 /// How much is read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Depth {
-    /// Reads what etcd replays: the database pages that lead to the reported facts, and the part of the WAL that covers
-    /// the newest `.snap`.
+    /// Reads what etcd replays: the database pages that lead to the reported facts, and the part of
+    /// the WAL that covers the newest `.snap`.
     Shallow,
-    /// Also reads every page of every bucket and every record of the WAL, as etcd does when it starts
-    /// (`ValidSnapshotEntries`).
+    /// Also reads every page of every bucket and every record of the WAL, as etcd does when it
+    /// starts (`ValidSnapshotEntries`).
     Deep,
 }
 

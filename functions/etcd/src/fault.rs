@@ -35,7 +35,8 @@ impl Fault {
     }
 }
 
-/// Converts a size or an offset into an index. A number that does not fit is beyond every limit here.
+/// Converts a size or an offset into an index. A number that does not fit is beyond every limit
+/// here.
 pub(crate) fn index(number: u64) -> Result<usize, Fault> {
     usize::try_from(number).map_err(|_| broken(format!("{number} is beyond any memory")))
 }

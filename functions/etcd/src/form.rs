@@ -67,12 +67,33 @@ const SIGNATURES: [(usize, &[u8], Form); 15] = [
     (0, b"PK\x03\x04", Form::Packed(Packing::Zip)),
     (0, b"PK\x05\x06", Form::Packed(Packing::Zip)),
     (257, b"ustar", Form::Packed(Packing::Tar)),
-    (0, b"\xfd7zXZ\0", Form::Other(Other::Compressed("xz", "xz -dc"))),
-    (0, b"BZh", Form::Other(Other::Compressed("bzip2", "bzip2 -dc"))),
-    (0, b"\x1f\x9d", Form::Other(Other::Compressed("LZW", "gzip -dc"))),
-    (0, b"\x04\x22\x4d\x18", Form::Other(Other::Compressed("LZ4", "lz4 -dc"))),
-    (0, b"7z\xbc\xaf\x27\x1c", Form::Other(Other::Compressed("7-Zip", "7z e -so"))),
-    // It has no signature. These are the codes of a database's first zeros, with and without a code that clears.
+    (
+        0,
+        b"\xfd7zXZ\0",
+        Form::Other(Other::Compressed("xz", "xz -dc")),
+    ),
+    (
+        0,
+        b"BZh",
+        Form::Other(Other::Compressed("bzip2", "bzip2 -dc")),
+    ),
+    (
+        0,
+        b"\x1f\x9d",
+        Form::Other(Other::Compressed("LZW", "gzip -dc")),
+    ),
+    (
+        0,
+        b"\x04\x22\x4d\x18",
+        Form::Other(Other::Compressed("LZ4", "lz4 -dc")),
+    ),
+    (
+        0,
+        b"7z\xbc\xaf\x27\x1c",
+        Form::Other(Other::Compressed("7-Zip", "7z e -so")),
+    ),
+    // It has no signature. These are the codes of a database's first zeros, with and without a code
+    // that clears.
     (0, b"\x00\x01\x08\x1c", Form::Other(Other::GoLzw)),
     (0, b"\x00\x04\x0e", Form::Other(Other::GoLzw)),
     (0, br#"[{"etcdEvent""#, Form::Other(Other::Delta)),
@@ -85,9 +106,15 @@ impl Form {
     /// Recognises a file by its first [`BEGINNING`] bytes, or by all if it has fewer.
     #[must_use]
     pub fn of(beginning: &[u8]) -> Self {
-        let has =
-            |(at, signature, _): &(usize, &[u8], Self)| beginning.get(*at..at + signature.len()) == Some(signature);
-        let soon = |text: &[u8]| beginning.windows(text.len()).take(256).any(|part| part.eq_ignore_ascii_case(text));
+        let has = |(at, signature, _): &(usize, &[u8], Self)| {
+            beginning.get(*at..at + signature.len()) == Some(signature)
+        };
+        let soon = |text: &[u8]| {
+            beginning
+                .windows(text.len())
+                .take(256)
+                .any(|part| part.eq_ignore_ascii_case(text))
+        };
         // An archive can have a database where a second meta would stand.
         if let Some((.., form)) = SIGNATURES.into_iter().find(has) {
             return form;
@@ -97,12 +124,18 @@ impl Form {
             (Some(Err(fault)), _) => Self::Damaged(fault.to_string()),
             (None, []) => Self::Other(Other::Empty),
             // A text can begin like this too.
-            (None, [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..]) if !beginning.is_ascii() => Self::Packed(Packing::Zlib),
+            (None, [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..]) if !beginning.is_ascii() => {
+                Self::Packed(Packing::Zlib)
+            }
             // `pzstd` begins with a frame that readers skip.
             (None, [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..]) => Self::Packed(Packing::Zstd),
             (None, [0x08, ..]) if soon(br#"{"Root":"#) => Self::Other(Other::V2),
-            (None, [b'<', ..]) if soon(b"<Error>") || soon(b"<html") => Self::Other(Other::ErrorPage),
-            (None, _) if beginning.get(0x438..0x43a) == Some(b"\x53\xef") => Self::Other(Other::Volume),
+            (None, [b'<', ..]) if soon(b"<Error>") || soon(b"<html") => {
+                Self::Other(Other::ErrorPage)
+            }
+            (None, _) if beginning.get(0x438..0x43a) == Some(b"\x53\xef") => {
+                Self::Other(Other::Volume)
+            }
             (None, _) => Self::Other(Other::Unknown),
         }
     }
@@ -113,25 +146,40 @@ impl fmt::Display for Other {
         f.write_str(match self {
             Self::Empty => "is empty. The command that was to write it has probably failed",
             Self::Compressed(way, command) => {
-                return write!(f, "is compressed with {way}. Unpack it with `{command} FILE`, into a file or a pipe");
+                return write!(
+                    f,
+                    "is compressed with {way}. Unpack it with `{command} FILE`, into a file or a \
+                     pipe"
+                );
             }
             Self::GoLzw => {
-                "is compressed with Gardener's LZW. Restore it with `etcdbrctl restore`, and name the data directory"
+                "is compressed with Gardener's LZW. Restore it with `etcdbrctl restore`, and name \
+                 the data directory"
             }
             Self::Delta => {
-                "is a delta snapshot of Gardener, which has only changes. Name a full snapshot, or the data directory \
-                 that `etcdbrctl restore` makes of both"
+                "is a delta snapshot of Gardener, which has only changes. Name a full snapshot, \
+                 or the data directory that `etcdbrctl restore` makes of both"
             }
             Self::Sqlite => {
-                "is an SQLite database, as k3s uses without etcd. Start a k3s on a copy of it, and read that with kubectl"
+                "is an SQLite database, as k3s uses without etcd. Start a k3s on a copy of it, \
+                 and read that with kubectl"
             }
-            Self::Log => "is a segment of etcd's log. Name the data directory, or the file `member/snap/db` in it",
+            Self::Log => {
+                "is a segment of etcd's log. Name the data directory, or the file \
+                 `member/snap/db` in it"
+            }
             Self::V2 => {
-                "is a `.snap` file, which has only data of etcd v2. Name the file `db` beside it. If there is none, \
-                 convert a copy of the data directory with `etcdctl migrate` of etcd 3.4 or older"
+                "is a `.snap` file, which has only data of etcd v2. Name the file `db` beside it. \
+                 If there is none, convert a copy of the data directory with `etcdctl migrate` of \
+                 etcd 3.4 or older"
             }
-            Self::ErrorPage => "is a server's error page, such as S3 sends. Read what it says, and download the file again",
-            Self::Volume => "is the image of an ext4 volume. Mount it, and name etcd's data directory on it",
+            Self::ErrorPage => {
+                "is a server's error page, such as S3 sends. Read what it says, and download the \
+                 file again"
+            }
+            Self::Volume => {
+                "is the image of an ext4 volume. Mount it, and name etcd's data directory on it"
+            }
             Self::Unknown => "is no database of etcd, and no archive with one",
         })
     }

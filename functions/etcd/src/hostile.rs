@@ -1,5 +1,5 @@
-//! Files with arbitrary bytes. The readers of etcd's formats must not panic, must end, and must not read more than a
-//! limit.
+//! Files with arbitrary bytes. The readers of etcd's formats must not panic, must end, and must not
+//! read more than a limit.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -26,10 +26,14 @@ struct Counted {
 
 impl Counted {
     fn new(bytes: Vec<u8>) -> Self {
-        Self { file: InMemory(bytes), read: AtomicU64::new(0) }
+        Self {
+            file: InMemory(bytes),
+            read: AtomicU64::new(0),
+        }
     }
 
-    /// Whether at most this many times the file's size was read, plus a little for the smallest reads.
+    /// Whether at most this many times the file's size was read, plus a little for the smallest
+    /// reads.
     fn within(&self, times: u64) -> bool {
         self.read.load(Relaxed) <= times * (self.file.size() + 4096)
     }
@@ -41,7 +45,10 @@ impl File for Counted {
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
-        assert!(offset + into.len() as u64 <= self.size(), "read past the end");
+        assert!(
+            offset + into.len() as u64 <= self.size(),
+            "read past the end"
+        );
         self.read.fetch_add(into.len() as u64, Relaxed);
         self.file.read_at(offset, into)
     }
@@ -81,7 +88,8 @@ fn read_db(file: &Counted) {
 fn replay(bytes: &[u8], index: u64) -> Result<wal::Replay, Fault> {
     let name = "0000000000000000-0000000000000000.wal";
     let segments = testing::segments(&[(name, Vec::new())]);
-    let open = |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(Counted::new(bytes.to_vec()))) };
+    let open =
+        |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(Counted::new(bytes.to_vec()))) };
     wal::replay(&segments, Position { index, term: 1 }, true, 1 << 30, open)
 }
 
@@ -98,7 +106,14 @@ fn log() -> Vec<u8> {
 fn no_fault_quotes_what_the_cluster_keeps_in_its_db() {
     const SECRET: &str = "hunter2";
     let secrets = || vec![value(SECRET.as_bytes(), SECRET.as_bytes())];
-    let names = ["alarm", "authRoles", "authUsers", "lease", "members_removed", "zzz"];
+    let names = [
+        "alarm",
+        "authRoles",
+        "authUsers",
+        "lease",
+        "members_removed",
+        "zzz",
+    ];
     let with = |db: DbFile, name: &&str| db.with_bucket(name, secrets());
     let sound = names.iter().fold(DbFile::etcd(), with).bytes();
     let root = 2 * PAGE;
@@ -108,7 +123,11 @@ fn no_fault_quotes_what_the_cluster_keeps_in_its_db() {
         for number in (0..200_u32).chain([u32::MAX]) {
             let mut bytes = sound.clone();
             bytes[at..at + 4].copy_from_slice(&number.to_le_bytes());
-            told.extend(check_db(&Counted::new(bytes)).err().map(|fault| fault.to_string()));
+            told.extend(
+                check_db(&Counted::new(bytes))
+                    .err()
+                    .map(|fault| fault.to_string()),
+            );
         }
     }
     assert!(told.len() > 500, "{}", told.len());

@@ -1,15 +1,16 @@
 //! Says whether an etcd could start from a volume. It only reads the volume's blocks.
 //!
 //! [`examine()`] works from the outside to the inside: the file system ([`files`]: ext4, with its journal replayed in
-//! memory), the data directory, bbolt, the WAL and the `.snap` files, and then the rules between them. It never says
-//! that all data are intact, because nobody can know that. It says *structurally restorable*, and from which revision.
+//! memory), the data directory, bbolt, the WAL and the `.snap` files, and then the rules between
+//! them. It never says that all data are intact, because nobody can know that. It says
+//! *structurally restorable*, and from which revision.
 //!
 //! Invariants:
-//! - Only the contents of the disk are judged. If the source fails, the result is [`Unreadable`], and never a corrupt
-//!   disk.
+//! - Only the contents of the disk are judged. If the source fails, the result is [`Unreadable`],
+//!   and never a corrupt disk.
 //! - Unknown formats are `unsupported`, and never corrupt.
-//! - The disk is not trusted. Every size on it is compared with a limit before memory is reserved, every loop ends, and
-//!   every page and block is visited a limited number of times.
+//! - The disk is not trusted. Every size on it is compared with a limit before memory is reserved,
+//!   every loop ends, and every page and block is visited a limited number of times.
 //! - This crate uses no clock, no environment and no network.
 
 mod after_start;

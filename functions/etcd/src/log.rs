@@ -1,7 +1,8 @@
 //! Finds where etcd would start, and reads the WAL from there.
 //!
-//! Up to 3.6, etcd starts from the newest `.snap` that the log records. Since 3.7 it starts from the newest snapshot
-//! record in the log; it still writes `.snap` files, but does not read them (etcd-io/etcd#21107). 3.8 writes none.
+//! Up to 3.6, etcd starts from the newest `.snap` that the log records. Since 3.7 it starts from
+//! the newest snapshot record in the log; it still writes `.snap` files, but does not read them
+//! (etcd-io/etcd#21107). 3.8 writes none.
 
 use crate::bbolt::Db;
 use crate::examined::Depth;
@@ -20,20 +21,33 @@ fn directories(path: &str) -> (String, String) {
     (format!("{path}/member/snap"), format!("{path}/member/wal"))
 }
 
-/// Hints at everything that is read first: the newest `.snap`, and the WAL from the index in its name. Errors are
-/// reported when the files are read.
+/// Hints at everything that is read first: the newest `.snap`, and the WAL from the index in its
+/// name. Errors are reported when the files are read.
 pub(crate) fn hint(files: &dyn Files, path: &str, depth: Depth) {
     let (snap, wal) = directories(path);
     let entries = files.list(&snap).unwrap_or_default();
     let names = snap::names(&entries);
-    if let Some(Ok(newest)) = names.first().map(|name| files.open(&format!("{snap}/{name}"))) {
+    if let Some(Ok(newest)) = names
+        .first()
+        .map(|name| files.open(&format!("{snap}/{name}")))
+    {
         snap::hint(newest.as_ref());
     }
     let segments = wal::segments(&files.list(&wal).unwrap_or_default());
     let open = |name: &str| files.open(&format!("{wal}/{name}"));
     // Without a `.snap`, the search for the newest snapshot record begins at the end of the log.
-    let index = names.first().map_or(u64::MAX, |name| snap::index_named(name));
-    wal::hint(&segments, Position { index, ..Position::default() }, depth == Depth::Deep, open);
+    let index = names
+        .first()
+        .map_or(u64::MAX, |name| snap::index_named(name));
+    wal::hint(
+        &segments,
+        Position {
+            index,
+            ..Position::default()
+        },
+        depth == Depth::Deep,
+        open,
+    );
 }
 
 /// A member's WAL, and the other files beside its database.
@@ -51,15 +65,33 @@ pub(crate) struct Log<'f> {
 
 impl<'f> Log<'f> {
     /// Lists the files of a data directory.
-    pub(crate) fn of(files: &'f dyn Files, path: &str, depth: Depth, volume: u64) -> Result<Self, Fault> {
+    pub(crate) fn of(
+        files: &'f dyn Files,
+        path: &str,
+        depth: Depth,
+        volume: u64,
+    ) -> Result<Self, Fault> {
         let (snap, wal) = directories(path);
         let in_wal = files.list(&wal)?;
-        let unknown = in_wal.iter().find(|entry| entry.kind == Kind::File && wal::is_unknown(&entry.name));
+        let unknown = in_wal
+            .iter()
+            .find(|entry| entry.kind == Kind::File && wal::is_unknown(&entry.name));
         if let Some(unknown) = unknown {
-            return Err(Fault::Unsupported(format!("/{wal}/{}: an unknown kind of segment", unknown.name)));
+            return Err(Fault::Unsupported(format!(
+                "/{wal}/{}: an unknown kind of segment",
+                unknown.name
+            )));
         }
         let (entries, segments) = (files.list(&snap)?, wal::segments(&in_wal));
-        Ok(Self { files, snap, wal, entries, segments, deep: depth == Depth::Deep, volume })
+        Ok(Self {
+            files,
+            snap,
+            wal,
+            entries,
+            segments,
+            deep: depth == Depth::Deep,
+            volume,
+        })
     }
 
     pub(crate) fn has_snaps(&self) -> bool {
@@ -74,12 +106,16 @@ impl<'f> Log<'f> {
 
     /// Finds the newest `.snap` that the log records, and reads the log from there.
     ///
-    /// etcd selects it with `ValidSnapshotEntries` and `LoadNewestAvailable` (since 3.4.8). A crash between writing the
-    /// `.snap` and recording it in the log leaves a `.snap` that is too new, and is skipped. Damaged ones are renamed.
+    /// etcd selects it with `ValidSnapshotEntries` and `LoadNewestAvailable` (since 3.4.8). A crash
+    /// between writing the `.snap` and recording it in the log leaves a `.snap` that is too new,
+    /// and is skipped. Damaged ones are renamed.
     pub(crate) fn read_from_snap(&self, problems: &mut Problems) -> Result<Replay, Fault> {
         for name in snap::names(&self.entries).into_iter().take(MOST_SNAPS) {
             let path = format!("{}/{name}", self.snap);
-            let read = self.files.open(&path).and_then(|file| snap::read(file.as_ref()));
+            let read = self
+                .files
+                .open(&path)
+                .and_then(|file| snap::read(file.as_ref()));
             let start = match read {
                 Ok(start) => start,
                 Err(unknown @ (Fault::Unreadable(_) | Fault::Unsupported(_))) => {
@@ -98,9 +134,12 @@ impl<'f> Log<'f> {
         self.replay(Position::default())
     }
 
-    /// Reads the log from its newest snapshot record that is committed. `known` is the part that was already read.
+    /// Reads the log from its newest snapshot record that is committed. `known` is the part that
+    /// was already read.
     pub(crate) fn read_from_record(&self, known: Option<&Replay>) -> Result<Replay, Fault> {
-        let newest = known.and_then(Replay::newest_snapshot).map_or_else(|| self.newest_record(), Ok)?;
+        let newest = known
+            .and_then(Replay::newest_snapshot)
+            .map_or_else(|| self.newest_record(), Ok)?;
         match known.filter(|known| known.start == newest) {
             Some(known) => Ok(known.clone()),
             None => self.replay(newest),
@@ -109,13 +148,17 @@ impl<'f> Log<'f> {
 
     fn newest_record(&self) -> Result<Position, Fault> {
         let open = |name: &str| self.files.open(&format!("{}/{name}", self.wal));
-        wal::newest_snapshot(&self.segments, open).map_err(|fault| fault.within(&format!("/{}", self.wal)))
+        wal::newest_snapshot(&self.segments, open)
+            .map_err(|fault| fault.within(&format!("/{}", self.wal)))
     }
 
     /// Reads a database that the leader sent, by its name.
     fn sent_db(&self, name: &str) -> Result<Store, Fault> {
         let path = format!("{}/{name}", self.snap);
-        let read = self.files.open(&path).and_then(|file| store::read(&Db::open(file.as_ref())?));
+        let read = self
+            .files
+            .open(&path)
+            .and_then(|file| store::read(&Db::open(file.as_ref())?));
         // Of a database of an unknown version, nothing else was read.
         let read = read.and_then(|store| match store.unknown_version {
             Some(version) => Err(Fault::Unsupported(version)),
@@ -124,15 +167,17 @@ impl<'f> Log<'f> {
         read.map_err(|fault| fault.within(&format!("/{path}")))
     }
 
-    /// Whether there is a database that the leader sent with the snapshot, and that has to replace the member's own.
-    /// etcd moves it there without a check, and starts from nothing else (`OpenSnapshotBackend`). If it is empty, bbolt
-    /// makes a new database from it.
+    /// Whether there is a database that the leader sent with the snapshot, and that has to replace
+    /// the member's own. etcd moves it there without a check, and starts from nothing else
+    /// (`OpenSnapshotBackend`). If it is empty, bbolt makes a new database from it.
     pub(crate) fn has_sent_db(&self, start: u64) -> Result<bool, Fault> {
         let name = snap::db_name(start);
         match self.sent_db(&name) {
             Ok(sent) if sent.consistent_index < start => {
                 let (snap, index) = (&self.snap, sent.consistent_index);
-                Err(broken(format!("/{snap}/{name}: at index {index}, before its snapshot")))
+                Err(broken(format!(
+                    "/{snap}/{name}: at index {index}, before its snapshot"
+                )))
             }
             Ok(_) => Ok(true),
             Err(Fault::Missing(_)) => Ok(false),
@@ -140,21 +185,25 @@ impl<'f> Log<'f> {
         }
     }
 
-    /// Finds out whether etcd crashed while it replaced its database with the leader's. The old database then has the new
-    /// consistent index, but not the new keys.
+    /// Finds out whether etcd crashed while it replaced its database with the leader's. The old
+    /// database then has the new consistent index, but not the new keys.
     ///
-    /// A hook of the next transaction writes the index (`BackendHooks`). This can be a transaction of the old database,
-    /// between the moment when etcd begins to take over the leader's database (`applySnapshot`) and the moment when it
-    /// has replaced the old one. If a crash then undoes the renaming, the old database stays, but with the new index,
-    /// and etcd starts from it: "Skipping snapshot backend".
+    /// A hook of the next transaction writes the index (`BackendHooks`). This can be a transaction
+    /// of the old database, between the moment when etcd begins to take over the leader's database
+    /// (`applySnapshot`) and the moment when it has replaced the old one. If a crash then undoes
+    /// the renaming, the old database stays, but with the new index, and etcd starts from it:
+    /// "Skipping snapshot backend".
     pub(crate) fn half_replaced_db(&self, own: &Store) -> Result<Option<String>, Fault> {
         for name in snap::db_names(&self.entries).into_iter().take(MOST_SNAPS) {
             match self.sent_db(name) {
-                Ok(sent) if own.consistent_index >= sent.consistent_index && own.revision < sent.revision => {
+                Ok(sent)
+                    if own.consistent_index >= sent.consistent_index
+                        && own.revision < sent.revision =>
+                {
                     return Ok(Some(format!(
-                        "the db is at index {} with revision {}, but {name}, which the leader sent, has revision {} at {}: \
-                         etcd crashed before it switched to that database. It would start from the old one and serve \
-                         outdated keys",
+                        "the db is at index {} with revision {}, but {name}, which the leader \
+                         sent, has revision {} at {}: etcd crashed before it switched to that \
+                         database. It would start from the old one and serve outdated keys",
                         own.consistent_index, own.revision, sent.revision, sent.consistent_index
                     )));
                 }

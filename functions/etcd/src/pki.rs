@@ -1,7 +1,9 @@
-//! The keys and certificates that etcd-manager keeps for its etcd, in `pki/<token>/` at the volume's root.
+//! The keys and certificates that etcd-manager keeps for its etcd, in `pki/<token>/` at the
+//! volume's root.
 //!
-//! It writes them without `fsync`, so a snapshot from the first seconds of a member can have them empty. It makes a missing
-//! one anew, but fails on an empty one ("unable to parse private key"), and then starts no etcd.
+//! It writes them without `fsync`, so a snapshot from the first seconds of a member can have them
+//! empty. It makes a missing one anew, but fails on an empty one ("unable to parse private key"),
+//! and then starts no etcd.
 
 use crate::blocks::Unreadable;
 use crate::fault::Fault;
@@ -12,10 +14,13 @@ const FOLDERS: [&str; 2] = ["clients", "peers"];
 /// The most files that are looked at in each. etcd-manager writes three.
 const MOST: usize = 16;
 
-/// Says which files keep etcd-manager from starting etcd from this data directory. `None` if there are none.
+/// Says which files keep etcd-manager from starting etcd from this data directory. `None` if there
+/// are none.
 pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>, Unreadable> {
     // protokube's etcd has another directory, and keeps no keys on its volume.
-    let Some(token) = data_dir.strip_prefix("data/") else { return Ok(None) };
+    let Some(token) = data_dir.strip_prefix("data/") else {
+        return Ok(None);
+    };
     let mut empty = Vec::new();
     for folder in FOLDERS {
         match empty_files(files, &format!("pki/{token}/{folder}")) {
@@ -29,15 +34,21 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
         return Ok(None);
     }
     Ok(Some(format!(
-        "etcd-manager starts no etcd, because files under `pki/` are empty: {}. Delete them, and reboot the node. It then \
-         makes them anew (docs/restore.md#etcd-manager-does-not-start-etcd)",
+        "etcd-manager starts no etcd, because files under `pki/` are empty: {}. Delete them, and \
+         reboot the node. It then makes them anew \
+         (docs/restore.md#etcd-manager-does-not-start-etcd)",
         empty.join(", ")
     )))
 }
 
 fn empty_files(files: &dyn Files, folder: &str) -> Result<Vec<String>, Fault> {
     let mut empty = Vec::new();
-    for entry in files.list(folder)?.into_iter().filter(|entry| entry.kind == Kind::File).take(MOST) {
+    for entry in files
+        .list(folder)?
+        .into_iter()
+        .filter(|entry| entry.kind == Kind::File)
+        .take(MOST)
+    {
         if files.open(&format!("{folder}/{}", entry.name))?.size() == 0 {
             empty.push(entry.name);
         }
@@ -61,10 +72,9 @@ mod tests {
             ("pki/whole/peers/me.key", b"-----BEGIN".to_vec()),
         ]);
         let said = |data_dir| unfit(&tree, data_dir).expect("it can be read");
-        assert!(
-            said("data/abc")
-                .is_some_and(|why| why.contains("are empty: clients/server.key, peers/me.key. Delete them"))
-        );
+        assert!(said("data/abc").is_some_and(|why| {
+            why.contains("are empty: clients/server.key, peers/me.key. Delete them")
+        }));
         for data_dir in ["data/whole", "data/without-keys", "var/etcd/data"] {
             assert_eq!(said(data_dir), None, "{data_dir}");
         }

@@ -41,39 +41,60 @@ impl Problems {
             (&mut self.unsupported, other.unsupported),
             (&mut self.degraded, other.degraded),
         ] {
-            let new: Vec<String> = others.into_iter().filter(|reason| !own.contains(reason)).collect();
+            let new: Vec<String> = others
+                .into_iter()
+                .filter(|reason| !own.contains(reason))
+                .collect();
             own.extend(new);
         }
     }
 
     /// Adds problems that would, or could, keep only one version of etcd from starting.
     pub(crate) fn join_weakened(&mut self, who: &str, other: Self) {
-        let Self { corrupt, unsupported, degraded } = other;
+        let Self {
+            corrupt,
+            unsupported,
+            degraded,
+        } = other;
         let reasons: Vec<String> = corrupt.into_iter().chain(unsupported).collect();
         if !reasons.is_empty() {
-            self.degraded(format!("{who} would not start from it: {}", reasons.join("; ")));
+            self.degraded(format!(
+                "{who} would not start from it: {}",
+                reasons.join("; ")
+            ));
         }
-        self.join(Self { degraded, ..Self::default() });
+        self.join(Self {
+            degraded,
+            ..Self::default()
+        });
     }
 
-    /// Returns what was read. If it could not be read, the reason becomes a problem. Only a failure of the source is an
-    /// error.
+    /// Returns what was read. If it could not be read, the reason becomes a problem. Only a failure
+    /// of the source is an error.
     pub(crate) fn note<T>(&mut self, read: Result<T, Fault>) -> Result<Option<T>, Unreadable> {
         match read {
             Ok(read) => return Ok(Some(read)),
             Err(Fault::Unreadable(failure)) => return Err(failure),
             Err(Fault::Unsupported(what)) => self.unsupported.push(what),
-            Err(fault @ (Fault::Broken(_) | Fault::Missing(_))) => self.corrupt.push(fault.to_string()),
+            Err(fault @ (Fault::Broken(_) | Fault::Missing(_))) => {
+                self.corrupt.push(fault.to_string())
+            }
         }
         Ok(None)
     }
 
     /// The worst verdict with its reasons. Damage counts, even if other parts could not be read.
     pub(crate) fn verdict(self) -> (Verdict, Option<String>) {
-        let Self { corrupt, unsupported, degraded } = self;
-        for (verdict, reasons) in
-            [(Verdict::Corrupt, corrupt), (Verdict::Unsupported, unsupported), (Verdict::Degraded, degraded)]
-        {
+        let Self {
+            corrupt,
+            unsupported,
+            degraded,
+        } = self;
+        for (verdict, reasons) in [
+            (Verdict::Corrupt, corrupt),
+            (Verdict::Unsupported, unsupported),
+            (Verdict::Degraded, degraded),
+        ] {
             if !reasons.is_empty() {
                 return (verdict, Some(reasons.join("; ")));
             }

@@ -91,7 +91,9 @@ fn varint(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut number = 0;
     for (at, byte) in bytes.iter().take(10).enumerate() {
         // Bits beyond the 64th are dropped, as in Go's generated readers.
-        number |= u64::from(byte & 0x7f).checked_shl(7 * u32::try_from(at).ok()?).unwrap_or(0);
+        number |= u64::from(byte & 0x7f)
+            .checked_shl(7 * u32::try_from(at).ok()?)
+            .unwrap_or(0);
         if *byte < 0x80 {
             return Some((number, at + 1));
         }
@@ -101,12 +103,20 @@ fn varint(bytes: &[u8]) -> Option<(u64, usize)> {
 
 /// A field that must be a number.
 pub(crate) fn number(value: Value<'_>) -> Result<u64, Malformed> {
-    if let Value::Number(number) = value { Ok(number) } else { Err(Malformed) }
+    if let Value::Number(number) = value {
+        Ok(number)
+    } else {
+        Err(Malformed)
+    }
 }
 
 /// A field that must be bytes.
 pub(crate) fn bytes(value: Value<'_>) -> Result<&[u8], Malformed> {
-    if let Value::Bytes(bytes) = value { Ok(bytes) } else { Err(Malformed) }
+    if let Value::Bytes(bytes) = value {
+        Ok(bytes)
+    } else {
+        Err(Malformed)
+    }
 }
 
 /// Builds messages for tests.
@@ -128,7 +138,12 @@ pub(crate) mod testing {
     }
 
     pub(crate) fn bytes(field: u64, bytes: &[u8]) -> Vec<u8> {
-        [&varint(field << 3 | 2)[..], &varint(bytes.len() as u64), bytes].concat()
+        [
+            &varint(field << 3 | 2)[..],
+            &varint(bytes.len() as u64),
+            bytes,
+        ]
+        .concat()
     }
 }
 
@@ -138,9 +153,21 @@ mod tests {
 
     #[test]
     fn fields_come_in_order() {
-        let message = [testing::number(1, u64::MAX), testing::bytes(3, b"abc"), vec![0x25, 1, 2, 3, 4]].concat();
+        let message = [
+            testing::number(1, u64::MAX),
+            testing::bytes(3, b"abc"),
+            vec![0x25, 1, 2, 3, 4],
+        ]
+        .concat();
         let found: Vec<_> = fields(&message).collect::<Result<_, _>>().expect("sound");
-        assert_eq!(found, [(1, Value::Number(u64::MAX)), (3, Value::Bytes(b"abc")), (4, Value::Fixed(&[1, 2, 3, 4]))]);
+        assert_eq!(
+            found,
+            [
+                (1, Value::Number(u64::MAX)),
+                (3, Value::Bytes(b"abc")),
+                (4, Value::Fixed(&[1, 2, 3, 4]))
+            ]
+        );
     }
 
     #[test]

@@ -1,45 +1,62 @@
-//! The rules between the database, the WAL and the `.snap` files. Each file may be sound on its own, and etcd would
-//! still not start, or would have lost data.
+//! The rules between the database, the WAL and the `.snap` files. Each file may be sound on its
+//! own, and etcd would still not start, or would have lost data.
 
 use crate::problems::Problems;
 use crate::store::Store;
 use crate::wal::Replay;
 
-/// Whether the database is behind the snapshot, so that etcd looks for the one that the leader sent.
+/// Whether the database is behind the snapshot, so that etcd looks for the one that the leader
+/// sent.
 pub(crate) fn needs_sent_db(store: Option<&Store>, replay: &Replay) -> bool {
     store.is_some_and(|store| store.consistent_index < replay.start.index)
 }
 
 /// Checks the rules:
 ///
-/// 1. The database must not be ahead of the log. When etcd applies entries, it skips those up to the consistent index
-///    (`apply.go`, `shouldApplyV3`), so it would silently drop the next ones. But a follower applies entries while it
-///    saves them (`raft.go`, `raftNode.start`). After a crash the leader sends them again, so then the other members
-///    count. If a segment is missing or empty, more is lost than that. The commit index is no limit, because
-///    HardState is written before a commit is known, and may be out of date in a crash image. The database's term must
-///    not be later than the log's either, because a term is saved no later than its entries. But etcd checks that only
-///    if it is told to (`ETCD_VERIFY`), and starts anyway. A database that a 3.4 restored can still have the term of
-///    the original cluster. A log without a HardState has no term.
-/// 2. The database must have reached the snapshot. etcd only replays what follows the snapshot, and refuses to start
-///    without the leader's database (`RecoverSnapshotBackend`).
-/// 3. The log must begin where the snapshot ends, or at 1 if there is no snapshot (`selectWALFiles`, `ReadAll`).
-/// 4. The log must have no gap (`ReadAll`: `ErrSliceOutOfRange`), and must reach the committed index (otherwise raft's
-///    `loadState` panics: "out of range").
+/// 1. The database must not be ahead of the log. When etcd applies entries, it skips those up to
+///    the consistent index (`apply.go`, `shouldApplyV3`), so it would silently drop the next ones.
+///    But a follower applies entries while it saves them (`raft.go`, `raftNode.start`). After a
+///    crash the leader sends them again, so then the other members count. If a segment is missing
+///    or empty, more is lost than that. The commit index is no limit, because HardState is written
+///    before a commit is known, and may be out of date in a crash image. The database's term must
+///    not be later than the log's either, because a term is saved no later than its entries. But
+///    etcd checks that only if it is told to (`ETCD_VERIFY`), and starts anyway. A database that a
+///    3.4 restored can still have the term of the original cluster. A log without a HardState has
+///    no term.
+/// 2. The database must have reached the snapshot. etcd only replays what follows the snapshot, and
+///    refuses to start without the leader's database (`RecoverSnapshotBackend`).
+/// 3. The log must begin where the snapshot ends, or at 1 if there is no snapshot
+///    (`selectWALFiles`, `ReadAll`).
+/// 4. The log must have no gap (`ReadAll`: `ErrSliceOutOfRange`), and must reach the committed
+///    index (otherwise raft's `loadState` panics: "out of range").
 /// 5. Only the last segment may have a torn end. The WAL's decoder checks this rule.
-pub(crate) fn judge(store: Option<&Store>, replay: &Replay, has_sent_db: bool, problems: &mut Problems) {
+pub(crate) fn judge(
+    store: Option<&Store>,
+    replay: &Replay,
+    has_sent_db: bool,
+    problems: &mut Problems,
+) {
     let (start, last, commit) = (replay.start.index, replay.last.index, replay.state.commit);
     match replay.gap {
         Some((0, to)) if start == 0 => {
-            problems.corrupt(format!("there is no snapshot, and the WAL's first entry is {to} instead of 1"));
+            problems.corrupt(format!(
+                "there is no snapshot, and the WAL's first entry is {to} instead of 1"
+            ));
         }
         Some((from, to)) if from == start => {
-            problems.corrupt(format!("the newest snapshot ends at {from}, but the next entry of the WAL is {to}"));
+            problems.corrupt(format!(
+                "the newest snapshot ends at {from}, but the next entry of the WAL is {to}"
+            ));
         }
-        Some((from, to)) => problems.corrupt(format!("the WAL has a gap: entry {to} follows {from}")),
+        Some((from, to)) => {
+            problems.corrupt(format!("the WAL has a gap: entry {to} follows {from}"))
+        }
         None => {}
     }
     if last < commit {
-        problems.corrupt(format!("the WAL ends at entry {last}, but entries up to {commit} are committed"));
+        problems.corrupt(format!(
+            "the WAL ends at entry {last}, but entries up to {commit} are committed"
+        ));
     }
     if !replay.has_start {
         problems.corrupt("the WAL records neither its beginning nor a snapshot that exists");
@@ -52,23 +69,28 @@ pub(crate) fn judge(store: Option<&Store>, replay: &Replay, has_sent_db: bool, p
     if index > last {
         let ahead = format!("the db is at index {index}, but the WAL ends at {last}");
         if replay.is_open && store.members.len() > 1 {
-            problems
-                .degraded(format!("{ahead}. It can start only together with members that have the entries after it"));
+            problems.degraded(format!(
+                "{ahead}. It can start only together with members that have the entries after it"
+            ));
         } else {
             problems.corrupt(ahead);
         }
     }
     let (term, of_log) = (store.term.unwrap_or_default(), replay.state.term);
     if of_log > 0 && term > of_log {
-        problems.degraded(format!("the db has reached term {term}, but the WAL only term {of_log}"));
+        problems.degraded(format!(
+            "the db has reached term {term}, but the WAL only term {of_log}"
+        ));
     }
     if index < start && has_sent_db {
         problems.degraded(format!(
-            "the db is at index {index}; etcd would start from the database that the leader sent, at index {start}"
+            "the db is at index {index}; etcd would start from the database that the leader sent, \
+             at index {start}"
         ));
     } else if index < start {
         problems.corrupt(format!(
-            "the db has applied entries only up to {index}, but the newest snapshot is at index {start}"
+            "the db has applied entries only up to {index}, but the newest snapshot is at index \
+             {start}"
         ));
     }
 }

@@ -1,9 +1,9 @@
 //! Reads `.snap` files, from which etcd starts its replay.
 //!
-//! The format is that of etcd's `api/snap` (3.4: `etcdserver/api/snap`, `snapshotter.go`): a `snappb.Snapshot`, which
-//! contains a CRC32C and a `raftpb.Snapshot`. The data of the latter (the old v2 store) are not examined. They can have
-//! some hundred MB (etcd-io/etcd#20732). So the messages are read directly from the file, and the checksum is
-//! calculated piece by piece.
+//! The format is that of etcd's `api/snap` (3.4: `etcdserver/api/snap`, `snapshotter.go`): a
+//! `snappb.Snapshot`, which contains a CRC32C and a `raftpb.Snapshot`. The data of the latter (the
+//! old v2 store) are not examined. They can have some hundred MB (etcd-io/etcd#20732). So the
+//! messages are read directly from the file, and the checksum is calculated piece by piece.
 
 use std::ops::Range;
 
@@ -30,20 +30,29 @@ pub(crate) fn names(entries: &[Entry]) -> Vec<&str> {
 
 fn newest_first(entries: &[Entry], is_wanted: fn(&str) -> bool) -> Vec<&str> {
     let files = entries.iter().filter(|entry| entry.kind == Kind::File);
-    let mut names: Vec<&str> = files.map(|entry| entry.name.as_str()).filter(|name| is_wanted(name)).collect();
+    let mut names: Vec<&str> = files
+        .map(|entry| entry.name.as_str())
+        .filter(|name| is_wanted(name))
+        .collect();
     names.sort_unstable_by(|a, b| b.cmp(a));
     names
 }
 
 /// The name must end with `.snap`: `.snap.db` and `.snap.broken` are other files.
 fn is_snap(name: &str) -> bool {
-    name.strip_suffix(".snap").is_some_and(|stem| !stem.is_empty())
+    name.strip_suffix(".snap")
+        .is_some_and(|stem| !stem.is_empty())
 }
 
 /// The index in the name of a `.snap` file, `<term>-<index>.snap`, or 0 if the name has none.
 pub(crate) fn index_named(name: &str) -> u64 {
-    let index = name.strip_suffix(".snap").and_then(|stem| stem.split_once('-')).map(|(_, index)| index);
-    index.and_then(|index| u64::from_str_radix(index, 16).ok()).unwrap_or_default()
+    let index = name
+        .strip_suffix(".snap")
+        .and_then(|stem| stem.split_once('-'))
+        .map(|(_, index)| index);
+    index
+        .and_then(|index| u64::from_str_radix(index, 16).ok())
+        .unwrap_or_default()
 }
 
 /// Hints at a file before it is read.
@@ -51,8 +60,8 @@ pub(crate) fn hint(file: &dyn File) {
     file.prefetch(std::slice::from_ref(&(0..HINT)));
 }
 
-/// The name of a database that the leader has sent to this follower. The file keeps it until it replaces the follower's
-/// own database (`Snapshotter.DBFilePath`).
+/// The name of a database that the leader has sent to this follower. The file keeps it until it
+/// replaces the follower's own database (`Snapshotter.DBFilePath`).
 pub(crate) fn db_name(index: u64) -> String {
     format!("{index:016x}.snap.db")
 }
@@ -63,14 +72,19 @@ pub(crate) fn db_names(entries: &[Entry]) -> Vec<&str> {
 }
 
 fn is_db_name(name: &str) -> bool {
-    let index = name.strip_suffix(".snap.db").and_then(|index| u64::from_str_radix(index, 16).ok());
+    let index = name
+        .strip_suffix(".snap.db")
+        .and_then(|index| u64::from_str_radix(index, 16).ok());
     index.is_some_and(|index| name == db_name(index))
 }
 
 /// Reads a `.snap` file like etcd's `Read`, and returns its position in the log.
 pub(crate) fn read(file: &dyn File) -> Result<Position, Fault> {
     if file.size() > LARGEST {
-        return Err(Fault::Unsupported(format!("{} bytes, more than this tool reads", file.size())));
+        return Err(Fault::Unsupported(format!(
+            "{} bytes, more than this tool reads",
+            file.size()
+        )));
     }
     let (mut crc, mut data) = (0, 0..0);
     for field in fields(file, &(0..file.size()))? {
@@ -95,7 +109,9 @@ fn position(file: &dyn File, message: &Range<u64>) -> Result<Position, Fault> {
     let mut position = Position::default();
     for field in fields(file, message)? {
         let (2, metadata) = field else { continue };
-        let Part::Bytes(metadata) = metadata else { return Err(broken("no raft snapshot")) };
+        let Part::Bytes(metadata) = metadata else {
+            return Err(broken("no raft snapshot"));
+        };
         for field in fields(file, &metadata)? {
             match field {
                 (2, Part::Number(number)) => position.index = number,
@@ -136,7 +152,9 @@ fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, Fau
         at = to.filter(|to| *to <= message.end).ok_or_else(malformed)?;
         parts.extend(part.map(|part| (id, part)));
         if parts.len() > MOST_FIELDS {
-            return Err(Fault::Unsupported(format!("more than {MOST_FIELDS} fields in a message")));
+            return Err(Fault::Unsupported(format!(
+                "more than {MOST_FIELDS} fields in a message"
+            )));
         }
     }
     Ok(parts)
@@ -168,7 +186,11 @@ pub(crate) mod testing {
     pub(crate) fn snap(index: u64, term: u64) -> Vec<u8> {
         let metadata = [bytes(1, &number(1, 0xa)), number(2, index), number(3, term)].concat();
         let snapshot = [bytes(1, b"{}"), bytes(2, &metadata)].concat();
-        [number(1, crc32c::crc32c(&snapshot).into()), bytes(2, &snapshot)].concat()
+        [
+            number(1, crc32c::crc32c(&snapshot).into()),
+            bytes(2, &snapshot),
+        ]
+        .concat()
     }
 }
 
@@ -180,7 +202,13 @@ mod tests {
     #[test]
     fn a_damaged_snap_is_refused() {
         let sound = testing::snap(501, 2);
-        assert_eq!(read(&InMemory(sound.clone())), Ok(Position { index: 501, term: 2 }));
+        assert_eq!(
+            read(&InMemory(sound.clone())),
+            Ok(Position {
+                index: 501,
+                term: 2
+            })
+        );
         for at in 0..sound.len() {
             let mut bytes = sound.clone();
             bytes[at] ^= 1;
@@ -213,8 +241,18 @@ mod tests {
         let metadata = bytes(2, &[number(2, 501), number(3, 2)].concat());
         for parts in [[&data[..], &metadata], [&metadata[..], &data]] {
             let snapshot = parts.concat();
-            let sealed = [number(1, crc32c::crc32c(&snapshot).into()), bytes(2, &snapshot)].concat();
-            assert_eq!(read(&Pieces(InMemory(sealed), 1 << 20)), Ok(Position { index: 501, term: 2 }));
+            let sealed = [
+                number(1, crc32c::crc32c(&snapshot).into()),
+                bytes(2, &snapshot),
+            ]
+            .concat();
+            assert_eq!(
+                read(&Pieces(InMemory(sealed), 1 << 20)),
+                Ok(Position {
+                    index: 501,
+                    term: 2
+                })
+            );
         }
         let many = number(9, 1).repeat(MOST_FIELDS + 1);
         assert!(matches!(read(&InMemory(many)), Err(Fault::Unsupported(_))));
@@ -222,10 +260,26 @@ mod tests {
 
     #[test]
     fn the_newest_comes_first_and_nothing_else() {
-        let entry = |name: &str| Entry { name: name.to_owned(), kind: Kind::File };
-        let entries = ["1-1.snap", "db", "2-5.snap", "2-9.snap.db", "2-9.snap.broken", ".snap"].map(entry);
+        let entry = |name: &str| Entry {
+            name: name.to_owned(),
+            kind: Kind::File,
+        };
+        let entries = [
+            "1-1.snap",
+            "db",
+            "2-5.snap",
+            "2-9.snap.db",
+            "2-9.snap.broken",
+            ".snap",
+        ]
+        .map(entry);
         assert_eq!(names(&entries), ["2-5.snap", "1-1.snap"]);
-        let indexes = ["0000000000000002-00000000000000ab.snap", "x.snap", "1-x.snap"].map(index_named);
+        let indexes = [
+            "0000000000000002-00000000000000ab.snap",
+            "x.snap",
+            "1-x.snap",
+        ]
+        .map(index_named);
         assert_eq!(indexes, [0xab, 0, 0]);
         assert_eq!(db_name(0xab), "00000000000000ab.snap.db");
     }

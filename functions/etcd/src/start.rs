@@ -1,8 +1,8 @@
 //! Decides whether etcd would start, depending on its version.
 //!
-//! A cluster has the lowest version of its members, and during an upgrade a member may be one version ahead. So a
-//! member of a 3.6 cluster starts like 3.6 or like 3.7. etcd 3.6 refuses a 3.7 cluster. [`crate::log`] says how each
-//! version starts.
+//! A cluster has the lowest version of its members, and during an upgrade a member may be one
+//! version ahead. So a member of a 3.6 cluster starts like 3.6 or like 3.7. etcd 3.6 refuses a 3.7
+//! cluster. [`crate::log`] says how each version starts.
 
 use crate::blocks::Unreadable;
 use crate::fault::{Fault, broken};
@@ -13,14 +13,15 @@ use crate::store::Store;
 use crate::version::{V3_5, V3_6, V3_7, V3_8};
 use crate::wal::Replay;
 
-/// Reads the log from each position at which an etcd of the database's version would start, and judges the log from
-/// there on.
+/// Reads the log from each position at which an etcd of the database's version would start, and
+/// judges the log from there on.
 pub(crate) fn judge(
     log: &Log<'_>,
     store: Option<&Store>,
     problems: &mut Problems,
 ) -> Result<Option<Replay>, Unreadable> {
-    // In the first seconds of a cluster's life there is no version. Then the `.snap` files show how etcd starts.
+    // In the first seconds of a cluster's life there is no version. Then the `.snap` files show how
+    // etcd starts.
     let told = store.and_then(|store| store.version);
     let version = told.unwrap_or(if log.has_snaps() { V3_5 } else { V3_8 });
     let (mut of_snap, mut of_record) = (Problems::default(), Problems::default());
@@ -61,11 +62,14 @@ fn start(
     read: Result<Replay, Fault>,
     problems: &mut Problems,
 ) -> Result<Option<Replay>, Unreadable> {
-    let Some(replay) = problems.note(read)? else { return Ok(None) };
+    let Some(replay) = problems.note(read)? else {
+        return Ok(None);
+    };
     let mut has_sent_db = false;
     if rules::needs_sent_db(store, &replay) {
         let found = log.has_sent_db(replay.start.index);
-        // Data that this crate does not understand may be sound, so nothing is known about the etcd.
+        // Data that this crate does not understand may be sound, so nothing is known about the
+        // etcd.
         let may_be = matches!(found, Err(Fault::Unsupported(_)));
         has_sent_db = problems.note(found)?.unwrap_or(may_be);
     }
@@ -77,8 +81,8 @@ fn start(
 fn without_v2_requests(replay: Replay) -> Result<Replay, Fault> {
     match replay.v2_request {
         Some(index) => Err(broken(format!(
-            "entry {index} of the WAL is a request to the v2 store, which etcd 3.5 wrote: let etcd 3.6 start on it first, and take \
-             a snapshot of its log"
+            "entry {index} of the WAL is a request to the v2 store, which etcd 3.5 wrote: let \
+             etcd 3.6 start on it first, and take a snapshot of its log"
         ))),
         None => Ok(replay),
     }

@@ -1,5 +1,5 @@
-//! etcd-manager's file `state`, which lies at the volume's root. etcd-manager starts etcd only if this file names the etcd
-//! cluster, and in the data directory that has this name.
+//! etcd-manager's file `state`, which lies at the volume's root. etcd-manager starts etcd only if
+//! this file names the etcd cluster, and in the data directory that has this name.
 
 use crate::blocks::Unreadable;
 use crate::fault::Fault;
@@ -9,18 +9,22 @@ use crate::protobuf::{Malformed, bytes, fields};
 const STATE: &str = "state";
 /// The longest file that is read. With five members it has less than 2 KiB.
 const LONGEST: u64 = 64 << 10;
-/// The fields `cluster` of `EtcdState`, and `cluster_token` of `EtcdCluster` (etcd-manager's `etcdapi.proto`).
+/// The fields `cluster` of `EtcdState`, and `cluster_token` of `EtcdCluster` (etcd-manager's
+/// `etcdapi.proto`).
 const CLUSTER: u64 = 2;
 const TOKEN: u64 = 5;
 
 /// Says why etcd-manager would not start etcd from this data directory. `None` if it would.
 ///
-/// The file is written without `fsync` (`writeState`). So after a crash, or on a full volume, it can be empty, and then
-/// etcd-manager waits for an etcd cluster to join (`runOnce`). A missing file is no sign of a crash: the name is older than
-/// all that etcd has ever synced. Somebody made such a volume without etcd-manager.
+/// The file is written without `fsync` (`writeState`). So after a crash, or on a full volume, it
+/// can be empty, and then etcd-manager waits for an etcd cluster to join (`runOnce`). A missing
+/// file is no sign of a crash: the name is older than all that etcd has ever synced. Somebody made
+/// such a volume without etcd-manager.
 pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>, Unreadable> {
     // protokube's etcd has another directory, and needs no such file.
-    let Some(own) = data_dir.strip_prefix("data/") else { return Ok(None) };
+    let Some(own) = data_dir.strip_prefix("data/") else {
+        return Ok(None);
+    };
     let state = match read(files) {
         Ok(state) => state,
         Err(Fault::Missing(_)) => return Ok(None),
@@ -33,8 +37,9 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
         Ok(None) | Err(Malformed) => "is empty or damaged",
     };
     Ok(Some(format!(
-        "etcd-manager's file `state` {what}, so it starts no etcd. The data are whole. Replace the member, or put \
-         back the file and delete all empty files under `pki/` (docs/restore.md#etcd-manager-does-not-start-etcd)"
+        "etcd-manager's file `state` {what}, so it starts no etcd. The data are whole. Replace \
+         the member, or put back the file and delete all empty files under `pki/` \
+         (docs/restore.md#etcd-manager-does-not-start-etcd)"
     )))
 }
 
@@ -47,7 +52,9 @@ fn read(files: &dyn Files) -> Result<Vec<u8>, Fault> {
 
 /// The name of the etcd cluster, which is also that of its data directory (`startEtcdProcess`).
 fn token(state: &[u8]) -> Result<Option<&[u8]>, Malformed> {
-    let Some(cluster) = last(state, CLUSTER)? else { return Ok(None) };
+    let Some(cluster) = last(state, CLUSTER)? else {
+        return Ok(None);
+    };
     Ok(last(cluster, TOKEN)?.filter(|token| !token.is_empty()))
 }
 
@@ -68,26 +75,37 @@ mod tests {
     use super::*;
     use crate::tests::Tree;
 
-    /// `{new_cluster: true, cluster: {desired_cluster_size: 1, cluster_token: "abc"}, etcd_version: "3.5.9"}`
+    /// `{new_cluster: true, cluster: {desired_cluster_size: 1, cluster_token: "abc"}, etcd_version:
+    /// "3.5.9"}`
     const OF_ABC: &[u8] = b"\x08\x01\x12\x07\x08\x01\x2a\x03abc\x1a\x053.5.9";
 
     fn said(state: &[u8], data_dir: &str) -> String {
         let tree = Tree::new([("state", state.to_vec())]);
-        unfit(&tree, data_dir).expect("it can be read").unwrap_or_default()
+        unfit(&tree, data_dir)
+            .expect("it can be read")
+            .unwrap_or_default()
     }
 
     #[test]
     fn etcd_manager_starts_the_etcd_that_its_state_names() {
         assert_eq!(said(OF_ABC, "data/abc"), "");
-        assert!(said(OF_ABC, "data/other").contains("`state` names another etcd cluster, so it starts no etcd"));
+        assert!(
+            said(OF_ABC, "data/other")
+                .contains("`state` names another etcd cluster, so it starts no etcd")
+        );
         // After `StopEtcd` there is a state without a cluster.
         for broken in [&b""[..], &[0; 40], &OF_ABC[..8], b"\x1a\x053.5.9"] {
             assert!(
-                said(broken, "data/abc").contains("`state` is empty or damaged, so it starts no etcd"),
+                said(broken, "data/abc")
+                    .contains("`state` is empty or damaged, so it starts no etcd"),
                 "{broken:?}"
             );
         }
         assert_eq!(said(b"", "var/etcd/data"), "", "protokube has no such file");
-        assert_eq!(unfit(&Tree::new([("x", Vec::new())]), "data/abc"), Ok(None), "made without etcd-manager");
+        assert_eq!(
+            unfit(&Tree::new([("x", Vec::new())]), "data/abc"),
+            Ok(None),
+            "made without etcd-manager"
+        );
     }
 }

@@ -22,14 +22,24 @@ impl Blocks for Bytes {
     }
 }
 
-/// Files in memory, by their paths, and what is free beside them. A directory exists if a path contains it.
+/// Files in memory, by their paths, and what is free beside them. A directory exists if a path
+/// contains it.
 #[derive(Clone)]
 pub(crate) struct Tree(pub(crate) BTreeMap<String, Vec<u8>>, pub(crate) Free);
 
 impl Tree {
     pub(crate) fn new<'p>(files: impl IntoIterator<Item = (&'p str, Vec<u8>)>) -> Self {
-        let files = files.into_iter().map(|(path, bytes)| (path.to_owned(), bytes)).collect();
-        Self(files, Free { bytes: 1 << 30, inodes: 1 << 16 })
+        let files = files
+            .into_iter()
+            .map(|(path, bytes)| (path.to_owned(), bytes))
+            .collect();
+        Self(
+            files,
+            Free {
+                bytes: 1 << 30,
+                inodes: 1 << 16,
+            },
+        )
     }
 }
 
@@ -37,18 +47,35 @@ impl Files for Tree {
     fn list(&self, path: &str) -> Result<Vec<Entry>, Fault> {
         let mut entries: Vec<Entry> = Vec::new();
         for file in self.0.keys() {
-            let Some(rest) = file.strip_prefix(path).and_then(|rest| rest.strip_prefix('/')) else { continue };
-            let (name, kind) = rest.split_once('/').map_or((rest, Kind::File), |(name, _)| (name, Kind::Directory));
-            let entry = Entry { name: name.to_owned(), kind };
+            let Some(rest) = file
+                .strip_prefix(path)
+                .and_then(|rest| rest.strip_prefix('/'))
+            else {
+                continue;
+            };
+            let (name, kind) = rest
+                .split_once('/')
+                .map_or((rest, Kind::File), |(name, _)| (name, Kind::Directory));
+            let entry = Entry {
+                name: name.to_owned(),
+                kind,
+            };
             if !entries.contains(&entry) {
                 entries.push(entry);
             }
         }
-        if entries.is_empty() { Err(Fault::Missing(path.to_owned())) } else { Ok(entries) }
+        if entries.is_empty() {
+            Err(Fault::Missing(path.to_owned()))
+        } else {
+            Ok(entries)
+        }
     }
 
     fn open(&self, path: &str) -> Result<Box<dyn File>, Fault> {
-        let bytes = self.0.get(path).ok_or_else(|| Fault::Missing(path.to_owned()))?;
+        let bytes = self
+            .0
+            .get(path)
+            .ok_or_else(|| Fault::Missing(path.to_owned()))?;
         Ok(Box::new(InMemory(bytes.clone())))
     }
     fn free(&self) -> Free {

@@ -3,7 +3,8 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
-/// The versions with which the rules were tested: etcd 3.4 to 3.7, and the main branch for 3.8 as of August 2026.
+/// The versions with which the rules were tested: etcd 3.4 to 3.7, and the main branch for 3.8 as
+/// of August 2026.
 const KNOWN: RangeInclusive<Version> = Version { major: 3, minor: 4 }..=V3_8;
 
 pub(crate) const V3_5: Version = Version { major: 3, minor: 5 };
@@ -27,17 +28,29 @@ impl Version {
             _ => None,
         };
         let known = version.filter(|version| KNOWN.contains(version));
-        known
-            .ok_or_else(|| format!("{}: only versions {} to {} are supported", shown(text), KNOWN.start(), KNOWN.end()))
+        known.ok_or_else(|| {
+            format!(
+                "{}: only versions {} to {} are supported",
+                shown(text),
+                KNOWN.start(),
+                KNOWN.end()
+            )
+        })
     }
 }
 
 /// The found text, if it looks like a version. On a damaged page it may be any data of the cluster.
 fn shown(text: &str) -> String {
     const LONGEST: usize = 32;
-    let is_version =
-        text.len() <= LONGEST && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-+".contains(&byte));
-    if is_version { format!("the version `{text}`") } else { "a version that is not in etcd's format".to_owned() }
+    let is_version = text.len() <= LONGEST
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b".-+".contains(&byte));
+    if is_version {
+        format!("the version `{text}`")
+    } else {
+        "a version that is not in etcd's format".to_owned()
+    }
 }
 
 impl fmt::Display for Version {
@@ -52,9 +65,22 @@ mod tests {
 
     #[test]
     fn versions_are_compared_as_numbers() {
-        let known = ["3.3.0", "3.4.0", "3.5", "3.8.0", "3.9.0", "3.10.0", "4.0.0", "3", "x", ""];
+        let known = [
+            "3.3.0", "3.4.0", "3.5", "3.8.0", "3.9.0", "3.10.0", "4.0.0", "3", "x", "",
+        ];
         let known = known.map(|text| Version::known(text).ok().map(|version| version.to_string()));
-        let expected = [None, Some("3.4"), Some("3.5"), Some("3.8"), None, None, None, None, None, None];
+        let expected = [
+            None,
+            Some("3.4"),
+            Some("3.5"),
+            Some("3.8"),
+            None,
+            None,
+            None,
+            None,
+            None,
+            None,
+        ];
         assert_eq!(known, expected.map(|version| version.map(str::to_owned)));
         assert!(V3_5 < V3_6 && V3_6 < V3_7 && V3_7 < V3_8);
         assert_eq!(
@@ -62,6 +88,9 @@ mod tests {
             Err("the version `3.10.0`: only versions 3.4 to 3.8 are supported".to_owned())
         );
         let other = Version::known("password: hunter2").expect_err("no version");
-        assert_eq!(other, "a version that is not in etcd's format: only versions 3.4 to 3.8 are supported");
+        assert_eq!(
+            other,
+            "a version that is not in etcd's format: only versions 3.4 to 3.8 are supported"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! The one program. Lambda runs it for each function of the stack, and says which one it is. Elsewhere it is a command
-//! for a terminal.
+//! The one program. Lambda runs it for each function of the stack, and says which one it is.
+//! Elsewhere it is a command for a terminal.
 //!
 //! The operations do the work. Lambda and the command line are two doors to them.
 
@@ -19,11 +19,13 @@ pub use lambda_runtime::Error;
 pub use crate::lambda::configuration;
 
 /// Does what Lambda or the arguments say.
-// rustc compiles a future in the crate that polls it. If the binary did, it would compile all functions and the SDK's calls
-// at its own level, for speed instead of size.
+// rustc compiles a future in the crate that polls it. If the binary did, it would compile all
+// functions and the SDK's calls at its own level, for speed instead of size.
 #[inline(never)]
 pub fn run() -> Result<ExitCode, Error> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     let ended = runtime.block_on(serve_or_answer());
     // After Ctrl-C, a thread may still be reading.
     runtime.shutdown_background();

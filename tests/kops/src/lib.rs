@@ -1,7 +1,8 @@
-//! The etcd volumes that kops makes, and what kops and Terraform do with the volumes that they find.
+//! The etcd volumes that kops makes, and what kops and Terraform do with the volumes that they
+//! find.
 //!
-//! This crate does not use the functions' code, so that a test notices if the functions are wrong about kops. The
-//! README beside this crate says where the data comes from.
+//! This crate does not use the functions' code, so that a test notices if the functions are wrong
+//! about kops. The README beside this crate says where the data comes from.
 
 #![allow(
     clippy::expect_used,
@@ -78,14 +79,20 @@ impl Configuration {
             let letter = volume.zone.chars().last().expect("a zone has a letter");
             volume.zone = format!("{region}{letter}");
             let tags = std::mem::take(&mut volume.tags).into_iter();
-            volume.tags = tags.map(|(key, value)| (key.replace(&old, name), value.replace(&old, name))).collect();
+            volume.tags = tags
+                .map(|(key, value)| (key.replace(&old, name), value.replace(&old, name)))
+                .collect();
         }
         self
     }
 
     /// The names of its etcd clusters, e.g. `events` and `main`.
     pub fn etcd_clusters(&self) -> Vec<&str> {
-        let mut names: Vec<&str> = self.volumes.iter().map(|volume| volume.member().0).collect();
+        let mut names: Vec<&str> = self
+            .volumes
+            .iter()
+            .map(|volume| volume.member().0)
+            .collect();
         names.sort_unstable();
         names.dedup();
         names
@@ -100,7 +107,8 @@ impl Volume {
 
     /// Whether a volume with other settings was found. Those that kops omits are not compared.
     pub(crate) fn is_modified(&self, found: &Self) -> bool {
-        let is_other = |wanted: Option<u32>, found: Option<u32>| wanted.is_some() && wanted != found;
+        let is_other =
+            |wanted: Option<u32>, found: Option<u32>| wanted.is_some() && wanted != found;
         (self.size_gib, &self.volume_type) != (found.size_gib, &found.volume_type)
             || is_other(self.iops, found.iops)
             || is_other(self.throughput, found.throughput)
@@ -114,7 +122,9 @@ impl Volume {
     /// The names of its etcd cluster and of its member.
     pub fn member(&self) -> (&str, &str) {
         let mut tags = self.tags.iter();
-        let tag = tags.find_map(|(key, value)| Some((key.strip_prefix("k8s.io/etcd/")?, value.split('/').next()?)));
+        let tag = tags.find_map(|(key, value)| {
+            Some((key.strip_prefix("k8s.io/etcd/")?, value.split('/').next()?))
+        });
         tag.expect("kops gives every etcd volume such a tag")
     }
 }
@@ -124,21 +134,38 @@ pub fn configurations() -> Vec<Configuration> {
     serde_json::from_str(include_str!("../volumes.json")).expect("volumes.json has this form")
 }
 
-/// One configuration of each shape. The others differ only in the names of the cluster, its zones and its members.
+/// One configuration of each shape. The others differ only in the names of the cluster, its zones
+/// and its members.
 pub fn shapes() -> Vec<Configuration> {
     let mut shapes: BTreeMap<String, Configuration> = BTreeMap::new();
     for configuration in configurations() {
-        shapes.entry(without_names(&configuration)).or_insert(configuration);
+        shapes
+            .entry(without_names(&configuration))
+            .or_insert(configuration);
     }
     shapes.into_values().collect()
 }
 
 fn without_names(configuration: &Configuration) -> String {
-    let zones: Vec<&str> = configuration.volumes.iter().map(|volume| volume.zone.as_str()).collect();
+    let zones: Vec<&str> = configuration
+        .volumes
+        .iter()
+        .map(|volume| volume.zone.as_str())
+        .collect();
     let volume = |volume: &Volume| {
-        let Volume { zone, size_gib, volume_type, iops, throughput, encrypted, tags } = volume;
+        let Volume {
+            zone,
+            size_gib,
+            volume_type,
+            iops,
+            throughput,
+            encrypted,
+            tags,
+        } = volume;
         let zone = zones.iter().position(|one| one == zone);
-        let holds_a_name = |key: &str| ["Name", "KubernetesCluster"].contains(&key) || key.starts_with("k8s.io/etcd/");
+        let holds_a_name = |key: &str| {
+            ["Name", "KubernetesCluster"].contains(&key) || key.starts_with("k8s.io/etcd/")
+        };
         let tags = tags.iter().map(|(key, value)| {
             let value = if holds_a_name(key) { "" } else { value };
             format!("{}={value}", key.replace(volume.cluster(), ""))
@@ -146,7 +173,12 @@ fn without_names(configuration: &Configuration) -> String {
         let tags = tags.collect::<Vec<_>>();
         format!("{zone:?} {size_gib} {volume_type} {iops:?} {throughput:?} {encrypted} {tags:?}")
     };
-    configuration.volumes.iter().map(volume).collect::<Vec<_>>().join("\n")
+    configuration
+        .volumes
+        .iter()
+        .map(volume)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 #[cfg(test)]
@@ -157,11 +189,20 @@ mod tests {
     fn the_configurations_are_those_that_the_readme_tells_of() {
         let configurations = configurations();
         assert_eq!(configurations.len(), 139);
-        assert_eq!(configurations.iter().map(|one| one.volumes.len()).sum::<usize>(), 345);
+        assert_eq!(
+            configurations
+                .iter()
+                .map(|one| one.volumes.len())
+                .sum::<usize>(),
+            345
+        );
         for configuration in configurations {
             for volume in &configuration.volumes {
                 let (etcd, member) = volume.member();
-                assert_eq!(volume.name(), format!("{member}.etcd-{etcd}.{}", configuration.cluster()));
+                assert_eq!(
+                    volume.name(),
+                    format!("{member}.etcd-{etcd}.{}", configuration.cluster())
+                );
             }
         }
     }

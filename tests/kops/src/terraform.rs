@@ -1,9 +1,10 @@
-//! The state and the plans of Terraform, for the etcd volumes of a cluster that kops updates with `--target=terraform`.
+//! The state and the plans of Terraform, for the etcd volumes of a cluster that kops updates with
+//! `--target=terraform`.
 //!
-//! kops names a volume by `TerraformName` in `upup/pkg/fi/cloudup/awstasks/ebsvolume.go` and `sanitizeName` in
-//! `upup/pkg/fi/cloudup/terraformWriter/writer.go`. The schema of `aws_ebs_volume` in
-//! `internal/service/ec2/ebs_volume.go` of the AWS provider says what Terraform can change, and what makes it replace a
-//! volume.
+//! kops names a volume by `TerraformName` in `upup/pkg/fi/cloudup/awstasks/ebsvolume.go` and
+//! `sanitizeName` in `upup/pkg/fi/cloudup/terraformWriter/writer.go`. The schema of
+//! `aws_ebs_volume` in `internal/service/ec2/ebs_volume.go` of the AWS provider says what Terraform
+//! can change, and what makes it replace a volume.
 
 use std::collections::BTreeMap;
 
@@ -17,21 +18,38 @@ pub struct State(BTreeMap<String, String>);
 pub fn address(volume: &Volume) -> String {
     let name = volume.name();
     // kops does this since 1.18.3, because Terraform 0.12 allows no name that begins with a digit.
-    let prefix = if name.as_bytes()[0].is_ascii_digit() { "ebs-" } else { "" };
-    let name: String = format!("{prefix}{name}").replace('.', "-").replace('/', "--").replace(':', "_");
+    let prefix = if name.as_bytes()[0].is_ascii_digit() {
+        "ebs-"
+    } else {
+        ""
+    };
+    let name: String = format!("{prefix}{name}")
+        .replace('.', "-")
+        .replace('/', "--")
+        .replace(':', "_");
     format!("aws_ebs_volume.{name}")
 }
 
 /// The commands in these texts that change Terraform's state. They are between backticks.
 pub fn commands<'a>(texts: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
-    let quoted = texts.into_iter().flat_map(|text| text.split('`').skip(1).step_by(2));
-    quoted.filter(|text| text.starts_with("terraform state rm ") || text.starts_with("terraform import ")).collect()
+    let quoted = texts
+        .into_iter()
+        .flat_map(|text| text.split('`').skip(1).step_by(2));
+    quoted
+        .filter(|text| {
+            text.starts_with("terraform state rm ") || text.starts_with("terraform import ")
+        })
+        .collect()
 }
 
 impl State {
     /// The state after Terraform has made these volumes itself.
     pub fn of(made: &[Listed]) -> Self {
-        Self(made.iter().map(|one| (address(&one.volume), one.id.clone())).collect())
+        Self(
+            made.iter()
+                .map(|one| (address(&one.volume), one.id.clone()))
+                .collect(),
+        )
     }
 
     /// Runs a command that [`commands`] has found. Returns the same errors as Terraform.
@@ -40,10 +58,16 @@ impl State {
         match words.as_slice() {
             ["terraform", "state", "rm", address] => {
                 let removed = self.0.remove(*address);
-                removed.map(|_| ()).ok_or_else(|| format!("{command}: Invalid target address"))
+                removed
+                    .map(|_| ())
+                    .ok_or_else(|| format!("{command}: Invalid target address"))
             }
-            ["terraform", "import", to, _] if !wanted.iter().any(|volume| address(volume) == *to) => {
-                Err(format!("{command}: resource address does not exist in the configuration"))
+            ["terraform", "import", to, _]
+                if !wanted.iter().any(|volume| address(volume) == *to) =>
+            {
+                Err(format!(
+                    "{command}: resource address does not exist in the configuration"
+                ))
             }
             ["terraform", "import", to, _] if self.0.contains_key(*to) => {
                 Err(format!("{command}: Resource already managed by Terraform"))
@@ -60,10 +84,17 @@ impl State {
     pub fn plan(&self, wanted: &[Volume], listed: &[Listed]) -> Vec<String> {
         let addresses: Vec<String> = wanted.iter().map(address).collect();
         let destroyed = self.0.keys().filter(|address| !addresses.contains(address));
-        let mut changes: Vec<String> = destroyed.map(|address| format!("{address} will be destroyed")).collect();
+        let mut changes: Vec<String> = destroyed
+            .map(|address| format!("{address} will be destroyed"))
+            .collect();
         for (wanted, address) in wanted.iter().zip(&addresses) {
-            let found = self.0.get(address).and_then(|id| listed.iter().find(|one| one.id == *id));
-            let change = found.map_or(Some("will be created"), |found| change(wanted, &found.volume));
+            let found = self
+                .0
+                .get(address)
+                .and_then(|id| listed.iter().find(|one| one.id == *id));
+            let change = found.map_or(Some("will be created"), |found| {
+                change(wanted, &found.volume)
+            });
             changes.extend(change.map(|change| format!("{address} {change}")));
         }
         changes
@@ -93,8 +124,14 @@ mod tests {
     fn addresses_are_those_that_stand_in_kops_files() {
         // tests/integration/update_cluster/complex/kubernetes.tf; permalinks/terraform_renamed.md
         for (name, expected) in [
-            ("us-test-1a.etcd-events.complex.example.com", "us-test-1a-etcd-events-complex-example-com"),
-            ("1.etcd-main.foo.example.com", "ebs-1-etcd-main-foo-example-com"),
+            (
+                "us-test-1a.etcd-events.complex.example.com",
+                "us-test-1a-etcd-events-complex-example-com",
+            ),
+            (
+                "1.etcd-main.foo.example.com",
+                "ebs-1-etcd-main-foo-example-com",
+            ),
         ] {
             assert_eq!(address(&named(name)), format!("aws_ebs_volume.{expected}"));
         }
@@ -103,16 +140,29 @@ mod tests {
     #[test]
     fn terraform_makes_a_blank_volume_until_the_new_one_is_imported() {
         let wanted = named("a.etcd-main.x");
-        let old = Listed { id: "vol-old".to_owned(), volume: wanted.clone() };
-        let new = Listed { id: "vol-new".to_owned(), volume: wanted.clone() };
+        let old = Listed {
+            id: "vol-old".to_owned(),
+            volume: wanted.clone(),
+        };
+        let new = Listed {
+            id: "vol-new".to_owned(),
+            volume: wanted.clone(),
+        };
         let wanted = [wanted];
         let mut state = State::of(&[old]);
-        assert_eq!(state.plan(&wanted, std::slice::from_ref(&new)), ["aws_ebs_volume.a-etcd-main-x will be created"]);
+        assert_eq!(
+            state.plan(&wanted, std::slice::from_ref(&new)),
+            ["aws_ebs_volume.a-etcd-main-x will be created"]
+        );
 
-        let steps = "Run `terraform state rm aws_ebs_volume.a-etcd-main-x`, `terraform import aws_ebs_volume.a-etcd-main-x vol-new`";
+        let steps = "Run `terraform state rm aws_ebs_volume.a-etcd-main-x`, `terraform import \
+                     aws_ebs_volume.a-etcd-main-x vol-new`";
         let commands = commands([steps, "see `terraform plan`"]);
         assert_eq!(commands.len(), 2);
-        assert!(state.run(commands[1], &wanted).is_err(), "the old one is still there");
+        assert!(
+            state.run(commands[1], &wanted).is_err(),
+            "the old one is still there"
+        );
         for command in commands {
             state.run(command, &wanted).expect("it goes through");
         }

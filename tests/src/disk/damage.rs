@@ -2,8 +2,8 @@
 
 use super::{BLOCK, Disk, written};
 
-/// The size of a page's header in bytes. An element of a leaf page has the same size: flags, position, lengths of key
-/// and value, of 4 bytes each.
+/// The size of a page's header in bytes. An element of a leaf page has the same size: flags,
+/// position, lengths of key and value, of 4 bytes each.
 const HEAD: usize = 16;
 
 impl Disk {
@@ -11,7 +11,10 @@ impl Disk {
     pub fn without_meta_pages(mut self) -> Self {
         // bbolt's magic number, in the byte order of the disk. It follows the header of a page.
         const MAGIC: [u8; 4] = 0xED0C_DAED_u32.to_le_bytes();
-        let mut pages: Vec<_> = self.pages_mut().filter(|page| page[HEAD..].starts_with(&MAGIC)).collect();
+        let mut pages: Vec<_> = self
+            .pages_mut()
+            .filter(|page| page[HEAD..].starts_with(&MAGIC))
+            .collect();
         assert!(pages.len() >= 2, "a database has two meta pages");
         for page in &mut pages {
             page[HEAD..].fill(0);
@@ -28,18 +31,24 @@ impl Disk {
     pub fn with_a_broken_leaf(mut self) -> Self {
         let key = |page: &[u8]| {
             let at = 16 + usize::from(page[20]) + usize::from(page[21]) * 256;
-            let is_leaf = page[8..10] == [2, 0] && page[10] > 1 && page[24] == 17 && page.get(at + 8) == Some(&b'_');
+            let is_leaf = page[8..10] == [2, 0]
+                && page[10] > 1
+                && page[24] == 17
+                && page.get(at + 8) == Some(&b'_');
             is_leaf.then(|| page[at..at + 17].to_vec())
         };
         let mut keys: Vec<Vec<u8>> = self.pages_mut().filter_map(|page| key(page)).collect();
         keys.sort();
         let middle = Some(keys.swap_remove(keys.len() / 2));
         // Free pages contain old leaves, so all leaves with this key are destroyed.
-        self.pages_mut().filter(|page| key(page) == middle).for_each(|page| page.fill(0));
+        self.pages_mut()
+            .filter(|page| key(page) == middle)
+            .for_each(|page| page.fill(0));
         self
     }
 
-    /// Replaces large values in the database with random bytes, so that the database can hardly be compressed.
+    /// Replaces large values in the database with random bytes, so that the database can hardly be
+    /// compressed.
     pub fn with_random_values(self) -> Self {
         // The largest values are longer than a block, so we join the blocks.
         let (last, _) = self.bytes.last_key_value().expect("a volume with blocks");
@@ -47,8 +56,9 @@ impl Disk {
         for (index, block) in &self.bytes {
             volume[index * BLOCK..][..BLOCK].copy_from_slice(block);
         }
-        let number =
-            |volume: &[u8], at: usize| u32::from_le_bytes(volume[at..at + 4].try_into().expect("4 bytes")) as usize;
+        let number = |volume: &[u8], at: usize| {
+            u32::from_le_bytes(volume[at..at + 4].try_into().expect("4 bytes")) as usize
+        };
         let mut random = 1_u64;
         for page in (0..volume.len()).step_by(4096) {
             if !is_leaf(&volume[page..page + 4096]) {
@@ -56,19 +66,26 @@ impl Disk {
             }
             let elements = usize::from(volume[page + 10]) + usize::from(volume[page + 11]) * 256;
             for element in (1..=elements).map(|nth| page + HEAD * nth) {
-                let [key, key_bytes, value_bytes] = [4, 8, 12].map(|at| number(&volume, element + at));
+                let [key, key_bytes, value_bytes] =
+                    [4, 8, 12].map(|at| number(&volume, element + at));
                 let value = element + key + key_bytes;
-                // The key of a revision: two numbers of 8 bytes, with `_` between them. Its value begins with the name
-                // of the Kubernetes object and ends with the lease. We keep both.
+                // The key of a revision: two numbers of 8 bytes, with `_` between them. Its value
+                // begins with the name of the Kubernetes object and ends with the lease. We keep
+                // both.
                 if key_bytes == 17 && volume[element + key + 8] == b'_' && value_bytes > 256 {
                     for byte in &mut volume[value + 128..value + value_bytes - 16] {
-                        random = random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                        random = random
+                            .wrapping_mul(6_364_136_223_846_793_005)
+                            .wrapping_add(1);
                         *byte = random.to_be_bytes()[0];
                     }
                 }
             }
         }
-        Self { bytes: written(&volume[..]), ..self }
+        Self {
+            bytes: written(&volume[..]),
+            ..self
+        }
     }
 
     /// Raises the last revision of the database by `more`, and keeps its consistent index.
@@ -79,7 +96,8 @@ impl Disk {
         self.with_replaced(&key(last), &key(last + more))
     }
 
-    /// Replaces these bytes wherever they are. We can do that because bbolt's pages have no checksum.
+    /// Replaces these bytes wherever they are. We can do that because bbolt's pages have no
+    /// checksum.
     fn with_replaced(mut self, old: &[u8], new: &[u8]) -> Self {
         let mut replaced = 0;
         for page in self.pages_mut() {
@@ -93,15 +111,21 @@ impl Disk {
     }
 
     fn pages_mut(&mut self) -> impl Iterator<Item = &mut [u8]> {
-        self.bytes.values_mut().flat_map(|block| block.chunks_exact_mut(4096))
+        self.bytes
+            .values_mut()
+            .flat_map(|block| block.chunks_exact_mut(4096))
     }
 }
 
-/// Whether this is a leaf page of a bbolt database: a page with keys and values. Checks the flags, and the position of
-/// the first key, which bbolt puts after the last element.
+/// Whether this is a leaf page of a bbolt database: a page with keys and values. Checks the flags,
+/// and the position of the first key, which bbolt puts after the last element.
 fn is_leaf(page: &[u8]) -> bool {
-    let number =
-        |at: usize, bytes: usize| page[at..at + bytes].iter().rev().fold(0, |n, byte| n << 8 | usize::from(*byte));
+    let number = |at: usize, bytes: usize| {
+        page[at..at + bytes]
+            .iter()
+            .rev()
+            .fold(0, |n, byte| n << 8 | usize::from(*byte))
+    };
     let (flags, count, first) = (number(8, 2), number(10, 2), number(HEAD + 4, 4));
     flags == 2 && count > 0 && first == count * HEAD
 }

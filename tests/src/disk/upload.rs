@@ -9,28 +9,51 @@ use super::{BLOCK, Written};
 use crate::Account;
 
 impl Account {
-    /// Puts a disk into a snapshot. Its blocks are sent only once, because that takes most of the time.
+    /// Puts a disk into a snapshot. Its blocks are sent only once, because that takes most of the
+    /// time.
     pub async fn put_disk(&self, snapshot: &str, disk: &Written) {
         let named = json!({"id": snapshot, "content": content(disk)});
         if disk.is_empty() || self.control.post("disks", &named).await["is_known"] == true {
             return;
         }
         for (index, block) in disk {
-            self.put_block(snapshot, i32::try_from(*index).expect("a volume has fewer"), block).await;
+            self.put_block(
+                snapshot,
+                i32::try_from(*index).expect("a volume has fewer"),
+                block,
+            )
+            .await;
         }
         self.control.put("disks", &named).await;
     }
 
     /// Puts a disk onto a volume, in an account with groups.
     pub(crate) async fn put_disk_onto(&self, volume: &str, disk: &Written) {
-        let carrier = self.ec2().create_snapshot().volume_id(volume).send().await.expect("CreateSnapshot");
+        let carrier = self
+            .ec2()
+            .create_snapshot()
+            .volume_id(volume)
+            .send()
+            .await
+            .expect("CreateSnapshot");
         let carrier = carrier.snapshot_id.expect("an id");
         self.put_disk(&carrier, disk).await;
-        self.control.put("volume_disks", &json!({"id": volume, "content": content(disk)})).await;
-        self.ec2().delete_snapshot().snapshot_id(carrier).send().await.expect("DeleteSnapshot");
+        self.control
+            .put(
+                "volume_disks",
+                &json!({"id": volume, "content": content(disk)}),
+            )
+            .await;
+        self.ec2()
+            .delete_snapshot()
+            .snapshot_id(carrier)
+            .send()
+            .await
+            .expect("DeleteSnapshot");
     }
 
-    /// Removes every block that was put into a snapshot, because the local AWS keeps them in memory.
+    /// Removes every block that was put into a snapshot, because the local AWS keeps them in
+    /// memory.
     pub async fn forget_disks(&self) {
         self.control.delete("blocks").await;
     }
@@ -38,7 +61,9 @@ impl Account {
     /// Sets the size of the snapshot's volume in GiB, and marks every block as written.
     pub async fn put_full_disk(&self, snapshot: &str, gib: u32) {
         self.put_block(snapshot, 0, &[1]).await;
-        self.control.post("full_snapshots", &json!({ "id": snapshot, "gib": gib })).await;
+        self.control
+            .post("full_snapshots", &json!({ "id": snapshot, "gib": gib }))
+            .await;
     }
 
     /// Puts one block into a snapshot.
@@ -46,7 +71,11 @@ impl Account {
         let mut block = bytes.to_vec();
         block.resize(BLOCK, 0);
         let checksum = aws_smithy_types::base64::encode(digest(&SHA256, &block));
-        let put = self.ebs().put_snapshot_block().snapshot_id(snapshot).block_index(index);
+        let put = self
+            .ebs()
+            .put_snapshot_block()
+            .snapshot_id(snapshot)
+            .block_index(index);
         put.data_length(i32::try_from(BLOCK).expect("it fits"))
             .checksum_algorithm(ChecksumAlgorithm::ChecksumAlgorithmSha256)
             .checksum(checksum)
@@ -59,5 +88,10 @@ impl Account {
 
 /// The name by which the local AWS knows a disk.
 fn content(disk: &Written) -> String {
-    format!("{:?}", disk.iter().map(|(index, block)| (index, crc32c::crc32c(block))).collect::<Vec<_>>())
+    format!(
+        "{:?}",
+        disk.iter()
+            .map(|(index, block)| (index, crc32c::crc32c(block)))
+            .collect::<Vec<_>>()
+    )
 }

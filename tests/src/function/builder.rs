@@ -17,7 +17,8 @@ const START_LIMIT: Duration = Duration::from_secs(30);
 
 /// Names the file with the root certificates.
 const CERTIFICATES: &str = "SSL_CERT_FILE";
-/// One root certificate. A debug binary takes 30 ms to read this machine's certificates, and the local AWS needs none.
+/// One root certificate. A debug binary takes 30 ms to read this machine's certificates, and the
+/// local AWS needs none.
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/function/root.pem");
 
 /// A function to start.
@@ -31,10 +32,16 @@ pub struct Function {
 }
 
 impl Function {
-    /// The names of all functions: each has a folder in `events`. `plan` is `restore` with fewer rights.
+    /// The names of all functions: each has a folder in `events`. `plan` is `restore` with fewer
+    /// rights.
     pub fn names() -> Vec<String> {
         let folders = std::fs::read_dir(repository().join("events")).expect("the events are here");
-        let names = folders.map(|one| one.expect("a folder can be read").file_name().into_string().expect("text"));
+        let names = folders.map(|one| {
+            one.expect("a folder can be read")
+                .file_name()
+                .into_string()
+                .expect("text")
+        });
         names.filter(|name| name != "plan").collect()
     }
 
@@ -46,7 +53,11 @@ impl Function {
     /// The program in this executable's folder. The same build made both.
     pub fn program_beside_this() -> PathBuf {
         let path = binary::profile_folder().join(binary::PROGRAM);
-        assert!(path.exists(), "there is no {}; run: cargo build --workspace --bins", path.display());
+        assert!(
+            path.exists(),
+            "there is no {}; run: cargo build --workspace --bins",
+            path.display()
+        );
         path
     }
 
@@ -66,13 +77,23 @@ impl Function {
             ("AWS_EC2_METADATA_DISABLED", "true"),
             (CERTIFICATES, ROOT),
         ];
-        let env = lambda.into_iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        Self { name: name.to_owned(), path: None, env, speed: 1 }
+        let env = lambda
+            .into_iter()
+            .map(|(name, value)| (name.to_owned(), value.to_owned()))
+            .collect();
+        Self {
+            name: name.to_owned(),
+            path: None,
+            env,
+            speed: 1,
+        }
     }
 
     /// The function `plan`: `restore`, but it changes nothing.
     pub fn plan() -> Self {
-        Self::named("restore").env("AWS_LAMBDA_FUNCTION_NAME", "plan").env("_HANDLER", "plan")
+        Self::named("restore")
+            .env("AWS_LAMBDA_FUNCTION_NAME", "plan")
+            .env("_HANDLER", "plan")
     }
 
     /// Its name. `plan` has that of `restore`.
@@ -82,18 +103,28 @@ impl Function {
 
     /// Names the function as the stack does, because a function finds the others by its own name.
     pub fn in_stack(self, name: &str) -> Self {
-        self.env("AWS_LAMBDA_FUNCTION_NAME", &format!("etcd-volume-backup-{name}"))
+        self.env(
+            "AWS_LAMBDA_FUNCTION_NAME",
+            &format!("etcd-volume-backup-{name}"),
+        )
     }
 
-    /// Uses this program, for a benchmark. It reads all of this machine's certificates, as on Lambda.
+    /// Uses this program, for a benchmark. It reads all of this machine's certificates, as on
+    /// Lambda.
     pub fn at(mut self, path: impl AsRef<Path>) -> Self {
         self.env.remove(CERTIFICATES);
-        Self { path: Some(path.as_ref().to_owned()), ..self }
+        Self {
+            path: Some(path.as_ref().to_owned()),
+            ..self
+        }
     }
 
     /// Uses the [program beside this executable](Self::program_beside_this).
     pub fn beside_this(self) -> Self {
-        Self { path: Some(Self::program_beside_this()), ..self }
+        Self {
+            path: Some(Self::program_beside_this()),
+            ..self
+        }
     }
 
     /// Runs the function in this account.
@@ -103,7 +134,9 @@ impl Function {
 
     /// Sends the function's calls to this endpoint, with this access key.
     pub fn endpoint(self, url: &str, access_key: &str) -> Self {
-        self.env("AWS_ENDPOINT_URL", url).env("AWS_ACCESS_KEY_ID", access_key).env("AWS_SECRET_ACCESS_KEY", "local")
+        self.env("AWS_ENDPOINT_URL", url)
+            .env("AWS_ACCESS_KEY_ID", access_key)
+            .env("AWS_SECRET_ACCESS_KEY", "local")
     }
 
     /// Sets an environment variable.
@@ -112,8 +145,8 @@ impl Function {
         self
     }
 
-    /// Makes time pass this many times as fast for the function, including time-outs, pauses and its deadline. The date
-    /// and the time of day stay correct.
+    /// Makes time pass this many times as fast for the function, including time-outs, pauses and
+    /// its deadline. The date and the time of day stay correct.
     pub fn faster(mut self, times: u32) -> Self {
         self.speed = times;
         self
@@ -121,7 +154,9 @@ impl Function {
 
     /// Lets the function begin at this earlier time.
     pub fn back_at(self, time: jiff::Timestamp) -> Self {
-        fast_clock::back_to(time).iter().fold(self, |this, (name, value)| this.env(name, value))
+        fast_clock::back_to(time)
+            .iter()
+            .fold(self, |this, (name, value)| this.env(name, value))
     }
 
     /// Starts the function, and waits until it polls for its first invocation.
@@ -130,8 +165,12 @@ impl Function {
         let api = RuntimeApi::serve(&self.env["AWS_LAMBDA_FUNCTION_NAME"]).await;
         let session_token = session_token();
         let speed = self.speed;
-        let this = self.env("AWS_LAMBDA_RUNTIME_API", api.address()).env("AWS_SESSION_TOKEN", &session_token);
-        let this = fast_clock::environment(speed).iter().fold(this, |this, (name, value)| this.env(name, value));
+        let this = self
+            .env("AWS_LAMBDA_RUNTIME_API", api.address())
+            .env("AWS_SESSION_TOKEN", &session_token);
+        let this = fast_clock::environment(speed)
+            .iter()
+            .fold(this, |this, (name, value)| this.env(name, value));
         let process = Process::spawn(&binary, &this.env);
         let name = this.name;
         let started = tokio::select! {
@@ -139,14 +178,27 @@ impl Function {
             status = process.ended() => Err(format!("it ended at once: {status}")),
             () = tokio::time::sleep(START_LIMIT) => Err("it never polled".to_owned()),
         };
-        let polled = started.unwrap_or_else(|why| panic!("{name} did not start: {why}\n{}", process.output()));
+        let polled = started
+            .unwrap_or_else(|why| panic!("{name} did not start: {why}\n{}", process.output()));
         let init_time = polled - process.started();
-        RunningFunction { name, session_token, api, process, speed, init_time, run_time: Mutex::default() }
+        RunningFunction {
+            name,
+            session_token,
+            api,
+            process,
+            speed,
+            init_time,
+            run_time: Mutex::default(),
+        }
     }
 }
 
 /// A new session token. It tells the local AWS which process sent a call.
 fn session_token() -> String {
     static COUNT: AtomicU64 = AtomicU64::new(1);
-    format!("process-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed))
+    format!(
+        "process-{}-{}",
+        std::process::id(),
+        COUNT.fetch_add(1, Ordering::Relaxed)
+    )
 }

@@ -30,7 +30,10 @@ impl FunctionError {
 
     /// The result that follows the first line.
     pub fn result(&self) -> Value {
-        let (_, result) = self.error_message.split_once('\n').unwrap_or_else(|| panic!("no result in {self}"));
+        let (_, result) = self
+            .error_message
+            .split_once('\n')
+            .unwrap_or_else(|| panic!("no result in {self}"));
         serde_json::from_str(result).unwrap_or_else(|error| panic!("no JSON ({error}) in {self}"))
     }
 }

@@ -31,7 +31,11 @@ impl Process {
             .stderr(output.try_clone().expect("a file can be shared"))
             .spawn()
             .unwrap_or_else(|error| panic!("{} does not start: {error}", binary.display()));
-        Self { started, output, child: Mutex::new(child) }
+        Self {
+            started,
+            output,
+            child: Mutex::new(child),
+        }
     }
 
     fn child(&self) -> MutexGuard<'_, Child> {
@@ -58,17 +62,26 @@ impl Process {
         }
     }
 
-    /// The output so far. When an answer arrives, this contains everything that the function wrote before the answer.
+    /// The output so far. When an answer arrives, this contains everything that the function wrote
+    /// before the answer.
     pub(super) fn output(&self) -> String {
-        let length = self.output.metadata().expect("an open file has a length").len();
+        let length = self
+            .output
+            .metadata()
+            .expect("an open file has a length")
+            .len();
         let mut bytes = vec![0; usize::try_from(length).expect("a log fits into memory")];
-        self.output.read_exact_at(&mut bytes, 0).expect("an open file can be read");
+        self.output
+            .read_exact_at(&mut bytes, 0)
+            .expect("an open file can be read");
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
     pub(super) fn peak_memory(&self) -> Option<u64> {
         let status = fs::read_to_string(format!("/proc/{}/status", self.child().id())).ok()?;
-        let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+        let line = status
+            .lines()
+            .find_map(|line| line.strip_prefix("VmHWM:"))?;
         let kib: u64 = line.trim().trim_end_matches("kB").trim().parse().ok()?;
         Some(kib * 1024)
     }
@@ -81,12 +94,22 @@ impl Drop for Process {
     }
 }
 
-/// We use a file instead of a pipe. So all output is available when the answer arrives, and the function never blocks.
+/// We use a file instead of a pipe. So all output is available when the answer arrives, and the
+/// function never blocks.
 fn nameless_file() -> File {
     static COUNT: AtomicU64 = AtomicU64::new(0);
-    let name = format!("scenario-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+    let name = format!(
+        "scenario-{}-{}",
+        std::process::id(),
+        COUNT.fetch_add(1, Ordering::Relaxed)
+    );
     let path = std::env::temp_dir().join(name);
-    let file = File::options().read(true).append(true).create_new(true).open(&path).expect("a temporary file");
+    let file = File::options()
+        .read(true)
+        .append(true)
+        .create_new(true)
+        .open(&path)
+        .expect("a temporary file");
     fs::remove_file(path).expect("a file just made can be removed");
     file
 }

@@ -62,11 +62,23 @@ impl RuntimeApi {
             started: watch::Sender::new(None),
         });
         let limit = DefaultBodyLimit::max(ANSWER_LIMIT);
-        let router = Router::new().fallback(called).layer(limit).with_state(Arc::clone(&exchange));
+        let router = Router::new()
+            .fallback(called)
+            .layer(limit)
+            .with_state(Arc::clone(&exchange));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("a bound address").to_string();
-        let server = tokio::spawn(async move { axum::serve(listener, router).await.expect("serving never fails") });
-        Self { address, exchange, deliver, server }
+        let server = tokio::spawn(async move {
+            axum::serve(listener, router)
+                .await
+                .expect("serving never fails")
+        });
+        Self {
+            address,
+            exchange,
+            deliver,
+            server,
+        }
     }
 
     pub(super) fn address(&self) -> &str {
@@ -76,7 +88,12 @@ impl RuntimeApi {
     /// When the process polled for the first time, or why it could not start.
     pub(super) async fn started(&self) -> Result<Instant, String> {
         let mut started = self.exchange.started.subscribe();
-        started.wait_for(Option::is_some).await.expect("the sender lives in self").clone().expect("waited for")
+        started
+            .wait_for(Option::is_some)
+            .await
+            .expect("the sender lives in self")
+            .clone()
+            .expect("waited for")
     }
 
     /// Delivers an event at the next poll, and waits for the answer.
@@ -88,9 +105,19 @@ impl RuntimeApi {
         client_context: Option<String>,
     ) -> Answer {
         let (answer, answered) = oneshot::channel();
-        let invocation = Invocation { id: id.to_owned(), time, event: event.to_string(), client_context, answer };
-        self.deliver.send(invocation).expect("the receiver lives in self");
-        answered.await.expect("an invocation is answered or outlives its scenario")
+        let invocation = Invocation {
+            id: id.to_owned(),
+            time,
+            event: event.to_string(),
+            client_context,
+            answer,
+        };
+        self.deliver
+            .send(invocation)
+            .expect("the receiver lives in self");
+        answered
+            .await
+            .expect("an invocation is answered or outlives its scenario")
     }
 }
 
@@ -104,10 +131,16 @@ async fn called(State(exchange): State<Arc<Exchange>>, uri: Uri, body: Bytes) ->
     let path: Vec<&str> = uri.path().split('/').skip(1).collect();
     match path[..] {
         ["2018-06-01", "runtime", "invocation", "next"] => next(&exchange).await,
-        ["2018-06-01", "runtime", "invocation", id, "response"] => answer(&exchange, id, Ok(body)).into_response(),
-        ["2018-06-01", "runtime", "invocation", id, "error"] => answer(&exchange, id, Err(body)).into_response(),
+        ["2018-06-01", "runtime", "invocation", id, "response"] => {
+            answer(&exchange, id, Ok(body)).into_response()
+        }
+        ["2018-06-01", "runtime", "invocation", id, "error"] => {
+            answer(&exchange, id, Err(body)).into_response()
+        }
         ["2018-06-01", "runtime", "init", "error"] => {
-            exchange.started.send_replace(Some(Err(String::from_utf8_lossy(&body).into_owned())));
+            exchange
+                .started
+                .send_replace(Some(Err(String::from_utf8_lossy(&body).into_owned())));
             StatusCode::ACCEPTED.into_response()
         }
         _ => StatusCode::NOT_FOUND.into_response(),
@@ -119,37 +152,71 @@ async fn next(exchange: &Exchange) -> Response {
         exchange.started.send_replace(Some(Ok(Instant::now())));
     }
     let invocation = exchange.waiting.lock().await.recv().await;
-    let Some(Invocation { id, time, event, client_context, answer }) = invocation else {
+    let Some(Invocation {
+        id,
+        time,
+        event,
+        client_context,
+        answer,
+    }) = invocation
+    else {
         return StatusCode::GONE.into_response();
     };
-    let deadline = (SystemTime::now() + time).duration_since(SystemTime::UNIX_EPOCH).expect("after 1970");
+    let deadline = (SystemTime::now() + time)
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .expect("after 1970");
     let headers = [
         ("Content-Type", "application/json".to_owned()),
         ("Lambda-Runtime-Aws-Request-Id", id.clone()),
-        ("Lambda-Runtime-Deadline-Ms", deadline.as_millis().to_string()),
+        (
+            "Lambda-Runtime-Deadline-Ms",
+            deadline.as_millis().to_string(),
+        ),
         (
             "Lambda-Runtime-Invoked-Function-Arn",
-            format!("arn:aws:lambda:{REGION}:111122223333:function:{}", exchange.function),
+            format!(
+                "arn:aws:lambda:{REGION}:111122223333:function:{}",
+                exchange.function
+            ),
         ),
-        ("Lambda-Runtime-Trace-Id", "Root=1-5bef4de7-ad49b0e87f6ef6c87fc2e700;Sampled=0".to_owned()),
+        (
+            "Lambda-Runtime-Trace-Id",
+            "Root=1-5bef4de7-ad49b0e87f6ef6c87fc2e700;Sampled=0".to_owned(),
+        ),
     ];
-    let mut handed_out = exchange.handed_out.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut handed_out = exchange
+        .handed_out
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
     handed_out.insert(id, (Instant::now(), answer));
-    (headers, client_context.map(|context| [("Lambda-Runtime-Client-Context", context)]), event).into_response()
+    (
+        headers,
+        client_context.map(|context| [("Lambda-Runtime-Client-Context", context)]),
+        event,
+    )
+        .into_response()
 }
 
 fn answer(exchange: &Exchange, id: &str, body: Result<Bytes, Bytes>) -> StatusCode {
     let at = Instant::now();
-    let mut handed_out = exchange.handed_out.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut handed_out = exchange
+        .handed_out
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner);
     let Some((since, answer)) = handed_out.remove(id) else {
         return StatusCode::BAD_REQUEST;
     };
     let result = match body {
         Ok(result) => serde_json::from_slice(&result).map_err(|error| unreadable(&error, &result)),
-        Err(error) => Err(serde_json::from_slice(&error).unwrap_or_else(|why| unreadable(&why, &error))),
+        Err(error) => {
+            Err(serde_json::from_slice(&error).unwrap_or_else(|why| unreadable(&why, &error)))
+        }
     };
     // The scenario may have continued without the answer. Then nobody waits for it.
-    let _ = answer.send(Answer { took: at - since, result });
+    let _ = answer.send(Answer {
+        took: at - since,
+        result,
+    });
     StatusCode::ACCEPTED
 }
 

@@ -24,15 +24,29 @@ pub(super) struct Blocks {
 
 impl Blocks {
     pub(super) fn of(disk: &LargeDisk) -> Self {
-        let sent = |bytes: &Bytes| (bytes.clone(), aws_smithy_types::base64::encode(digest(&SHA256, bytes)));
-        let blocks = disk.blocks.iter().map(|(index, bytes)| (*index, sent(bytes))).collect();
-        Self { volume_gib: disk.volume_gib, blocks }
+        let sent = |bytes: &Bytes| {
+            (
+                bytes.clone(),
+                aws_smithy_types::base64::encode(digest(&SHA256, bytes)),
+            )
+        };
+        let blocks = disk
+            .blocks
+            .iter()
+            .map(|(index, bytes)| (*index, sent(bytes)))
+            .collect();
+        Self {
+            volume_gib: disk.volume_gib,
+            blocks,
+        }
     }
 
     pub(super) fn list(&self, from: u64) -> Response {
         let mut indexes = self.blocks.range(from..).map(|(index, _)| index);
-        let listed =
-            indexes.by_ref().take(MOST_LISTED).map(|index| json!({"BlockIndex": index, "BlockToken": "token"}));
+        let listed = indexes
+            .by_ref()
+            .take(MOST_LISTED)
+            .map(|index| json!({"BlockIndex": index, "BlockToken": "token"}));
         let listed: Vec<_> = listed.collect();
         let next = indexes.next().map(u64::to_string);
         let list = json!({"Blocks": listed, "BlockSize": BLOCK, "VolumeSize": self.volume_gib, "NextToken": next});
@@ -41,7 +55,9 @@ impl Blocks {
 
     pub(super) fn get(&self, index: &str) -> Response {
         let block = index.parse().ok().and_then(|index| self.blocks.get(&index));
-        let Some((bytes, checksum)) = block else { return StatusCode::NOT_FOUND.into_response() };
+        let Some((bytes, checksum)) = block else {
+            return StatusCode::NOT_FOUND.into_response();
+        };
         let headers = [
             ("x-amz-Checksum", checksum.as_str()),
             ("x-amz-Checksum-Algorithm", "SHA256"),

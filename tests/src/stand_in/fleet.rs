@@ -78,11 +78,13 @@ impl Fleet {
             let slot = slot - SignedDuration::from_hours(hour.into());
             for volume in self.volumes.clone() {
                 let Volume { id, zone, .. } = &volume;
-                let described =
-                    format!("id={id} type=gp3 size=20 iops=3000 throughput=125 zone={zone} encrypted=false");
+                let described = format!(
+                    "id={id} type=gp3 size=20 iops=3000 throughput=125 zone={zone} encrypted=false"
+                );
                 let tags = tags::snapshot(&volume.tags, &slot.to_string(), &described);
                 let description = tags::description(&tags, "of-the-past");
-                self.add(&volume, description, tags).start_time = slot + SignedDuration::from_secs(2);
+                self.add(&volume, description, tags).start_time =
+                    slot + SignedDuration::from_secs(2);
             }
         }
         self
@@ -99,15 +101,29 @@ impl Fleet {
 
     /// A snapshot's place in the list, which is in the order of ids.
     pub(super) fn place(&self, id: &str) -> Option<usize> {
-        self.snapshots.binary_search_by(|snapshot| snapshot.id.as_str().cmp(id)).ok()
+        self.snapshots
+            .binary_search_by(|snapshot| snapshot.id.as_str().cmp(id))
+            .ok()
     }
 
     /// Adds a completed snapshot that was started now.
-    pub(super) fn add(&mut self, volume: &Volume, description: String, tags: Tags) -> &mut Snapshot {
+    pub(super) fn add(
+        &mut self,
+        volume: &Volume,
+        description: String,
+        tags: Tags,
+    ) -> &mut Snapshot {
         self.begun += 1;
         let (id, volume) = (format!("snap-0{:016x}", self.begun), volume.id.clone());
         let start_time = Timestamp::now();
-        self.snapshots.push(Snapshot { id, volume, complete: None, start_time, description, tags });
+        self.snapshots.push(Snapshot {
+            id,
+            volume,
+            complete: None,
+            start_time,
+            description,
+            tags,
+        });
         self.snapshots.last_mut().expect("just pushed")
     }
 }

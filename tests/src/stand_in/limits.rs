@@ -1,17 +1,19 @@
-//! EC2's limits. Calls are limited by a token bucket for each kind of call, which other callers may use too. The number
-//! of pending snapshots is also limited.
+//! EC2's limits. Calls are limited by a token bucket for each kind of call, which other callers may
+//! use too. The number of pending snapshots is also limited.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// EC2's documented limit for `CreateSnapshot`, and for `DeleteSnapshot`: the calls that it accepts at once.
+/// EC2's documented limit for `CreateSnapshot`, and for `DeleteSnapshot`: the calls that it accepts
+/// at once.
 pub const BUCKET: f64 = 100.0;
 /// The calls that EC2 accepts a second, when the bucket is empty.
 pub const REFILL: f64 = 5.0;
 
-/// For how long a snapshot is pending: from half the average to one and a half, in an order that looks random.
+/// For how long a snapshot is pending: from half the average to one and a half, in an order that
+/// looks random.
 pub fn pending_time(number: u32, average: Duration) -> Duration {
     average.mul_f64(0.5 + (f64::from(number) * 0.618).fract())
 }
@@ -30,17 +32,29 @@ pub(super) struct Limits {
 
 impl Limits {
     pub(super) fn new(taken_by_others: f64) -> Self {
-        Self { taken_by_others, buckets: BTreeMap::new(), pending: None, complete: Vec::new(), begun: 0 }
+        Self {
+            taken_by_others,
+            buckets: BTreeMap::new(),
+            pending: None,
+            complete: Vec::new(),
+            begun: 0,
+        }
     }
 
-    /// The same, with at most `most` pending snapshots at once. On average, each is pending for this long.
+    /// The same, with at most `most` pending snapshots at once. On average, each is pending for
+    /// this long.
     pub(super) fn with_pending(self, most: usize, each: Duration) -> Self {
-        Self { pending: Some((most, each)), ..self }
+        Self {
+            pending: Some((most, each)),
+            ..self
+        }
     }
 
     /// When a new snapshot will be complete. `None` if EC2 refuses it.
     pub(super) fn begin(&mut self, now: Instant) -> Option<Instant> {
-        let Some((most, average)) = self.pending else { return Some(now) };
+        let Some((most, average)) = self.pending else {
+            return Some(now);
+        };
         self.complete.retain(|complete| *complete > now);
         if self.complete.len() >= most {
             return None;
@@ -57,7 +71,10 @@ impl Limits {
             return true;
         }
         let left = 1.0 - self.taken_by_others;
-        let (tokens, filled) = self.buckets.entry(action.to_owned()).or_insert((BUCKET * left, now));
+        let (tokens, filled) = self
+            .buckets
+            .entry(action.to_owned())
+            .or_insert((BUCKET * left, now));
         *tokens = (*tokens + now.duration_since(*filled).as_secs_f64() * REFILL * left).min(BUCKET);
         *filled = now;
         let takes = *tokens >= 1.0;

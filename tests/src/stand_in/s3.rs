@@ -18,29 +18,46 @@ pub(super) struct Objects {
 }
 
 impl Objects {
-    /// Carries out a call. Returns its name and its answer. Only one multipart upload can be open at a time.
-    pub(super) fn perform(&mut self, method: &Method, uri: &Uri, body: &Bytes) -> (&'static str, Response) {
+    /// Carries out a call. Returns its name and its answer. Only one multipart upload can be open
+    /// at a time.
+    pub(super) fn perform(
+        &mut self,
+        method: &Method,
+        uri: &Uri,
+        body: &Bytes,
+    ) -> (&'static str, Response) {
         let query = Query::parse(uri.query().unwrap_or_default());
         let path = uri.path().to_owned();
         match (method.as_str(), query.number("partNumber")) {
             ("PUT", Some(number)) => {
                 let digest: [u8; 32] = Sha256::digest(body).into();
                 self.parts.insert(number, (body.len(), digest));
-                ("UploadPart", ([("ETag", "\"part\"")], StatusCode::OK).into_response())
+                (
+                    "UploadPart",
+                    ([("ETag", "\"part\"")], StatusCode::OK).into_response(),
+                )
             }
             ("PUT", None) => {
-                self.whole.insert(path, (body.len(), base64(&Sha256::digest(body))));
-                ("PutObject", ([("ETag", "\"whole\"")], StatusCode::OK).into_response())
+                self.whole
+                    .insert(path, (body.len(), base64(&Sha256::digest(body))));
+                (
+                    "PutObject",
+                    ([("ETag", "\"whole\"")], StatusCode::OK).into_response(),
+                )
             }
             ("POST", None) if query.get("uploads").is_some() => {
                 self.parts.clear();
-                let answer =
-                    "<InitiateMultipartUploadResult><UploadId>upload</UploadId></InitiateMultipartUploadResult>";
+                let answer = "<InitiateMultipartUploadResult><UploadId>upload</UploadId></InitiateMultipartUploadResult>";
                 ("CreateMultipartUpload", answer.into_response())
             }
             ("POST", None) => {
                 let bytes = self.parts.values().map(|(bytes, _)| bytes).sum();
-                let digests: Vec<u8> = self.parts.values().flat_map(|(_, digest)| digest).copied().collect();
+                let digests: Vec<u8> = self
+                    .parts
+                    .values()
+                    .flat_map(|(_, digest)| digest)
+                    .copied()
+                    .collect();
                 let mut checksum = base64(&Sha256::digest(&digests));
                 let _ = write!(checksum, "-{}", self.parts.len());
                 self.whole.insert(path, (bytes, checksum));
@@ -53,8 +70,13 @@ impl Objects {
     }
 
     fn head(&self, path: &str) -> Response {
-        let Some((bytes, checksum)) = self.whole.get(path) else { return StatusCode::NOT_FOUND.into_response() };
-        let headers = [("Content-Length", bytes.to_string()), ("x-amz-checksum-sha256", checksum.clone())];
+        let Some((bytes, checksum)) = self.whole.get(path) else {
+            return StatusCode::NOT_FOUND.into_response();
+        };
+        let headers = [
+            ("Content-Length", bytes.to_string()),
+            ("x-amz-checksum-sha256", checksum.clone()),
+        ];
         (headers, [("ETag", "\"whole\"")], StatusCode::OK).into_response()
     }
 }

@@ -20,20 +20,36 @@ pub(super) fn answer(
     match content {
         Ok(content) => {
             let id = element("requestId", "stand-in");
-            let body = format!("<{action}Response xmlns=\"{NAMESPACE}\">{id}{content}</{action}Response>");
+            let body =
+                format!("<{action}Response xmlns=\"{NAMESPACE}\">{id}{content}</{action}Response>");
             (StatusCode::OK, xml, body)
         }
         Err(code) => {
             let is_throttled = code == "RequestLimitExceeded";
-            let status = if is_throttled { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::BAD_REQUEST };
-            let error = element("Code", code) + &element("Message", "The stand-in refuses this call.");
-            (status, xml, format!("<Response><Errors><Error>{error}</Error></Errors></Response>"))
+            let status = if is_throttled {
+                StatusCode::SERVICE_UNAVAILABLE
+            } else {
+                StatusCode::BAD_REQUEST
+            };
+            let error =
+                element("Code", code) + &element("Message", "The stand-in refuses this call.");
+            (
+                status,
+                xml,
+                format!("<Response><Errors><Error>{error}</Error></Errors></Response>"),
+            )
         }
     }
 }
 
-pub(super) fn page(set: &str, items: impl Iterator<Item = String>, token: Option<String>) -> String {
-    let token = token.map(|token| element("nextToken", &token)).unwrap_or_default();
+pub(super) fn page(
+    set: &str,
+    items: impl Iterator<Item = String>,
+    token: Option<String>,
+) -> String {
+    let token = token
+        .map(|token| element("nextToken", &token))
+        .unwrap_or_default();
     format!("<{set}>{}</{set}>{token}", in_items(items))
 }
 
@@ -76,7 +92,9 @@ pub(super) fn snapshot(snapshot: &Snapshot, now: Instant) -> String {
 }
 
 fn tags(tags: &Tags) -> String {
-    let items = tags.iter().map(|(key, value)| element("key", key) + &element("value", value));
+    let items = tags
+        .iter()
+        .map(|(key, value)| element("key", key) + &element("value", value));
     format!("<tagSet>{}</tagSet>", in_items(items))
 }
 
@@ -88,6 +106,9 @@ fn in_items(contents: impl Iterator<Item = String>) -> String {
 }
 
 fn element(name: &str, text: &str) -> String {
-    let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let text = text
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;");
     format!("<{name}>{text}</{name}>")
 }

@@ -10,10 +10,24 @@ async fn points_that_somebody_changed_cost_nothing_are_told_and_are_never_latest
     let account = LocalAws::account();
     let (_cluster, backup, ours) = backed_up(&account).await;
     // One snapshot of each of the three newest points. The second one loses all marks.
-    let [.., third, _, _, second, _, _, newest, _, _] = &ours[..] else { panic!("{ours:?}") };
-    account.tag(newest, &tags::of([("etcd-backup/recovery-point", hours_ago(-24).as_str())])).await;
-    account.set_snapshot_tags(second, &tags::of([("Name", "mine now")])).await;
-    account.tag(third, &tags::of([("etcd-backup/cluster", "other.example.com")])).await;
+    let [.., third, _, _, second, _, _, newest, _, _] = &ours[..] else {
+        panic!("{ours:?}")
+    };
+    account
+        .tag(
+            newest,
+            &tags::of([("etcd-backup/recovery-point", hours_ago(-24).as_str())]),
+        )
+        .await;
+    account
+        .set_snapshot_tags(second, &tags::of([("Name", "mine now")]))
+        .await;
+    account
+        .tag(
+            third,
+            &tags::of([("etcd-backup/cluster", "other.example.com")]),
+        )
+        .await;
     assert_eq!(latest(&account).await, hours_ago(5));
 
     for hours in [1, 0] {

@@ -10,18 +10,27 @@ use super::{backup, backup_with, each, hours_ago, pruned, scheduled, warns};
 #[tokio::test]
 async fn a_backup_is_of_this_moment_and_pinned_if_asked_for() {
     let account = LocalAws::account();
-    Kops::cluster("k8s.example.com").etcd(["main"]).create(&account).await;
+    Kops::cluster("k8s.example.com")
+        .etcd(["main"])
+        .create(&account)
+        .await;
     let backup = backup(&account).await;
     let before = jiff::Timestamp::now();
 
     let result = backup.invoke(json!({"keep": true})).await.unwrap();
 
     let slot: jiff::Timestamp = result["slot"].as_str().unwrap().parse().unwrap();
-    assert!(slot.duration_since(before).as_secs().abs() <= 2, "{slot} is not the moment of invocation");
+    assert!(
+        slot.duration_since(before).as_secs().abs() <= 2,
+        "{slot} is not the moment of invocation"
+    );
     assert_eq!(each(&result, "main", "action"), ["created"; 3]);
     for snapshot in account.snapshots().await {
         let tag = |key: &str| snapshot.tags[key].as_str();
-        assert_eq!((tag("etcd-backup/trigger"), tag("etcd-backup/keep")), ("manual", "true"));
+        assert_eq!(
+            (tag("etcd-backup/trigger"), tag("etcd-backup/keep")),
+            ("manual", "true")
+        );
     }
 }
 
@@ -49,13 +58,26 @@ async fn old_points_go_only_if_the_event_and_the_settings_say_so_and_only_those_
         cluster.past_hours("main", &hours_ago(1), 3).await;
         cluster.past_hours("events", &hours_ago(1), 3).await;
     }
-    let function = || Function::named("backup").account(&account).env("RETENTION", "keep-last=1");
-    let (backup, paused) = (function().start().await, function().env("PRUNE", "off").start().await);
+    let function = || {
+        Function::named("backup")
+            .account(&account)
+            .env("RETENTION", "keep-last=1")
+    };
+    let (backup, paused) = (
+        function().start().await,
+        function().env("PRUNE", "off").start().await,
+    );
 
     let unasked = backup.invoke(json!({})).await.unwrap();
     let while_paused = paused.invoke(json!({"prune": true})).await.unwrap();
-    assert!(warns(&while_paused, "PruningPaused", &["PRUNE=off"]), "{while_paused}");
-    assert_eq!((&unasked["pruned"], &while_paused["pruned"]), (&json!([]), &json!([])));
+    assert!(
+        warns(&while_paused, "PruningPaused", &["PRUNE=off"]),
+        "{while_paused}"
+    );
+    assert_eq!(
+        (&unasked["pruned"], &while_paused["pruned"]),
+        (&json!([]), &json!([]))
+    );
     assert!(account.calls("DeleteSnapshot").await.is_empty());
 
     account.forget_calls().await;
@@ -63,9 +85,22 @@ async fn old_points_go_only_if_the_event_and_the_settings_say_so_and_only_those_
     let result = backup.invoke(event).await.unwrap();
     assert_eq!(result["recovery_points"].as_array().unwrap().len(), 1);
     let deleted = pruned(&result, "snapshot").len();
-    assert!(deleted > 0 && account.calls("DeleteSnapshot").await.len() == deleted, "{result}");
-    assert!(pruned(&result, "cluster").iter().all(|cluster| *cluster == "k8s.example.com"), "{result}");
-    assert!(pruned(&result, "etcd_cluster").iter().all(|etcd| *etcd == "main"), "{result}");
+    assert!(
+        deleted > 0 && account.calls("DeleteSnapshot").await.len() == deleted,
+        "{result}"
+    );
+    assert!(
+        pruned(&result, "cluster")
+            .iter()
+            .all(|cluster| *cluster == "k8s.example.com"),
+        "{result}"
+    );
+    assert!(
+        pruned(&result, "etcd_cluster")
+            .iter()
+            .all(|etcd| *etcd == "main"),
+        "{result}"
+    );
 }
 
 #[tokio::test]
@@ -77,12 +112,21 @@ async fn a_dry_run_says_what_would_be_done_and_changes_and_announces_nothing() {
     let backup = backup_with(&account, "RETENTION", "keep-last=1").await;
     account.forget_calls().await;
 
-    let result = backup.invoke(json!({"dry_run": true, "prune": true})).await.unwrap();
+    let result = backup
+        .invoke(json!({"dry_run": true, "prune": true}))
+        .await
+        .unwrap();
 
     assert_eq!(result["outcome"], "planned");
     assert_eq!(each(&result, "main", "action"), ["planned"; 3]);
-    assert_eq!(each(&result, "events", "action"), ["planned", "planned", "failed"]);
-    assert_eq!(pruned(&result, "recovery_point"), [hours_ago(2), hours_ago(2), hours_ago(2)]);
+    assert_eq!(
+        each(&result, "events", "action"),
+        ["planned", "planned", "failed"]
+    );
+    assert_eq!(
+        pruned(&result, "recovery_point"),
+        [hours_ago(2), hours_ago(2), hours_ago(2)]
+    );
     assert!(account.writes().await.is_empty());
     assert!(account.events().await.is_empty() && backup.metrics().is_empty());
 }
@@ -90,33 +134,72 @@ async fn a_dry_run_says_what_would_be_done_and_changes_and_announces_nothing() {
 #[tokio::test]
 async fn at_the_quota_of_snapshots_only_pruning_makes_room() {
     let account = LocalAws::account();
-    let cluster = Kops::cluster("k8s.example.com").single_master().etcd(["main"]).create(&account).await;
+    let cluster = Kops::cluster("k8s.example.com")
+        .single_master()
+        .etcd(["main"])
+        .create(&account)
+        .await;
     cluster.past_hours("main", &hours_ago(1), 5).await;
     let backup = backup_with(&account, "RETENTION", "keep-last=1").await;
-    account.fail_next("CreateSnapshot").with("SnapshotLimitExceeded", 400).await;
+    account
+        .fail_next("CreateSnapshot")
+        .with("SnapshotLimitExceeded", 400)
+        .await;
     let full = backup.invoke(scheduled(0)).await.unwrap_err();
-    assert!(full.sentence().contains("trying again cannot help") && full.sentence().contains("only_prune"), "{full}");
-    assert_eq!(account.snapshots().await.len(), 5, "where a backup failed nothing is pruned");
+    assert!(
+        full.sentence().contains("trying again cannot help")
+            && full.sentence().contains("only_prune"),
+        "{full}"
+    );
+    assert_eq!(
+        account.snapshots().await.len(),
+        5,
+        "where a backup failed nothing is pruned"
+    );
     account.forget_calls().await;
 
     let result = backup.invoke(json!({"only_prune": true})).await.unwrap();
 
-    assert_eq!((&result["outcome"], &result["recovery_points"]), (&json!("succeeded"), &json!([])), "{result:#}");
-    assert_eq!((pruned(&result, "snapshot").len(), account.snapshots().await.len()), (4, 1));
+    assert_eq!(
+        (&result["outcome"], &result["recovery_points"]),
+        (&json!("succeeded"), &json!([])),
+        "{result:#}"
+    );
+    assert_eq!(
+        (
+            pruned(&result, "snapshot").len(),
+            account.snapshots().await.len()
+        ),
+        (4, 1)
+    );
     assert!(account.calls("CreateSnapshot").await.is_empty());
 }
 
 #[tokio::test]
 async fn only_pruning_spares_an_etcd_cluster_with_a_problem() {
     let account = LocalAws::account();
-    let mut cluster = Kops::cluster("k8s.example.com").single_master().etcd(["main"]).create(&account).await;
+    let mut cluster = Kops::cluster("k8s.example.com")
+        .single_master()
+        .etcd(["main"])
+        .create(&account)
+        .await;
     cluster.past_hours("main", &hours_ago(1), 5).await;
     let backup = backup_with(&account, "RETENTION", "keep-last=1").await;
     let twin = cluster.duplicate("main", "a").await;
     let spares = async |problem: &str| {
-        let error = backup.invoke(json!({"only_prune": true})).await.unwrap_err();
-        assert!(error.error_type == "BackupIncomplete" && error.sentence().contains(problem), "{error}");
-        assert_eq!(account.snapshots().await.len(), 5, "none is deleted, and none is taken");
+        let error = backup
+            .invoke(json!({"only_prune": true}))
+            .await
+            .unwrap_err();
+        assert!(
+            error.error_type == "BackupIncomplete" && error.sentence().contains(problem),
+            "{error}"
+        );
+        assert_eq!(
+            account.snapshots().await.len(),
+            5,
+            "none is deleted, and none is taken"
+        );
     };
     spares("all have this member's tag").await;
     account.delete_volume(&twin).await;

@@ -8,7 +8,8 @@ use super::{backup, backup_with, hours_ago, scheduled};
 const MAIN: [(&str, &str); 2] = [("Cluster", "k8s.example.com"), ("EtcdCluster", "main")];
 const EVENTS: [(&str, &str); 2] = [("Cluster", "k8s.example.com"), ("EtcdCluster", "events")];
 
-/// Slots are full hours before the tests began. So an age is that many hours, plus the time that has passed since.
+/// Slots are full hours before the tests began. So an age is that many hours, plus the time that
+/// has passed since.
 fn is_hours(age: &[f64], hours: u32) -> bool {
     let hours = f64::from(hours) * 3600.0;
     matches!(age, [age] if (hours..hours + 7200.0).contains(age))
@@ -35,8 +36,15 @@ async fn a_run_says_its_figures_over_all_and_two_of_each_etcd_cluster_that_is_no
         ("MembersMissing", 1.0, Some(1.0)),
     ] {
         assert_eq!(backup.metric(name, &[]), [all], "{name}");
-        assert_eq!(backup.metric(name, &EVENTS), Vec::from_iter(of_events), "{name}");
-        assert!(backup.metric(name, &MAIN).is_empty(), "{name}: main is well");
+        assert_eq!(
+            backup.metric(name, &EVENTS),
+            Vec::from_iter(of_events),
+            "{name}"
+        );
+        assert!(
+            backup.metric(name, &MAIN).is_empty(),
+            "{name}: main is well"
+        );
     }
     assert!(is_hours(&backup.metric("RecoveryPointAge", &[]), 5));
     assert!(is_hours(&backup.metric("RecoveryPointAge", &EVENTS), 5));
@@ -44,7 +52,10 @@ async fn a_run_says_its_figures_over_all_and_two_of_each_etcd_cluster_that_is_no
     assert!(backup.metric("RecoveryPointSkew", &[])[0] < 5000.0);
 
     // A run of one cluster does not speak for the others.
-    for event in [json!({"cluster": "k8s.example.com"}), json!({"etcd_cluster": "events"})] {
+    for event in [
+        json!({"cluster": "k8s.example.com"}),
+        json!({"etcd_cluster": "events"}),
+    ] {
         backup.invoke(event).await.unwrap_err();
     }
     let count = |dimensions: &[(&str, &str)]| backup.metric("MembersMissing", dimensions).len();
@@ -60,12 +71,21 @@ async fn a_run_is_announced_with_its_result_if_there_is_a_bus() {
     let result = backup.invoke(scheduled(2)).await.unwrap();
     cluster.lose("main", "b").await;
     let error = backup.invoke(scheduled(1)).await.unwrap_err();
-    backup_with(&account, "EVENT_BUS", "").await.invoke(scheduled(0)).await.unwrap_err();
+    backup_with(&account, "EVENT_BUS", "")
+        .await
+        .invoke(scheduled(0))
+        .await
+        .unwrap_err();
 
     let events = account.events().await;
-    let types: Vec<&str> = events.iter().map(|event| event.detail_type.as_str()).collect();
+    let types: Vec<&str> = events
+        .iter()
+        .map(|event| event.detail_type.as_str())
+        .collect();
     assert_eq!(types, ["Etcd Backup Taken", "Etcd Backup Failed"]);
-    assert!(events.iter().all(|event| event.source == "etcd-volume-backup" && event.bus.as_deref() == Some("default")));
+    assert!(events.iter().all(
+        |event| event.source == "etcd-volume-backup" && event.bus.as_deref() == Some("default")
+    ));
     let mut told = error.result();
     told["failure"] = json!(error.sentence());
     assert_eq!((&events[0].detail, &events[1].detail), (&result, &told));
@@ -77,16 +97,46 @@ async fn a_run_is_one_wide_line_in_the_log_and_an_error_has_its_time_and_level()
     Kops::cluster("k8s.example.com").create(&account).await;
     let backup = backup_with(&account, "AWS_LAMBDA_LOG_FORMAT", "JSON").await;
 
-    backup.invoke_as("aaaaaaaa-0000-4000-8000-000000000001", json!({})).await.unwrap();
+    backup
+        .invoke_as("aaaaaaaa-0000-4000-8000-000000000001", json!({}))
+        .await
+        .unwrap();
     backup.invoke(json!({"dry_run": "yes"})).await.unwrap_err();
 
-    let lines: Vec<Value> = backup.logs().iter().map(|line| serde_json::from_str(line).unwrap()).collect();
-    let wide: Vec<&Value> = lines.iter().filter(|line| line["fields"]["created"].is_number()).collect();
-    let [wide] = wide[..] else { panic!("{lines:#?}") };
+    let lines: Vec<Value> = backup
+        .logs()
+        .iter()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
+    let wide: Vec<&Value> = lines
+        .iter()
+        .filter(|line| line["fields"]["created"].is_number())
+        .collect();
+    let [wide] = wide[..] else {
+        panic!("{lines:#?}")
+    };
     let fields = &wide["fields"];
-    assert_eq!((&fields["created"], &fields["members"], &fields["trigger"]), (&json!(6), &json!(6), &json!("manual")));
-    assert!(wide.to_string().contains("aaaaaaaa-0000-4000-8000-000000000001"), "with its request id: {wide}");
-    // The developer guide of Lambda, "Log-level filtering": a line without a valid `timestamp` counts as information.
-    let refused = lines.iter().find(|line| line["level"] == "ERROR").unwrap_or_else(|| panic!("{lines:#?}"));
-    assert!(refused["timestamp"].as_str().unwrap().parse::<jiff::Timestamp>().is_ok(), "{refused}");
+    assert_eq!(
+        (&fields["created"], &fields["members"], &fields["trigger"]),
+        (&json!(6), &json!(6), &json!("manual"))
+    );
+    assert!(
+        wide.to_string()
+            .contains("aaaaaaaa-0000-4000-8000-000000000001"),
+        "with its request id: {wide}"
+    );
+    // The developer guide of Lambda, "Log-level filtering": a line without a valid `timestamp`
+    // counts as information.
+    let refused = lines
+        .iter()
+        .find(|line| line["level"] == "ERROR")
+        .unwrap_or_else(|| panic!("{lines:#?}"));
+    assert!(
+        refused["timestamp"]
+            .as_str()
+            .unwrap()
+            .parse::<jiff::Timestamp>()
+            .is_ok(),
+        "{refused}"
+    );
 }

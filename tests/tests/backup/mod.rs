@@ -23,13 +23,20 @@ async fn backup(account: &Account) -> RunningFunction {
 
 /// The function with one setting.
 async fn backup_with(account: &Account, name: &str, value: &str) -> RunningFunction {
-    Function::named("backup").account(account).env(name, value).start().await
+    Function::named("backup")
+        .account(account)
+        .env(name, value)
+        .start()
+        .await
 }
 
-/// The full hour this many hours before the tests began. We use the real time, because the function does too.
+/// The full hour this many hours before the tests began. We use the real time, because the function
+/// does too.
 pub(crate) fn hours_ago(hours: i64) -> String {
     static NOW: LazyLock<i64> = LazyLock::new(|| jiff::Timestamp::now().as_second());
-    jiff::Timestamp::from_second(*NOW - *NOW % 3600 - hours * 3600).unwrap().to_string()
+    jiff::Timestamp::from_second(*NOW - *NOW % 3600 - hours * 3600)
+        .unwrap()
+        .to_string()
 }
 
 /// The scheduled event of that hour.
@@ -40,16 +47,26 @@ pub(crate) fn scheduled(hours: i64) -> Value {
 /// The recovery point of an etcd cluster in a result.
 fn point<'a>(result: &'a Value, etcd_cluster: &str) -> &'a Value {
     let mut points = result["recovery_points"].as_array().unwrap().iter();
-    points.find(|point| point["etcd_cluster"] == etcd_cluster).unwrap_or_else(|| panic!("no {etcd_cluster}: {result}"))
+    points
+        .find(|point| point["etcd_cluster"] == etcd_cluster)
+        .unwrap_or_else(|| panic!("no {etcd_cluster}: {result}"))
 }
 
 /// A field of every member of an etcd cluster in a result, in the members' order.
 fn each<'a>(result: &'a Value, etcd_cluster: &str, field: &str) -> Vec<&'a str> {
     let members = point(result, etcd_cluster)["members"].as_array().unwrap();
-    members.iter().map(|member| member[field].as_str().unwrap_or("null")).collect()
+    members
+        .iter()
+        .map(|member| member[field].as_str().unwrap_or("null"))
+        .collect()
 }
 
 /// A field of every deleted snapshot in a result, oldest first.
 fn pruned<'a>(result: &'a Value, field: &str) -> Vec<&'a str> {
-    result["pruned"].as_array().unwrap().iter().map(|pruned| pruned[field].as_str().unwrap()).collect()
+    result["pruned"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|pruned| pruned[field].as_str().unwrap())
+        .collect()
 }

@@ -20,14 +20,24 @@ async fn what_a_cluster_keeps_is_in_no_answer_and_in_no_log() {
     let disk = Disk::fixture("clean-3.5");
     let is_there = |secret: &str| {
         let mut blocks = disk.bytes.values();
-        blocks.any(|block| block.windows(secret.len()).any(|bytes| bytes == secret.as_bytes()))
+        blocks.any(|block| {
+            block
+                .windows(secret.len())
+                .any(|bytes| bytes == secret.as_bytes())
+        })
     };
     assert!(SECRETS.into_iter().all(is_there), "the fixture has them");
     let snapshot = one(&account, &disk.bytes).await;
     store(&account).await;
     let function = function(&account).env("RUST_LOG", "debug").start().await;
-    let exported = function.invoke(json!({"snapshot": snapshot})).await.unwrap();
-    let list = function.invoke(main(json!({"mode": "list"}))).await.unwrap();
+    let exported = function
+        .invoke(json!({"snapshot": snapshot}))
+        .await
+        .unwrap();
+    let list = function
+        .invoke(main(json!({"mode": "list"})))
+        .await
+        .unwrap();
     let restore = json!({"mode": "restore", "backup": exported["backup"], "allow_unknown_etcd_manager": true});
     let plan = function.invoke(main(restore)).await.unwrap();
     let applied = function.invoke(plan["apply"].clone()).await.unwrap();

@@ -21,7 +21,9 @@ const MAIN: &str = "k8s.example.com/backups/etcd/main";
 const SPEC: &str = "{\n  \"memberCount\": 3,\n  \"etcdVersion\": \"3.5.16\"\n}";
 
 fn function(account: &Account) -> Function {
-    Function::named("export").account(account).env("STORE", STORE)
+    Function::named("export")
+        .account(account)
+        .env("STORE", STORE)
 }
 
 async fn export(account: &Account) -> RunningFunction {
@@ -31,21 +33,35 @@ async fn export(account: &Account) -> RunningFunction {
 /// Creates the bucket, with the files that etcd-manager keeps in the store of etcd `main`.
 async fn store(account: &Account) -> Bucket {
     let bucket = account.bucket("backups").await;
-    bucket.put(&format!("{MAIN}/control/etcd-cluster-spec"), SPEC).await;
-    bucket.put(&format!("{MAIN}/control/etcd-cluster-created"), "{\"timestamp\":1795686087022186962}").await;
+    bucket
+        .put(&format!("{MAIN}/control/etcd-cluster-spec"), SPEC)
+        .await;
+    bucket
+        .put(
+            &format!("{MAIN}/control/etcd-cluster-created"),
+            "{\"timestamp\":1795686087022186962}",
+        )
+        .await;
     bucket
 }
 
 fn main(more: Value) -> Value {
     let mut event = json!({"cluster": CLUSTER, "etcd_cluster": "main"});
-    let Value::Object(more) = more else { panic!("{more}") };
+    let Value::Object(more) = more else {
+        panic!("{more}")
+    };
     event.as_object_mut().unwrap().extend(more);
     event
 }
 
 /// The objects of backups, complete or not.
 async fn of_backups(bucket: &Bucket) -> Vec<String> {
-    bucket.keys().await.into_iter().filter(|key| !key.contains("/control/")).collect()
+    bucket
+        .keys()
+        .await
+        .into_iter()
+        .filter(|key| !key.contains("/control/"))
+        .collect()
 }
 
 fn says(list: &Value, words: &[&str]) -> bool {

@@ -1,4 +1,5 @@
-//! A database of several parts. S3 gets up to four parts at once, and joins them when all are there.
+//! A database of several parts. S3 gets up to four parts at once, and joins them when all are
+//! there.
 
 use std::convert::Infallible;
 use std::time::Duration;
@@ -18,15 +19,28 @@ async fn parts_that_arrive_in_another_order_are_joined_in_the_right_one() {
     let account = LocalAws::account();
     let snapshot = one(&account, &large().bytes).await;
     let bucket = store(&account).await;
-    account.on_next("UploadPart").done_after(Duration::from_secs(3)).await;
+    account
+        .on_next("UploadPart")
+        .done_after(Duration::from_secs(3))
+        .await;
 
-    let answer = export(&account).await.invoke(json!({"snapshot": snapshot})).await.unwrap();
+    let answer = export(&account)
+        .await
+        .invoke(json!({"snapshot": snapshot}))
+        .await
+        .unwrap();
 
     assert!(account.calls("UploadPart").await.len() > 1);
     let name = answer["backup"].as_str().unwrap();
-    let packed = bucket.get(&format!("{MAIN}/{name}/etcd.backup.gz")).await.unwrap();
+    let packed = bucket
+        .get(&format!("{MAIN}/{name}/etcd.backup.gz"))
+        .await
+        .unwrap();
     let read = etcd_manager::read(&packed[..], u64::MAX, |_| Ok::<_, Infallible>(())).unwrap();
-    assert_eq!((&answer["bytes"], &answer["db_bytes"]), (&json!(packed.len()), &json!(read.db_bytes)));
+    assert_eq!(
+        (&answer["bytes"], &answer["db_bytes"]),
+        (&json!(packed.len()), &json!(read.db_bytes))
+    );
     assert_eq!(bucket.open_uploads().await, 0);
 }
 
@@ -36,12 +50,27 @@ async fn damage_that_shows_after_parts_were_sent_leaves_nothing() {
     let snapshot = one(&account, &large().with_a_broken_leaf().bytes).await;
     let bucket = store(&account).await;
 
-    let error = export(&account).await.invoke(json!({"snapshot": snapshot})).await.unwrap_err();
+    let error = export(&account)
+        .await
+        .invoke(json!({"snapshot": snapshot}))
+        .await
+        .unwrap_err();
 
     assert_eq!(error.error_type, "CorruptSnapshot", "{error}");
-    assert!(error.sentence().contains(&format!("{snapshot} is corrupt: its db: ")), "{error}");
-    assert!(!account.calls("UploadPart").await.is_empty(), "a part was sent");
-    assert_eq!((of_backups(&bucket).await.len(), bucket.open_uploads().await), (0, 0));
+    assert!(
+        error
+            .sentence()
+            .contains(&format!("{snapshot} is corrupt: its db: ")),
+        "{error}"
+    );
+    assert!(
+        !account.calls("UploadPart").await.is_empty(),
+        "a part was sent"
+    );
+    assert_eq!(
+        (of_backups(&bucket).await.len(), bucket.open_uploads().await),
+        (0, 0)
+    );
 }
 
 /// Four parts within 20 s need 13 Mbit/s.
@@ -51,10 +80,20 @@ async fn parts_that_take_long_get_more_time() {
     let account = LocalAws::account();
     let snapshot = one(&account, &Disk::fixture("clean-3.5").bytes).await;
     store(&account).await;
-    account.on_next("UploadPart").always().answered_after(Duration::from_secs(25) / SPEED).await;
+    account
+        .on_next("UploadPart")
+        .always()
+        .answered_after(Duration::from_secs(25) / SPEED)
+        .await;
 
     let export = function(&account).faster(SPEED).start().await;
-    let answer = export.invoke_within(Duration::from_mins(15), json!({"snapshot": snapshot})).await.unwrap();
+    let answer = export
+        .invoke_within(Duration::from_mins(15), json!({"snapshot": snapshot}))
+        .await
+        .unwrap();
 
-    assert!(answer["backup"].is_string() && account.calls("UploadPart").await.len() > 1, "{answer:#}");
+    assert!(
+        answer["backup"].is_string() && account.calls("UploadPart").await.len() > 1,
+        "{answer:#}"
+    );
 }

@@ -1,5 +1,5 @@
-//! The command that makes etcd-manager restore a backup. `export` writes it only for a sound backup, and exactly as the
-//! plan showed it.
+//! The command that makes etcd-manager restore a backup. `export` writes it only for a sound
+//! backup, and exactly as the plan showed it.
 
 use std::io::Write;
 use std::time::Duration;
@@ -15,29 +15,47 @@ const NAME: &str = "2026-11-23T01:45:00Z-000001";
 const META: &str = "{\n  \"etcdVersion\": \"3.5.16\",\n  \"timestamp\": \"1795398300\"\n}";
 
 async fn put(bucket: &Bucket, data: &[u8], meta: &str) {
-    bucket.put(&format!("{MAIN}/{NAME}/etcd.backup.gz"), data).await;
-    bucket.put(&format!("{MAIN}/{NAME}/_etcd_backup.meta"), meta).await;
+    bucket
+        .put(&format!("{MAIN}/{NAME}/etcd.backup.gz"), data)
+        .await;
+    bucket
+        .put(&format!("{MAIN}/{NAME}/_etcd_backup.meta"), meta)
+        .await;
 }
 
-/// The store with a backup of etcd-manager's own. Its data are those of an export, which remains beside it.
+/// The store with a backup of etcd-manager's own. Its data are those of an export, which remains
+/// beside it.
 async fn with_backup(account: &Account) -> (Bucket, Vec<u8>) {
     let snapshot = one(account, &Disk::fixture("clean-3.5").bytes).await;
     let bucket = store(account).await;
-    let exported = export(account).await.invoke(json!({"snapshot": snapshot})).await.unwrap();
+    let exported = export(account)
+        .await
+        .invoke(json!({"snapshot": snapshot}))
+        .await
+        .unwrap();
     let name = exported["backup"].as_str().unwrap();
-    let data = bucket.get(&format!("{MAIN}/{name}/etcd.backup.gz")).await.unwrap();
+    let data = bucket
+        .get(&format!("{MAIN}/{name}/etcd.backup.gz"))
+        .await
+        .unwrap();
     put(&bucket, &data, META).await;
     account.forget_calls().await;
     (bucket, data)
 }
 
-/// Asks for a plan. The store's spec has another etcd than etcd-manager needs, so the operator has looked.
+/// Asks for a plan. The store's spec has another etcd than etcd-manager needs, so the operator has
+/// looked.
 fn plan() -> Value {
     main(json!({"mode": "restore", "backup": NAME, "allow_unknown_etcd_manager": true}))
 }
 
 async fn commands(bucket: &Bucket) -> Vec<String> {
-    bucket.keys().await.into_iter().filter(|key| key.ends_with("_command.json")).collect()
+    bucket
+        .keys()
+        .await
+        .into_iter()
+        .filter(|key| key.ends_with("_command.json"))
+        .collect()
 }
 
 #[tokio::test]
@@ -45,10 +63,17 @@ async fn the_command_that_the_terminal_suggests_applies_the_plan() {
     let account = LocalAws::account();
     let (bucket, _) = with_backup(&account).await;
     let shell = scenarios::terminal::Terminal::of(&account);
-    let plan = format!("export --store {STORE} --event '{}' --save plan.json", plan());
+    let plan = format!(
+        "export --store {STORE} --event '{}' --save plan.json",
+        plan()
+    );
     let plan = shell.line(&format!("etcd-backup {plan}")).await;
     let applied = shell.line(plan.next_command()).await;
-    assert_eq!((applied.code, commands(&bucket).await.len()), (0, 1), "{applied:?}");
+    assert_eq!(
+        (applied.code, commands(&bucket).await.len()),
+        (0, 1),
+        "{applied:?}"
+    );
 }
 
 #[tokio::test]
@@ -56,14 +81,33 @@ async fn a_plan_shows_what_its_apply_then_writes_as_etcd_manager_ctl_would() {
     let account = LocalAws::account();
     let (bucket, _) = with_backup(&account).await;
     let export = export(&account).await;
-    let unsure = export.invoke(main(json!({"mode": "restore", "backup": NAME}))).await.unwrap();
-    assert_eq!((&unsure["refusals"][0]["type"], unsure.get("apply")), (&json!("EtcdManagerUnknown"), None));
+    let unsure = export
+        .invoke(main(json!({"mode": "restore", "backup": NAME})))
+        .await
+        .unwrap();
+    assert_eq!(
+        (&unsure["refusals"][0]["type"], unsure.get("apply")),
+        (&json!("EtcdManagerUnknown"), None)
+    );
     let plan = export.invoke(plan()).await.unwrap();
-    assert_eq!((&plan["outcome"], &plan["refusals"]), (&json!("planned"), &json!([])), "{plan:#}");
+    assert_eq!(
+        (&plan["outcome"], &plan["refusals"]),
+        (&json!("planned"), &json!([])),
+        "{plan:#}"
+    );
     let mut unasked = plan["apply"].clone();
-    unasked.as_object_mut().unwrap().remove("allow_unknown_etcd_manager");
-    assert_eq!(export.invoke(unasked).await.unwrap_err().error_type, "EtcdManagerUnknown");
-    assert!(warns(&plan, "WritesLost", &["goes back to revision", "is lost"]), "{plan:#}");
+    unasked
+        .as_object_mut()
+        .unwrap()
+        .remove("allow_unknown_etcd_manager");
+    assert_eq!(
+        export.invoke(unasked).await.unwrap_err().error_type,
+        "EtcdManagerUnknown"
+    );
+    assert!(
+        warns(&plan, "WritesLost", &["goes back to revision", "is lost"]),
+        "{plan:#}"
+    );
     assert!(account.writes().await.is_empty(), "a plan writes nothing");
 
     let answer = export.invoke(plan["apply"].clone()).await.unwrap();
@@ -71,37 +115,63 @@ async fn a_plan_shows_what_its_apply_then_writes_as_etcd_manager_ctl_would() {
     assert_eq!(answer["outcome"], "commanded", "{answer:#}");
     let [key] = commands(&bucket).await.try_into().unwrap();
     assert_eq!(answer["command"], json!(format!("s3://backups/{key}")));
-    assert!(key.starts_with(&format!("{MAIN}/control/20")) && key.ends_with("Z-000000/_command.json"), "{key}");
+    assert!(
+        key.starts_with(&format!("{MAIN}/control/20")) && key.ends_with("Z-000000/_command.json"),
+        "{key}"
+    );
     let command: Value = serde_json::from_slice(&bucket.get(&key).await.unwrap()).unwrap();
     let spec = json!({"memberCount": 3, "etcdVersion": "3.5.16"});
-    assert_eq!(command["restoreBackup"], json!({"backup": NAME, "clusterSpec": spec}));
+    assert_eq!(
+        command["restoreBackup"],
+        json!({"backup": NAME, "clusterSpec": spec})
+    );
 
     let again = export.invoke(plan["apply"].clone()).await.unwrap_err();
     assert_eq!(again.error_type, "CommandPending", "{again}");
     assert_eq!(commands(&bucket).await.len(), 1);
 }
 
-/// etcd-manager deletes a command that it has executed. A second command would undo all later writes.
+/// etcd-manager deletes a command that it has executed. A second command would undo all later
+/// writes.
 #[tokio::test]
 async fn an_apply_that_is_sent_again_after_the_restore_writes_no_second_command() {
     let account = LocalAws::account();
     let (bucket, _) = with_backup(&account).await;
     let export = export(&account).await;
     let shown = export.invoke(plan()).await.unwrap();
-    account.fail_next("PutObject").after(1).losing_the_answer().await;
+    account
+        .fail_next("PutObject")
+        .after(1)
+        .losing_the_answer()
+        .await;
 
     let lost = export.invoke(shown["apply"].clone()).await.unwrap_err();
 
     let [key] = commands(&bucket).await.try_into().unwrap();
-    assert!(lost.sentence().contains(&format!("whether the command s3://backups/{key} was written")), "{lost}");
-    assert!(lost.sentence().contains("Do not apply this plan again"), "{lost}");
-    assert_eq!(account.calls("PutObject").await.len(), 2, "the mark and the command, which the SDK does not repeat");
+    assert!(
+        lost.sentence().contains(&format!(
+            "whether the command s3://backups/{key} was written"
+        )),
+        "{lost}"
+    );
+    assert!(
+        lost.sentence().contains("Do not apply this plan again"),
+        "{lost}"
+    );
+    assert_eq!(
+        account.calls("PutObject").await.len(),
+        2,
+        "the mark and the command, which the SDK does not repeat"
+    );
     bucket.delete(&key).await;
     let again = export.invoke(shown["apply"].clone()).await.unwrap_err();
     assert_eq!(again.error_type, "AlreadyApplied", "{again}");
     assert_eq!(commands(&bucket).await.len(), 0);
     let anew = export.invoke(plan()).await.unwrap();
-    assert_eq!(export.invoke(anew["apply"].clone()).await.unwrap()["outcome"], "commanded");
+    assert_eq!(
+        export.invoke(anew["apply"].clone()).await.unwrap()["outcome"],
+        "commanded"
+    );
 }
 
 #[tokio::test]
@@ -110,16 +180,25 @@ async fn if_s3_refuses_the_command_the_answer_says_that_there_is_none() {
     let (bucket, _) = with_backup(&account).await;
     let export = export(&account).await;
     let plan = export.invoke(plan()).await.unwrap();
-    account.fail_next("PutObject").after(1).with("AccessDenied", 403).await;
+    account
+        .fail_next("PutObject")
+        .after(1)
+        .with("AccessDenied", 403)
+        .await;
 
     let refused = export.invoke(plan["apply"].clone()).await.unwrap_err();
 
-    assert!(refused.sentence().contains("no command was written. Plan again"), "{refused}");
+    assert!(
+        refused
+            .sentence()
+            .contains("no command was written. Plan again"),
+        "{refused}"
+    );
     assert_eq!(commands(&bucket).await.len(), 0);
 }
 
-/// We delay the first process after it has seen that no command waits. If both write in the same second, their commands
-/// have the same key.
+/// We delay the first process after it has seen that no command waits. If both write in the same
+/// second, their commands have the same key.
 #[tokio::test]
 async fn of_two_applies_at_once_one_writes_a_command() {
     let account = LocalAws::account();
@@ -127,7 +206,10 @@ async fn of_two_applies_at_once_one_writes_a_command() {
     let (one, other) = (export(&account).await, export(&account).await);
     let shown = one.invoke(plan()).await.unwrap();
     let shown_other = other.invoke(plan()).await.unwrap();
-    account.on_next("PutObject").done_after(Duration::from_secs(5)).await;
+    account
+        .on_next("PutObject")
+        .done_after(Duration::from_secs(5))
+        .await;
     let later = async {
         tokio::time::sleep(Duration::from_secs(2)).await;
         other.invoke(shown_other["apply"].clone()).await
@@ -135,7 +217,10 @@ async fn of_two_applies_at_once_one_writes_a_command() {
 
     let answers = tokio::join!(one.invoke(shown["apply"].clone()), later);
 
-    let refused: Vec<_> = [answers.0, answers.1].into_iter().filter_map(Result::err).collect();
+    let refused: Vec<_> = [answers.0, answers.1]
+        .into_iter()
+        .filter_map(Result::err)
+        .collect();
     assert_eq!(refused.len(), 1, "{refused:?}");
     assert_eq!(refused[0].error_type, "CommandPending", "{refused:?}");
     assert_eq!(commands(&bucket).await.len(), 1);
@@ -148,19 +233,50 @@ async fn for_what_etcd_manager_could_not_restore_there_is_no_command() {
     let export = export(&account).await;
     let mut no_db = GzEncoder::new(Vec::new(), Compression::fast());
     let zeros = [0_u8; 8192];
-    no_db.write_all(&[&zeros[..], &Sha256::digest(zeros)[..]].concat()).unwrap();
+    no_db
+        .write_all(&[&zeros[..], &Sha256::digest(zeros)[..]].concat())
+        .unwrap();
     for (data, meta, why) in [
-        (b"no gzip".to_vec(), META, "its data: it is not a complete gzip file"),
-        (no_db.finish().unwrap(), META, "its db: both meta pages are bad"),
-        (sound.clone(), "{}", "its meta file: etcdVersion: is missing"),
-        (sound, "{\"etcdVersion\": \"3.4.13\"}", "which an older etcd cannot read"),
+        (
+            b"no gzip".to_vec(),
+            META,
+            "its data: it is not a complete gzip file",
+        ),
+        (
+            no_db.finish().unwrap(),
+            META,
+            "its db: both meta pages are bad",
+        ),
+        (
+            sound.clone(),
+            "{}",
+            "its meta file: etcdVersion: is missing",
+        ),
+        (
+            sound,
+            "{\"etcdVersion\": \"3.4.13\"}",
+            "which an older etcd cannot read",
+        ),
     ] {
         put(&bucket, &data, meta).await;
         let plan = export.invoke(plan()).await.unwrap();
-        assert_eq!((&plan["refusals"][0]["type"], plan.get("apply")), (&json!("UnsoundBackup"), None), "{plan:#}");
-        assert!(plan["refusals"][0]["message"].as_str().unwrap().contains(why), "{why}: {plan:#}");
+        assert_eq!(
+            (&plan["refusals"][0]["type"], plan.get("apply")),
+            (&json!("UnsoundBackup"), None),
+            "{plan:#}"
+        );
+        assert!(
+            plan["refusals"][0]["message"]
+                .as_str()
+                .unwrap()
+                .contains(why),
+            "{why}: {plan:#}"
+        );
         let apply = main(json!({"mode": "apply", "backup": NAME, "plan": "0".repeat(32)}));
-        assert_eq!(export.invoke(apply).await.unwrap_err().error_type, "UnsoundBackup");
+        assert_eq!(
+            export.invoke(apply).await.unwrap_err().error_type,
+            "UnsoundBackup"
+        );
     }
     assert_eq!(commands(&bucket).await.len(), 0);
 }
@@ -171,10 +287,21 @@ async fn where_the_spec_changed_since_the_plan_or_the_name_leads_elsewhere_nothi
     let (bucket, _) = with_backup(&account).await;
     let export = export(&account).await;
     let plan = export.invoke(plan()).await.unwrap();
-    bucket.put(&format!("{MAIN}/control/etcd-cluster-spec"), SPEC.replace('3', "1")).await;
+    bucket
+        .put(
+            &format!("{MAIN}/control/etcd-cluster-spec"),
+            SPEC.replace('3', "1"),
+        )
+        .await;
     let elsewhere = main(json!({"mode": "restore", "backup": "../main/x"}));
-    for (event, error_type) in [(plan["apply"].clone(), "PlanChanged"), (elsewhere, "InvalidRequest")] {
-        assert_eq!(export.invoke(event).await.unwrap_err().error_type, error_type);
+    for (event, error_type) in [
+        (plan["apply"].clone(), "PlanChanged"),
+        (elsewhere, "InvalidRequest"),
+    ] {
+        assert_eq!(
+            export.invoke(event).await.unwrap_err().error_type,
+            error_type
+        );
     }
     assert_eq!(commands(&bucket).await.len(), 0);
 }

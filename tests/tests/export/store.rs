@@ -1,4 +1,5 @@
-//! etcd-manager's own backups: `export` lists them beside the recovery points, and checks that there are new ones.
+//! etcd-manager's own backups: `export` lists them beside the recovery points, and checks that
+//! there are new ones.
 
 use std::time::Duration;
 
@@ -8,8 +9,15 @@ use super::*;
 use crate::backup::hours_ago;
 
 async fn put(bucket: &Bucket, name: &str, data: &[u8]) {
-    bucket.put(&format!("{MAIN}/{name}/etcd.backup.gz"), data).await;
-    bucket.put(&format!("{MAIN}/{name}/_etcd_backup.meta"), "{\"etcdVersion\": \"3.5.16\"}").await;
+    bucket
+        .put(&format!("{MAIN}/{name}/etcd.backup.gz"), data)
+        .await;
+    bucket
+        .put(
+            &format!("{MAIN}/{name}/_etcd_backup.meta"),
+            "{\"etcdVersion\": \"3.5.16\"}",
+        )
+        .await;
 }
 
 #[tokio::test]
@@ -22,7 +30,11 @@ async fn both_kinds_are_in_one_list_and_each_account_needs_one_listing() {
 
     let list = export(&account).await.invoke(json!({})).await.unwrap();
 
-    let kinds = list["backups"].as_array().unwrap().iter().map(|one| &one["kind"]);
+    let kinds = list["backups"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|one| &one["kind"]);
     assert!(kinds.eq(["recovery-point", "backup"]), "{list:#}");
     assert_eq!(list["backups"][1]["made_by"], "etcd-manager");
     assert_eq!(account.calls("ListObjectsV2").await.len(), 1);
@@ -30,7 +42,11 @@ async fn both_kinds_are_in_one_list_and_each_account_needs_one_listing() {
 
 /// A cluster that was backed up an hour ago.
 async fn living(account: &Account) {
-    let cluster = Kops::cluster(CLUSTER).single_master().etcd(["main"]).create(account).await;
+    let cluster = Kops::cluster(CLUSTER)
+        .single_master()
+        .etcd(["main"])
+        .create(account)
+        .await;
     cluster.past_point("main", &hours_ago(1)).await;
 }
 
@@ -39,18 +55,36 @@ async fn the_age_of_the_newest_backup_is_a_metric_and_its_contents_are_read_once
     let account = LocalAws::account();
     living(&account).await;
     let bucket = store(&account).await;
-    let two_hours_ago = (jiff::Timestamp::now() - jiff::SignedDuration::from_hours(2)).strftime("%Y-%m-%dT%H:%M:%SZ");
+    let two_hours_ago = (jiff::Timestamp::now() - jiff::SignedDuration::from_hours(2))
+        .strftime("%Y-%m-%dT%H:%M:%SZ");
     put(&bucket, &format!("{two_hours_ago}-000001"), b"no gzip").await;
     let export = export(&account).await;
 
-    let by_day = export.invoke(events::scheduled("2026-11-23T12:00:00Z")).await.unwrap();
-    assert_eq!((&by_day["outcome"], &by_day["warnings"]), (&json!("watched"), &json!([])), "{by_day:#}");
+    let by_day = export
+        .invoke(events::scheduled("2026-11-23T12:00:00Z"))
+        .await
+        .unwrap();
+    assert_eq!(
+        (&by_day["outcome"], &by_day["warnings"]),
+        (&json!("watched"), &json!([])),
+        "{by_day:#}"
+    );
     let age = export.metric("StoreBackupAge", &[])[0];
     assert!((7200.0..7260.0).contains(&age), "{age}");
     assert_eq!(export.metric("StoreBackupsUnsound", &[]), [0.0]);
 
-    let at_night = export.invoke(events::scheduled("2026-11-23T03:00:00Z")).await.unwrap();
-    assert!(warns(&at_night, "StoreBackupUnsound", &["not a complete gzip file"]), "{at_night:#}");
+    let at_night = export
+        .invoke(events::scheduled("2026-11-23T03:00:00Z"))
+        .await
+        .unwrap();
+    assert!(
+        warns(
+            &at_night,
+            "StoreBackupUnsound",
+            &["not a complete gzip file"]
+        ),
+        "{at_night:#}"
+    );
     assert_eq!(export.metric("StoreBackupsUnsound", &[]), [0.0, 1.0]);
 }
 
@@ -60,11 +94,25 @@ async fn where_there_is_no_time_to_read_a_backup_its_age_is_told_all_the_same() 
     living(&account).await;
     let bucket = store(&account).await;
     put(&bucket, "2026-11-23T01:45:00Z-000001", b"no gzip").await;
-    account.on_next("GetObject").always().done_after(Duration::from_secs(30)).await;
+    account
+        .on_next("GetObject")
+        .always()
+        .done_after(Duration::from_secs(30))
+        .await;
     let export = export(&account).await;
     let night = events::scheduled("2026-11-23T03:00:00Z");
-    let looked = export.invoke_within(Duration::from_secs(5), night).await.unwrap();
-    assert!(warns(&looked, "NotExamined", &["no time to read", "main of k8s.example.com"]), "{looked:#}");
+    let looked = export
+        .invoke_within(Duration::from_secs(5), night)
+        .await
+        .unwrap();
+    assert!(
+        warns(
+            &looked,
+            "NotExamined",
+            &["no time to read", "main of k8s.example.com"]
+        ),
+        "{looked:#}"
+    );
     assert_eq!(export.metric("StoreBackupAge", &[]).len(), 1);
 }
 
@@ -73,10 +121,20 @@ async fn a_store_that_cannot_be_listed_fails_the_look_and_hides_no_recovery_poin
     let account = LocalAws::account();
     living(&account).await;
     let export = export(&account).await;
-    let error = export.invoke(events::scheduled("2026-11-23T12:00:00Z")).await.unwrap_err();
+    let error = export
+        .invoke(events::scheduled("2026-11-23T12:00:00Z"))
+        .await
+        .unwrap_err();
     assert_eq!(error.error_type, "ExportIncomplete", "{error}");
     assert!(error.sentence().contains("NoSuchBucket"), "{error}");
     let list = export.invoke(main(json!({"mode": "list"}))).await.unwrap();
-    assert!(warns(&list, "AnswerIncomplete", &["could not be listed", "NoSuchBucket"]), "{list:#}");
+    assert!(
+        warns(
+            &list,
+            "AnswerIncomplete",
+            &["could not be listed", "NoSuchBucket"]
+        ),
+        "{list:#}"
+    );
     assert_eq!(list["backups"][0]["kind"], "recovery-point");
 }

@@ -29,7 +29,10 @@ pub(super) struct Answer {
 impl Answer {
     /// Whether the function could not list the snapshots.
     pub(super) fn is_blind(&self) -> bool {
-        self.error.is_some() && self.result["recovery_points"].as_array().is_some_and(Vec::is_empty)
+        self.error.is_some()
+            && self.result["recovery_points"]
+                .as_array()
+                .is_some_and(Vec::is_empty)
     }
 }
 
@@ -63,9 +66,12 @@ pub(super) struct Run {
 }
 
 impl Run {
-    /// Whether a request was lost. The timeout is then short, and the function may not know that a snapshot exists.
+    /// Whether a request was lost. The timeout is then short, and the function may not know that a
+    /// snapshot exists.
     pub(super) fn is_short(&self) -> bool {
-        self.troubles.iter().any(|trouble| matches!(trouble, Trouble::RequestLost(_)))
+        self.troubles
+            .iter()
+            .any(|trouble| matches!(trouble, Trouble::RequestLost(_)))
     }
 
     /// The call at which the process is killed, before the event is delivered again.
@@ -92,7 +98,11 @@ impl World<'_> {
         troubles: &[Trouble],
     ) -> Result<Run, TestCaseError> {
         let request = self.request_id();
-        let last = Last { slot, event: events::scheduled(&slot_name(slot)), request };
+        let last = Last {
+            slot,
+            event: events::scheduled(&slot_name(slot)),
+            request,
+        };
         self.deliver_last(last, late, deliveries, troubles).await
     }
 
@@ -109,18 +119,34 @@ impl World<'_> {
             self.slots.push(last.slot);
         }
         *self.surplus.entry(last.slot).or_default() += deliveries - 1;
-        let Last { slot, event, request } = last.clone();
+        let Last {
+            slot,
+            event,
+            request,
+        } = last.clone();
         self.last = Some(last);
         let mut requests = vec![request];
         requests.resize_with(deliveries, || self.request_id());
-        let run = Run { slot, prunes: true, troubles: troubles.to_vec(), ..Run::default() };
+        let run = Run {
+            slot,
+            prunes: true,
+            troubles: troubles.to_vec(),
+            ..Run::default()
+        };
         let run = self.deliver(run, &event, &requests).await?;
-        if self.weather.is_some() && troubles.iter().any(|trouble| matches!(trouble, Trouble::SeenLate(_))) {
+        if self.weather.is_some()
+            && troubles
+                .iter()
+                .any(|trouble| matches!(trouble, Trouble::SeenLate(_)))
+        {
             // Lambda repeats an event after a minute. By then EC2 lists the snapshot.
             sleep(SEEN_AFTER).await;
         }
-        // The account's clock does not move. A volume that is replaced next must be newer than these snapshots.
-        self.account.clock(&(time + SignedDuration::from_secs(1)).to_string()).await;
+        // The account's clock does not move. A volume that is replaced next must be newer than
+        // these snapshots.
+        self.account
+            .clock(&(time + SignedDuration::from_secs(1)).to_string())
+            .await;
         Ok(run)
     }
 
@@ -138,11 +164,21 @@ impl World<'_> {
             event["cluster"] = CLUSTER.into();
         }
         let only = one_cluster.then_some(CLUSTER);
-        let run = Run { by_hand: true, only, prunes: prune, ..Run::default() };
+        let run = Run {
+            by_hand: true,
+            only,
+            prunes: prune,
+            ..Run::default()
+        };
         self.deliver(run, &event, &[request.to_owned()]).await
     }
 
-    async fn deliver(&mut self, run: Run, event: &Value, requests: &[String]) -> Result<Run, TestCaseError> {
+    async fn deliver(
+        &mut self,
+        run: Run,
+        event: &Value,
+        requests: &[String],
+    ) -> Result<Run, TestCaseError> {
         let (mut before, _) = self.observe().await;
         for trouble in &run.troubles {
             self.arm(*trouble).await;
@@ -156,16 +192,28 @@ impl World<'_> {
             self.killed(call, event, &requests[0]).await;
             let calls = self.account.all_calls().await;
             calls_of_killed = calls.len();
-            killed = Killed { deletes: deleted_by(&calls), after: self.observe().await.0 };
-            // Lambda waits for a minute before it delivers the event again. By then, EC2 lists all effects of the
-            // killed process.
+            killed = Killed {
+                deletes: deleted_by(&calls),
+                after: self.observe().await.0,
+            };
+            // Lambda waits for a minute before it delivers the event again. By then, EC2 lists all
+            // effects of the killed process.
             self.weather_begins().await;
         }
         // In bad weather, time passes faster for the function, so its search ends early anyway.
-        let answers = self.invoke(event, requests, run.is_short() && self.setup.weather.is_none()).await;
+        let answers = self
+            .invoke(
+                event,
+                requests,
+                run.is_short() && self.setup.weather.is_none(),
+            )
+            .await;
         let calls = self.account.all_calls().await;
         for answer in &answers {
-            let told = answer.error.as_ref().map_or_else(|| answer.result.to_string(), ToString::to_string);
+            let told = answer
+                .error
+                .as_ref()
+                .map_or_else(|| answer.result.to_string(), ToString::to_string);
             tell_delivery(&format!("{event} under {:?}", run.troubles), &calls, &told);
         }
         self.account.clear_faults().await;
@@ -174,16 +222,44 @@ impl World<'_> {
         before.retain(|(cluster, _), _| run.only.is_none_or(|only| only == cluster));
         after.retain(|(cluster, _), _| run.only.is_none_or(|only| only == cluster));
         let slot = slot_of(&answers)?;
-        prop_assert!(run.by_hand || slot == run.slot, "the slot is {}, not {}", slot_name(slot), slot_name(run.slot));
-        let creates = calls.iter().filter(|call| call.action == "CreateSnapshot").cloned().collect();
-        let (deletes, answered_deletes) = (deleted_by(&calls), deleted_by(&calls[calls_of_killed..]));
+        prop_assert!(
+            run.by_hand || slot == run.slot,
+            "the slot is {}, not {}",
+            slot_name(slot),
+            slot_name(run.slot)
+        );
+        let creates = calls
+            .iter()
+            .filter(|call| call.action == "CreateSnapshot")
+            .cloned()
+            .collect();
+        let (deletes, answered_deletes) =
+            (deleted_by(&calls), deleted_by(&calls[calls_of_killed..]));
         if requests.len() > 1 {
-            self.tally.add("snapshots taken twice", taken_twice(&after, slot));
+            self.tally
+                .add("snapshots taken twice", taken_twice(&after, slot));
         }
         self.tally.add("deliveries", requests.len());
         self.tally.add("snapshots deleted", deletes.len());
-        self.tally.add("runs incomplete", answers.iter().filter(|answer| answer.error.is_some()).count());
-        Ok(Run { slot, before, after, snapshots, creates, deletes, answered_deletes, killed, answers, ..run })
+        self.tally.add(
+            "runs incomplete",
+            answers
+                .iter()
+                .filter(|answer| answer.error.is_some())
+                .count(),
+        );
+        Ok(Run {
+            slot,
+            before,
+            after,
+            snapshots,
+            creates,
+            deletes,
+            answered_deletes,
+            killed,
+            answers,
+            ..run
+        })
     }
 
     /// Starts the bad weather again: EC2's listings are up to date at first, and then lag behind.
@@ -211,14 +287,23 @@ impl World<'_> {
             let answer = if short {
                 self.functions[n].invoke_within(SHORT, event.clone()).await
             } else {
-                self.functions[n].invoke_as(&requests[n], event.clone()).await
+                self.functions[n]
+                    .invoke_as(&requests[n], event.clone())
+                    .await
             };
             match answer {
-                Ok(result) => Answer { error: None, result },
-                Err(error) if error.error_type == "BackupIncomplete" => {
-                    Answer { result: error.result(), error: Some(error) }
-                }
-                Err(error) => Answer { result: Value::Null, error: Some(error) },
+                Ok(result) => Answer {
+                    error: None,
+                    result,
+                },
+                Err(error) if error.error_type == "BackupIncomplete" => Answer {
+                    result: error.result(),
+                    error: Some(error),
+                },
+                Err(error) => Answer {
+                    result: Value::Null,
+                    error: Some(error),
+                },
             }
         };
         if requests.len() == 1 {
@@ -232,22 +317,49 @@ impl World<'_> {
     async fn arm(&self, trouble: Trouble) {
         let create = |choice| {
             let fault = self.account.fail_next("CreateSnapshot");
-            if let Some(volume) = self.some_volume(choice) { fault.on_volume(volume) } else { fault }
+            if let Some(volume) = self.some_volume(choice) {
+                fault.on_volume(volume)
+            } else {
+                fault
+            }
         };
         match trouble {
             Trouble::Throttled(choice, times) => {
-                create(choice).with("RequestLimitExceeded", 503).times(times.into()).await;
+                create(choice)
+                    .with("RequestLimitExceeded", 503)
+                    .times(times.into())
+                    .await;
             }
-            Trouble::TooSoon(choice) => create(choice).with("SnapshotCreationPerVolumeRateExceeded", 400).await,
+            Trouble::TooSoon(choice) => {
+                create(choice)
+                    .with("SnapshotCreationPerVolumeRateExceeded", 400)
+                    .await
+            }
             Trouble::Refused(choice) => create(choice).with("UnauthorizedOperation", 403).await,
             Trouble::AnswerLost(choice) => create(choice).losing_the_answer().await,
             Trouble::Answered500(choice) => create(choice).done_but_answered_500().await,
             Trouble::SeenLate(choice) => create(choice).seen_only_after(SEEN_AFTER).await,
             Trouble::RequestLost(choice) => create(choice).losing_the_request().await,
-            Trouble::InUse => self.account.fail_next("DeleteSnapshot").with("InvalidSnapshot.InUse", 400).await,
-            Trouble::DeleteAnswerLost => self.account.fail_next("DeleteSnapshot").losing_the_answer().await,
+            Trouble::InUse => {
+                self.account
+                    .fail_next("DeleteSnapshot")
+                    .with("InvalidSnapshot.InUse", 400)
+                    .await
+            }
+            Trouble::DeleteAnswerLost => {
+                self.account
+                    .fail_next("DeleteSnapshot")
+                    .losing_the_answer()
+                    .await
+            }
             Trouble::Killed(_) => {}
-            Trouble::ListingCut => self.account.fail_next("DescribeSnapshots").after(1).losing_the_answer().await,
+            Trouble::ListingCut => {
+                self.account
+                    .fail_next("DescribeSnapshots")
+                    .after(1)
+                    .losing_the_answer()
+                    .await
+            }
         }
     }
 }
@@ -255,18 +367,32 @@ impl World<'_> {
 /// The snapshots that these calls deleted or tried to delete.
 fn deleted_by(calls: &[Call]) -> BTreeSet<String> {
     let deletes = calls.iter().filter(|call| call.action == "DeleteSnapshot");
-    deletes.filter_map(|call| call.param("SnapshotId")).map(str::to_owned).collect()
+    deletes
+        .filter_map(|call| call.param("SnapshotId"))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// How many members have more than one good snapshot for a slot.
 fn taken_twice(points: &AllPoints, slot: i64) -> usize {
     let of_slot = points.values().filter_map(|points| points.get(&slot));
     let twice = |member: &&str, point: &Point| point.count(member, &["pending", "completed"]) > 1;
-    of_slot.map(|point| point.members().iter().filter(|member| twice(member, point)).count()).sum()
+    of_slot
+        .map(|point| {
+            point
+                .members()
+                .iter()
+                .filter(|member| twice(member, point))
+                .count()
+        })
+        .sum()
 }
 
 fn slot_of(answers: &[Answer]) -> Result<i64, TestCaseError> {
-    let slot = answers[0].result["slot"].as_str().and_then(|slot| slot.parse::<Timestamp>().ok());
+    let slot = answers[0].result["slot"]
+        .as_str()
+        .and_then(|slot| slot.parse::<Timestamp>().ok());
     let error = answers[0].error.as_ref();
-    slot.map(Timestamp::as_second).ok_or_else(|| TestCaseError::fail(format!("an answer without a slot: {error:?}")))
+    slot.map(Timestamp::as_second)
+        .ok_or_else(|| TestCaseError::fail(format!("an answer without a slot: {error:?}")))
 }

@@ -1,4 +1,5 @@
-//! Ends the interference. After two hours without problems, the snapshots must be those that the model expects.
+//! Ends the interference. After two hours without problems, the snapshots must be those that the
+//! model expects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,14 +32,25 @@ impl World<'_> {
         let mut deliveries = 0;
         while self.redelivery_prunes().await? {
             deliveries += 1;
-            prop_assert!(deliveries < DELIVERIES, "promise 5: the pruning comes to no end");
+            prop_assert!(
+                deliveries < DELIVERIES,
+                "promise 5: the pruning comes to no end"
+            );
         }
 
         let (after, _) = self.observe().await;
         for (etcd_cluster, points) in &after {
-            let left: BTreeMap<_, _> = points.iter().map(|(slot, point)| (slot_name(*slot), counts(point))).collect();
+            let left: BTreeMap<_, _> = points
+                .iter()
+                .map(|(slot, point)| (slot_name(*slot), counts(point)))
+                .collect();
             let expected = self.expected_end(&before[etcd_cluster]);
-            prop_assert_eq!(left, expected, "{:?} is not what promises 1, 4 and 5 make of it (right)", etcd_cluster);
+            prop_assert_eq!(
+                left,
+                expected,
+                "{:?} is not what promises 1, 4 and 5 make of it (right)",
+                etcd_cluster
+            );
         }
         prop_assert_eq!(after.len(), before.len());
         Ok(())
@@ -46,14 +58,21 @@ impl World<'_> {
 
     async fn clean_hour(&mut self) -> Result<(), TestCaseError> {
         self.slot += HOUR;
-        let run = self.scheduled(self.slot, SignedDuration::from_secs(2), 1, &[]).await?;
+        let run = self
+            .scheduled(self.slot, SignedDuration::from_secs(2), 1, &[])
+            .await?;
         self.check(&run)
     }
 
     async fn redelivery_prunes(&mut self) -> Result<bool, TestCaseError> {
-        let run = self.scheduled(self.slot, SignedDuration::from_mins(1), 1, &[]).await?;
+        let run = self
+            .scheduled(self.slot, SignedDuration::from_mins(1), 1, &[])
+            .await?;
         self.check(&run)?;
-        prop_assert!(run.creates.is_empty(), "promise 1: a redelivery took a snapshot");
+        prop_assert!(
+            run.creates.is_empty(),
+            "promise 1: a redelivery took a snapshot"
+        );
         Ok(!run.deletes.is_empty())
     }
 
@@ -68,12 +87,16 @@ impl World<'_> {
                 Fate::Thins(_) => good = good.into_keys().map(|member| (member, 1)).collect(),
                 Fate::Goes => good.clear(),
             }
-            let failed_go = newest.is_some_and(|newest| newest > slot) && !points[&slot].is_pinned();
+            let failed_go =
+                newest.is_some_and(|newest| newest > slot) && !points[&slot].is_pinned();
             end.insert(slot_name(slot), (good, if failed_go { 0 } else { failed }));
         }
         end.retain(|_, (good, failed)| !good.is_empty() || *failed > 0);
         let members: BTreeSet<&str> = points.values().flat_map(Point::members).collect();
-        let one_each = members.into_iter().map(|member| (member.to_owned(), 1)).collect();
+        let one_each = members
+            .into_iter()
+            .map(|member| (member.to_owned(), 1))
+            .collect();
         end.insert(slot_name(self.slot), (one_each, 0));
         end
     }
@@ -84,5 +107,8 @@ fn counts(point: &Point) -> Counts {
     for taken in point.0.iter().filter(|taken| taken.is_good()) {
         *good.entry(taken.member.clone()).or_default() += 1;
     }
-    (good, point.0.iter().filter(|taken| !taken.is_good()).count())
+    (
+        good,
+        point.0.iter().filter(|taken| !taken.is_good()).count(),
+    )
 }

@@ -19,10 +19,11 @@ pub(super) struct Setup {
     pub(super) pages_of: Option<u32>,
     pub(super) event_bus: bool,
     pub(super) second: Second,
-    /// Whether a new snapshot is completed at once. Otherwise it is pending until an operation completes it.
+    /// Whether a new snapshot is completed at once. Otherwise it is pending until an operation
+    /// completes it.
     pub(super) at_once: bool,
-    /// The past points, newest first. `found` has the verdicts on the newest ones, and `step` the hours between
-    /// points.
+    /// The past points, newest first. `found` has the verdicts on the newest ones, and `step` the
+    /// hours between points.
     pub(super) past: Vec<Past>,
     pub(super) found: Vec<Written>,
     pub(super) step: i64,
@@ -58,14 +59,31 @@ pub(super) enum Op {
     /// This many hours pass, and the event of the last one is delivered.
     Hour { hours: u8, troubles: Vec<Trouble> },
     /// The last event is delivered again.
-    Again { same_request: bool, troubles: Vec<Trouble> },
+    Again {
+        same_request: bool,
+        troubles: Vec<Trouble>,
+    },
     /// An older event is delivered again, this many minutes after the newest slot.
-    Retry { slot: u8, minutes: u8, troubles: Vec<Trouble> },
-    /// This many hours pass, or none, and the newest slot's event is delivered to two processes at once. We then move
-    /// the second snapshots of the members away, by multiples of `apart` seconds.
-    Together { hours: u8, apart: u8, troubles: Vec<Trouble> },
+    Retry {
+        slot: u8,
+        minutes: u8,
+        troubles: Vec<Trouble>,
+    },
+    /// This many hours pass, or none, and the newest slot's event is delivered to two processes at
+    /// once. We then move the second snapshots of the members away, by multiples of `apart`
+    /// seconds.
+    Together {
+        hours: u8,
+        apart: u8,
+        troubles: Vec<Trouble>,
+    },
     /// A person takes a backup. The same invocation is delivered once or twice.
-    ByHand { keep: bool, prune: bool, one_cluster: bool, deliveries: u8 },
+    ByHand {
+        keep: bool,
+        prune: bool,
+        one_cluster: bool,
+        deliveries: u8,
+    },
     /// Every nth pending snapshot is completed.
     Settle { every: u8 },
     /// A pending snapshot ends in error.
@@ -82,9 +100,13 @@ pub(super) enum Op {
     Pin(u8),
     /// An operator unpins a point.
     Unpin(u8),
-    /// Verdicts are written on several points, from a selected one to older ones: on all snapshots of a point, or on
-    /// one.
-    Judge { found: Vec<Written>, which: u8, alone: Option<u8> },
+    /// Verdicts are written on several points, from a selected one to older ones: on all snapshots
+    /// of a point, or on one.
+    Judge {
+        found: Vec<Written>,
+        which: u8,
+        alone: Option<u8>,
+    },
     /// A snapshot appears that is not ours.
     Foreign(Foreign, u8),
 }
@@ -115,7 +137,8 @@ pub(super) enum Trouble {
     AnswerLost(u8),
     /// `CreateSnapshot`: EC2 carries it out, but answers with status 500.
     Answered500(u8),
-    /// `CreateSnapshot`: EC2 carries it out, the connection breaks, and listings show the snapshot only later.
+    /// `CreateSnapshot`: EC2 carries it out, the connection breaks, and listings show the snapshot
+    /// only later.
     SeenLate(u8),
     /// `CreateSnapshot`: the connection breaks before EC2 does anything. The timeout is then short.
     RequestLost(u8),
@@ -136,9 +159,26 @@ pub(super) fn made_up() -> impl Strategy<Value = (Vec<Op>, Setup)> {
 
 fn setups() -> impl Strategy<Value = Setup> {
     let second = prop_oneof![2 => Just(Second::None), 2 => Just(Second::InScope), 1 => Just(Second::OutOfScope)];
-    let usual = Rules { last: 2, hourly: 4, daily: 2, ..Rules::default() };
-    let any_rules = (0..4_u32, 0..5_u32, 0..4_u32, 0..2_u32, prop_oneof![2 => Just(0), 1 => 1..30_u32])
-        .prop_map(|(last, hourly, daily, weekly, within)| Rules { last, hourly, daily, weekly, within })
+    let usual = Rules {
+        last: 2,
+        hourly: 4,
+        daily: 2,
+        ..Rules::default()
+    };
+    let any_rules = (
+        0..4_u32,
+        0..5_u32,
+        0..4_u32,
+        0..2_u32,
+        prop_oneof![2 => Just(0), 1 => 1..30_u32],
+    )
+        .prop_map(|(last, hourly, daily, weekly, within)| Rules {
+            last,
+            hourly,
+            daily,
+            weekly,
+            within,
+        })
         .prop_filter("all zero is refused", |rules| *rules != Rules::default());
     let past = prop_oneof![
         4 => Just(Past::Whole), 3 => Just(Past::Skewed), 2 => Just(Past::Twice), 1 => Just(Past::Replaced),
@@ -157,15 +197,45 @@ fn setups() -> impl Strategy<Value = Setup> {
         1..8_i64,
         option::weighted(0.3, weather()),
     );
-    all.prop_map(|(rules, max_prune, concurrency, event_bus, at_once, pages_of, second, past, found, step, weather)| {
-        Setup { rules, max_prune, concurrency, pages_of, event_bus, second, at_once, past, found, step, weather }
-    })
+    all.prop_map(
+        |(
+            rules,
+            max_prune,
+            concurrency,
+            event_bus,
+            at_once,
+            pages_of,
+            second,
+            past,
+            found,
+            step,
+            weather,
+        )| {
+            Setup {
+                rules,
+                max_prune,
+                concurrency,
+                pages_of,
+                event_bus,
+                second,
+                at_once,
+                past,
+                found,
+                step,
+                weather,
+            }
+        },
+    )
 }
 
 fn operation() -> impl Strategy<Value = Op> {
     let hours = prop_oneof![3 => Just(1_u8), 1 => 2..7_u8];
-    let foreign =
-        prop_oneof![Just(Foreign::Unmarked), Just(Foreign::MarkAlone), Just(Foreign::Copy), Just(Foreign::OtherOwner)];
+    let foreign = prop_oneof![
+        Just(Foreign::Unmarked),
+        Just(Foreign::MarkAlone),
+        Just(Foreign::Copy),
+        Just(Foreign::OtherOwner)
+    ];
     let deliveries = prop_oneof![
         12 => (hours, troubles()).prop_map(|(hours, troubles)| Op::Hour { hours, troubles }),
         3 => (any::<bool>(), troubles()).prop_map(|(same_request, troubles)| Op::Again { same_request, troubles }),
@@ -210,12 +280,18 @@ fn troubles() -> impl Strategy<Value = Vec<Trouble>> {
         1 => Just(Trouble::ListingCut),
         2 => (1..20_u8).prop_map(Trouble::Killed),
     ];
-    prop_oneof![2 => Just(Vec::new()), 1 => vec(trouble, 1..4)].prop_map(|mut troubles: Vec<Trouble>| {
-        // Here listings must show a snapshot at once. After a lost request, the short timeout could end before they
-        // show it. After a kill, the second delivery comes at once, and not after a minute as from Lambda.
-        if troubles.iter().any(|trouble| matches!(trouble, Trouble::RequestLost(_) | Trouble::Killed(_))) {
-            troubles.retain(|trouble| !matches!(trouble, Trouble::SeenLate(_)));
-        }
-        troubles
-    })
+    prop_oneof![2 => Just(Vec::new()), 1 => vec(trouble, 1..4)].prop_map(
+        |mut troubles: Vec<Trouble>| {
+            // Here listings must show a snapshot at once. After a lost request, the short timeout could
+            // end before they show it. After a kill, the second delivery comes at once, and not after a
+            // minute as from Lambda.
+            if troubles
+                .iter()
+                .any(|trouble| matches!(trouble, Trouble::RequestLost(_) | Trouble::Killed(_)))
+            {
+                troubles.retain(|trouble| !matches!(trouble, Trouble::SeenLate(_)));
+            }
+            troubles
+        },
+    )
 }

@@ -33,12 +33,21 @@ pub(super) struct Taken {
     pub(super) verdict: Verdict,
 }
 
-/// Groups our snapshots: they belong to this account, have our tags, and are of the volume that their tags name.
+/// Groups our snapshots: they belong to this account, have our tags, and are of the volume that
+/// their tags name.
 pub(super) fn points(account: &str, snapshots: &[Snapshot]) -> AllPoints {
     let mut all = AllPoints::new();
-    for snapshot in snapshots.iter().filter(|snapshot| snapshot.owner == account) {
+    for snapshot in snapshots
+        .iter()
+        .filter(|snapshot| snapshot.owner == account)
+    {
         if let Some((etcd_cluster, slot, taken)) = ours(snapshot) {
-            all.entry(etcd_cluster).or_default().entry(slot).or_default().0.push(taken);
+            all.entry(etcd_cluster)
+                .or_default()
+                .entry(slot)
+                .or_default()
+                .0
+                .push(taken);
         }
     }
     all
@@ -47,11 +56,17 @@ pub(super) fn points(account: &str, snapshots: &[Snapshot]) -> AllPoints {
 fn ours(snapshot: &Snapshot) -> Option<(EtcdCluster, i64, Taken)> {
     let tags = &snapshot.tags;
     let slot: Timestamp = tags.get("etcd-backup/recovery-point")?.parse().ok()?;
-    let named = tags.get("etcd-backup/volume")?.split(' ').find_map(|word| word.strip_prefix("id="))?;
+    let named = tags
+        .get("etcd-backup/volume")?
+        .split(' ')
+        .find_map(|word| word.strip_prefix("id="))?;
     if named != snapshot.volume {
         return None;
     }
-    let (cluster, etcd) = (tags.get("etcd-backup/cluster")?, tags.get("etcd-backup/etcd-cluster")?);
+    let (cluster, etcd) = (
+        tags.get("etcd-backup/cluster")?,
+        tags.get("etcd-backup/etcd-cluster")?,
+    );
     let (member, members) = tags.get("etcd-backup/member")?.split_once('/')?;
     let taken = Taken {
         id: snapshot.id.clone(),
@@ -60,7 +75,9 @@ fn ours(snapshot: &Snapshot) -> Option<(EtcdCluster, i64, Taken)> {
         volume: snapshot.volume.clone(),
         state: snapshot.state.clone(),
         started: snapshot.start_time.as_millisecond(),
-        pinned: tags.get("etcd-backup/keep").is_some_and(|value| value != "false"),
+        pinned: tags
+            .get("etcd-backup/keep")
+            .is_some_and(|value| value != "false"),
         verdict: Verdict::read(tags.get(verdicts::TAG).map(String::as_str)),
     };
     Some(((cluster.clone(), etcd.clone()), slot.as_second(), taken))
@@ -74,21 +91,36 @@ impl Taken {
 
 impl Point {
     pub(super) fn members(&self) -> BTreeSet<&str> {
-        self.0.iter().flat_map(|taken| &taken.members).map(String::as_str).collect()
+        self.0
+            .iter()
+            .flat_map(|taken| &taken.members)
+            .map(String::as_str)
+            .collect()
     }
 
     /// The number of a member's snapshots that have one of these states.
     pub(super) fn count(&self, member: &str, states: &[&str]) -> usize {
-        self.0.iter().filter(|taken| taken.member == member && states.contains(&taken.state.as_str())).count()
+        self.0
+            .iter()
+            .filter(|taken| taken.member == member && states.contains(&taken.state.as_str()))
+            .count()
     }
 
     pub(super) fn is_complete(&self) -> bool {
-        !self.0.is_empty() && self.members().iter().all(|member| self.count(member, &["completed"]) > 0)
+        !self.0.is_empty()
+            && self
+                .members()
+                .iter()
+                .all(|member| self.count(member, &["completed"]) > 0)
     }
 
     /// Whether every member has a good snapshot, but not every member has a completed one.
     pub(super) fn is_pending(&self) -> bool {
-        !self.is_complete() && self.members().iter().all(|member| self.count(member, &["completed", "pending"]) > 0)
+        !self.is_complete()
+            && self
+                .members()
+                .iter()
+                .all(|member| self.count(member, &["completed", "pending"]) > 0)
     }
 
     pub(super) fn is_pinned(&self) -> bool {
@@ -97,7 +129,10 @@ impl Point {
 
     /// The volume whose snapshot a restore would use for this member.
     pub(super) fn volume(&self, member: &str) -> Option<&str> {
-        self.closest().into_iter().find(|taken| taken.member == member).map(|taken| taken.volume.as_str())
+        self.closest()
+            .into_iter()
+            .find(|taken| taken.member == member)
+            .map(|taken| taken.volume.as_str())
     }
 
     /// The skew of the snapshots that a restore would use, in milliseconds.
@@ -107,14 +142,24 @@ impl Point {
 
     /// Whether one of the snapshots that a restore would use is corrupt.
     pub(super) fn is_corrupt(&self) -> bool {
-        self.closest().iter().any(|taken| taken.verdict == Verdict::Corrupt)
+        self.closest()
+            .iter()
+            .any(|taken| taken.verdict == Verdict::Corrupt)
     }
 
-    /// Whether a member has good snapshots of several volumes. Its volume was replaced during the backup of the slot.
+    /// Whether a member has good snapshots of several volumes. Its volume was replaced during the
+    /// backup of the slot.
     pub(super) fn is_contested(&self) -> bool {
         self.members().iter().any(|member| {
-            let of_member = self.0.iter().filter(|taken| taken.member == *member && taken.is_good());
-            of_member.map(|taken| taken.volume.as_str()).collect::<BTreeSet<_>>().len() > 1
+            let of_member = self
+                .0
+                .iter()
+                .filter(|taken| taken.member == *member && taken.is_good());
+            of_member
+                .map(|taken| taken.volume.as_str())
+                .collect::<BTreeSet<_>>()
+                .len()
+                > 1
         })
     }
 
@@ -125,21 +170,34 @@ impl Point {
 
     /// Whether all snapshots that a restore would use are `ok`.
     pub(super) fn is_verified(&self) -> bool {
-        self.is_complete() && self.closest().iter().all(|taken| taken.verdict == Verdict::Ok)
+        self.is_complete()
+            && self
+                .closest()
+                .iter()
+                .all(|taken| taken.verdict == Verdict::Ok)
     }
 
-    /// The snapshots that a restore would use: one completed snapshot of each member, with the smallest skew. If
-    /// several sets have the same skew, it is the earliest one. Empty unless the point is complete.
+    /// The snapshots that a restore would use: one completed snapshot of each member, with the
+    /// smallest skew. If several sets have the same skew, it is the earliest one. Empty unless the
+    /// point is complete.
     fn closest(&self) -> Vec<&Taken> {
         let mut sets: Vec<Vec<&Taken>> = vec![Vec::new()];
         for member in self.members() {
             let of_member = |taken: &&Taken| taken.member == member && taken.state == "completed";
             let of_member: Vec<&Taken> = self.0.iter().filter(of_member).collect();
-            let with = |set: &Vec<_>| of_member.iter().map(|taken| [&set[..], &[*taken]].concat()).collect::<Vec<_>>();
+            let with = |set: &Vec<_>| {
+                of_member
+                    .iter()
+                    .map(|taken| [&set[..], &[*taken]].concat())
+                    .collect::<Vec<_>>()
+            };
             sets = sets.iter().flat_map(with).collect();
         }
         let order = |set: &Vec<&Taken>| {
-            let mut starts: Vec<_> = set.iter().map(|taken| (taken.started, taken.id.clone())).collect();
+            let mut starts: Vec<_> = set
+                .iter()
+                .map(|taken| (taken.started, taken.id.clone()))
+                .collect();
             starts.sort_unstable();
             (skew(set), starts)
         };
@@ -148,7 +206,13 @@ impl Point {
 
     /// The point without these snapshots.
     pub(super) fn without(&self, gone: &BTreeSet<String>) -> Self {
-        Self(self.0.iter().filter(|taken| !gone.contains(&taken.id)).cloned().collect())
+        Self(
+            self.0
+                .iter()
+                .filter(|taken| !gone.contains(&taken.id))
+                .cloned()
+                .collect(),
+        )
     }
 }
 
@@ -158,8 +222,14 @@ fn skew(set: &[&Taken]) -> Option<i64> {
 }
 
 /// The ids of all snapshots.
-pub(super) fn ids<'a>(points: impl IntoIterator<Item = &'a Points>) -> impl Iterator<Item = &'a str> {
-    points.into_iter().flat_map(Points::values).flat_map(|point| &point.0).map(|taken| taken.id.as_str())
+pub(super) fn ids<'a>(
+    points: impl IntoIterator<Item = &'a Points>,
+) -> impl Iterator<Item = &'a str> {
+    points
+        .into_iter()
+        .flat_map(Points::values)
+        .flat_map(|point| &point.0)
+        .map(|taken| taken.id.as_str())
 }
 
 /// The slot as a readable time.

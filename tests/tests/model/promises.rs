@@ -13,7 +13,11 @@ use super::verdicts::unread;
 use super::world::World;
 use crate::sequences::Kept;
 
-const FOR_NOW: [&str; 3] = ["RequestExpired", "RequestLimitExceeded", "SnapshotCreationPerVolumeRateExceeded"];
+const FOR_NOW: [&str; 3] = [
+    "RequestExpired",
+    "RequestLimitExceeded",
+    "SnapshotCreationPerVolumeRateExceeded",
+];
 
 impl World<'_> {
     pub(super) fn check(&self, run: &Run) -> Kept {
@@ -37,7 +41,10 @@ impl World<'_> {
             let most = 1 + self.surplus.get(slot).copied().unwrap_or_default();
             for (of, good) in good_by_volume(point) {
                 let slot = slot_name(*slot);
-                prop_assert!(good <= most, "promise 1: {good} good snapshots of {of:?} for {slot}, not {most}");
+                prop_assert!(
+                    good <= most,
+                    "promise 1: {good} good snapshots of {of:?} for {slot}, not {most}"
+                );
             }
         }
         Ok(())
@@ -46,63 +53,119 @@ impl World<'_> {
     fn only_what_is_missing_is_taken(&self, run: &Run) -> Kept {
         for call in &run.creates {
             let volume = call.param("VolumeId").unwrap_or_default();
-            let place = self.places.iter().find(|place| place.volume.as_deref() == Some(volume));
-            let Some(place) = place.filter(|place| run.only.is_none_or(|only| only == place.etcd_cluster.0)) else {
-                return Err(TestCaseError::fail(format!("a snapshot of {volume} was asked for: it is out of scope")));
+            let place = self
+                .places
+                .iter()
+                .find(|place| place.volume.as_deref() == Some(volume));
+            let Some(place) =
+                place.filter(|place| run.only.is_none_or(|only| only == place.etcd_cluster.0))
+            else {
+                return Err(TestCaseError::fail(format!(
+                    "a snapshot of {volume} was asked for: it is out of scope"
+                )));
             };
-            let point = run.before.get(&place.etcd_cluster).and_then(|points| points.get(&run.slot));
-            // After a replacement, a slot may need a snapshot of the new volume beside the one of the old volume.
-            let has = point.is_some_and(|point| good_by_volume(point).contains_key(&(place.member.as_str(), volume)));
-            prop_assert!(!has, "promise 1: member {} had its snapshot, another was asked for", place.member);
+            let point = run
+                .before
+                .get(&place.etcd_cluster)
+                .and_then(|points| points.get(&run.slot));
+            // After a replacement, a slot may need a snapshot of the new volume beside the one of
+            // the old volume.
+            let has = point.is_some_and(|point| {
+                good_by_volume(point).contains_key(&(place.member.as_str(), volume))
+            });
+            prop_assert!(
+                !has,
+                "promise 1: member {} had its snapshot, another was asked for",
+                place.member
+            );
         }
         Ok(())
     }
 
     fn what_is_not_ours_is_untouched(&self, run: &Run) -> Kept {
         for foreign in &self.foreign {
-            let now = run.snapshots.iter().find(|snapshot| snapshot.id == foreign.id);
-            prop_assert_eq!(now, Some(foreign), "promise 2: a snapshot that is not ours is not as it was");
+            let now = run
+                .snapshots
+                .iter()
+                .find(|snapshot| snapshot.id == foreign.id);
+            prop_assert_eq!(
+                now,
+                Some(foreign),
+                "promise 2: a snapshot that is not ours is not as it was"
+            );
         }
         let in_scope: BTreeSet<&str> = ids(run.before.values()).collect();
         for id in &run.deletes {
-            prop_assert!(in_scope.contains(id.as_str()), "promise 2: {id} was to be deleted, and is not ours, or new");
+            prop_assert!(
+                in_scope.contains(id.as_str()),
+                "promise 2: {id} was to be deleted, and is not ours, or new"
+            );
         }
         let left: BTreeSet<&str> = ids(run.after.values()).collect();
         for id in in_scope {
-            prop_assert!(left.contains(id) || run.deletes.contains(id), "{id} is gone and nobody deleted it");
+            prop_assert!(
+                left.contains(id) || run.deletes.contains(id),
+                "{id} is gone and nobody deleted it"
+            );
         }
         Ok(())
     }
 
     fn nothing_is_pruned_where_a_member_failed(&self, run: &Run) -> Kept {
         if !run.prunes {
-            prop_assert!(run.deletes.is_empty(), "by hand nothing is pruned unless it is asked for: {:?}", run.deletes);
+            prop_assert!(
+                run.deletes.is_empty(),
+                "by hand nothing is pruned unless it is asked for: {:?}",
+                run.deletes
+            );
         }
         let expected = self.expected_in(run);
         for (etcd_cluster, points) in &run.before {
-            let failed_in = |answer: &Answer| answer.error.is_some() && says_failed(answer, etcd_cluster);
-            let lacks = |after| !self.lacking(after, run.slot, etcd_cluster, &expected[etcd_cluster]).is_empty();
+            let failed_in =
+                |answer: &Answer| answer.error.is_some() && says_failed(answer, etcd_cluster);
+            let lacks = |after| {
+                !self
+                    .lacking(after, run.slot, etcd_cluster, &expected[etcd_cluster])
+                    .is_empty()
+            };
             let failed = run.answers.iter().all(failed_in) || lacks(&run.after);
-            // A killed process gave no answer. It may have pruned before, if every member had its snapshot by then.
+            // A killed process gave no answer. It may have pruned before, if every member had its
+            // snapshot by then.
             let killed_failed = lacks(&run.killed.after);
             let is_wrong = |id: &&str| {
-                failed && run.answered_deletes.contains(*id) || killed_failed && run.killed.deletes.contains(*id)
+                failed && run.answered_deletes.contains(*id)
+                    || killed_failed && run.killed.deletes.contains(*id)
             };
             let wrong = ids([points]).find(is_wrong);
-            prop_assert!(wrong.is_none(), "promise 3: a member of {etcd_cluster:?} failed, and {wrong:?} was deleted");
+            prop_assert!(
+                wrong.is_none(),
+                "promise 3: a member of {etcd_cluster:?} failed, and {wrong:?} was deleted"
+            );
         }
         Ok(())
     }
 
     /// The members without a good snapshot for the slot, or without a volume.
-    fn lacking(&self, after: &AllPoints, slot: i64, etcd_cluster: &EtcdCluster, expected: &[String]) -> Vec<String> {
+    fn lacking(
+        &self,
+        after: &AllPoints,
+        slot: i64,
+        etcd_cluster: &EtcdCluster,
+        expected: &[String],
+    ) -> Vec<String> {
         let point = after.get(etcd_cluster).and_then(|points| points.get(&slot));
-        let has = |member: &str| point.is_some_and(|point| point.count(member, &["pending", "completed"]) > 0);
+        let has = |member: &str| {
+            point.is_some_and(|point| point.count(member, &["pending", "completed"]) > 0)
+        };
         let is_lost = |member: &str| {
             let mut lost = self.places.iter().filter(|place| place.volume.is_none());
             lost.any(|place| place.etcd_cluster == *etcd_cluster && place.member == member)
         };
-        expected.iter().filter(|member| !has(member) || is_lost(member)).cloned().collect()
+        expected
+            .iter()
+            .filter(|member| !has(member) || is_lost(member))
+            .cloned()
+            .collect()
     }
 
     fn only_what_may_go_goes(&self, run: &Run) -> Kept {
@@ -110,18 +173,33 @@ impl World<'_> {
             let (cluster, etcd) = etcd_cluster;
             let gone = ids([points]).filter(|id| run.deletes.contains(*id)).count();
             let most = self.setup.max_prune * run.runs();
-            prop_assert!(gone <= most, "MAX_PRUNE: {gone} snapshots of {cluster}/{etcd} were deleted, not {most}");
+            prop_assert!(
+                gone <= most,
+                "MAX_PRUNE: {gone} snapshots of {cluster}/{etcd} were deleted, not {most}"
+            );
             let mut both = points.clone();
             if run.runs() > 1
-                && let Some(taken) = run.after.get(etcd_cluster).and_then(|points| points.get(&run.slot))
+                && let Some(taken) = run
+                    .after
+                    .get(etcd_cluster)
+                    .and_then(|points| points.get(&run.slot))
             {
                 both.insert(run.slot, taken.clone());
             }
             // A verdict must never cause a deletion that would not happen without verdicts.
-            for (seen, by_both) in [(points.clone(), both.clone()), (unread(points), unread(&both))] {
+            for (seen, by_both) in [
+                (points.clone(), both.clone()),
+                (unread(points), unread(&both)),
+            ] {
                 // One of two processes may have seen the other's snapshots.
-                let judged = may_go(&seen, &self.setup.rules, run).or(may_go(&by_both, &self.setup.rules, run));
-                judged.map_err(|why| TestCaseError::fail(format!("{why}; {cluster}/{etcd} had\n{}", listed(&seen))))?;
+                let judged = may_go(&seen, &self.setup.rules, run).or(may_go(
+                    &by_both,
+                    &self.setup.rules,
+                    run,
+                ));
+                judged.map_err(|why| {
+                    TestCaseError::fail(format!("{why}; {cluster}/{etcd} had\n{}", listed(&seen)))
+                })?;
             }
             if run.prunes && run.answers.iter().all(|answer| answer.error.is_none()) {
                 self.count_verdicts(points, run.slot);
@@ -135,22 +213,38 @@ impl World<'_> {
         let expected = self.expected_in(run);
         let mut lacking = Vec::new();
         for (etcd_cluster, members) in &expected {
-            let of_one = self.lacking(&run.after, run.slot, etcd_cluster, members).into_iter();
+            let of_one = self
+                .lacking(&run.after, run.slot, etcd_cluster, members)
+                .into_iter();
             lacking.extend(of_one.map(|member| format!("{member} of {etcd_cluster:?}")));
         }
         let named = run.only.or(self.named());
-        lacking.extend(named.filter(|name| !expected.keys().any(|(cluster, _)| cluster == name)).map(str::to_owned));
+        lacking.extend(
+            named
+                .filter(|name| !expected.keys().any(|(cluster, _)| cluster == name))
+                .map(str::to_owned),
+        );
         // Of two processes at once, EC2 may refuse one for good, and accept the other.
-        let refused = run.troubles.iter().any(|trouble| matches!(trouble, Trouble::Refused(_)));
-        let may_err = run.is_short() || (run.answers.len() > 1 && refused) || self.weather.is_some();
+        let refused = run
+            .troubles
+            .iter()
+            .any(|trouble| matches!(trouble, Trouble::Refused(_)));
+        let may_err =
+            run.is_short() || (run.answers.len() > 1 && refused) || self.weather.is_some();
         for answer in &run.answers {
             match &answer.error {
                 None => {
-                    prop_assert!(lacking.is_empty(), "the answer is success, but these have no snapshot: {lacking:?}");
+                    prop_assert!(
+                        lacking.is_empty(),
+                        "the answer is success, but these have no snapshot: {lacking:?}"
+                    );
                 }
                 Some(error) => {
                     prop_assert_eq!(&error.error_type, "BackupIncomplete", "{}", error);
-                    prop_assert!(may_err || !lacking.is_empty(), "every member has its snapshot, but: {error}");
+                    prop_assert!(
+                        may_err || !lacking.is_empty(),
+                        "every member has its snapshot, but: {error}"
+                    );
                 }
             }
             names_what_is_there(answer, run)?;
@@ -161,7 +255,10 @@ impl World<'_> {
 
 /// The points as text, for an error message.
 fn listed(points: &Points) -> String {
-    let points: Vec<String> = points.iter().map(|(slot, point)| format!("{}: {point:?}", slot_name(*slot))).collect();
+    let points: Vec<String> = points
+        .iter()
+        .map(|(slot, point)| format!("{}: {point:?}", slot_name(*slot)))
+        .collect();
     points.join("\n")
 }
 
@@ -173,11 +270,20 @@ fn nothing_is_asked_for_twice(run: &Run) -> Kept {
     }
     let mut asked: BTreeMap<(&str, &str), bool> = BTreeMap::new();
     for call in &run.creates {
-        let etcd_cluster = (call.param("Description").unwrap_or_default(), call.param("VolumeId").unwrap_or_default());
-        let open = asked.insert(etcd_cluster, call.error.as_deref().is_none_or(|code| !FOR_NOW.contains(&code)));
+        let etcd_cluster = (
+            call.param("Description").unwrap_or_default(),
+            call.param("VolumeId").unwrap_or_default(),
+        );
+        let open = asked.insert(
+            etcd_cluster,
+            call.error
+                .as_deref()
+                .is_none_or(|code| !FOR_NOW.contains(&code)),
+        );
         prop_assert!(
             open != Some(true),
-            "promise 1: {etcd_cluster:?} was asked for again, after an answer that was lost or final"
+            "promise 1: {etcd_cluster:?} was asked for again, after an answer that was lost or \
+             final"
         );
     }
     Ok(())
@@ -187,14 +293,20 @@ fn nothing_is_asked_for_twice(run: &Run) -> Kept {
 fn good_by_volume(point: &Point) -> BTreeMap<(&str, &str), usize> {
     let mut good: BTreeMap<(&str, &str), usize> = BTreeMap::new();
     for taken in point.0.iter().filter(|taken| taken.is_good()) {
-        *good.entry((taken.member.as_str(), taken.volume.as_str())).or_default() += 1;
+        *good
+            .entry((taken.member.as_str(), taken.volume.as_str()))
+            .or_default() += 1;
     }
     good
 }
 
 fn says_failed(answer: &Answer, (cluster, etcd): &EtcdCluster) -> bool {
-    let points = answer.result["recovery_points"].as_array().into_iter().flatten();
-    let mut of = points.filter(|point| point["cluster"] == **cluster && point["etcd_cluster"] == **etcd);
+    let points = answer.result["recovery_points"]
+        .as_array()
+        .into_iter()
+        .flatten();
+    let mut of =
+        points.filter(|point| point["cluster"] == **cluster && point["etcd_cluster"] == **etcd);
     let members = of.next().and_then(|point| point["members"].as_array());
     // If the answer lacks an etcd cluster, the function did not even look at it.
     members.is_none_or(|members| members.iter().any(|member| member["action"] == "failed"))
@@ -206,16 +318,30 @@ fn names_what_is_there(answer: &Answer, run: &Run) -> Kept {
     for point in list(&answer.result["recovery_points"]) {
         let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
         let etcd_cluster = (text(&point["cluster"]), text(&point["etcd_cluster"]));
-        let taken = run.after.get(&etcd_cluster).and_then(|points| points.get(&run.slot));
-        for member in list(&point["members"]).iter().filter(|member| member["snapshot"].is_string()) {
-            let is_it = |taken: &&Taken| member["snapshot"] == *taken.id && member["member"] == *taken.member;
+        let taken = run
+            .after
+            .get(&etcd_cluster)
+            .and_then(|points| points.get(&run.slot));
+        for member in list(&point["members"])
+            .iter()
+            .filter(|member| member["snapshot"].is_string())
+        {
+            let is_it = |taken: &&Taken| {
+                member["snapshot"] == *taken.id && member["member"] == *taken.member
+            };
             let found = taken.and_then(|point| point.0.iter().find(is_it));
-            prop_assert!(found.is_some_and(Taken::is_good), "the answer names {member}: {found:?}");
+            prop_assert!(
+                found.is_some_and(Taken::is_good),
+                "the answer names {member}: {found:?}"
+            );
         }
     }
     for pruned in list(&answer.result["pruned"]) {
         let is_left = ids(run.after.values()).any(|id| pruned["snapshot"] == *id);
-        prop_assert!(!is_left, "the answer says pruned, but it is there: {pruned}");
+        prop_assert!(
+            !is_left,
+            "the answer says pruned, but it is there: {pruned}"
+        );
     }
     Ok(())
 }
@@ -226,20 +352,31 @@ fn may_go(points: &Points, rules: &Rules, run: &Run) -> Result<(), String> {
     for (slot, fate) in fates(points, rules, run.slot) {
         let point = &points[&slot];
         let rest = point.without(&run.deletes);
-        for taken in point.0.iter().filter(|taken| run.deletes.contains(&taken.id)) {
+        for taken in point
+            .0
+            .iter()
+            .filter(|taken| run.deletes.contains(&taken.id))
+        {
             let why = match (taken.state.as_str(), fate) {
                 ("pending", _) => "it is pending",
                 (_, Fate::Stays(why)) if point.is_pinned() => why,
-                ("error", _) if newest.is_none_or(|newest| newest <= slot) => "no newer point is complete",
+                ("error", _) if newest.is_none_or(|newest| newest <= slot) => {
+                    "no newer point is complete"
+                }
                 ("error", _) | (_, Fate::Goes) => continue,
                 (_, Fate::Stays(why)) => why,
                 (_, Fate::Thins(why)) if !rest.is_complete() => why,
                 (_, Fate::Thins(_)) if rest.skew() != point.skew() => "the closest set is no more",
-                (_, Fate::Thins(_)) if point.count(&taken.member, &["pending"]) > 0 => "its twin is pending",
+                (_, Fate::Thins(_)) if point.count(&taken.member, &["pending"]) > 0 => {
+                    "its twin is pending"
+                }
                 (_, Fate::Thins(_)) => continue,
             };
             let Taken { id, member, .. } = taken;
-            return Err(format!("snapshot {id} (member {member}, {}) was deleted, but {why}", slot_name(slot)));
+            return Err(format!(
+                "snapshot {id} (member {member}, {}) was deleted, but {why}",
+                slot_name(slot)
+            ));
         }
     }
     Ok(())

@@ -20,17 +20,37 @@ pub(super) struct Rules {
 
 impl fmt::Display for Rules {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { last, hourly, daily, weekly, within } = self;
-        write!(f, "keep-last={last},keep-hourly={hourly},keep-daily={daily},keep-weekly={weekly},keep-within={within}h")
+        let Self {
+            last,
+            hourly,
+            daily,
+            weekly,
+            within,
+        } = self;
+        write!(
+            f,
+            "keep-last={last},keep-hourly={hourly},keep-daily={daily},keep-weekly={weekly},keep-within={within}h"
+        )
     }
 }
 
 impl Rules {
     /// The slots that a rule keeps. `slots` has those of the complete points, oldest first.
     fn keep(&self, slots: &[i64]) -> BTreeSet<i64> {
-        let (Some(oldest), Some(newest)) = (slots.first(), slots.last()) else { return BTreeSet::new() };
-        let mut kept: BTreeSet<i64> = slots.iter().rev().take(self.last as usize).copied().collect();
-        kept.extend(slots.iter().filter(|slot| newest - *slot < i64::from(self.within) * HOUR));
+        let (Some(oldest), Some(newest)) = (slots.first(), slots.last()) else {
+            return BTreeSet::new();
+        };
+        let mut kept: BTreeSet<i64> = slots
+            .iter()
+            .rev()
+            .take(self.last as usize)
+            .copied()
+            .collect();
+        kept.extend(
+            slots
+                .iter()
+                .filter(|slot| newest - *slot < i64::from(self.within) * HOUR),
+        );
         // 1970 began on a Thursday, ISO's weeks begin on Mondays.
         let week = |slot: i64| (slot.div_euclid(DAY) + 3).div_euclid(7);
         let buckets: [(u32, &dyn Fn(i64) -> i64); 3] = [
@@ -40,7 +60,8 @@ impl Rules {
         ];
         for (count, bucket) in buckets {
             // The newest slot of a bucket replaces older ones.
-            let newest_of: BTreeMap<i64, i64> = slots.iter().map(|slot| (bucket(*slot), *slot)).collect();
+            let newest_of: BTreeMap<i64, i64> =
+                slots.iter().map(|slot| (bucket(*slot), *slot)).collect();
             kept.extend(newest_of.values().rev().take(count as usize));
             if newest_of.len() < count as usize {
                 kept.insert(*oldest);
@@ -67,16 +88,31 @@ pub(super) const VERIFIED: &str = "it is the newest verified one";
 /// The newest complete point without a flaw.
 pub(super) fn newest_complete(points: &Points) -> Option<i64> {
     let counts = |point: &Point| point.is_complete() && !point.is_flawed();
-    points.iter().rev().find(|(_, point)| counts(point)).map(|(slot, _)| *slot)
+    points
+        .iter()
+        .rev()
+        .find(|(_, point)| counts(point))
+        .map(|(slot, _)| *slot)
 }
 
-/// Judges an etcd cluster's points in a run for this slot. We apply the rules three times: to all complete points, to
-/// all except the contested ones, and to all except the flawed ones. A point stays if one of the results keeps it.
+/// Judges an etcd cluster's points in a run for this slot. We apply the rules three times: to all
+/// complete points, to all except the contested ones, and to all except the flawed ones. A point
+/// stays if one of the results keeps it.
 pub(super) fn fates(points: &Points, rules: &Rules, this_run: i64) -> BTreeMap<i64, Fate> {
-    let complete = || points.iter().filter(|(_, point)| point.is_complete()).map(|(slot, point)| (*slot, point));
+    let complete = || {
+        points
+            .iter()
+            .filter(|(_, point)| point.is_complete())
+            .map(|(slot, point)| (*slot, point))
+    };
     let sound: Vec<_> = complete().filter(|(_, point)| !point.is_flawed()).collect();
     let mut as_unread = kept(&complete().collect::<Vec<_>>(), rules);
-    as_unread.extend(kept(&complete().filter(|(_, point)| !point.is_contested()).collect::<Vec<_>>(), rules));
+    as_unread.extend(kept(
+        &complete()
+            .filter(|(_, point)| !point.is_contested())
+            .collect::<Vec<_>>(),
+        rules,
+    ));
     let mut kept = kept(&sound, rules);
     if let Some((slot, _)) = sound.iter().rev().find(|(_, point)| point.is_verified()) {
         kept.entry(*slot).or_insert(VERIFIED);
@@ -95,19 +131,31 @@ pub(super) fn fates(points: &Points, rules: &Rules, this_run: i64) -> BTreeMap<i
         }
         None => Fate::Goes,
     };
-    points.iter().map(|(slot, point)| (*slot, fate(*slot, point))).collect()
+    points
+        .iter()
+        .map(|(slot, point)| (*slot, fate(*slot, point)))
+        .collect()
 }
 
 /// The points that stay, and why. `complete` is sorted, oldest first.
 fn kept(complete: &[(i64, &Point)], rules: &Rules) -> BTreeMap<i64, &'static str> {
     let slots: Vec<i64> = complete.iter().map(|(slot, _)| *slot).collect();
-    let mut kept: BTreeMap<i64, &str> =
-        rules.keep(&slots).into_iter().map(|slot| (slot, "RETENTION keeps it")).collect();
-    // If a volume was replaced, we keep the last point of the old one, and the first point of the new one, which shows
-    // the date. `backup` keeps them for 30 days, and no case is that long.
+    let mut kept: BTreeMap<i64, &str> = rules
+        .keep(&slots)
+        .into_iter()
+        .map(|slot| (slot, "RETENTION keeps it"))
+        .collect();
+    // If a volume was replaced, we keep the last point of the old one, and the first point of the
+    // new one, which shows the date. `backup` keeps them for 30 days, and no case is that long.
     for pair in complete.windows(2) {
-        let [(before, old), (after, new)] = pair else { unreachable!("windows of two") };
-        if old.members().iter().any(|member| new.volume(member).is_some() && old.volume(member) != new.volume(member)) {
+        let [(before, old), (after, new)] = pair else {
+            unreachable!("windows of two")
+        };
+        if old
+            .members()
+            .iter()
+            .any(|member| new.volume(member).is_some() && old.volume(member) != new.volume(member))
+        {
             kept.insert(*before, "a volume was replaced after it");
             kept.insert(*after, "a volume was replaced before it");
         }

@@ -42,7 +42,10 @@ pub(super) enum Verdict {
 impl Written {
     pub(super) fn value(self) -> &'static str {
         match self {
-            Self::Ok => "ok at=2026-11-23T02:01:07Z revision=119172 index=119600 term=3 last=3.119625 commit=119625",
+            Self::Ok => {
+                "ok at=2026-11-23T02:01:07Z revision=119172 index=119600 term=3 last=3.119625 \
+                 commit=119625"
+            }
             Self::Degraded => "degraded at=2026-11-23T02:01:07Z reason=one bbolt meta is broken",
             Self::Unsupported => "unsupported at=2026-11-23T02:01:07Z reason=no ext4",
             Self::Corrupt => "corrupt at=2026-11-23T02:01:07Z reason=both bbolt metas are broken",
@@ -94,7 +97,10 @@ impl World<'_> {
             if let Some(id) = alone.and_then(|alone| pick(&ids, alone)) {
                 ids = vec![id.clone()];
             }
-            self.account.change_snapshots(ids).tags(&tags::of([(TAG, written.value())])).await;
+            self.account
+                .change_snapshots(ids)
+                .tags(&tags::of([(TAG, written.value())]))
+                .await;
             self.tally.saw(written);
         }
     }
@@ -107,13 +113,20 @@ impl World<'_> {
         for (slot, fate) in fates(points, &self.setup.rules, this_run) {
             let point = &points[&slot];
             let has_failed = point.0.iter().any(|taken| taken.state == "error");
-            let surplus = point.members().iter().any(|member| point.count(member, &["completed"]) > 1);
+            let surplus = point
+                .members()
+                .iter()
+                .any(|member| point.count(member, &["completed"]) > 1);
             match (would_be[&slot], fate) {
-                (Fate::Goes, Fate::Goes) if point.is_corrupt() => self.tally.add("corrupt points gone", 1),
+                (Fate::Goes, Fate::Goes) if point.is_corrupt() => {
+                    self.tally.add("corrupt points gone", 1)
+                }
                 (Fate::Goes, Fate::Thins(VERIFIED)) => self.tally.add("kept as verified", 1),
                 (Fate::Goes, Fate::Thins(_)) => self.tally.add("kept in place of a corrupt one", 1),
                 (Fate::Goes, Fate::Stays(_)) => self.tally.add(BESIDE_CORRUPT, 1),
-                (Fate::Thins(_), Fate::Stays(_)) if surplus => self.tally.add("surplus of a corrupt point kept", 1),
+                (Fate::Thins(_), Fate::Stays(_)) if surplus => {
+                    self.tally.add("surplus of a corrupt point kept", 1)
+                }
                 _ if has_failed && newest_unread > Some(slot) && newest <= Some(slot) => {
                     self.tally.add(BESIDE_CORRUPT, 1);
                 }

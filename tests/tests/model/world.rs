@@ -17,7 +17,8 @@ use crate::sequences::{Tally, pick};
 pub(super) const CLUSTER: &str = "k8s.example.com";
 pub(super) const SECOND: &str = "other.example.com";
 const HOUR: i64 = 3600;
-/// The first slot is six days ago. This leaves time for a sequence, and the newest point is never a week old.
+/// The first slot is six days ago. This leaves time for a sequence, and the newest point is never a
+/// week old.
 const BEGIN: i64 = 6 * 24 * HOUR;
 
 /// A member, and its volume if it has one.
@@ -66,16 +67,26 @@ impl<'a> World<'a> {
         }
         let now = Timestamp::now().as_second();
         let slot = now - now % HOUR - BEGIN;
-        account.clock(&slot_name(past_slot(setup, slot, setup.past.len()))).await;
+        account
+            .clock(&slot_name(past_slot(setup, slot, setup.past.len())))
+            .await;
         let mut places = Vec::new();
         let mut bystanders = Vec::new();
-        for (name, zones) in
-            [(CLUSTER, &["eu-central-1a", "eu-central-1b", "eu-central-1c"][..]), (SECOND, &["eu-central-1b"])]
-        {
+        for (name, zones) in [
+            (
+                CLUSTER,
+                &["eu-central-1a", "eu-central-1b", "eu-central-1c"][..],
+            ),
+            (SECOND, &["eu-central-1b"]),
+        ] {
             if name == SECOND && setup.second == Second::None {
                 continue;
             }
-            let mut cluster = Kops::cluster(name).zones(zones.iter().copied()).etcd(["main"]).create(account).await;
+            let mut cluster = Kops::cluster(name)
+                .zones(zones.iter().copied())
+                .etcd(["main"])
+                .create(account)
+                .await;
             let planted = plant(account, &mut cluster, setup, slot).await;
             if name == SECOND && setup.second == Second::OutOfScope {
                 bystanders = planted;
@@ -94,8 +105,15 @@ impl<'a> World<'a> {
         }
         let mut foreign = account.snapshots().await;
         foreign.retain(|snapshot| bystanders.contains(&snapshot.id));
-        let functions = [function(account, setup).start().await, function(account, setup).start().await];
-        let twice = setup.past.iter().enumerate().filter(|(_, past)| matches!(past, Past::Twice));
+        let functions = [
+            function(account, setup).start().await,
+            function(account, setup).start().await,
+        ];
+        let twice = setup
+            .past
+            .iter()
+            .enumerate()
+            .filter(|(_, past)| matches!(past, Past::Twice));
         Self {
             account,
             setup,
@@ -126,23 +144,33 @@ impl<'a> World<'a> {
         (points, snapshots)
     }
 
-    /// The etcd clusters in scope that have, or had, volumes or points, each with its expected members.
+    /// The etcd clusters in scope that have, or had, volumes or points, each with its expected
+    /// members.
     pub(super) fn expected(&self, before: &AllPoints) -> BTreeMap<EtcdCluster, Vec<String>> {
         let known = |place: &&Place| {
-            let alive =
-                self.places.iter().any(|other| other.etcd_cluster == place.etcd_cluster && other.volume.is_some());
+            let alive = self
+                .places
+                .iter()
+                .any(|other| other.etcd_cluster == place.etcd_cluster && other.volume.is_some());
             alive || before.contains_key(&place.etcd_cluster)
         };
         let mut expected: BTreeMap<EtcdCluster, Vec<String>> = BTreeMap::new();
         for place in self.places.iter().filter(known) {
-            expected.entry(place.etcd_cluster.clone()).or_default().push(place.member.clone());
+            expected
+                .entry(place.etcd_cluster.clone())
+                .or_default()
+                .push(place.member.clone());
         }
         expected
     }
 
     /// Selects one of the existing volumes.
     pub(super) fn some_volume(&self, choice: u8) -> Option<&str> {
-        let volumes: Vec<&str> = self.places.iter().filter_map(|place| place.volume.as_deref()).collect();
+        let volumes: Vec<&str> = self
+            .places
+            .iter()
+            .filter_map(|place| place.volume.as_deref())
+            .collect();
         pick(&volumes, choice).copied()
     }
 
@@ -160,11 +188,20 @@ pub(super) fn function(account: &Account, setup: &Setup) -> Function {
         .env("CONCURRENCY", &setup.concurrency.to_string())
         .env("EVENT_BUS", if setup.event_bus { "default" } else { "" })
         .faster(if setup.weather.is_some() { SPEED } else { 1 });
-    if setup.second == Second::OutOfScope { function.env("CLUSTERS", CLUSTER) } else { function }
+    if setup.second == Second::OutOfScope {
+        function.env("CLUSTERS", CLUSTER)
+    } else {
+        function
+    }
 }
 
 /// Plants the past points of a cluster, oldest first. Returns the snapshots' ids.
-async fn plant(account: &Account, cluster: &mut Kops<'_>, setup: &Setup, before: i64) -> Vec<String> {
+async fn plant(
+    account: &Account,
+    cluster: &mut Kops<'_>,
+    setup: &Setup,
+    before: i64,
+) -> Vec<String> {
     let mut ids = Vec::new();
     for (n, past) in setup.past.iter().enumerate().rev() {
         let slot = slot_name(past_slot(setup, before, n));
@@ -189,7 +226,9 @@ async fn plant(account: &Account, cluster: &mut Kops<'_>, setup: &Setup, before:
             ids.extend(again.await.into_values());
         }
         if matches!(past, Past::Replaced) {
-            account.clock(&slot_name(past_slot(setup, before, n) + HOUR / 2)).await;
+            account
+                .clock(&slot_name(past_slot(setup, before, n) + HOUR / 2))
+                .await;
             cluster.replace("main", "b").await;
         }
     }

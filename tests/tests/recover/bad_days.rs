@@ -1,16 +1,25 @@
-//! What AWS does on a bad day reaches the core, and its advice reaches the screen. The core's tests have the rules.
+//! What AWS does on a bad day reaches the core, and its advice reaches the screen. The core's tests
+//! have the rules.
 
 use super::*;
 
-/// A node on a bad host can stay `shutting-down` for hours (EC2's user guide, on troubleshooting terminations).
+/// A node on a bad host can stay `shutting-down` for hours (EC2's user guide, on troubleshooting
+/// terminations).
 #[tokio::test]
 async fn a_run_that_waits_in_vain_for_a_node_gives_the_others_back() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
     let before = live(&plane).await;
-    plane.change_groups("master-c", json!({"shutdown_seconds": 3600})).await;
+    plane
+        .change_groups("master-c", json!({"shutdown_seconds": 3600}))
+        .await;
     let looks_again = async || {
-        account.until_called("DescribeVolumes", account.calls("DescribeVolumes").await.len() + 3).await;
+        account
+            .until_called(
+                "DescribeVolumes",
+                account.calls("DescribeVolumes").await.len() + 3,
+            )
+            .await;
     };
     let (ran, ()) = tokio::join!(shell.run("recover --replace --yes"), async {
         account.until_called("TerminateInstances", 3).await;
@@ -22,22 +31,42 @@ async fn a_run_that_waits_in_vain_for_a_node_gives_the_others_back() {
     let groups = plane.groups().await.groups;
     let stuck = &groups[&format!("master-c.masters.{CLUSTER}")].nodes[0].id;
     let force = format!("terminate-instances --instance-ids {stuck} --force");
-    assert!(ran.err.contains("Still waiting after 6 minutes") && ran.err.contains(&force), "{ran:?}");
+    assert!(
+        ran.err.contains("Still waiting after 6 minutes") && ran.err.contains(&force),
+        "{ran:?}"
+    );
     assert!(ran.out.contains("the recovery was withdrawn"), "{ran:?}");
     assert_eq!((ran.code, live(&plane).await), (1, before));
-    let serving = groups
-        .values()
-        .filter(|group| group.nodes.last().is_some_and(|node| node.state == "running" && !node.volumes.is_empty()));
+    let serving = groups.values().filter(|group| {
+        group
+            .nodes
+            .last()
+            .is_some_and(|node| node.state == "running" && !node.volumes.is_empty())
+    });
     assert_eq!(serving.count(), 2, "{groups:?}");
-    assert!(account.calls("TerminateInstances").await.iter().all(|call| call.param("Force").is_none()));
+    assert!(
+        account
+            .calls("TerminateInstances")
+            .await
+            .iter()
+            .all(|call| call.param("Force").is_none())
+    );
 }
 
 #[tokio::test]
 async fn an_instance_in_standby_that_ec2_has_forgotten_is_no_obstacle() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
-    plane.change_groups("master-a", json!({"forgotten_in_standby": ["i-0123456789abcdef0"]})).await;
-    let ended = tokio::time::timeout(std::time::Duration::from_mins(3), succeeds(&shell, "--replace", "recovered"));
+    plane
+        .change_groups(
+            "master-a",
+            json!({"forgotten_in_standby": ["i-0123456789abcdef0"]}),
+        )
+        .await;
+    let ended = tokio::time::timeout(
+        std::time::Duration::from_mins(3),
+        succeeds(&shell, "--replace", "recovered"),
+    );
     ended.await.expect("it waits for the instance");
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
@@ -47,10 +76,20 @@ async fn an_instance_in_standby_that_ec2_has_forgotten_is_no_obstacle() {
 async fn expired_credentials_stop_it_at_once_and_the_same_command_goes_on() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
-    account.fail_next("TerminateInstances").saying("RequestExpired", "Request has expired.", 400).always().await;
-    let ended = tokio::time::timeout(std::time::Duration::from_mins(3), shell.run("recover --replace --yes"));
+    account
+        .fail_next("TerminateInstances")
+        .saying("RequestExpired", "Request has expired.", 400)
+        .always()
+        .await;
+    let ended = tokio::time::timeout(
+        std::time::Duration::from_mins(3),
+        shell.run("recover --replace --yes"),
+    );
     let ran = ended.await.expect("it goes on trying");
-    assert!(ran.code == 1 && ran.words().contains("Renew them, and run the same command"), "{ran:?}");
+    assert!(
+        ran.code == 1 && ran.words().contains("Renew them, and run the same command"),
+        "{ran:?}"
+    );
     account.clear_faults().await;
     succeeds(&shell, "--replace", "recovered").await;
     assert_eq!(has_ended_well(&account, &plane).await, 1);
@@ -60,21 +99,42 @@ async fn expired_credentials_stop_it_at_once_and_the_same_command_goes_on() {
 async fn the_new_volumes_get_the_initialization_rate_also_from_a_run_that_goes_on() {
     let account = LocalAws::account();
     let (_plane, shell) = running(&account, &["main"]).await;
-    let ran = shell.run("recover --replace --initialization-rate 50 --yes").await;
-    assert!(ran.code == 2 && ran.err.contains("from 100 to 300"), "{ran:?}");
+    let ran = shell
+        .run("recover --replace --initialization-rate 50 --yes")
+        .await;
+    assert!(
+        ran.code == 2 && ran.err.contains("from 100 to 300"),
+        "{ran:?}"
+    );
 
     // The run with the flag dies when it has asked for its first volume.
     let mut changes = 0;
     account.forget_calls().await;
     while account.calls("CreateVolume").await.is_empty() {
-        assert!(account.dying(&shell, "recover --replace --initialization-rate 300 --yes", 1).await && changes < 20);
+        assert!(
+            account
+                .dying(
+                    &shell,
+                    "recover --replace --initialization-rate 300 --yes",
+                    1
+                )
+                .await
+                && changes < 20
+        );
         changes += 1;
     }
     succeeds(&shell, "--replace", "recovered").await;
-    let made: Vec<_> =
-        account.calls("CreateVolume").await.into_iter().filter(|call| call.param("SnapshotId").is_some()).collect();
+    let made: Vec<_> = account
+        .calls("CreateVolume")
+        .await
+        .into_iter()
+        .filter(|call| call.param("SnapshotId").is_some())
+        .collect();
     assert!(
-        made.len() >= 3 && made.iter().all(|call| call.param("VolumeInitializationRate") == Some("300")),
+        made.len() >= 3
+            && made
+                .iter()
+                .all(|call| call.param("VolumeInitializationRate") == Some("300")),
         "{made:?}"
     );
 }

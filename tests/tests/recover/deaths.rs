@@ -1,5 +1,5 @@
-//! The process dies after each of its calls that change something. A death after a question leaves the same behind as one
-//! after the change before it. Nobody has a file.
+//! The process dies after each of its calls that change something. A death after a question leaves
+//! the same behind as one after the change before it. Nobody has a file.
 
 use futures::{StreamExt, stream};
 
@@ -23,10 +23,19 @@ async fn a_roll_back_and_its_undo_go_on_if_each_run_dies_at_its_first_change() {
     assert!(step_by_step(&account, &shell, "recover --replace --yes").await > 40);
     succeeds(&shell, "--replace", "recovered").await;
     assert!(is_restored(&account, &plane, "main").await);
-    assert_eq!((has_ended_well(&account, &plane).await, account.volumes().await.len()), (1, 9));
+    assert_eq!(
+        (
+            has_ended_well(&account, &plane).await,
+            account.volumes().await.len()
+        ),
+        (1, 9)
+    );
     assert!(step_by_step(&account, &shell, "recover --undo --yes").await > 40);
     succeeds(&shell, "--undo", "undone").await;
-    assert_eq!((live(&plane).await, has_ended_well(&account, &plane).await), (before, 2));
+    assert_eq!(
+        (live(&plane).await, has_ended_well(&account, &plane).await),
+        (before, 2)
+    );
 }
 
 #[tokio::test]
@@ -38,12 +47,24 @@ async fn a_loss_is_recovered_if_each_run_dies_at_its_first_change() {
     assert!(step_by_step(&account, &shell, "recover --yes").await > 25);
     succeeds(&shell, "", "recovered").await;
     assert!(is_restored(&account, &plane, "main").await);
-    assert_eq!((has_ended_well(&account, &plane).await, account.snapshots().await.len()), (1, 4));
+    assert_eq!(
+        (
+            has_ended_well(&account, &plane).await,
+            account.snapshots().await.len()
+        ),
+        (1, 4)
+    );
 }
 
-/// Tries the first change, the second, and so on, until a run ends before it has made so many. Returns how many it makes.
+/// Tries the first change, the second, and so on, until a run ends before it has made so many.
+/// Returns how many it makes.
 pub(super) async fn at_each_change(one: impl AsyncFn(usize) -> bool) -> usize {
-    stream::iter(1..).map(|nth| one(nth)).buffered(3).take_while(|has_died| std::future::ready(*has_died)).count().await
+    stream::iter(1..)
+        .map(|nth| one(nth))
+        .buffered(3)
+        .take_while(|has_died| std::future::ready(*has_died))
+        .count()
+        .await
 }
 
 #[tokio::test]
@@ -54,9 +75,19 @@ async fn a_roll_back_that_dies_at_any_change_can_be_undone() {
         let before = live(&plane).await;
         let has_died = account.dying(&shell, "recover --replace --yes", nth).await;
         let ran = shell.run("recover --undo --yes").await;
-        assert_eq!((ran.code, live(&plane).await), (0, before), "{nth}: {ran:?}");
+        assert_eq!(
+            (ran.code, live(&plane).await),
+            (0, before),
+            "{nth}: {ran:?}"
+        );
         let_the_hooks_end(&plane).await;
-        assert!(replaced_in_the_end(&account, &plane).await.iter().all(|times| *times <= 2), "{nth}");
+        assert!(
+            replaced_in_the_end(&account, &plane)
+                .await
+                .iter()
+                .all(|times| *times <= 2),
+            "{nth}"
+        );
         account.close().await;
         has_died
     });
@@ -80,13 +111,26 @@ async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_i
             .flat_map(|one| one.tags.keys())
             .any(|key| key.ends_with("/recover-quorum"));
         if has_quorum {
-            assert!(ran.code == 1 && ran.out.starts_with("Refused"), "{nth}: {ran:?}");
+            assert!(
+                ran.code == 1 && ran.out.starts_with("Refused"),
+                "{nth}: {ran:?}"
+            );
             succeeds(&shell, "", "recovered").await;
             assert!(is_restored(&account, &plane, "main").await, "{nth}");
         } else {
-            assert_eq!((ran.code, live(&plane).await), (0, before), "{nth}: {ran:?}");
+            assert_eq!(
+                (ran.code, live(&plane).await),
+                (0, before),
+                "{nth}: {ran:?}"
+            );
             let_the_hooks_end(&plane).await;
-            assert!(replaced_in_the_end(&account, &plane).await.iter().all(|times| *times <= 2), "{nth}");
+            assert!(
+                replaced_in_the_end(&account, &plane)
+                    .await
+                    .iter()
+                    .all(|times| *times <= 2),
+                "{nth}"
+            );
         }
         account.close().await;
         has_died

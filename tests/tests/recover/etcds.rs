@@ -8,28 +8,53 @@ use super::*;
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
 /// A cluster with 30 keys in each etcd cluster, then a recovery point, and then 5 keys more.
-async fn real<'a>(account: &'a Account, members: usize, etcd: &[&str]) -> (ControlPlane<'a>, Terminal) {
-    let program = PathBuf::from(std::env::var_os("ETCD").expect("`make test-etcd` names the program"));
-    let version = std::process::Command::new(&program).arg("--version").output().unwrap().stdout;
-    let version = String::from_utf8(version).unwrap().split_whitespace().nth(2).unwrap().to_owned();
-    let kops = Kops::cluster(CLUSTER).etcd(etcd.iter().copied()).members(NAMES[..members].iter().copied());
-    let plane = kops.create(account).await.start_real(&program, &version).await;
-    plane.change_groups("master-", json!({"shutdown_seconds": 1})).await;
+async fn real<'a>(
+    account: &'a Account,
+    members: usize,
+    etcd: &[&str],
+) -> (ControlPlane<'a>, Terminal) {
+    let program =
+        PathBuf::from(std::env::var_os("ETCD").expect("`make test-etcd` names the program"));
+    let version = std::process::Command::new(&program)
+        .arg("--version")
+        .output()
+        .unwrap()
+        .stdout;
+    let version = String::from_utf8(version)
+        .unwrap()
+        .split_whitespace()
+        .nth(2)
+        .unwrap()
+        .to_owned();
+    let kops = Kops::cluster(CLUSTER)
+        .etcd(etcd.iter().copied())
+        .members(NAMES[..members].iter().copied());
+    let plane = kops
+        .create(account)
+        .await
+        .start_real(&program, &version)
+        .await;
+    plane
+        .change_groups("master-", json!({"shutdown_seconds": 1}))
+        .await;
     for name in etcd {
         plane.write(name, "before", 30).await;
         plane.state_of(name, &[]).await;
     }
     let shell = plane.terminal();
     // The members are snapshotted one after the other while writes go on, so their logs differ.
-    tokio::join!(shell.answer("backup"), plane.write(etcd[0], "meanwhile", 100));
+    tokio::join!(
+        shell.answer("backup"),
+        plane.write(etcd[0], "meanwhile", 100)
+    );
     for name in etcd {
         plane.write(name, "after", 5).await;
     }
     (plane, shell)
 }
 
-/// Every member takes a write, has the same `hashkv`, and has so many keys from before the point, after it, and since the
-/// recovery.
+/// Every member takes a write, has the same `hashkv`, and has so many keys from before the point,
+/// after it, and since the recovery.
 async fn all_have(plane: &ControlPlane<'_>, etcd: &str, members: usize, keys: [u32; 3]) {
     let state = plane.state_of(etcd, &["before", "after", "since"]).await;
     for member in &NAMES[..members] {
@@ -81,7 +106,12 @@ async fn blank_volumes_that_kops_made_are_replaced() {
     plane.lose("main", &ALL).await;
     tokio::time::sleep(Duration::from_secs(1)).await;
     plane.kops_update().await;
-    plane.change_groups("master-", json!({"min": 0, "desired": 0, "hook_seconds": 0, "shutdown_seconds": 0})).await;
+    plane
+        .change_groups(
+            "master-",
+            json!({"min": 0, "desired": 0, "hook_seconds": 0, "shutdown_seconds": 0}),
+        )
+        .await;
     plane.kops_update().await;
     shell.answer("backup").await;
     succeeds(&shell, "", "recovered").await;
@@ -110,13 +140,16 @@ async fn a_roll_back_and_its_undo() {
 /// A first stage of one member runs for 15 s, and raises its term with each election that it loses.
 #[tokio::test]
 #[ignore = "needs etcd"]
-async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_never_starts_is_named() {
+async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_never_starts_is_named()
+{
     let account = LocalAws::account();
     let (plane, shell) = real(&account, 3, &["main"]).await;
     // A point in which each log is longer than the one before: a, b, c.
     let slot = Timestamp::now().strftime("%FT%TZ").to_string();
     for (member, snapshot) in plane.kops.past_point("main", &slot).await {
-        plane.capture(plane.kops.volume("main", &member), &snapshot).await;
+        plane
+            .capture(plane.kops.volume("main", &member), &snapshot)
+            .await;
         plane.write("main", &format!("past-{member}"), 20).await;
     }
     plane.lose("main", &ALL).await;
@@ -131,7 +164,13 @@ async fn a_member_that_starts_late_holds_the_second_stage_back_and_one_that_neve
         }
         later(&account, 21).await;
     });
-    assert!(ran.code == 1 && ran.words().contains("member a of main has not joined the others"), "{ran:?}");
+    assert!(
+        ran.code == 1
+            && ran
+                .words()
+                .contains("member a of main has not joined the others"),
+        "{ran:?}"
+    );
     plane.silence(&[]).await;
     all_have(&plane, "main", 3, [30, 5, 0]).await;
     later(&account, 22).await;

@@ -13,17 +13,36 @@ async fn all_lost_etcd_clusters_come_back_at_once_and_nothing_else_is_touched() 
             json!({"zones": ["eu-central-1a"], "min": 2, "desired": 3, "max": 4}),
         )
         .await;
-    plane.add_group("nodes", &["k8s.io/role/node"], json!({"zones": ["eu-central-1a"]})).await;
-    plane.add_group("bastions", &["k8s.io/role/bastion"], json!({"zones": ["eu-central-1a"]})).await;
+    plane
+        .add_group(
+            "nodes",
+            &["k8s.io/role/node"],
+            json!({"zones": ["eu-central-1a"]}),
+        )
+        .await;
+    plane
+        .add_group(
+            "bastions",
+            &["k8s.io/role/bastion"],
+            json!({"zones": ["eu-central-1a"]}),
+        )
+        .await;
     // A worker's own tags must not get it terminated, nor keep a control-plane node alive.
     plane
-        .change_groups("nodes", json!({"node_tags": {"k8s.io/role/master": "1", "k8s.io/role/control-plane": "1"}}))
+        .change_groups(
+            "nodes",
+            json!({"node_tags": {"k8s.io/role/master": "1", "k8s.io/role/control-plane": "1"}}),
+        )
         .await;
     plane
-        .change_groups("master-a", json!({"node_tags": {"Name": "other"}, "protected": true, "shutdown_seconds": 1.5}))
+        .change_groups(
+            "master-a",
+            json!({"node_tags": {"Name": "other"}, "protected": true, "shutdown_seconds": 1.5}),
+        )
         .await;
     // The name of its groups ends like ours.
-    let other = json!({"KubernetesCluster": format!("x.masters.{CLUSTER}"), "k8s.io/role/master": "1"});
+    let other =
+        json!({"KubernetesCluster": format!("x.masters.{CLUSTER}"), "k8s.io/role/master": "1"});
     account
         .add_group(
             &json!({"name": format!("a.masters.x.masters.{CLUSTER}"), "tags": other, "zones": ["eu-central-1a"]}),
@@ -36,26 +55,51 @@ async fn all_lost_etcd_clusters_come_back_at_once_and_nothing_else_is_touched() 
     let answer = succeeds(&shell, "", "recovered").await;
 
     assert_eq!(has_ended_well(&account, &plane).await, 1);
-    assert!(is_restored(&account, &plane, "main").await && is_restored(&account, &plane, "events").await);
+    assert!(
+        is_restored(&account, &plane, "main").await
+            && is_restored(&account, &plane, "events").await
+    );
     let after = plane.groups().await.groups;
-    for name in [format!("nodes.{CLUSTER}"), format!("a.masters.x.masters.{CLUSTER}")] {
+    for name in [
+        format!("nodes.{CLUSTER}"),
+        format!("a.masters.x.masters.{CLUSTER}"),
+    ] {
         assert_eq!(after[&name], before[&name]);
     }
     let api = &after[&format!("api.apiservers.{CLUSTER}")];
     let states: Vec<&str> = api.nodes.iter().map(|node| node.state.as_str()).collect();
-    assert_eq!(((api.min, api.desired, api.max), states), ((2, 3, 4), [["terminated"; 3], ["running"; 3]].concat()));
+    assert_eq!(
+        ((api.min, api.desired, api.max), states),
+        ((2, 3, 4), [["terminated"; 3], ["running"; 3]].concat())
+    );
     // The worker started after the point, so the restored data do not know it.
     let young = &before[&format!("nodes.{CLUSTER}")].nodes[0].id;
     assert!(
-        answer["next_steps"].to_string().contains(&format!("terminate-instances --instance-ids {young}`")),
+        answer["next_steps"]
+            .to_string()
+            .contains(&format!("terminate-instances --instance-ids {young}`")),
         "{answer}"
     );
 
     let calls = account.writes().await;
-    let first = |action: &str| calls.iter().position(|call| call.action == action && call.params.len() > 3).unwrap();
-    let last_made = calls.iter().rposition(|call| call.action == "CreateVolume").unwrap();
-    assert!(last_made < first("UpdateAutoScalingGroup"), "the nodes run until all volumes exist");
-    assert_eq!(shell.run("status").await.words().matches("3 of 3").count(), 2);
+    let first = |action: &str| {
+        calls
+            .iter()
+            .position(|call| call.action == action && call.params.len() > 3)
+            .unwrap()
+    };
+    let last_made = calls
+        .iter()
+        .rposition(|call| call.action == "CreateVolume")
+        .unwrap();
+    assert!(
+        last_made < first("UpdateAutoScalingGroup"),
+        "the nodes run until all volumes exist"
+    );
+    assert_eq!(
+        shell.run("status").await.words().matches("3 of 3").count(),
+        2
+    );
 }
 
 /// The member `a` lags behind, so it is of the second stage.
@@ -79,7 +123,11 @@ async fn the_second_stage_waits_for_a_leader_however_long_the_first_has_run() {
             .contains("after 20 minutes, member b of main has seen no leader"),
         "{stopped}"
     );
-    assert_eq!((ran.code, plane.live("main", "a").await), (1, None), "b has raised its term alone");
+    assert_eq!(
+        (ran.code, plane.live("main", "a").await),
+        (1, None),
+        "b has raised its term alone"
+    );
 
     plane.silence(&[]).await;
     later(&account, 22).await;
@@ -94,22 +142,39 @@ async fn a_roll_back_happens_once_and_can_be_undone() {
     let before = live(&plane).await;
     let answer = succeeds(&shell, "--replace", "recovered").await;
     assert!(is_restored(&account, &plane, "main").await);
-    assert_eq!(live(&plane).await[..3], before[..3], "events keeps its volumes");
-    assert_eq!(answer["etcd_clusters"][1]["unproven"], json!([]), "and is proven too");
+    assert_eq!(
+        live(&plane).await[..3],
+        before[..3],
+        "events keeps its volumes"
+    );
+    assert_eq!(
+        answer["etcd_clusters"][1]["unproven"],
+        json!([]),
+        "and is proven too"
+    );
 
     account.forget_calls().await;
-    assert_eq!(succeeds(&shell, "--replace", "recovered").await["id"], answer["id"]);
+    assert_eq!(
+        succeeds(&shell, "--replace", "recovered").await["id"],
+        answer["id"]
+    );
     let other = recover(&shell, "--replace --etcd-cluster events", "refused").await;
     assert_eq!(other["refusals"][0]["type"], "AlreadyApplied");
     assert!(account.writes().await.is_empty());
 
     let undone = succeeds(&shell, "--undo", "undone").await;
     assert!(undone["loses_since"].is_string());
-    assert_eq!((live(&plane).await, has_ended_well(&account, &plane).await), (before, 2));
+    assert_eq!(
+        (live(&plane).await, has_ended_well(&account, &plane).await),
+        (before, 2)
+    );
     account.forget_calls().await;
     succeeds(&shell, "--undo", "undone").await;
     later(&account, 61).await;
-    assert_eq!(recover(&shell, "--undo", "refused").await["refusals"][0]["type"], "NothingToUndo");
+    assert_eq!(
+        recover(&shell, "--undo", "refused").await["refusals"][0]["type"],
+        "NothingToUndo"
+    );
     assert!(account.writes().await.is_empty());
 }
 
@@ -119,20 +184,52 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
     let (plane, shell) = running(&account, &["main"]).await;
     let survivor = plane.live("main", "b").await.unwrap();
     plane.lose("main", &["a", "c"]).await;
-    plane.change_groups("master-", json!({"min": 0, "desired": 0, "max": 0, "hook_seconds": 0})).await;
+    plane
+        .change_groups(
+            "master-",
+            json!({"min": 0, "desired": 0, "max": 0, "hook_seconds": 0}),
+        )
+        .await;
     later(&account, 5).await;
     let ran = shell.run("recover --yes").await;
-    assert!(ran.code == 0 && ran.words().contains("These groups were found at 0, and start at 1"), "{ran:?}");
+    assert!(
+        ran.code == 0
+            && ran
+                .words()
+                .contains("These groups were found at 0, and start at 1"),
+        "{ran:?}"
+    );
     assert_eq!(has_ended_well(&account, &plane).await, 1);
-    let kept: Vec<_> = account.snapshots().await.into_iter().filter(|one| one.volume == survivor).collect();
+    let kept: Vec<_> = account
+        .snapshots()
+        .await
+        .into_iter()
+        .filter(|one| one.volume == survivor)
+        .collect();
     assert_eq!(kept.len(), 2);
-    let look = ran.out.lines().map(str::trim).find(|line| line.starts_with("etcd-backup objects")).unwrap();
+    let look = ran
+        .out
+        .lines()
+        .map(str::trim)
+        .find(|line| line.starts_with("etcd-backup objects"))
+        .unwrap();
     assert_eq!(shell.line(look).await.code, 0, "{look}");
-    assert!(account.volume(&survivor).await.unwrap().tags.contains_key("etcd-backup/retired-at"));
-    assert_eq!(recover(&shell, "--undo", "refused").await["refusals"][0]["type"], "NothingToUndo");
+    assert!(
+        account
+            .volume(&survivor)
+            .await
+            .unwrap()
+            .tags
+            .contains_key("etcd-backup/retired-at")
+    );
+    assert_eq!(
+        recover(&shell, "--undo", "refused").await["refusals"][0]["type"],
+        "NothingToUndo"
+    );
 }
 
-/// Nobody has read the point of the blank volumes, so only the recovery can find that it has no etcd.
+/// Nobody has read the point of the blank volumes, so only the recovery can find that it has no
+/// etcd.
 #[tokio::test]
 async fn a_point_of_blank_volumes_is_passed_over() {
     let account = LocalAws::account();
@@ -145,28 +242,49 @@ async fn a_point_of_blank_volumes_is_passed_over() {
     shell.answer("backup").await;
     let answer = succeeds(&shell, "", "recovered").await;
     assert_eq!(answer["etcd_clusters"][0]["recovery_point"], good);
-    assert_eq!(answer["etcd_clusters"][0]["old_volumes"].as_array().unwrap().len(), 3);
+    assert_eq!(
+        answer["etcd_clusters"][0]["old_volumes"]
+            .as_array()
+            .unwrap()
+            .len(),
+        3
+    );
     assert!(is_restored(&account, &plane, "main").await);
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
-/// The old node's hook keeps its termination in progress, and Auto Scaling lists that before the failed launch.
+/// The old node's hook keeps its termination in progress, and Auto Scaling lists that before the
+/// failed launch.
 #[tokio::test]
 async fn a_launch_that_fails_ends_the_wait_with_its_cause() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
-    plane.change_groups("master-b", json!({"launch_fails": "We currently do not have sufficient capacity"})).await;
+    plane
+        .change_groups(
+            "master-b",
+            json!({"launch_fails": "We currently do not have sufficient capacity"}),
+        )
+        .await;
     let (ran, ()) = tokio::join!(shell.run("recover --replace --yes"), async {
         account.until_called("DescribeScalingActivities", 2).await;
         later(&account, 21).await;
     });
     assert!(
-        ran.words().contains("master-b.masters.k8s.example.com cannot launch a node: We currently do not"),
+        ran.words()
+            .contains("master-b.masters.k8s.example.com cannot launch a node: We currently do not"),
         "{ran:?}"
     );
-    plane.change_groups("master-b", json!({"launch_fails": null})).await;
+    plane
+        .change_groups("master-b", json!({"launch_fails": null}))
+        .await;
     later(&account, 22).await;
-    assert_eq!(shell.line(&format!("{} --yes", ran.next_command())).await.code, 0);
+    assert_eq!(
+        shell
+            .line(&format!("{} --yes", ran.next_command()))
+            .await
+            .code,
+        0
+    );
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
@@ -177,7 +295,10 @@ async fn an_etcd_cluster_that_was_not_restored_and_does_not_run_is_named() {
     plane.silence(&["events/c"]).await;
     let ran = overdue(&account, &shell, "--replace --json", ("recover-quorum", 21)).await;
     let answer = result(&ran, "recovered");
-    assert_eq!((ran.code, &answer["etcd_clusters"][1]["unproven"]), (1, &json!(["c"])));
+    assert_eq!(
+        (ran.code, &answer["etcd_clusters"][1]["unproven"]),
+        (1, &json!(["c"]))
+    );
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
@@ -189,13 +310,25 @@ async fn a_person_confirms_with_the_name_of_the_cluster() {
     plane.lose("main", &ALL).await;
     let python = scenarios::local_aws::python();
     let typing = |typed: &str| {
-        format!("echo '{typed}' | '{}' -c 'import pty; pty.spawn([\"etcd-backup\", \"recover\"])'", python.display())
+        format!(
+            "echo '{typed}' | '{}' -c 'import pty; pty.spawn([\"etcd-backup\", \"recover\"])'",
+            python.display()
+        )
     };
     account.forget_calls().await;
-    assert!(shell.line(&typing("yes")).await.out.contains("that is not the cluster's name"));
+    assert!(
+        shell
+            .line(&typing("yes"))
+            .await
+            .out
+            .contains("that is not the cluster's name")
+    );
     assert!(account.writes().await.is_empty());
     let ran = shell.line(&typing(" K8s.example.com ")).await;
-    assert!(ran.out.contains(&format!("Account {}", account.id())) && ran.out.contains("Recovered"), "{ran:?}");
+    assert!(
+        ran.out.contains(&format!("Account {}", account.id())) && ran.out.contains("Recovered"),
+        "{ran:?}"
+    );
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
@@ -205,6 +338,10 @@ async fn the_next_backup_does_not_warn_of_the_volumes_of_a_recovery_or_of_its_un
     let (_plane, shell) = running(&account, &["main"]).await;
     for (flags, outcome) in [("--replace", "recovered"), ("--undo", "undone")] {
         succeeds(&shell, flags, outcome).await;
-        assert_eq!(shell.answer("backup").await["warnings"], json!([]), "{flags}");
+        assert_eq!(
+            shell.answer("backup").await["warnings"],
+            json!([]),
+            "{flags}"
+        );
     }
 }

@@ -2,17 +2,21 @@
 
 use super::*;
 
-/// The member `a` lags behind, so it is of the second stage. Its node has looked for a volume before that was tagged.
+/// The member `a` lags behind, so it is of the second stage. Its node has looked for a volume
+/// before that was tagged.
 #[tokio::test]
 async fn a_recovery_waits_until_the_node_of_the_second_stage_looks_again() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
-    plane.change_groups("master-a", json!({"look_seconds": 15})).await;
+    plane
+        .change_groups("master-a", json!({"look_seconds": 15}))
+        .await;
     succeeds(&shell, "--replace", "recovered").await;
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
-/// Its snapshot is corrupt until then, like that of a damaged volume, which `status` would have replaced once more.
+/// Its snapshot is corrupt until then, like that of a damaged volume, which `status` would have
+/// replaced once more.
 #[tokio::test]
 async fn a_member_on_a_blank_volume_counts_as_lost_until_it_has_joined() {
     let account = LocalAws::account();
@@ -21,13 +25,24 @@ async fn a_member_on_a_blank_volume_counts_as_lost_until_it_has_joined() {
     plane.lose("main", &["a"]).await;
     later(&account, 5).await;
     plane.kops_update().await;
-    plane.change_groups("master-a", json!({"min": 0, "desired": 0, "hook_seconds": 0, "join_seconds": 3600})).await;
-    plane.change_groups("master-a", json!({"min": 1, "desired": 1})).await;
+    plane
+        .change_groups(
+            "master-a",
+            json!({"min": 0, "desired": 0, "hook_seconds": 0, "join_seconds": 3600}),
+        )
+        .await;
+    plane
+        .change_groups("master-a", json!({"min": 1, "desired": 1}))
+        .await;
 
     later(&account, 10).await;
     shell.answer("backup").await;
     assert!(shell.run("verify --json").await.out.contains("corrupt"));
     let status: Value = serde_json::from_str(&shell.run("status --json").await.out).unwrap();
     let main = &status["etcd_clusters"][0];
-    assert_eq!((&main["need"], &main["troubles"]), (&json!("rejoin"), &Value::Null), "{status}");
+    assert_eq!(
+        (&main["need"], &main["troubles"]),
+        (&json!("rejoin"), &Value::Null),
+        "{status}"
+    );
 }

@@ -22,9 +22,18 @@ use crate::etcds::CLUSTER;
 
 pub(crate) const ALL: [&str; 3] = ["a", "b", "c"];
 
-/// A running cluster with three simulated members for each of these etcd clusters, and a recovery point.
-pub(crate) async fn running<'a>(account: &'a Account, etcd: &[&str]) -> (ControlPlane<'a>, Terminal) {
-    let plane = Kops::cluster(CLUSTER).etcd(etcd.iter().copied()).create(account).await.start().await;
+/// A running cluster with three simulated members for each of these etcd clusters, and a recovery
+/// point.
+pub(crate) async fn running<'a>(
+    account: &'a Account,
+    etcd: &[&str],
+) -> (ControlPlane<'a>, Terminal) {
+    let plane = Kops::cluster(CLUSTER)
+        .etcd(etcd.iter().copied())
+        .create(account)
+        .await
+        .start()
+        .await;
     let shell = plane.terminal();
     shell.answer("backup").await;
     (plane, shell)
@@ -32,23 +41,41 @@ pub(crate) async fn running<'a>(account: &'a Account, etcd: &[&str]) -> (Control
 
 /// Sets the account's clock ahead, and stops it there.
 async fn later(account: &Account, minutes: i64) {
-    account.clock(&(Timestamp::now() + SignedDuration::from_mins(minutes)).to_string()).await;
+    account
+        .clock(&(Timestamp::now() + SignedDuration::from_mins(minutes)).to_string())
+        .await;
 }
 
 /// Waits until a record has this mark.
 async fn until_marked(account: &Account, mark: &str) {
-    let has_it = |snapshot: &Snapshot| snapshot.tags.keys().any(|key| key.contains(&format!("/{mark}")));
+    let has_it = |snapshot: &Snapshot| {
+        snapshot
+            .tags
+            .keys()
+            .any(|key| key.contains(&format!("/{mark}")))
+    };
     while !account.snapshots().await.iter().any(has_it) {
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
 }
 
-/// Runs `recover` until it waits in the phase after this mark, and then sets the clock to this minute.
-async fn overdue(account: &Account, shell: &Terminal, flags: &str, (mark, minute): (&str, i64)) -> Ran {
+/// Runs `recover` until it waits in the phase after this mark, and then sets the clock to this
+/// minute.
+async fn overdue(
+    account: &Account,
+    shell: &Terminal,
+    flags: &str,
+    (mark, minute): (&str, i64),
+) -> Ran {
     let arguments = format!("recover {flags} --yes");
     let pass = async {
         until_marked(account, mark).await;
-        account.until_called("DescribeVolumes", account.calls("DescribeVolumes").await.len() + 2).await;
+        account
+            .until_called(
+                "DescribeVolumes",
+                account.calls("DescribeVolumes").await.len() + 2,
+            )
+            .await;
         later(account, minute).await;
     };
     tokio::join!(shell.run(&arguments), pass).0
@@ -56,7 +83,10 @@ async fn overdue(account: &Account, shell: &Terminal, flags: &str, (mark, minute
 
 /// Runs `recover` with these flags, and returns its result, which must have this outcome.
 async fn recover(shell: &Terminal, flags: &str, outcome: &str) -> Value {
-    result(&shell.run(&format!("recover {flags} --yes --json")).await, outcome)
+    result(
+        &shell.run(&format!("recover {flags} --yes --json")).await,
+        outcome,
+    )
 }
 
 fn result(ran: &Ran, outcome: &str) -> Value {
@@ -82,9 +112,12 @@ pub(crate) async fn live(plane: &ControlPlane<'_>) -> Vec<Option<String>> {
     live
 }
 
-/// An undo before the cut terminates no node. One whose group was at 0 for a moment runs on until its hook has ended.
+/// An undo before the cut terminates no node. One whose group was at 0 for a moment runs on until
+/// its hook has ended.
 pub(crate) async fn let_the_hooks_end(plane: &ControlPlane<'_>) {
-    plane.change_groups("master-", json!({"hooks_end": true})).await;
+    plane
+        .change_groups("master-", json!({"hooks_end": true}))
+        .await;
 }
 
 /// Returns how often the control-plane nodes were replaced, which must be the same in all groups.
@@ -94,42 +127,70 @@ async fn has_ended_well(account: &Account, plane: &ControlPlane<'_>) -> usize {
     each[0]
 }
 
-/// What must be true after every recovery and every undo. Returns how often each group's node was replaced.
+/// What must be true after every recovery and every undo. Returns how often each group's node was
+/// replaced.
 pub(crate) async fn replaced_in_the_end(account: &Account, plane: &ControlPlane<'_>) -> Vec<usize> {
     let groups = plane.groups().await;
-    assert_eq!(groups.mixed, Vec::<[String; 2]>::new(), "a restored member has run beside an old one");
-    let masters: Vec<_> =
-        groups.groups.iter().filter(|(name, _)| name.starts_with("master-") && name.ends_with(CLUSTER)).collect();
+    assert_eq!(
+        groups.mixed,
+        Vec::<[String; 2]>::new(),
+        "a restored member has run beside an old one"
+    );
+    let masters: Vec<_> = groups
+        .groups
+        .iter()
+        .filter(|(name, _)| name.starts_with("master-") && name.ends_with(CLUSTER))
+        .collect();
     let mut mounted = Vec::new();
     for (name, group) in &masters {
         assert_eq!((group.min, group.desired, group.max), (1, 1, 1), "{name}");
         let (last, before) = group.nodes.split_last().unwrap();
-        assert!(last.state == "running" && before.iter().all(|node| node.state == "terminated"), "{name}: {group:?}");
+        assert!(
+            last.state == "running" && before.iter().all(|node| node.state == "terminated"),
+            "{name}: {group:?}"
+        );
         mounted.extend(last.volumes.clone());
     }
     for volume in live(plane).await.into_iter().flatten() {
         assert!(mounted.contains(&volume), "{volume}: {groups:?}");
         let tags = account.volume(&volume).await.unwrap().tags;
-        assert!(plane.kops.volumes().any(|one| one.tags == tags), "it has other tags than kops wrote: {tags:?}");
+        assert!(
+            plane.kops.volumes().any(|one| one.tags == tags),
+            "it has other tags than kops wrote: {tags:?}"
+        );
     }
-    for volume in account.volumes().await.iter().filter(|one| !mounted.contains(&one.id)) {
+    for volume in account
+        .volumes()
+        .await
+        .iter()
+        .filter(|one| !mounted.contains(&one.id))
+    {
         assert_ne!(
             volume.tags.get("KubernetesCluster").map(String::as_str),
             Some(CLUSTER),
             "it is left over: {volume:?}"
         );
     }
-    let probes: Vec<_> =
-        account.snapshots().await.into_iter().filter(|one| one.tags.contains_key("etcd-backup/probe")).collect();
+    let probes: Vec<_> = account
+        .snapshots()
+        .await
+        .into_iter()
+        .filter(|one| one.tags.contains_key("etcd-backup/probe"))
+        .collect();
     assert!(probes.is_empty(), "{probes:?}");
-    masters.iter().map(|(_, group)| group.nodes.len() - 1).collect()
+    masters
+        .iter()
+        .map(|(_, group)| group.nodes.len() - 1)
+        .collect()
 }
 
 /// Whether each member of the etcd cluster has a volume from a snapshot.
 pub(crate) async fn is_restored(account: &Account, plane: &ControlPlane<'_>, etcd: &str) -> bool {
     let mut all = true;
     for volume in plane.kops.volumes().filter(|volume| volume.etcd == etcd) {
-        let Some(live) = plane.live(etcd, &volume.member).await else { return false };
+        let Some(live) = plane.live(etcd, &volume.member).await else {
+            return false;
+        };
         all &= account.volume(&live).await.unwrap().snapshot.is_some();
     }
     all

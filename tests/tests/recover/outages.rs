@@ -13,10 +13,21 @@ async fn while_a_zone_is_down_recover_refuses_and_touches_nothing() {
     plane.zone_is_down("a", true).await;
     account.forget_calls().await;
     for flags in ["--dry-run", "--yes"] {
-        let ran = shell.run(&format!("recover --replace {flags} --json")).await;
+        let ran = shell
+            .run(&format!("recover --replace {flags} --json"))
+            .await;
         let refusal = &result(&ran, "refused")["refusals"][0];
-        assert!(ran.code == 1 && refusal["type"] == "ZoneImpaired", "{ran:?}");
-        assert!(refusal["message"].as_str().unwrap().contains("eu-central-1a"), "{refusal}");
+        assert!(
+            ran.code == 1 && refusal["type"] == "ZoneImpaired",
+            "{ran:?}"
+        );
+        assert!(
+            refusal["message"]
+                .as_str()
+                .unwrap()
+                .contains("eu-central-1a"),
+            "{refusal}"
+        );
     }
     assert!(account.writes().await.is_empty());
 
@@ -27,12 +38,20 @@ async fn while_a_zone_is_down_recover_refuses_and_touches_nothing() {
 #[tokio::test]
 async fn status_names_the_zone_of_the_only_member() {
     let account = LocalAws::account();
-    let plane = Kops::cluster(CLUSTER).members(["a"]).create(&account).await.start().await;
+    let plane = Kops::cluster(CLUSTER)
+        .members(["a"])
+        .create(&account)
+        .await
+        .start()
+        .await;
     let shell = plane.terminal();
     shell.answer("backup").await;
     plane.zone_is_down("a", true).await;
     let ran = shell.run("status").await;
-    assert!(ran.code == 1 && ran.words().contains("eu-central-1a may be down"), "{ran:?}");
+    assert!(
+        ran.code == 1 && ran.words().contains("eu-central-1a may be down"),
+        "{ran:?}"
+    );
     assert!(!ran.words().contains("is backed up"), "{ran:?}");
 }
 
@@ -40,19 +59,41 @@ async fn status_names_the_zone_of_the_only_member() {
 async fn a_volume_whose_io_is_disabled_comes_back_by_the_command_of_status() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["events", "main"]).await;
-    plane.fail_check(&plane.live("main", "b").await.unwrap(), "io-enabled").await;
+    plane
+        .fail_check(&plane.live("main", "b").await.unwrap(), "io-enabled")
+        .await;
     let impaired = async || {
         let status: Value = serde_json::from_str(&shell.run("status --json").await.out).unwrap();
-        let troubles = status["etcd_clusters"].as_array().unwrap().iter().filter_map(|one| one["troubles"].as_array());
+        let troubles = status["etcd_clusters"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(|one| one["troubles"].as_array());
         troubles.flatten().cloned().collect::<Vec<Value>>()
     };
-    assert_eq!(impaired().await, [json!({"member": "b", "zone": "eu-central-1b", "trouble": "impaired"})]);
+    assert_eq!(
+        impaired().await,
+        [json!({"member": "b", "zone": "eu-central-1b", "trouble": "impaired"})]
+    );
 
     let ran = shell.run("status --verbose").await;
-    let enable = ran.out.lines().map(str::trim).find(|line| line.starts_with("aws ec2 enable-volume-io"));
+    let enable = ran
+        .out
+        .lines()
+        .map(str::trim)
+        .find(|line| line.starts_with("aws ec2 enable-volume-io"));
     let aws = scenarios::stack::python().with_file_name("");
-    let with_aws = shell.clone().env("PATH", aws.to_str().unwrap()).env("AWS_DEFAULT_REGION", scenarios::REGION);
-    assert_eq!(with_aws.line(enable.unwrap_or_else(|| panic!("{ran:?}"))).await.code, 0);
+    let with_aws = shell
+        .clone()
+        .env("PATH", aws.to_str().unwrap())
+        .env("AWS_DEFAULT_REGION", scenarios::REGION);
+    assert_eq!(
+        with_aws
+            .line(enable.unwrap_or_else(|| panic!("{ran:?}")))
+            .await
+            .code,
+        0
+    );
     assert_eq!(impaired().await, Vec::<Value>::new());
 }
 
@@ -62,12 +103,22 @@ async fn without_the_permission_both_work_as_before_and_say_what_they_could_not_
     let (_plane, shell) = running(&account, &["main"]).await;
     shell.answer("verify").await;
     for call in CHECKS {
-        account.fail_next(call).with("UnauthorizedOperation", 403).always().await;
+        account
+            .fail_next(call)
+            .with("UnauthorizedOperation", 403)
+            .always()
+            .await;
     }
     let ran = shell.run("status").await;
-    assert!(ran.code == 0 && ran.words().contains("Allow ec2:DescribeVolumeStatus"), "{ran:?}");
+    assert!(
+        ran.code == 0 && ran.words().contains("Allow ec2:DescribeVolumeStatus"),
+        "{ran:?}"
+    );
     let proposed = shell.run("recover --replace --dry-run").await;
-    assert!(proposed.code == 0 && proposed.words().contains("Allow ec2:DescribeVolumeStatus"), "{proposed:?}");
+    assert!(
+        proposed.code == 0 && proposed.words().contains("Allow ec2:DescribeVolumeStatus"),
+        "{proposed:?}"
+    );
     succeeds(&shell, "--replace", "recovered").await;
 }
 
@@ -75,7 +126,11 @@ async fn without_the_permission_both_work_as_before_and_say_what_they_could_not_
 async fn status_asks_for_the_checks_beside_its_listings() {
     let account = LocalAws::account();
     let (_plane, shell) = running(&account, &["main"]).await;
-    account.on_next("*").always().answered_after(Duration::from_secs(2)).await;
+    account
+        .on_next("*")
+        .always()
+        .answered_after(Duration::from_secs(2))
+        .await;
     account.forget_calls().await;
     shell.run("status").await;
     let calls = account.all_calls().await;
@@ -84,6 +139,12 @@ async fn status_asks_for_the_checks_beside_its_listings() {
         .filter(|call| call.action.starts_with("Describe"))
         .filter_map(|call| call.ended)
         .fold(f64::INFINITY, f64::min);
-    let checks: Vec<_> = calls.iter().filter(|call| CHECKS.contains(&call.action.as_str())).collect();
-    assert!(checks.len() == 3 && checks.iter().all(|call| call.started < first_answer), "{calls:#?}");
+    let checks: Vec<_> = calls
+        .iter()
+        .filter(|call| CHECKS.contains(&call.action.as_str()))
+        .collect();
+    assert!(
+        checks.len() == 3 && checks.iter().all(|call| call.started < first_answer),
+        "{calls:#?}"
+    );
 }

@@ -7,9 +7,14 @@ async fn refusal(account: &Account, shell: &Terminal, flags: &str, kind: &str) -
     account.forget_calls().await;
     let ran = shell.run(&format!("recover {flags} --yes --json")).await;
     let answer = result(&ran, "refused");
-    assert_eq!((ran.code, &answer["refusals"][0]["type"]), (1, &json!(kind)), "{answer}");
-    let is_question =
-        |call: &scenarios::observed::Call| call.action == "UpdateAutoScalingGroup" && call.params.len() == 3;
+    assert_eq!(
+        (ran.code, &answer["refusals"][0]["type"]),
+        (1, &json!(kind)),
+        "{answer}"
+    );
+    let is_question = |call: &scenarios::observed::Call| {
+        call.action == "UpdateAutoScalingGroup" && call.params.len() == 3
+    };
     assert!(account.writes().await.iter().all(is_question), "{flags}");
     answer["refusals"]
         .as_array()
@@ -25,12 +30,36 @@ async fn nodes_that_could_not_be_replaced_are_found_before_anything_changes() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
     for (wrong, right, said) in [
-        (json!({"suspended": ["Launch"]}), json!({"suspended": ["AZRebalance"]}), "--scaling-processes Launch`"),
-        (json!({"image_is_gone": true}), json!({}), "is gone. Give its launch template another one"),
-        (json!({"has_launch_configuration": true}), json!({"image_is_gone": false}), "its image ami-"),
-        (json!({"template_version": null}), json!({"has_launch_configuration": false}), "its launch template is gone"),
-        (json!({}), json!({"template_version": 2}), "its launch template is gone"),
-        (json!({"deletes_volumes": true}), json!({"deletes_volumes": false}), "would delete vol-"),
+        (
+            json!({"suspended": ["Launch"]}),
+            json!({"suspended": ["AZRebalance"]}),
+            "--scaling-processes Launch`",
+        ),
+        (
+            json!({"image_is_gone": true}),
+            json!({}),
+            "is gone. Give its launch template another one",
+        ),
+        (
+            json!({"has_launch_configuration": true}),
+            json!({"image_is_gone": false}),
+            "its image ami-",
+        ),
+        (
+            json!({"template_version": null}),
+            json!({"has_launch_configuration": false}),
+            "its launch template is gone",
+        ),
+        (
+            json!({}),
+            json!({"template_version": 2}),
+            "its launch template is gone",
+        ),
+        (
+            json!({"deletes_volumes": true}),
+            json!({"deletes_volumes": false}),
+            "would delete vol-",
+        ),
     ] {
         plane.change_groups("master-b", wrong).await;
         let refused = refusal(&account, &shell, "--replace", "NodesNotReplaceable").await;
@@ -39,9 +68,14 @@ async fn nodes_that_could_not_be_replaced_are_found_before_anything_changes() {
     }
     let planned = succeeds(&shell, "--replace --dry-run", "planned").await;
     assert!(
-        planned["warnings"].to_string().contains("the launch template of master-b.masters.k8s.example.com has changed")
+        planned["warnings"]
+            .to_string()
+            .contains("the launch template of master-b.masters.k8s.example.com has changed")
     );
-    assert!(account.writes().await.is_empty(), "a dry run makes no writing call");
+    assert!(
+        account.writes().await.is_empty(),
+        "a dry run makes no writing call"
+    );
 
     plane
         .add_group(
@@ -50,10 +84,18 @@ async fn nodes_that_could_not_be_replaced_are_found_before_anything_changes() {
             json!({"zones": ["eu-central-1a"], "min": 0, "desired": 0}),
         )
         .await;
-    assert!(refusal(&account, &shell, "--replace", "NodesNotReplaceable").await.contains("kops did not name it"));
-    plane.change_groups("made-by-hand", json!({"is_gone": true})).await;
+    assert!(
+        refusal(&account, &shell, "--replace", "NodesNotReplaceable")
+            .await
+            .contains("kops did not name it")
+    );
+    plane
+        .change_groups("made-by-hand", json!({"is_gone": true}))
+        .await;
     // Its node runs on, as one of Spotinst would.
-    plane.change_groups("master-c", json!({"is_gone": true})).await;
+    plane
+        .change_groups("master-c", json!({"is_gone": true}))
+        .await;
     let refused = refusal(&account, &shell, "--replace", "NodesNotReplaceable").await;
     for said in [
         "which is in no Auto Scaling group of the control plane",
@@ -68,28 +110,75 @@ async fn nodes_that_could_not_be_replaced_are_found_before_anything_changes() {
 async fn the_store_of_each_etcd_cluster_must_be_fit() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["events", "main"]).await;
-    let spec = |members: u32, version: &str| json!({"memberCount": members, "etcdVersion": version}).to_string();
+    let spec = |members: u32, version: &str| {
+        json!({"memberCount": members, "etcdVersion": version}).to_string()
+    };
     for (etcd, file, wrong, said) in [
-        ("events", "etcd-cluster-created", String::new(), "lacks `control/etcd-cluster-created`"),
-        ("main", "etcd-cluster-spec", spec(5, "3.5.16"), "has 5 members, and the recovery point has 3"),
-        ("main", "etcd-cluster-spec", spec(3, "3.4.13"), "names etcd 3.4.13, and the recovery point has 3.5"),
-        ("main", "etcd-cluster-spec", spec(3, "3.7.0"), "names etcd 3.7.0"),
-        ("main", "etcd-cluster-spec", "{".to_owned(), "cannot be read"),
+        (
+            "events",
+            "etcd-cluster-created",
+            String::new(),
+            "lacks `control/etcd-cluster-created`",
+        ),
+        (
+            "main",
+            "etcd-cluster-spec",
+            spec(5, "3.5.16"),
+            "has 5 members, and the recovery point has 3",
+        ),
+        (
+            "main",
+            "etcd-cluster-spec",
+            spec(3, "3.4.13"),
+            "names etcd 3.4.13, and the recovery point has 3.5",
+        ),
+        (
+            "main",
+            "etcd-cluster-spec",
+            spec(3, "3.7.0"),
+            "names etcd 3.7.0",
+        ),
+        (
+            "main",
+            "etcd-cluster-spec",
+            "{".to_owned(),
+            "cannot be read",
+        ),
     ] {
-        let (key, right) = (plane.control(etcd, file), plane.state.get(&plane.control(etcd, file)).await.unwrap());
+        let (key, right) = (
+            plane.control(etcd, file),
+            plane.state.get(&plane.control(etcd, file)).await.unwrap(),
+        );
         plane.state.put(&key, wrong).await;
         let refused = refusal(&account, &shell, "--replace", "StoreNotEtcdManagers").await;
         assert!(refused.contains(said), "{refused}");
         plane.state.put(&key, right).await;
     }
-    plane.state.put(&plane.control("main", "etcd-cluster-spec"), spec(3, "3.6.12")).await;
+    plane
+        .state
+        .put(
+            &plane.control("main", "etcd-cluster-spec"),
+            spec(3, "3.6.12"),
+        )
+        .await;
     succeeds(&shell, "--replace --dry-run", "planned").await;
     let elsewhere = "--replace --store s3://nothing/{cluster}/{etcd_cluster}";
-    assert!(refusal(&account, &shell, elsewhere, "StoreNotEtcdManagers").await.contains("NoSuchBucket"));
-    plane.state.put(&plane.control("events", "x/_command.json"), "{}").await;
+    assert!(
+        refusal(&account, &shell, elsewhere, "StoreNotEtcdManagers")
+            .await
+            .contains("NoSuchBucket")
+    );
+    plane
+        .state
+        .put(&plane.control("events", "x/_command.json"), "{}")
+        .await;
     refusal(&account, &shell, "--replace", "CommandPending").await;
     let shell = shell.without("KOPS_");
-    assert!(refusal(&account, &shell, "--replace", "StoreNotEtcdManagers").await.contains("Set KOPS_STATE_STORE"));
+    assert!(
+        refusal(&account, &shell, "--replace", "StoreNotEtcdManagers")
+            .await
+            .contains("Set KOPS_STATE_STORE")
+    );
     succeeds(&shell, "--replace --dry-run --skip-store-check", "planned").await;
 }
 
@@ -109,7 +198,10 @@ async fn each_permission_that_can_be_asked_for_is_asked_for_first() {
     ] {
         account.fail_next(action).with(code, 403).always().await;
         let refused = refusal(&account, &shell, "--replace", "NotPermitted").await;
-        assert!(refused.contains(action) && refused.contains("`plan` and `apply`"), "{refused}");
+        assert!(
+            refused.contains(action) && refused.contains("`plan` and `apply`"),
+            "{refused}"
+        );
         account.clear_faults().await;
     }
 }
@@ -118,35 +210,83 @@ async fn each_permission_that_can_be_asked_for_is_asked_for_first() {
 async fn what_is_not_lost_is_not_restored() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["events", "main"]).await;
-    assert!(refusal(&account, &shell, "", "NothingLost").await.ends_with("--cluster k8s.example.com --replace`"));
-    assert!(
-        refusal(&account, &shell, "--etcd-cluster cilium", "NoSuchRecoveryPoint")
-            .await
-            .contains("only the etcd clusters events, main")
-    );
-    assert!(refusal(&account, &shell, "--cluster k8s.exampel.com", "NoSuchRecoveryPoint").await.contains(CLUSTER));
-    assert!(
-        refusal(&account, &shell, "--replace --at 2020-01-01T00:00Z", "NoSuchRecoveryPoint")
-            .await
-            .contains("up to 2020")
-    );
-    refusal(&account, &shell, "--undo", "NothingToUndo").await;
-    plane.lose("main", &["a"]).await;
-    assert!(refusal(&account, &shell, "", "NothingLost").await.contains("So restore nothing"));
-    let b = plane.kops.get("main", "b");
-    account.untag(&b.id, &b.tags.keys().map(String::as_str).collect::<Vec<_>>()).await;
     assert!(
         refusal(&account, &shell, "", "NothingLost")
             .await
-            .contains(&format!("{} of member b of main of k8s.example.com is not lost", b.id))
+            .ends_with("--cluster k8s.example.com --replace`")
+    );
+    assert!(
+        refusal(
+            &account,
+            &shell,
+            "--etcd-cluster cilium",
+            "NoSuchRecoveryPoint"
+        )
+        .await
+        .contains("only the etcd clusters events, main")
+    );
+    assert!(
+        refusal(
+            &account,
+            &shell,
+            "--cluster k8s.exampel.com",
+            "NoSuchRecoveryPoint"
+        )
+        .await
+        .contains(CLUSTER)
+    );
+    assert!(
+        refusal(
+            &account,
+            &shell,
+            "--replace --at 2020-01-01T00:00Z",
+            "NoSuchRecoveryPoint"
+        )
+        .await
+        .contains("up to 2020")
+    );
+    refusal(&account, &shell, "--undo", "NothingToUndo").await;
+    plane.lose("main", &["a"]).await;
+    assert!(
+        refusal(&account, &shell, "", "NothingLost")
+            .await
+            .contains("So restore nothing")
+    );
+    let b = plane.kops.get("main", "b");
+    account
+        .untag(
+            &b.id,
+            &b.tags.keys().map(String::as_str).collect::<Vec<_>>(),
+        )
+        .await;
+    assert!(
+        refusal(&account, &shell, "", "NothingLost")
+            .await
+            .contains(&format!(
+                "{} of member b of main of k8s.example.com is not lost",
+                b.id
+            ))
     );
     account.tag(&b.id, &b.tags).await;
     plane.lose("events", &ALL).await;
-    refusal(&account, &shell, "--etcd-cluster main,events", "NothingLost").await;
+    refusal(
+        &account,
+        &shell,
+        "--etcd-cluster main,events",
+        "NothingLost",
+    )
+    .await;
     let planned = succeeds(&shell, "--dry-run", "planned").await;
-    let changes: Vec<_> =
-        planned["etcd_clusters"].as_array().unwrap().iter().map(|one| (&one["etcd_cluster"], &one["change"])).collect();
-    assert_eq!(json!(changes), json!([["events", "restore"], ["main", "restart"]]));
+    let changes: Vec<_> = planned["etcd_clusters"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|one| (&one["etcd_cluster"], &one["change"]))
+        .collect();
+    assert_eq!(
+        json!(changes),
+        json!([["events", "restore"], ["main", "restart"]])
+    );
 }
 
 #[tokio::test]
@@ -156,12 +296,31 @@ async fn no_other_time_and_no_other_etcd_cluster_while_one_is_under_way() {
     later(&account, 30).await;
     shell.answer("backup").await;
     let earlier = (Timestamp::now() + SignedDuration::from_mins(10)).to_string();
-    super::interference::killed_at(&account, &shell, &format!("--replace --at {earlier}"), "volumes/").await;
-    refusal(&account, &shell, "--replace --at 2100-01-01T00:00Z", "RestoreInProgress").await;
-    refusal(&account, &shell, "--replace --etcd-cluster events", "RestoreInProgress").await;
+    super::interference::killed_at(
+        &account,
+        &shell,
+        &format!("--replace --at {earlier}"),
+        "volumes/",
+    )
+    .await;
+    refusal(
+        &account,
+        &shell,
+        "--replace --at 2100-01-01T00:00Z",
+        "RestoreInProgress",
+    )
+    .await;
+    refusal(
+        &account,
+        &shell,
+        "--replace --etcd-cluster events",
+        "RestoreInProgress",
+    )
+    .await;
     let planned = succeeds(&shell, "--replace --dry-run", "planned").await;
     assert!(
-        planned["began"].is_string() && planned["etcd_clusters"][0]["recovery_point"].as_str() < Some(&earlier),
+        planned["began"].is_string()
+            && planned["etcd_clusters"][0]["recovery_point"].as_str() < Some(&earlier),
         "{planned}"
     );
 }
@@ -171,15 +330,31 @@ async fn no_other_time_and_no_other_etcd_cluster_while_one_is_under_way() {
 async fn after_the_data_were_replaced_a_time_must_be_named() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
-    let before = shell.answer("verify").await["recovery_point"].as_str().unwrap().to_owned();
+    let before = shell.answer("verify").await["recovery_point"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     for member in ALL {
-        plane.overwrite(plane.kops.volume("main", member), &scenarios::Disk::of_set("3.5-close-0", member).bytes).await;
+        plane
+            .overwrite(
+                plane.kops.volume("main", member),
+                &scenarios::Disk::of_set("3.5-close-0", member).bytes,
+            )
+            .await;
     }
     later(&account, 30).await;
     shell.answer("backup").await;
     for flags in ["", "--replace"] {
         let refused = refusal(&account, &shell, flags, "NoSuchRecoveryPoint").await;
-        assert!(refused.ends_with(&format!("--at {before} --replace`")), "{refused}");
+        assert!(
+            refused.ends_with(&format!("--at {before} --replace`")),
+            "{refused}"
+        );
     }
-    succeeds(&shell, &format!("--replace --at {before} --dry-run"), "planned").await;
+    succeeds(
+        &shell,
+        &format!("--replace --at {before} --dry-run"),
+        "planned",
+    )
+    .await;
 }

@@ -1,4 +1,5 @@
-//! Somebody with the rights of a cluster's masters has prepared, or answers, the migration of version 0.1's points.
+//! Somebody with the rights of a cluster's masters has prepared, or answers, the migration of
+//! version 0.1's points.
 
 use scenarios::contract::warns;
 use scenarios::tags;
@@ -13,19 +14,39 @@ async fn what_masters_prepare_is_left_out_and_what_they_make_later_changes_nothi
     let snapshots = account.snapshots().await;
     let of = |hour: &str, member: &str| {
         let is_it = |tags: &tags::Tags| {
-            tags["etcd-backup/recovery-point"].contains(hour) && tags["k8s.io/etcd/main"].starts_with(member)
+            tags["etcd-backup/recovery-point"].contains(hour)
+                && tags["k8s.io/etcd/main"].starts_with(member)
         };
         snapshots.iter().find(|one| is_it(&one.tags)).unwrap()
     };
     // Before the migration, masters may change the tags of each of these snapshots.
-    assert!(attacker.tag(&of("T04:", "b").id, &[("etcd-backup/recovery-point", "2026-11-22T04:00:01Z")]).await);
-    assert!(attacker.tag(&of("T11:", "a").id, &[("etcd-backup/verified", "ok")]).await);
+    assert!(
+        attacker
+            .tag(
+                &of("T04:", "b").id,
+                &[("etcd-backup/recovery-point", "2026-11-22T04:00:01Z")]
+            )
+            .await
+    );
+    assert!(
+        attacker
+            .tag(&of("T11:", "a").id, &[("etcd-backup/verified", "ok")])
+            .await
+    );
     let unnamed = &of("T05:", "c").id;
-    account.untag(unnamed, &["etcd-backup/recovery-point"]).await;
+    account
+        .untag(unnamed, &["etcd-backup/recovery-point"])
+        .await;
     let copied = of("T11:", "a").tags.clone();
-    let copied: Vec<(&str, &str)> = copied.iter().map(|(key, value)| (key.as_str(), value.as_str())).collect();
+    let copied: Vec<(&str, &str)> = copied
+        .iter()
+        .map(|(key, value)| (key.as_str(), value.as_str()))
+        .collect();
     let own = of("T11:", "a").volume.clone();
-    let forged = attacker.snapshot(&own, "etcd-volume-backup request=forged", &copied).await.unwrap();
+    let forged = attacker
+        .snapshot(&own, "etcd-volume-backup request=forged", &copied)
+        .await
+        .unwrap();
 
     let answer = updated(&account).await;
     let taken: Vec<&str> = answer["recovery_points"]
@@ -34,22 +55,65 @@ async fn what_masters_prepare_is_left_out_and_what_they_make_later_changes_nothi
         .iter()
         .map(|point| point["recovery_point"].as_str().unwrap())
         .collect();
-    assert!(taken.len() == 10 && !taken.iter().any(|time| time.contains("T04:") || time.contains("T05:")), "{taken:?}");
-    assert!(warns(&answer, "SnapshotDoubtful", &[unnamed, "somebody has removed its tag"]), "{answer:#}");
-    assert!(warns(&answer, "SnapshotDoubtful", &["the recovery point of 2026-11-22T04:00:00Z"]), "{answer:#}");
-    assert!(warns(&answer, "SnapshotDoubtful", &[&forged, "another run"]), "{answer:#}");
+    assert!(
+        taken.len() == 10
+            && !taken
+                .iter()
+                .any(|time| time.contains("T04:") || time.contains("T05:")),
+        "{taken:?}"
+    );
+    assert!(
+        warns(
+            &answer,
+            "SnapshotDoubtful",
+            &[unnamed, "somebody has removed its tag"]
+        ),
+        "{answer:#}"
+    );
+    assert!(
+        warns(
+            &answer,
+            "SnapshotDoubtful",
+            &["the recovery point of 2026-11-22T04:00:00Z"]
+        ),
+        "{answer:#}"
+    );
+    assert!(
+        warns(&answer, "SnapshotDoubtful", &[&forged, "another run"]),
+        "{answer:#}"
+    );
 
     // Afterwards they have no rights over what was taken over, and what they make does not count.
-    let ours = account.snapshots().await.into_iter().filter(|one| !one.tags.contains_key("KubernetesCluster"));
+    let ours = account
+        .snapshots()
+        .await
+        .into_iter()
+        .filter(|one| !one.tags.contains_key("KubernetesCluster"));
     for one in ours {
-        assert!(!attacker.tag(&one.id, &[("etcd-backup/keep", "true")]).await && !attacker.delete(&one.id).await);
+        assert!(
+            !attacker.tag(&one.id, &[("etcd-backup/keep", "true")]).await
+                && !attacker.delete(&one.id).await
+        );
     }
-    let listed = restore(&account).await.invoke(json!({"mode": "list", "limit": 50})).await.unwrap();
-    attacker.snapshot(&own, "etcd-volume-backup request=later", &copied).await.unwrap();
-    let again = restore(&account).await.invoke(json!({"mode": "list", "limit": 50})).await.unwrap();
+    let listed = restore(&account)
+        .await
+        .invoke(json!({"mode": "list", "limit": 50}))
+        .await
+        .unwrap();
+    attacker
+        .snapshot(&own, "etcd-volume-backup request=later", &copied)
+        .await
+        .unwrap();
+    let again = restore(&account)
+        .await
+        .invoke(json!({"mode": "list", "limit": 50}))
+        .await
+        .unwrap();
     let points = |listed: &Value| {
         let points = listed["recovery_points"].as_array().unwrap().iter();
-        points.map(|point| point["members"].clone()).collect::<Vec<_>>()
+        points
+            .map(|point| point["members"].clone())
+            .collect::<Vec<_>>()
     };
     assert_eq!(points(&again), points(&listed));
 }

@@ -1,4 +1,5 @@
-//! The recovery points that a version took are listed, read, restored, kept and pruned like new ones.
+//! The recovery points that a version took are listed, read, restored, kept and pruned like new
+//! ones.
 
 use scenarios::Disk;
 use scenarios::contract::warns;
@@ -25,42 +26,85 @@ async fn an_update_keeps_every_recovery_point() {
         let account = left_by(&version).await;
         updated(&account).await;
         let restore = restore(&account).await;
-        let listed = restore.invoke(json!({"mode": "list", "limit": 50})).await.unwrap();
-        assert_eq!(times(&listed).len(), 12, "{}: {listed:#}", version.display());
+        let listed = restore
+            .invoke(json!({"mode": "list", "limit": 50}))
+            .await
+            .unwrap();
+        assert_eq!(
+            times(&listed).len(),
+            12,
+            "{}: {listed:#}",
+            version.display()
+        );
         assert_eq!(listed["warnings"], json!([]), "{}", version.display());
 
         // What is on the disks is not part of the recording.
         for snapshot in account.snapshots().await {
-            let member = snapshot.tags["etcd-backup/member"].split('/').next().unwrap().to_owned();
-            account.put_disk(&snapshot.id, &Disk::of_set("3.5-close-0", &member).bytes).await;
+            let member = snapshot.tags["etcd-backup/member"]
+                .split('/')
+                .next()
+                .unwrap()
+                .to_owned();
+            account
+                .put_disk(&snapshot.id, &Disk::of_set("3.5-close-0", &member).bytes)
+                .await;
         }
         let verify = Function::named("verify").account(&account).start().await;
-        let read = verify.invoke(main(json!({"recovery_point": NEWEST}))).await.unwrap();
-        assert_eq!(read["members"][0]["verdict"], "ok", "{}: {read:#}", version.display());
+        let read = verify
+            .invoke(main(json!({"recovery_point": NEWEST})))
+            .await
+            .unwrap();
+        assert_eq!(
+            read["members"][0]["verdict"],
+            "ok",
+            "{}: {read:#}",
+            version.display()
+        );
 
         let before = account.volumes().await;
-        let plan = restore.invoke(main(json!({"recovery_point": "latest", "replace": true}))).await.unwrap();
-        assert_eq!((&plan["recovery_point"], plan.get("refusals")), (&json!(NEWEST), None), "{plan:#}");
+        let plan = restore
+            .invoke(main(json!({"recovery_point": "latest", "replace": true})))
+            .await
+            .unwrap();
+        assert_eq!(
+            (&plan["recovery_point"], plan.get("refusals")),
+            (&json!(NEWEST), None),
+            "{plan:#}"
+        );
         let applied = restore.invoke(plan["apply"].clone()).await.unwrap();
         assert!(is_accepted(&applied), "{applied:#}");
         restore.invoke(applied["undo"].clone()).await.unwrap();
         let after = account.volumes().await;
-        assert!(before.iter().all(|old| after.contains(old)), "{}", version.display());
+        assert!(
+            before.iter().all(|old| after.contains(old)),
+            "{}",
+            version.display()
+        );
 
         let backup = backup(&account).await;
         for hour in 12..16 {
             account.clock(&format!("2026-11-22T{hour}:00:02Z")).await;
-            let run = backup.invoke(scheduled(&format!("2026-11-22T{hour}:00:00Z"))).await.unwrap();
+            let run = backup
+                .invoke(scheduled(&format!("2026-11-22T{hour}:00:00Z")))
+                .await
+                .unwrap();
             assert_eq!(run["warnings"], json!([]), "{}", version.display());
         }
         assert_eq!(backup.metric("SnapshotsDoubtful", &[]), [0.0; 4]);
-        let listed = restore.invoke(json!({"mode": "list", "limit": 50})).await.unwrap();
+        let listed = restore
+            .invoke(json!({"mode": "list", "limit": 50}))
+            .await
+            .unwrap();
         let left = times(&listed);
         assert!(
             left.contains(&PINNED) && left.contains(&NEWEST),
             "the pinned and the newest verified one stay: {left:?}"
         );
-        assert!(left.len() < 9, "{}: the policy keeps four: {left:?}", version.display());
+        assert!(
+            left.len() < 9,
+            "{}: the policy keeps four: {left:?}",
+            version.display()
+        );
     }
 }
 
@@ -68,18 +112,37 @@ async fn an_update_keeps_every_recovery_point() {
 async fn until_old_points_are_taken_over_each_function_says_how_many_wait() {
     let account = left_by(&versions()[0]).await;
     account.clock("2026-11-22T12:00:02Z").await;
-    let run = backup(&account).await.invoke(scheduled("2026-11-22T12:00:00Z")).await.unwrap();
+    let run = backup(&account)
+        .await
+        .invoke(scheduled("2026-11-22T12:00:00Z"))
+        .await
+        .unwrap();
     let restore = restore(&account).await;
     let listed = restore.invoke(json!({"mode": "list"})).await.unwrap();
-    let newest = json!({"recovery_point": "2026-11-22T12:00:00Z", "replace": true, "allow_unordered": true});
+    let newest =
+        json!({"recovery_point": "2026-11-22T12:00:00Z", "replace": true, "allow_unordered": true});
     let plan = restore.invoke(main(newest)).await.unwrap();
     for answer in [&run, &listed, &plan] {
-        let told = ["do not count yet: 12, ", r#"to the `backup` function: {"migrate": true, "dry_run": true}"#];
+        let told = [
+            "do not count yet: 12, ",
+            r#"to the `backup` function: {"migrate": true, "dry_run": true}"#,
+        ];
         assert!(warns(answer, "MigrationNeeded", &told), "{answer:#}");
     }
-    let console = Function::named("console").in_stack("console").account(&account).start().await;
-    let view = console.invoke(json!({"widgetContext": {"theme": "dark", "forms": {"all": {}}, "params": {}}})).await;
-    assert!(view.unwrap().as_str().unwrap().contains("do not count yet: 12"));
+    let console = Function::named("console")
+        .in_stack("console")
+        .account(&account)
+        .start()
+        .await;
+    let view = console
+        .invoke(json!({"widgetContext": {"theme": "dark", "forms": {"all": {}}, "params": {}}}))
+        .await;
+    assert!(
+        view.unwrap()
+            .as_str()
+            .unwrap()
+            .contains("do not count yet: 12")
+    );
 }
 
 /// Version 0.1 failed then too.
@@ -93,24 +156,65 @@ async fn with_all_volumes_lost_the_backup_says_that_old_points_must_be_taken_ove
     let restore = restore(&account).await;
     let event = r#"to the `backup` function: {"migrate": true, "dry_run": true}"#;
 
-    let error = backup(&account).await.invoke(scheduled("2026-11-22T12:00:00Z")).await.unwrap_err();
-    assert!(error.error_type == "BackupIncomplete" && error.sentence().contains(event), "{error}");
+    let error = backup(&account)
+        .await
+        .invoke(scheduled("2026-11-22T12:00:00Z"))
+        .await
+        .unwrap_err();
+    assert!(
+        error.error_type == "BackupIncomplete" && error.sentence().contains(event),
+        "{error}"
+    );
     let listed = restore.invoke(json!({"mode": "list"})).await.unwrap();
-    assert!(warns(&listed, "MigrationNeeded", &["do not count yet: 12, ", event]), "{listed:#}");
+    assert!(
+        warns(
+            &listed,
+            "MigrationNeeded",
+            &["do not count yet: 12, ", event]
+        ),
+        "{listed:#}"
+    );
     let refused = restore.invoke(main(json!({}))).await.unwrap_err();
     assert!(refused.error_message.contains(event), "{refused}");
-    let console = Function::named("console").in_stack("console").account(&account).start().await;
-    let view = console.invoke(json!({"widgetContext": {"theme": "dark", "forms": {"all": {}}, "params": {}}})).await;
-    assert!(view.unwrap().as_str().unwrap().contains("Taken by version 0.1: 36"));
-
-    let planned = backup(&account).await.invoke(json!({"migrate": true, "dry_run": true})).await.unwrap();
-    assert_eq!((&planned["outcome"], times(&planned).len()), (&json!("planned"), 12));
+    let console = Function::named("console")
+        .in_stack("console")
+        .account(&account)
+        .start()
+        .await;
+    let view = console
+        .invoke(json!({"widgetContext": {"theme": "dark", "forms": {"all": {}}, "params": {}}}))
+        .await;
     assert!(
-        account.snapshots().await.iter().all(|one| one.tags.contains_key("KubernetesCluster")),
+        view.unwrap()
+            .as_str()
+            .unwrap()
+            .contains("Taken by version 0.1: 36")
+    );
+
+    let planned = backup(&account)
+        .await
+        .invoke(json!({"migrate": true, "dry_run": true}))
+        .await
+        .unwrap();
+    assert_eq!(
+        (&planned["outcome"], times(&planned).len()),
+        (&json!("planned"), 12)
+    );
+    assert!(
+        account
+            .snapshots()
+            .await
+            .iter()
+            .all(|one| one.tags.contains_key("KubernetesCluster")),
         "nothing has changed"
     );
     updated(&account).await;
-    let plan = restore.invoke(main(json!({"recovery_point": PINNED, "allow_unordered": true}))).await.unwrap();
+    let plan = restore
+        .invoke(main(
+            json!({"recovery_point": PINNED, "allow_unordered": true}),
+        ))
+        .await
+        .unwrap();
     assert!(plan["apply"].is_object(), "{plan:#}");
 }
 
@@ -121,7 +225,12 @@ async fn a_migration_that_dies_at_any_call_is_completed_by_the_same_event() {
         let account = left_by(&version).await;
         let dying = backup(&account).await;
         account.forget_calls().await;
-        account.fail_next("*").after(calls).losing_the_request().always().await;
+        account
+            .fail_next("*")
+            .after(calls)
+            .losing_the_request()
+            .always()
+            .await;
         let has_ended = tokio::select! {
             _ = dying.invoke(json!({"migrate": true})) => true,
             () = account.until_ended(calls as usize + 1) => {
@@ -130,20 +239,40 @@ async fn a_migration_that_dies_at_any_call_is_completed_by_the_same_event() {
             }
         };
         if has_ended {
-            assert!(calls > 12 * 6, "each of the snapshots is tagged twice: {calls}");
+            assert!(
+                calls > 12 * 6,
+                "each of the snapshots is tagged twice: {calls}"
+            );
             break;
         }
         account.clear_faults().await;
         account.clock("2026-11-24T12:00:02Z").await;
-        let run = backup(&account).await.invoke(scheduled("2026-11-24T12:00:00Z")).await.unwrap();
-        // The policy keeps four points. Older ones may go when they were taken over, but only as a whole.
+        let run = backup(&account)
+            .await
+            .invoke(scheduled("2026-11-24T12:00:00Z"))
+            .await
+            .unwrap();
+        // The policy keeps four points. Older ones may go when they were taken over, but only as a
+        // whole.
         let pruned = run["pruned"].as_array().unwrap();
-        let of_point =
-            |one: &Value| pruned.iter().filter(|other| other["recovery_point"] == one["recovery_point"]).count();
-        assert!(pruned.iter().all(|one| of_point(one) == 3), "after {calls} calls: {pruned:#?}");
+        let of_point = |one: &Value| {
+            pruned
+                .iter()
+                .filter(|other| other["recovery_point"] == one["recovery_point"])
+                .count()
+        };
+        assert!(
+            pruned.iter().all(|one| of_point(one) == 3),
+            "after {calls} calls: {pruned:#?}"
+        );
         updated(&account).await;
         let snapshots = account.snapshots().await;
-        assert!(snapshots.iter().all(|one| !one.tags.contains_key("KubernetesCluster")), "after {calls} calls");
+        assert!(
+            snapshots
+                .iter()
+                .all(|one| !one.tags.contains_key("KubernetesCluster")),
+            "after {calls} calls"
+        );
         assert_eq!(snapshots.len() + pruned.len(), 13 * 3);
     }
 }
@@ -153,7 +282,10 @@ async fn a_version_that_left_nothing_to_take_over_stays_as_it_is() {
     let version = versions().pop().unwrap();
     let account = left_by(&version).await;
     let before = account.snapshots().await;
-    assert_eq!(updated(&account).await, json!({"outcome": "migrated", "recovery_points": [], "warnings": []}));
+    assert_eq!(
+        updated(&account).await,
+        json!({"outcome": "migrated", "recovery_points": [], "warnings": []})
+    );
     assert_eq!(account.snapshots().await, before);
 }
 
@@ -161,12 +293,26 @@ async fn a_version_that_left_nothing_to_take_over_stays_as_it_is() {
 async fn points_that_a_version_took_over_count_and_are_restored() {
     for version in versions_since_0_3() {
         let account = LocalAws::account();
-        account.put_back(&read(&version, "migrated.json")["account"]).await;
+        account
+            .put_back(&read(&version, "migrated.json")["account"])
+            .await;
         let restore = restore(&account).await;
-        let listed = restore.invoke(json!({"mode": "list", "limit": 50})).await.unwrap();
-        assert_eq!((times(&listed).len(), &listed["warnings"]), (12, &json!([])), "{listed:#}");
-        let plan = main(json!({"recovery_point": PINNED, "replace": true, "allow_unordered": true}));
+        let listed = restore
+            .invoke(json!({"mode": "list", "limit": 50}))
+            .await
+            .unwrap();
+        assert_eq!(
+            (times(&listed).len(), &listed["warnings"]),
+            (12, &json!([])),
+            "{listed:#}"
+        );
+        let plan =
+            main(json!({"recovery_point": PINNED, "replace": true, "allow_unordered": true}));
         let plan = restore.invoke(plan).await.unwrap();
-        assert!(is_accepted(&restore.invoke(plan["apply"].clone()).await.unwrap()), "{}", version.display());
+        assert!(
+            is_accepted(&restore.invoke(plan["apply"].clone()).await.unwrap()),
+            "{}",
+            version.display()
+        );
     }
 }

@@ -26,8 +26,14 @@ async fn function(name: &str, account: &Account) -> RunningFunction {
     // Up to version 0.2, each function was a program.
     let own = Some(folder.join(name)).filter(|own| own.exists());
     // The harness knows by the ending that it must not check the answers.
-    let function = Function::named(&format!("{name}.recorded")).at(own.unwrap_or_else(|| folder.join("etcd-backup")));
-    function.account(account).env("AWS_LAMBDA_FUNCTION_NAME", name).env("_HANDLER", name).start().await
+    let function = Function::named(&format!("{name}.recorded"))
+        .at(own.unwrap_or_else(|| folder.join("etcd-backup")));
+    function
+        .account(account)
+        .env("AWS_LAMBDA_FUNCTION_NAME", name)
+        .env("_HANDLER", name)
+        .start()
+        .await
 }
 
 /// The place of a recorded file.
@@ -42,11 +48,15 @@ pub(crate) fn write(scene: &str, recorded: &Value) {
     std::fs::write(file(scene), text + "\n").unwrap();
 }
 
-/// Twelve hourly points. `verify` has read the newest one, and somebody has pinned the third. The members' etcds are
-/// those of a set of real volumes.
+/// Twelve hourly points. `verify` has read the newest one, and somebody has pinned the third. The
+/// members' etcds are those of a set of real volumes.
 async fn backed_up(account: &Account, set: &str) {
     account.clock("2026-11-21T12:00:00Z").await;
-    let cluster = Kops::cluster(CLUSTER).etcd(["main"]).cloud_labels([("team", "platform")]).create(account).await;
+    let cluster = Kops::cluster(CLUSTER)
+        .etcd(["main"])
+        .cloud_labels([("team", "platform")])
+        .create(account)
+        .await;
     let backup = function("backup", account).await;
     for hour in 0..12 {
         let slot = format!("{DAY}{hour:02}:00:00Z");
@@ -56,18 +66,32 @@ async fn backed_up(account: &Account, set: &str) {
     for snapshot in account.snapshots().await {
         let slot = &snapshot.tags["etcd-backup/recovery-point"];
         if *slot == format!("{DAY}02:00:00Z") {
-            account.tag(&snapshot.id, &scenarios::tags::of([("etcd-backup/keep", "true")])).await;
+            account
+                .tag(
+                    &snapshot.id,
+                    &scenarios::tags::of([("etcd-backup/keep", "true")]),
+                )
+                .await;
         }
-        let member = MEMBERS.into_iter().find(|member| cluster.volume("main", member) == snapshot.volume).unwrap();
-        account.put_disk(&snapshot.id, &Disk::of_set(set, member).bytes).await;
+        let member = MEMBERS
+            .into_iter()
+            .find(|member| cluster.volume("main", member) == snapshot.volume)
+            .unwrap();
+        account
+            .put_disk(&snapshot.id, &Disk::of_set(set, member).bytes)
+            .await;
     }
     let verify = function("verify", account).await;
-    verify.invoke(main(json!({"recovery_point": format!("{DAY}11:00:00Z")}))).await.unwrap();
+    verify
+        .invoke(main(json!({"recovery_point": format!("{DAY}11:00:00Z")})))
+        .await
+        .unwrap();
 }
 
 /// The `apply` of a plan that replaces all volumes.
 async fn apply(restore: &RunningFunction) -> Value {
-    let event = main(json!({"mode": "plan", "recovery_point": format!("{DAY}11:00:00Z"), "replace": true}));
+    let event =
+        main(json!({"mode": "plan", "recovery_point": format!("{DAY}11:00:00Z"), "replace": true}));
     let plan = restore.invoke(event).await.unwrap();
     assert!(plan["apply"].is_object(), "{plan:#}");
     plan["apply"].clone()
@@ -85,11 +109,17 @@ async fn record() {
     let event = apply(&restore).await;
     let result = restore.invoke(event.clone()).await.unwrap();
     let volumes = account.recording().await["volumes"].clone();
-    write("restored.json", &json!({"apply": event, "undo": result["undo"], "volumes": volumes}));
+    write(
+        "restored.json",
+        &json!({"apply": event, "undo": result["undo"], "volumes": volumes}),
+    );
     write("stopped.json", &stopped(&points).await);
     write("between.json", &between().await);
     write("migrated.json", &migrated().await);
-    write("terminal.json", &terminal::record(&program(), &points).await);
+    write(
+        "terminal.json",
+        &terminal::record(&program(), &points).await,
+    );
     write("saved.json", &saved().await);
     write("recoveries.json", &recoveries::record(&program()).await);
 }
@@ -97,20 +127,27 @@ async fn record() {
 /// The recovery points of version 0.1, after this version has taken them over.
 async fn migrated() -> Value {
     let account = left_by(&versions()[0]).await;
-    function("backup", &account).await.invoke(json!({"migrate": true})).await.unwrap();
+    function("backup", &account)
+        .await
+        .invoke(json!({"migrate": true}))
+        .await
+        .unwrap();
     json!({"account": account.recording().await})
 }
 
-/// The files of a restore in two stages, as `--save` writes them, each with the volumes of that moment.
+/// The files of a restore in two stages, as `--save` writes them, each with the volumes of that
+/// moment.
 async fn saved() -> Value {
     let account = LocalAws::account();
     backed_up(&account, "3.5-skewed-1").await;
     let shell = Terminal::of(&account).at(program());
     let mut recorded = json!({"account": account.recording().await});
     let plan = format!("plan --cluster {CLUSTER} --etcd-cluster main --replace");
-    for (name, command) in
-        [("plan", plan.as_str()), ("first", "apply plan"), ("second", "apply first --allow-unattached")]
-    {
+    for (name, command) in [
+        ("plan", plan.as_str()),
+        ("first", "apply plan"),
+        ("second", "apply first --allow-unattached"),
+    ] {
         shell.answer(&format!("{command} --save {name}")).await;
         let file = std::fs::read_to_string(shell.file(name)).unwrap();
         recorded[name] = json!({"file": file, "volumes": account.recording().await["volumes"]});
@@ -118,7 +155,8 @@ async fn saved() -> Value {
     recorded
 }
 
-/// What is left between the stages of a restore: the account, and the events that the first stage's answer has.
+/// What is left between the stages of a restore: the account, and the events that the first stage's
+/// answer has.
 async fn between() -> Value {
     let account = LocalAws::account();
     backed_up(&account, "3.5-skewed-1").await;
@@ -128,8 +166,8 @@ async fn between() -> Value {
     json!({"account": account.recording().await, "then": first["then"], "undo": first["undo"]})
 }
 
-/// What is left if the function dies at a call of an apply, for each call: the volumes, and the event. Calls that
-/// change nothing are left out.
+/// What is left if the function dies at a call of an apply, for each call: the volumes, and the
+/// event. Calls that change nothing are left out.
 async fn stopped(points: &Value) -> Value {
     let (mut stopped, mut last) = (Vec::new(), points["volumes"].clone());
     for calls in 0.. {
@@ -138,7 +176,12 @@ async fn stopped(points: &Value) -> Value {
         let restore = function("restore", &account).await;
         let event = apply(&restore).await;
         account.forget_calls().await;
-        account.fail_next("*").after(calls).losing_the_request().always().await;
+        account
+            .fail_next("*")
+            .after(calls)
+            .losing_the_request()
+            .always()
+            .await;
         let has_ended = tokio::select! {
             _ = restore.invoke(event.clone()) => true,
             () = account.until_ended(calls as usize + 1) => {
@@ -153,8 +196,20 @@ async fn stopped(points: &Value) -> Value {
         let volumes = account.recording().await["volumes"].clone();
         // Each plan has its own id, but the same keys.
         let keys = |volumes: &Value| {
-            let keys = |one: &Value| one["tags"].as_object().unwrap().keys().cloned().collect::<Vec<String>>();
-            volumes.as_array().unwrap().iter().map(keys).collect::<Vec<_>>()
+            let keys = |one: &Value| {
+                one["tags"]
+                    .as_object()
+                    .unwrap()
+                    .keys()
+                    .cloned()
+                    .collect::<Vec<String>>()
+            };
+            volumes
+                .as_array()
+                .unwrap()
+                .iter()
+                .map(keys)
+                .collect::<Vec<_>>()
         };
         if keys(&volumes) != keys(&last) {
             stopped.push(json!({"apply": event, "volumes": volumes}));

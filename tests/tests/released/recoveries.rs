@@ -1,4 +1,5 @@
-//! A recovery that a version left unfinished, in any phase, is finished or undone by today's program.
+//! A recovery that a version left unfinished, in any phase, is finished or undone by today's
+//! program.
 
 use std::collections::BTreeSet;
 
@@ -11,10 +12,16 @@ use super::*;
 use crate::recover::{is_restored, let_the_hooks_end, live, replaced_in_the_end, succeeds};
 
 async fn start(account: &Account) -> ControlPlane<'_> {
-    Kops::cluster(CLUSTER).etcd(["main"]).create(account).await.start().await
+    Kops::cluster(CLUSTER)
+        .etcd(["main"])
+        .create(account)
+        .await
+        .start()
+        .await
 }
 
-/// What this program leaves if it is killed in each phase of a roll-back, of its undo, and of the recovery of a loss.
+/// What this program leaves if it is killed in each phase of a roll-back, of its undo, and of the
+/// recovery of a loss.
 pub(super) async fn record(program: &Path) -> Value {
     let account = LocalAws::account();
     let plane = start(&account).await;
@@ -51,20 +58,28 @@ async fn killed_in_each_phase(
     phases.map(|phase| phase[phase.len() / 2].clone()).collect()
 }
 
-/// The names of the record's parts, such as `intent` and `recover-down`. Each phase begins with a new one.
+/// The names of the record's parts, such as `intent` and `recover-down`. Each phase begins with a
+/// new one.
 fn parts_of_the_record(recording: &Value) -> BTreeSet<String> {
     let snapshots = recording["account"]["snapshots"].as_array().unwrap();
-    let keys = snapshots.iter().flat_map(|snapshot| snapshot["tags"].as_object().unwrap().keys());
+    let keys = snapshots
+        .iter()
+        .flat_map(|snapshot| snapshot["tags"].as_object().unwrap().keys());
     let parts = keys.filter_map(|key| key.strip_prefix("etcd-backup/recovery/")?.split('/').nth(1));
     parts.map(str::to_owned).collect()
 }
 
-/// Puts back each recorded state of a series, and checks it. The check also gets the volumes from before the roll-back.
+/// Puts back each recorded state of a series, and checks it. The check also gets the volumes from
+/// before the roll-back.
 async fn in_each_state(series: &str, check: impl AsyncFn(&Account, &ControlPlane<'_>, &Value)) {
     for version in versions_since_0_4() {
         let recorded = read(&version, "recoveries.json");
         let states = recorded[series].as_array().unwrap();
-        assert!(states.len() >= 7, "{}: {series} lacks phases", version.display());
+        assert!(
+            states.len() >= 7,
+            "{}: {series} lacks phases",
+            version.display()
+        );
         let one = async |state: &Value| {
             let account = LocalAws::account();
             let plane = start(&account).await;
@@ -100,7 +115,11 @@ async fn a_roll_back_or_an_undo_that_dies_at_any_phase_is_undone() {
     for series in ["roll_back", "undo"] {
         in_each_state(series, async |_, plane, old_volumes| {
             let ran = plane.terminal().run("recover --undo --yes").await;
-            assert_eq!((ran.code, &json!(live(plane).await)), (0, old_volumes), "{ran:?}");
+            assert_eq!(
+                (ran.code, &json!(live(plane).await)),
+                (0, old_volumes),
+                "{ran:?}"
+            );
             let_the_hooks_end(plane).await;
         })
         .await;

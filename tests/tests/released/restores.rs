@@ -8,8 +8,17 @@ use super::*;
 /// The volumes that the members have now, by member.
 fn of_members(volumes: &[Volume]) -> Vec<Vec<&Volume>> {
     let tag = |member: &str| format!("{member}/a,b,c");
-    let is_of = |volume: &&Volume, member: &str| volume.tags.get("k8s.io/etcd/main") == Some(&tag(member));
-    MEMBERS.iter().map(|member| volumes.iter().filter(|volume| is_of(volume, member)).collect()).collect()
+    let is_of =
+        |volume: &&Volume, member: &str| volume.tags.get("k8s.io/etcd/main") == Some(&tag(member));
+    MEMBERS
+        .iter()
+        .map(|member| {
+            volumes
+                .iter()
+                .filter(|volume| is_of(volume, member))
+                .collect()
+        })
+        .collect()
 }
 
 #[tokio::test]
@@ -18,9 +27,17 @@ async fn a_finished_restore_is_undone_by_its_saved_event() {
         let was = left_by(&version).await.volumes().await;
         let recorded = read(&version, "restored.json");
         let account = left_with(&version, Some(&recorded["volumes"])).await;
-        restore(&account).await.invoke(recorded["undo"].clone()).await.unwrap();
+        restore(&account)
+            .await
+            .invoke(recorded["undo"].clone())
+            .await
+            .unwrap();
         let now = account.volumes().await;
-        assert!(was.iter().all(|old| now.contains(old)), "{}: {now:#?}", version.display());
+        assert!(
+            was.iter().all(|old| now.contains(old)),
+            "{}: {now:#?}",
+            version.display()
+        );
     }
 }
 
@@ -33,9 +50,14 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
         for (at, recorded) in stopped.as_array().unwrap().iter().enumerate() {
             let what = format!("{}, {at}", version.display());
             // A plan holds for a day, and its id begins with its time.
-            let (planned, _) = recorded["apply"]["id"].as_str().unwrap().split_once('-').unwrap();
+            let (planned, _) = recorded["apply"]["id"]
+                .as_str()
+                .unwrap()
+                .split_once('-')
+                .unwrap();
             let updated_at = planned.parse::<Timestamp>().unwrap() + SignedDuration::from_hours(1);
-            // The function's clock can only be set back, and a new recording may be less than an hour old.
+            // The function's clock can only be set back, and a new recording may be less than an
+            // hour old.
             let updated_at = updated_at.min(Timestamp::now());
             // The points of version 0.1 need not be taken over first.
             for (is_updated, continues) in [(true, true), (false, true), (false, false)] {
@@ -43,30 +65,47 @@ async fn a_restore_that_dies_at_any_call_is_continued_or_undone() {
                 if is_updated {
                     updated(&account).await;
                 }
-                let restore = Function::named("restore").account(&account).back_at(updated_at).start().await;
+                let restore = Function::named("restore")
+                    .account(&account)
+                    .back_at(updated_at)
+                    .start()
+                    .await;
                 let listed = restore.invoke(json!({"mode": "list"})).await.unwrap();
                 let warnings = listed["warnings"].as_array().unwrap();
                 let under_way = warnings.iter().find(|one| one["type"] == "RestoreUnderWay");
                 let mut undo = under_way.map(|one| event_in(one["message"].as_str().unwrap()));
                 if continues {
-                    // Version 0.1 did not say which snapshots its plan showed, so it only continues when it needs none.
+                    // Version 0.1 did not say which snapshots its plan showed, so it only continues
+                    // when it needs none.
                     match restore.invoke(recorded["apply"].clone()).await {
                         Ok(applied) => {
                             assert!(is_accepted(&applied), "{what}: {applied:#}");
                             let volumes = account.volumes().await;
-                            assert!(of_members(&volumes).iter().all(|one| one.len() == 1 && !was.contains(one[0])));
+                            assert!(
+                                of_members(&volumes)
+                                    .iter()
+                                    .all(|one| one.len() == 1 && !was.contains(one[0]))
+                            );
                             continued += 1;
                             continue;
                         }
                         Err(refused) => {
-                            assert!(refused.error_message.contains("To undo it, send this"), "{what}: {refused}");
+                            assert!(
+                                refused.error_message.contains("To undo it, send this"),
+                                "{what}: {refused}"
+                            );
                             undo = Some(event_in(&refused.error_message));
                         }
                     }
                 }
-                // If it died at its last call, all is done, and the answer of the `apply` has the undo.
+                // If it died at its last call, all is done, and the answer of the `apply` has the
+                // undo.
                 let Some(undo) = undo else {
-                    assert_eq!(at + 1, stopped.as_array().unwrap().len(), "{what}: {listed:#}");
+                    assert_eq!(
+                        at + 1,
+                        stopped.as_array().unwrap().len(),
+                        "{what}: {listed:#}"
+                    );
                     continue;
                 };
                 restore.invoke(undo).await.unwrap();
@@ -88,18 +127,31 @@ async fn a_restore_between_its_stages_goes_on_or_is_undone() {
             let account = LocalAws::account();
             account.put_back(&recorded["account"]).await;
             let mut event = event.clone();
-            event.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());
+            event
+                .as_object_mut()
+                .unwrap()
+                .extend(changes.as_object().unwrap().clone());
             let result = restore(&account).await.invoke(event).await.unwrap();
             assert!(is_accepted(&result), "{}: {result:#}", version.display());
             let volumes = account.volumes().await;
-            assert!(of_members(&volumes).iter().all(|one| one.len() == 1), "{}", version.display());
+            assert!(
+                of_members(&volumes).iter().all(|one| one.len() == 1),
+                "{}",
+                version.display()
+            );
         }
     }
 }
 
 /// The `undo` event in a warning.
 fn event_in(message: &str) -> Value {
-    let start = message.find(r#"{"mode": "undo""#).unwrap_or_else(|| panic!("{message}"));
+    let start = message
+        .find(r#"{"mode": "undo""#)
+        .unwrap_or_else(|| panic!("{message}"));
     let text = &message[start..];
-    serde_json::Deserializer::from_str(text).into_iter().next().unwrap().unwrap()
+    serde_json::Deserializer::from_str(text)
+        .into_iter()
+        .next()
+        .unwrap()
+        .unwrap()
 }

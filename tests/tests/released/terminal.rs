@@ -1,4 +1,5 @@
-//! What scripts rely on: the commands and flags of a version, its exit codes, the fields of `--json`, and its saved files.
+//! What scripts rely on: the commands and flags of a version, its exit codes, the fields of
+//! `--json`, and its saved files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,8 @@ use scenarios::terminal::Terminal;
 use super::*;
 use crate::recover::running;
 
-/// A script: each line has the state that the lines before it left. `$M` names the etcd cluster, `$DB` is a snapshot file.
+/// A script: each line has the state that the lines before it left. `$M` names the etcd cluster,
+/// `$DB` is a snapshot file.
 const SCRIPT: &[&str] = &[
     "etcd-backup --version",
     "etcd-backup list --json",
@@ -24,11 +26,13 @@ const SCRIPT: &[&str] = &[
     "etcd-backup backup --event '{\"dry_run\": true}' --json",
     "etcd-backup verify $M --recovery-point 2026-11-22T11:00:00Z --json",
     "etcd-backup verify $M --recovery-point 2026-11-22T00:00:00Z --json",
-    "etcd-backup objects find --cluster k8s.example.com --kind ns --name payments --before 2026-11-22T01:30:00Z --json",
+    "etcd-backup objects find --cluster k8s.example.com --kind ns --name payments --before \
+     2026-11-22T01:30:00Z --json",
     "etcd-backup objects list $M --recovery-point 2026-11-22T01:00:00Z --json",
     "etcd-backup objects get --db $DB --kind cm --namespace payments --json",
     "etcd-backup objects get --db $DB --name nothing --json",
-    "etcd-backup objects get --db $DB --secrets --as-stored --save objects.json && test -s objects.json",
+    "etcd-backup objects get --db $DB --secrets --as-stored --save objects.json && test -s \
+     objects.json",
     "etcd-backup objects diff --db $DB --to-db $DB --json",
     "etcd-backup objects list --db nothing.db",
     "etcd-backup export $M --store $STORES --json",
@@ -70,12 +74,16 @@ const WITH_NODES: &[&str] = &[
     "etcd-backup recover --undo --yes --json",
 ];
 
-/// A shell in an account with these recovery points. The oldest one is corrupt, and the next one has objects.
+/// A shell in an account with these recovery points. The oldest one is corrupt, and the next one
+/// has objects.
 async fn shell(account: &Account, points: &Value) -> Terminal {
     account.put_back(points).await;
     account.bucket("backups").await;
     for snapshot in account.snapshots().await {
-        let member = snapshot.tags["etcd-backup/member"].split('/').next().unwrap();
+        let member = snapshot.tags["etcd-backup/member"]
+            .split('/')
+            .next()
+            .unwrap();
         let disk = match &snapshot.tags["etcd-backup/recovery-point"][11..13] {
             "00" => Disk::fixture("3.7-sent-db-c").bytes,
             "01" => of_objects("before"),
@@ -104,7 +112,8 @@ fn fields(path: &str, value: &Value, found: &mut BTreeSet<String>) {
             "list"
         }
         Value::Object(all) => {
-            all.iter().for_each(|(name, one)| fields(&format!("{path}.{name}"), one, found));
+            all.iter()
+                .for_each(|(name, one)| fields(&format!("{path}.{name}"), one, found));
             "object"
         }
     };
@@ -125,12 +134,20 @@ async fn flags(shell: &Terminal) -> BTreeMap<String, Vec<String>> {
     let (mut all, mut commands) = (BTreeMap::new(), vec![String::new()]);
     while let Some(command) = commands.pop() {
         let help = shell.run(&format!("{command} --help")).await.out;
-        let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+        let listed = help
+            .lines()
+            .skip_while(|line| *line != "Commands:")
+            .skip(1)
+            .take_while(|line| !line.is_empty());
         // A description that takes a second line is indented further.
         let listed = listed.filter(|line| !line.starts_with("   "));
-        let names = listed.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
+        let names = listed
+            .filter_map(|line| line.split_whitespace().next())
+            .filter(|name| *name != "help");
         commands.extend(names.map(|name| format!("{command} {name}").trim().to_owned()));
-        let lines = help.lines().filter_map(|line| line.trim_start().strip_prefix("--"));
+        let lines = help
+            .lines()
+            .filter_map(|line| line.trim_start().strip_prefix("--"));
         let name = |line: &str| format!("--{}", line.split([' ', '[', '=']).next().unwrap());
         all.insert(command, lines.map(name).collect());
     }
@@ -165,7 +182,11 @@ async fn has_the_same_outcomes(shell: &Terminal, script: &Value) {
         let line = recorded["line"].as_str().unwrap();
         let (code, fields) = outcome(shell, line).await;
         let were: BTreeSet<String> = serde_json::from_value(recorded["fields"].clone()).unwrap();
-        assert_eq!((&json!(code), &were - &fields), (&recorded["code"], BTreeSet::new()), "{line}");
+        assert_eq!(
+            (&json!(code), &were - &fields),
+            (&recorded["code"], BTreeSet::new()),
+            "{line}"
+        );
     }
 }
 
@@ -173,12 +194,22 @@ async fn has_the_same_outcomes(shell: &Terminal, script: &Value) {
 async fn every_command_and_flag_is_still_known() {
     let shell = Terminal::of(&LocalAws::account());
     for version in versions_since_0_3() {
-        for (command, flags) in read(&version, "terminal.json")["flags"].as_object().unwrap() {
+        for (command, flags) in read(&version, "terminal.json")["flags"]
+            .as_object()
+            .unwrap()
+        {
             let help = shell.run(&format!("{command} --help")).await;
             assert_eq!(help.code, 0, "{}: {command}: {help:?}", version.display());
-            let words: BTreeSet<&str> = help.out.split(|c: char| !c.is_alphanumeric() && c != '-').collect();
+            let words: BTreeSet<&str> = help
+                .out
+                .split(|c: char| !c.is_alphanumeric() && c != '-')
+                .collect();
             for flag in flags.as_array().unwrap() {
-                assert!(words.contains(flag.as_str().unwrap()), "{}: {command} {flag}", version.display());
+                assert!(
+                    words.contains(flag.as_str().unwrap()),
+                    "{}: {command} {flag}",
+                    version.display()
+                );
             }
         }
     }
@@ -218,7 +249,10 @@ async fn every_saved_file_is_applied_or_undone() {
             let shell = Terminal::of(&account);
             std::fs::write(shell.file(name), recorded[name]["file"].as_str().unwrap()).unwrap();
             let answer = shell.answer(&format!("{command} {name}")).await;
-            assert!(answer["outcome"] == outcome && is_accepted(&answer), "{command} {name}: {answer:#}");
+            assert!(
+                answer["outcome"] == outcome && is_accepted(&answer),
+                "{command} {name}: {answer:#}"
+            );
         }
     }
 }

@@ -5,7 +5,11 @@ use super::*;
 #[tokio::test]
 async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
     let account = LocalAws::account();
-    let restore = Function::named("restore").account(&account).env("CLUSTERS", CLUSTER).start().await;
+    let restore = Function::named("restore")
+        .account(&account)
+        .env("CLUSTERS", CLUSTER)
+        .start()
+        .await;
     for (event, says) in [
         (json!("restore"), "the event is not a JSON object"),
         (json!({"key1": "value1"}), "unknown field `key1`"),
@@ -14,33 +18,75 @@ async fn an_event_that_cannot_be_meant_is_refused_with_what_is_accepted() {
             "mode: unknown variant `restore`, expected one of `list`, `plan`, `apply`, `undo`",
         ),
         (json!({"cluster": CLUSTER}), "etcd_cluster: is missing"),
-        (json!({"mode": "list", "cluster": "other.example.com"}), "is not one of CLUSTERS (k8s.example.com)"),
-        (main(json!({"replace": "yes"})), "replace: invalid type: string \"yes\", expected a boolean"),
-        (main(json!({"recovery_point": "yesterday"})), "`yesterday` is neither `latest` nor a time such as"),
-        (main(json!({"volume_type": "gp4"})), "volume_type: `gp4` is not one of gp3, gp2"),
-        (main(json!({"initialization_rate": 99})), "is not a whole number of MiB/s from 100 to 300"),
-        (main(json!({"replace": true, "cut_over": false})), r#"replace: cannot be combined with `"cut_over": false`"#),
-        (main(json!({"mode": "apply", "recovery_point": POINT})), "id: is missing; plan first"),
+        (
+            json!({"mode": "list", "cluster": "other.example.com"}),
+            "is not one of CLUSTERS (k8s.example.com)",
+        ),
+        (
+            main(json!({"replace": "yes"})),
+            "replace: invalid type: string \"yes\", expected a boolean",
+        ),
+        (
+            main(json!({"recovery_point": "yesterday"})),
+            "`yesterday` is neither `latest` nor a time such as",
+        ),
+        (
+            main(json!({"volume_type": "gp4"})),
+            "volume_type: `gp4` is not one of gp3, gp2",
+        ),
+        (
+            main(json!({"initialization_rate": 99})),
+            "is not a whole number of MiB/s from 100 to 300",
+        ),
+        (
+            main(json!({"replace": true, "cut_over": false})),
+            r#"replace: cannot be combined with `"cut_over": false`"#,
+        ),
+        (
+            main(json!({"mode": "apply", "recovery_point": POINT})),
+            "id: is missing; plan first",
+        ),
         (main(json!({"mode": "undo"})), "volumes: is missing"),
     ] {
-        let error = restore.invoke(event.clone()).await.expect_err(&event.to_string());
+        let error = restore
+            .invoke(event.clone())
+            .await
+            .expect_err(&event.to_string());
         assert_eq!(error.error_type, "InvalidRequest", "{event}: {error}");
         assert!(error.error_message.contains(says), "{event}: {error}");
-        assert!(error.error_message.contains("Nothing was done; accepted by hand"), "{event}: {error}");
+        assert!(
+            error
+                .error_message
+                .contains("Nothing was done; accepted by hand"),
+            "{event}: {error}"
+        );
     }
     assert!(account.all_calls().await.is_empty());
-    assert!(restore.logs().iter().any(|line| line.contains("unknown field `key1`")), "a refusal is logged");
+    assert!(
+        restore
+            .logs()
+            .iter()
+            .any(|line| line.contains("unknown field `key1`")),
+        "a refusal is logged"
+    );
 }
 
 #[tokio::test]
 async fn a_bad_configuration_is_answered_to_every_invocation_and_calls_nothing() {
     let account = LocalAws::account();
-    let function = Function::named("restore").account(&account).env("MAX_SKEW", "soon").env("MODES", "list");
+    let function = Function::named("restore")
+        .account(&account)
+        .env("MAX_SKEW", "soon")
+        .env("MODES", "list");
     let restore = function.env("CLUSTERS", "").start().await;
     for event in [json!({}), json!({"key1": "value1"})] {
         let error = restore.invoke(event).await.unwrap_err();
         assert_eq!(error.error_type, "InvalidConfiguration");
-        for says in ["CLUSTERS: is empty", "MAX_SKEW: `soon`", "MODES: `list` is not one of `all`, `look`"] {
+        for says in [
+            "CLUSTERS: is empty",
+            "MAX_SKEW: `soon`",
+            "MODES: `list` is not one of `all`, `look`",
+        ] {
             assert!(error.error_message.contains(says), "{error}");
         }
     }

@@ -1,6 +1,6 @@
-//! A run can die at any moment: after each call that changes something, and before the first one. Then the same event
-//! is sent again and undone, or the restore is undone at once. The promises must hold at every moment. Only the
-//! account's state and call log are used to check them.
+//! A run can die at any moment: after each call that changes something, and before the first one.
+//! Then the same event is sent again and undone, or the restore is undone at once. The promises
+//! must hold at every moment. Only the account's state and call log are used to check them.
 
 use std::iter;
 use std::sync::Arc;
@@ -28,18 +28,30 @@ pub(super) struct Scene {
     pub(super) apply: Value,
 }
 
-/// With `COPY_LABELS` off, the function does not write the labels in the create call, but in a separate one.
+/// With `COPY_LABELS` off, the function does not write the labels in the create call, but in a
+/// separate one.
 pub(super) async fn restore(account: &Account) -> RunningFunction {
-    Function::named("restore").account(account).env("COPY_LABELS", "off").start().await
+    Function::named("restore")
+        .account(account)
+        .env("COPY_LABELS", "off")
+        .start()
+        .await
 }
 
 impl Scene {
     async fn of(account: Account, fields: Value) -> Self {
         let before = account.volumes().await;
-        let event = with(&main(fields), json!({"recovery_point": POINT, "replace": true}));
+        let event = with(
+            &main(fields),
+            json!({"recovery_point": POINT, "replace": true}),
+        );
         let apply = planned(&restore(&account).await, event).await;
         account.forget_calls().await;
-        Self { account, before, apply }
+        Self {
+            account,
+            before,
+            apply,
+        }
     }
 
     /// Three live members that are to be rolled back.
@@ -74,7 +86,12 @@ impl Scene {
     pub(super) async fn die(&self, event: &Value, cut: Cut) {
         let earlier = self.account.all_calls().await.len();
         let carried_out = u32::try_from(cut.calls).unwrap();
-        self.account.fail_next("*").after(carried_out).losing_the_request().always().await;
+        self.account
+            .fail_next("*")
+            .after(carried_out)
+            .losing_the_request()
+            .always()
+            .await;
         let dying = restore(&self.account).await;
         tokio::select! {
             _ = dying.invoke(event.clone()) => {}
@@ -86,7 +103,11 @@ impl Scene {
     /// The calls of a complete run.
     pub(super) async fn calls_of(&self, event: &Value) -> Vec<Call> {
         self.account.forget_calls().await;
-        restore(&self.account).await.invoke(event.clone()).await.unwrap();
+        restore(&self.account)
+            .await
+            .invoke(event.clone())
+            .await
+            .unwrap();
         self.account.all_calls().await
     }
 
@@ -94,9 +115,15 @@ impl Scene {
     pub(super) async fn made(&self) -> Value {
         let mut made = serde_json::Map::new();
         for call in self.account.calls("CreateVolume").await {
-            let member = call.tags()["etcd-backup/lineage"].split_once('/').unwrap().1.to_owned();
+            let member = call.tags()["etcd-backup/lineage"]
+                .split_once('/')
+                .unwrap()
+                .1
+                .to_owned();
             if let Some(volume) = call.made {
-                let same = made.insert(member.clone(), json!(volume)).is_none_or(|before| before == json!(volume));
+                let same = made
+                    .insert(member.clone(), json!(volume))
+                    .is_none_or(|before| before == json!(volume));
                 assert!(same, "member {member} has two volumes");
             }
         }
@@ -107,7 +134,10 @@ impl Scene {
     pub(super) async fn undo(&self, restore: &RunningFunction) {
         let made = self.made().await;
         if made != json!({}) {
-            let undone = restore.invoke(undo_of(&self.account, made).await).await.unwrap();
+            let undone = restore
+                .invoke(undo_of(&self.account, made).await)
+                .await
+                .unwrap();
             assert_eq!(undone["outcome"], "undone");
         }
         self.check().await;
@@ -117,8 +147,15 @@ impl Scene {
         check_as_before(&self.account, &self.before).await;
         check_every_moment(&self.account, &self.before).await;
         for call in self.account.all_calls().await {
-            assert!(!call.action.starts_with("Delete") || call.action == "DeleteTags", "{}", call.action);
-            assert!(call.action != "CreateVolume" || call.param("SnapshotId").is_some(), "a blank volume");
+            assert!(
+                !call.action.starts_with("Delete") || call.action == "DeleteTags",
+                "{}",
+                call.action
+            );
+            assert!(
+                call.action != "CreateVolume" || call.param("SnapshotId").is_some(),
+                "a blank volume"
+            );
         }
     }
 }
@@ -129,11 +166,18 @@ async fn survive(cut: Cut) {
     let restore = restore(&scene.account).await;
     if cut.repeat {
         let result = finishes(&restore, &scene.apply).await;
-        assert_eq!(scene.account.volumes().await.len(), 6, "one new volume a member");
+        assert_eq!(
+            scene.account.volumes().await.len(),
+            6,
+            "one new volume a member"
+        );
         assert_eq!(result["undo"]["volumes"], scene.made().await);
         for (volume, old) in each(&result, "new_volume").into_iter().zip(&scene.before) {
             let new = scene.account.volume(volume).await.unwrap();
-            assert_eq!(new.tags.keys().collect::<Vec<_>>(), old.tags.keys().collect::<Vec<_>>());
+            assert_eq!(
+                new.tags.keys().collect::<Vec<_>>(),
+                old.tags.keys().collect::<Vec<_>>()
+            );
         }
     }
     scene.undo(&restore).await;
@@ -144,8 +188,17 @@ async fn survive_without_old(cut: Cut) {
     scene.die(&scene.apply, cut).await;
     let restore = restore(&scene.account).await;
     let result = finishes(&restore, &scene.apply).await;
-    assert_eq!(scene.account.volumes().await.len(), scene.before.len() + 1, "one new volume");
-    assert!(new_volume(&scene.account, &result).await.tags.contains_key(LABEL));
+    assert_eq!(
+        scene.account.volumes().await.len(),
+        scene.before.len() + 1,
+        "one new volume"
+    );
+    assert!(
+        new_volume(&scene.account, &result)
+            .await
+            .tags
+            .contains_key(LABEL)
+    );
     scene.undo(&restore).await;
 }
 
@@ -155,7 +208,10 @@ async fn survive_with_one_that_joins_empty(cut: Cut) {
     let restore = restore(&scene.account).await;
     if cut.repeat {
         finishes(&restore, &scene.apply).await;
-        assert!(claimants(&scene.account, "a").await.is_empty(), "a joins empty");
+        assert!(
+            claimants(&scene.account, "a").await.is_empty(),
+            "a joins empty"
+        );
     }
     scene.undo(&restore).await;
 }
@@ -172,16 +228,22 @@ async fn survive_in_undo(cut: Cut) {
     scene.check().await;
 }
 
-/// Tries every cut of a run, several at a time. `whole` has the calls of a complete run, which are at least `at_least`.
-/// A read changes nothing, so we only cut after calls that write.
+/// Tries every cut of a run, several at a time. `whole` has the calls of a complete run, which are
+/// at least `at_least`. A read changes nothing, so we only cut after calls that write.
 pub(super) async fn each_cut<F: Future<Output = ()> + Send + 'static>(
     whole: &[Call],
     at_least: usize,
     repeat: &[bool],
     survive: fn(Cut) -> F,
 ) {
-    let changes: Vec<usize> = (1..=whole.len()).filter(|n| !whole[n - 1].is_question()).collect();
-    assert!(whole.len() >= at_least && !changes.is_empty(), "{} calls: is that a whole run?", whole.len());
+    let changes: Vec<usize> = (1..=whole.len())
+        .filter(|n| !whole[n - 1].is_question())
+        .collect();
+    assert!(
+        whole.len() >= at_least && !changes.is_empty(),
+        "{} calls: is that a whole run?",
+        whole.len()
+    );
     let at_once = Arc::new(Semaphore::new(4));
     let mut cases = JoinSet::new();
     for calls in iter::once(0).chain(changes) {
@@ -201,20 +263,39 @@ pub(super) async fn each_cut<F: Future<Output = ()> + Send + 'static>(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whatever_call_an_apply_dies_at_it_goes_on_or_is_undone_and_nothing_is_lost() {
     let whole = Scene::set().await;
-    each_cut(&whole.calls_of(&whole.apply).await, 25, &[true, false], survive).await;
+    each_cut(
+        &whole.calls_of(&whole.apply).await,
+        25,
+        &[true, false],
+        survive,
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn whatever_call_it_dies_at_while_one_is_to_join_empty_it_goes_on_or_is_undone_and_nothing_is_lost() {
+async fn whatever_call_it_dies_at_while_one_is_to_join_empty_it_goes_on_or_is_undone_and_nothing_is_lost()
+ {
     let whole = Scene::with_one_that_joins_empty().await;
-    each_cut(&whole.calls_of(&whole.apply).await, 20, &[true, false], survive_with_one_that_joins_empty).await;
+    each_cut(
+        &whole.calls_of(&whole.apply).await,
+        20,
+        &[true, false],
+        survive_with_one_that_joins_empty,
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn whatever_call_an_undo_dies_at_it_goes_on_and_nothing_is_lost() {
     let whole = Scene::set().await;
     let result = finishes(&restore(&whole.account).await, &whole.apply).await;
-    each_cut(&whole.calls_of(&result["undo"]).await, 20, &[true], survive_in_undo).await;
+    each_cut(
+        &whole.calls_of(&result["undo"]).await,
+        20,
+        &[true],
+        survive_in_undo,
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -222,6 +303,10 @@ async fn whatever_call_a_restore_of_a_lost_volume_dies_at_it_goes_on() {
     let whole = Scene::of_a_lost_volume().await;
     let calls = whole.calls_of(&whole.apply).await;
     let has_label = |call: &&Call| call.tags().contains_key(LABEL);
-    assert_eq!(calls.iter().find(has_label).unwrap().action, "CreateTags", "a call of its own writes the labels");
+    assert_eq!(
+        calls.iter().find(has_label).unwrap().action,
+        "CreateTags",
+        "a call of its own writes the labels"
+    );
     each_cut(&calls, 14, &[true], survive_without_old).await;
 }

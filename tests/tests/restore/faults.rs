@@ -1,4 +1,5 @@
-//! Failures during a restore. `restore` either overcomes them, or reports them and says what to do next.
+//! Failures during a restore. `restore` either overcomes them, or reports them and says what to do
+//! next.
 
 use scenarios::observed::Call;
 
@@ -20,13 +21,32 @@ async fn planned_three() -> (Account, RunningFunction, Value) {
 async fn throttling_and_lost_answers_are_got_over() {
     let (account, restore, apply) = planned_three().await;
     for action in WRITES {
-        account.fail_next(action).with("RequestLimitExceeded", 503).await;
+        account
+            .fail_next(action)
+            .with("RequestLimitExceeded", 503)
+            .await;
         account.fail_next(action).after(1).losing_the_answer().await;
-        account.fail_next(action).after(2).done_but_answered_500().await;
-        account.fail_next(action).after(2).losing_the_request().await;
+        account
+            .fail_next(action)
+            .after(2)
+            .done_but_answered_500()
+            .await;
+        account
+            .fail_next(action)
+            .after(2)
+            .losing_the_request()
+            .await;
     }
-    account.fail_next("DescribeVolumes").after(3).with("RequestLimitExceeded", 503).await;
-    account.fail_next("DescribeVolumes").after(4).losing_the_answer().await;
+    account
+        .fail_next("DescribeVolumes")
+        .after(3)
+        .with("RequestLimitExceeded", 503)
+        .await;
+    account
+        .fail_next("DescribeVolumes")
+        .after(4)
+        .losing_the_answer()
+        .await;
 
     finishes(&restore, &apply).await;
 
@@ -37,13 +57,18 @@ async fn throttling_and_lost_answers_are_got_over() {
 async fn an_apply_that_cannot_see_how_ebs_encrypts_changes_nothing_and_does_not_advise_an_undo() {
     let (account, restore, apply) = planned_three().await;
     finishes(&restore, &apply).await;
-    account.fail_next("GetEbsEncryptionByDefault").always().with("RequestLimitExceeded", 503).await;
+    account
+        .fail_next("GetEbsEncryptionByDefault")
+        .always()
+        .with("RequestLimitExceeded", 503)
+        .await;
 
     let error = refused(&account, &restore, &apply, "RestoreInterrupted").await;
 
     let sentence = error.lines().next().unwrap();
     assert!(
-        sentence.starts_with("nothing was changed") && sentence.ends_with("send the same event again"),
+        sentence.starts_with("nothing was changed")
+            && sentence.ends_with("send the same event again"),
         "{sentence}"
     );
     account.clear_faults().await;
@@ -61,13 +86,25 @@ async fn pages_are_followed_to_the_end() {
 async fn what_ec2_refuses_is_said_and_the_same_event_goes_on() {
     for action in WRITES {
         let (account, restore, apply) = planned_three().await;
-        account.fail_next(action).after(1).with("UnauthorizedOperation", 403).await;
+        account
+            .fail_next(action)
+            .after(1)
+            .with("UnauthorizedOperation", 403)
+            .await;
 
         let error = restore.invoke(apply.clone()).await.unwrap_err();
 
         assert_eq!(error.error_type, "RestoreInterrupted");
-        assert!(error.sentence().contains(&format!("{action}: UnauthorizedOperation")), "{error}");
-        assert!(error.sentence().ends_with("it continues where it stopped"), "{error}");
+        assert!(
+            error
+                .sentence()
+                .contains(&format!("{action}: UnauthorizedOperation")),
+            "{error}"
+        );
+        assert!(
+            error.sentence().ends_with("it continues where it stopped"),
+            "{error}"
+        );
         let result = error.result();
         assert_eq!(result["outcome"], "interrupted");
         assert!(result["undo"]["volumes"].is_object(), "{result:#}");
@@ -78,7 +115,10 @@ async fn what_ec2_refuses_is_said_and_the_same_event_goes_on() {
 
 #[tokio::test]
 async fn a_volume_that_fails_ends_the_restore_names_its_key_and_leaves_nothing_in_the_way() {
-    for (fields, touches_tags) in [(json!({"replace": true}), true), (json!({"cut_over": false}), false)] {
+    for (fields, touches_tags) in [
+        (json!({"replace": true}), true),
+        (json!({"cut_over": false}), false),
+    ] {
         let account = LocalAws::account();
         three(&account).await;
         let before = account.volumes().await;
@@ -95,12 +135,23 @@ async fn a_volume_that_fails_ends_the_restore_names_its_key_and_leaves_nothing_i
         });
 
         let error = answer.unwrap_err();
-        for words in [format!("{failed} is `error`").as_str(), "the KMS key arn:aws:kms:", "plan again"] {
+        for words in [
+            format!("{failed} is `error`").as_str(),
+            "the KMS key arn:aws:kms:",
+            "plan again",
+        ] {
             assert!(error.sentence().contains(words), "{words}: {error}");
         }
         check_as_before(&account, &before).await;
-        let tagged = account.writes().await.iter().any(|call| call.action != "CreateVolume");
-        assert_eq!(tagged, touches_tags, "the role may not touch a volume for inspection, which has no cluster");
+        let tagged = account
+            .writes()
+            .await
+            .iter()
+            .any(|call| call.action != "CreateVolume");
+        assert_eq!(
+            tagged, touches_tags,
+            "the role may not touch a volume for inspection, which has no cluster"
+        );
         planned(&restore, main(json!({"replace": true}))).await;
     }
 }
@@ -111,23 +162,41 @@ async fn a_volume_that_vanishes_ends_the_restore() {
     account.volumes_stay_creating().await;
 
     // This is the last volume in order. EC2 is still making the others.
-    let (answer, gone) = tokio::join!(restore.invoke_within(Duration::from_mins(2), apply), async {
-        account.until_made(3).await;
-        let of_c = |call: &Call| call.tags()["etcd-backup/lineage"] == "main/c";
-        let gone = account.calls("CreateVolume").await.into_iter().find(of_c).unwrap().made.unwrap();
-        account.change_volumes(&gone).state("available").await;
-        account.delete_volume(&gone).await;
-        gone
-    });
+    let (answer, gone) = tokio::join!(
+        restore.invoke_within(Duration::from_mins(2), apply),
+        async {
+            account.until_made(3).await;
+            let of_c = |call: &Call| call.tags()["etcd-backup/lineage"] == "main/c";
+            let gone = account
+                .calls("CreateVolume")
+                .await
+                .into_iter()
+                .find(of_c)
+                .unwrap()
+                .made
+                .unwrap();
+            account.change_volumes(&gone).state("available").await;
+            account.delete_volume(&gone).await;
+            gone
+        }
+    );
 
     let error = answer.unwrap_err();
-    assert!(error.sentence().contains(&format!("its volume {gone} has vanished")), "{error}");
+    assert!(
+        error
+            .sentence()
+            .contains(&format!("its volume {gone} has vanished")),
+        "{error}"
+    );
 }
 
 #[tokio::test]
 async fn a_volume_that_is_listed_late_is_waited_for() {
     let (account, restore, apply) = planned_three().await;
-    account.fail_next("CreateVolume").seen_only_after(Duration::from_secs(3)).await;
+    account
+        .fail_next("CreateVolume")
+        .seen_only_after(Duration::from_secs(3))
+        .await;
     finishes(&restore, &apply).await;
     assert_eq!(account.volumes().await.len(), 6);
 }
@@ -137,11 +206,27 @@ async fn near_the_deadline_it_stops_and_the_same_event_goes_on() {
     let (account, restore, apply) = planned_three().await;
     account.volumes_stay_creating().await;
 
-    let error = restore.invoke_within(Duration::from_secs(5), apply.clone()).await.unwrap_err();
+    let error = restore
+        .invoke_within(Duration::from_secs(5), apply.clone())
+        .await
+        .unwrap_err();
 
-    assert!(error.sentence().contains("the deadline is near; send the same event again"), "{error}");
+    assert!(
+        error
+            .sentence()
+            .contains("the deadline is near; send the same event again"),
+        "{error}"
+    );
     assert!(restore.run_time() < Duration::from_secs(5));
-    assert_eq!(steps(&error.result())[..4], ["create a done", "create b done", "create c done", "wait a planned"]);
+    assert_eq!(
+        steps(&error.result())[..4],
+        [
+            "create a done",
+            "create b done",
+            "create c done",
+            "wait a planned"
+        ]
+    );
     account.settle_volumes().await;
     finishes(&restore, &apply).await;
 }
@@ -150,9 +235,16 @@ async fn near_the_deadline_it_stops_and_the_same_event_goes_on() {
 async fn when_ec2_cannot_be_asked_nothing_is_done() {
     let (account, restore, apply) = planned_three().await;
     for action in ["DescribeVolumes", "DescribeSnapshots"] {
-        account.fail_next(action).with("UnauthorizedOperation", 403).always().await;
+        account
+            .fail_next(action)
+            .with("UnauthorizedOperation", 403)
+            .always()
+            .await;
         let error = refused(&account, &restore, &apply, "RestoreInterrupted").await;
-        assert!(error.starts_with(&format!("nothing was changed: {action}: Unauth")), "{error}");
+        assert!(
+            error.starts_with(&format!("nothing was changed: {action}: Unauth")),
+            "{error}"
+        );
         account.clear_faults().await;
     }
 }
@@ -160,21 +252,47 @@ async fn when_ec2_cannot_be_asked_nothing_is_done() {
 #[tokio::test]
 async fn without_the_masters_or_ebs_settings_a_restore_is_possible_all_the_same() {
     for (action, what) in [
-        ("DescribeInstances", "the control-plane nodes could not be listed"),
-        ("GetEbsEncryptionByDefault", "EBS's default for encryption could not be read"),
+        (
+            "DescribeInstances",
+            "the control-plane nodes could not be listed",
+        ),
+        (
+            "GetEbsEncryptionByDefault",
+            "EBS's default for encryption could not be read",
+        ),
     ] {
         let (account, restore, _) = planned_three().await;
-        account.fail_next(action).with("UnauthorizedOperation", 403).always().await;
+        account
+            .fail_next(action)
+            .with("UnauthorizedOperation", 403)
+            .always()
+            .await;
         let result = applied(&restore, main(json!({"replace": true}))).await;
-        assert!(is_accepted(&result) && warns(&result, "AnswerIncomplete", &[what]), "{result:#}");
+        assert!(
+            is_accepted(&result) && warns(&result, "AnswerIncomplete", &[what]),
+            "{result:#}"
+        );
     }
 }
 
 #[tokio::test]
 async fn the_same_id_with_other_settings_is_not_the_same_restore() {
     let (account, restore, apply) = planned_three().await;
-    account.fail_next("CreateTags").with("UnauthorizedOperation", 403).times(3).await;
+    account
+        .fail_next("CreateTags")
+        .with("UnauthorizedOperation", 403)
+        .times(3)
+        .await;
     restore.invoke(apply.clone()).await.unwrap_err();
-    let error = refused(&account, &restore, &with(&apply, json!({"iops": 6000})), "InvalidRequest").await;
-    assert!(error.contains("was made with other settings; plan again"), "{error}");
+    let error = refused(
+        &account,
+        &restore,
+        &with(&apply, json!({"iops": 6000})),
+        "InvalidRequest",
+    )
+    .await;
+    assert!(
+        error.contains("was made with other settings; plan again"),
+        "{error}"
+    );
 }

@@ -1,7 +1,8 @@
-//! One cluster of each shape that kops makes. The real functions back it up, restore it, roll it back and undo the
-//! rollback. Afterwards kops and Terraform have nothing to change.
+//! One cluster of each shape that kops makes. The real functions back it up, restore it, roll it
+//! back and undo the rollback. Afterwards kops and Terraform have nothing to change.
 //!
-//! `core::restore::tests::kops_clusters` does the same for all 139 configurations, but only with the planner.
+//! `core::restore::tests::kops_clusters` does the same for all 139 configurations, but only with
+//! the planner.
 
 use kops_volumes::terraform::{self, State};
 use kops_volumes::update::update;
@@ -24,11 +25,24 @@ impl<'a> Cluster<'a> {
         let mut made = Vec::new();
         for volume in &configuration.volumes {
             let id = RawVolume::from(volume.clone()).create(account).await;
-            made.push(Listed { id, volume: volume.clone() });
+            made.push(Listed {
+                id,
+                volume: volume.clone(),
+            });
         }
         let backup = Function::named("backup").account(account).start().await;
-        let slot = backup.invoke(json!({"cluster": configuration.cluster()})).await.unwrap()["slot"].clone();
-        Self { configuration, account, restore: restore(account).await, slot, terraform: State::of(&made) }
+        let slot = backup
+            .invoke(json!({"cluster": configuration.cluster()}))
+            .await
+            .unwrap()["slot"]
+            .clone();
+        Self {
+            configuration,
+            account,
+            restore: restore(account).await,
+            slot,
+            terraform: State::of(&made),
+        }
     }
 
     /// Deletes all volumes of the cluster.
@@ -47,7 +61,8 @@ impl<'a> Cluster<'a> {
             "etcd_cluster": etcd_cluster,
             "recovery_point": self.slot,
             "replace": true,
-            // No etcd has ever run on these volumes, so `verify` could not find the members' positions.
+            // No etcd has ever run on these volumes, so `verify` could not find the members'
+            // positions.
             "allow_unordered": true,
         });
         let result = applied(&self.restore, event).await;
@@ -59,19 +74,34 @@ impl<'a> Cluster<'a> {
     /// Runs the commands for Terraform's state that the answer contains.
     fn follow(&mut self, result: &Value) {
         for command in commands(result) {
-            self.terraform.run(command, &self.configuration.volumes).unwrap();
+            self.terraform
+                .run(command, &self.configuration.volumes)
+                .unwrap();
         }
     }
 
     /// Checks that neither kops nor Terraform would change, make or replace a volume.
     async fn check(&self) {
         let (wanted, listed) = (&self.configuration.volumes, listed(self.account).await);
-        assert_eq!(update(wanted, &listed), Vec::<String>::new(), "{}: kops update cluster", self.name());
-        assert_eq!(self.terraform.plan(wanted, &listed), Vec::<String>::new(), "{}: terraform plan", self.name());
+        assert_eq!(
+            update(wanted, &listed),
+            Vec::<String>::new(),
+            "{}: kops update cluster",
+            self.name()
+        );
+        assert_eq!(
+            self.terraform.plan(wanted, &listed),
+            Vec::<String>::new(),
+            "{}: terraform plan",
+            self.name()
+        );
     }
 
     fn name(&self) -> String {
-        format!("{} of kops {}", self.configuration.name, self.configuration.release)
+        format!(
+            "{} of kops {}",
+            self.configuration.name, self.configuration.release
+        )
     }
 }
 
@@ -101,7 +131,9 @@ async fn listed(account: &Account) -> Vec<Listed> {
 
 /// One cluster of each shape, each with a name of its own.
 fn clusters() -> impl Iterator<Item = Configuration> {
-    (1..).zip(shapes()).map(|(n, shape)| shape.moved(&format!("shape-{n}.example.com"), REGION))
+    (1..)
+        .zip(shapes())
+        .map(|(n, shape)| shape.moved(&format!("shape-{n}.example.com"), REGION))
 }
 
 #[tokio::test]
@@ -127,7 +159,11 @@ async fn kops_and_terraform_change_nothing_after_a_roll_back_nor_after_its_undo(
         let result = cluster.restore("main").await;
         cluster.check().await;
 
-        let undone = cluster.restore.invoke(result["undo"].clone()).await.unwrap();
+        let undone = cluster
+            .restore
+            .invoke(result["undo"].clone())
+            .await
+            .unwrap();
         cluster.follow(&undone);
         cluster.check().await;
         check_as_before(&account, &before).await;
@@ -146,11 +182,22 @@ async fn the_real_terraform_changes_nothing_after_a_restore() {
         }
         wanted.extend(configuration.volumes);
     }
-    let words = answers.iter().flat_map(commands).map(|command| command.split(' ').collect::<Vec<_>>());
-    let imported: Vec<(&str, &str)> =
-        words.filter(|words| words[1] == "import").map(|words| (words[2], words[3])).collect();
+    let words = answers
+        .iter()
+        .flat_map(commands)
+        .map(|command| command.split(' ').collect::<Vec<_>>());
+    let imported: Vec<(&str, &str)> = words
+        .filter(|words| words[1] == "import")
+        .map(|words| (words[2], words[3]))
+        .collect();
 
     let said = scenarios::terraform::plan(&account, &wanted, &imported);
 
-    assert_eq!(said, format!("Plan: {} to import, 0 to add, 0 to change, 0 to destroy.", wanted.len()));
+    assert_eq!(
+        said,
+        format!(
+            "Plan: {} to import, 0 to add, 0 to change, 0 to destroy.",
+            wanted.len()
+        )
+    );
 }

@@ -1,4 +1,5 @@
-//! Lists and plans, also by the function `plan`: the same binary, which only accepts these two modes.
+//! Lists and plans, also by the function `plan`: the same binary, which only accepts these two
+//! modes.
 
 use scenarios::observed::Call;
 
@@ -11,10 +12,20 @@ async fn what_would_change_something_is_refused_and_nothing_is_called() {
     for mode in ["apply", "undo"] {
         let error = plan.invoke(json!({"mode": mode})).await.unwrap_err();
         assert_eq!(error.error_type, "InvalidRequest", "{error}");
-        let says = "mode: the plan function changes nothing; send this to restore. Nothing was done; accepted by hand";
-        let accepted = error.error_message.strip_prefix(says).unwrap_or_else(|| panic!("{error}"));
-        assert!(accepted.ends_with("; `mode` is one of list, plan"), "{error}");
-        assert!(!accepted.contains("apply") && !accepted.contains("undo"), "{error}");
+        let says = "mode: the plan function changes nothing; send this to restore. Nothing was \
+                    done; accepted by hand";
+        let accepted = error
+            .error_message
+            .strip_prefix(says)
+            .unwrap_or_else(|| panic!("{error}"));
+        assert!(
+            accepted.ends_with("; `mode` is one of list, plan"),
+            "{error}"
+        );
+        assert!(
+            !accepted.contains("apply") && !accepted.contains("undo"),
+            "{error}"
+        );
     }
     assert!(account.all_calls().await.is_empty());
 }
@@ -23,7 +34,10 @@ async fn what_would_change_something_is_refused_and_nothing_is_called() {
 async fn plan_answers_what_restore_would_and_both_change_nothing_and_tell_nobody() {
     let account = LocalAws::account();
     three(&account).await;
-    let functions = [Function::plan().account(&account).start().await, restore(&account).await];
+    let functions = [
+        Function::plan().account(&account).start().await,
+        restore(&account).await,
+    ];
     account.forget_calls().await;
 
     let (mut lists, mut plans) = (Vec::new(), Vec::new());
@@ -31,17 +45,34 @@ async fn plan_answers_what_restore_would_and_both_change_nothing_and_tell_nobody
         let mut listed = function.invoke(json!({})).await.unwrap();
         listed["recovery_points"][0]["age_seconds"] = json!("a moment later");
         lists.push(listed);
-        let mut planned = function.invoke(main(json!({"replace": true}))).await.unwrap();
+        let mut planned = function
+            .invoke(main(json!({"replace": true})))
+            .await
+            .unwrap();
         planned["apply"]["id"] = json!("of this plan");
         plans.push(planned);
     }
 
     let calls = account.all_calls().await;
     assert!(calls.iter().all(Call::is_question), "{calls:#?}");
-    assert!(account.events().await.is_empty() && functions.iter().all(|function| function.metrics().is_empty()));
+    assert!(
+        account.events().await.is_empty()
+            && functions
+                .iter()
+                .all(|function| function.metrics().is_empty())
+    );
     assert_eq!(lists[0], lists[1]);
     let first = plans[0]["next_steps"].as_array_mut().unwrap().remove(0);
-    assert!(says(&json!([first]), &["send the event of this plan to the restore function too", "policy"]), "{first}");
+    assert!(
+        says(
+            &json!([first]),
+            &[
+                "send the event of this plan to the restore function too",
+                "policy"
+            ]
+        ),
+        "{first}"
+    );
     plans[0]["advice"].as_array_mut().unwrap().remove(0);
     assert_eq!(plans[0], plans[1]);
 }
@@ -51,9 +82,15 @@ async fn next_steps_name_the_masters_and_their_groups() {
     let account = LocalAws::account();
     let cluster = single(&account).await;
     let master = cluster.master("eu-central-1a").await;
-    account.attach(cluster.volume("main", "a"), &master, "/dev/xvdu").await;
+    account
+        .attach(cluster.volume("main", "a"), &master, "/dev/xvdu")
+        .await;
 
-    let plan = restore(&account).await.invoke(main(json!({"replace": true}))).await.unwrap();
+    let plan = restore(&account)
+        .await
+        .invoke(main(json!({"replace": true})))
+        .await
+        .unwrap();
 
     let stop = format!("master-eu-central-1a.masters.{CLUSTER} --min-size 0 --desired-capacity 0");
     assert!(says(&plan["next_steps"], &[&stop, &master]), "{plan:#}");

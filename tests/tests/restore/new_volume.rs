@@ -7,10 +7,18 @@ use crate::etcds::one;
 
 const OWN_KEY: &str = "arn:aws:kms:eu-central-1:111122223333:key/own";
 
-/// A single master has lost its volume, which was encrypted with this key. Returns the event that plans the restore.
+/// A single master has lost its volume, which was encrypted with this key. Returns the event that
+/// plans the restore.
 async fn lost(account: &Account, key: Option<&str>) -> Value {
-    let mut cluster = Kops::cluster(CLUSTER).single_master().etcd(["main"]).create(account).await;
-    account.change_volumes(cluster.volume("main", "a")).encrypted_with(key).await;
+    let mut cluster = Kops::cluster(CLUSTER)
+        .single_master()
+        .etcd(["main"])
+        .create(account)
+        .await;
+    account
+        .change_volumes(cluster.volume("main", "a"))
+        .encrypted_with(key)
+        .await;
     cluster.verified_point("main", POINT).await;
     cluster.lose("main", "a").await;
     main(json!({}))
@@ -23,8 +31,18 @@ async fn the_call_that_makes_it_has_the_recorded_settings_or_those_of_the_event(
     for (old_key, fields, settings, new_key) in [
         (None, json!({}), ["20", "3000", "125", "-", "-", "-"], None),
         // EC2 itself takes the snapshot's key.
-        (Some(OWN_KEY), json!({}), ["20", "3000", "125", "-", "-", "-"], Some(OWN_KEY)),
-        (None, chosen, ["30", "6000", "250", "200", "true", key], Some(key)),
+        (
+            Some(OWN_KEY),
+            json!({}),
+            ["20", "3000", "125", "-", "-", "-"],
+            Some(OWN_KEY),
+        ),
+        (
+            None,
+            chosen,
+            ["30", "6000", "250", "200", "true", key],
+            Some(key),
+        ),
     ] {
         let account = LocalAws::account();
         let event = with(&lost(&account, old_key).await, fields);
@@ -32,9 +50,19 @@ async fn the_call_that_makes_it_has_the_recorded_settings_or_those_of_the_event(
         let result = applied(&restore(&account).await, event).await;
 
         let call = account.calls("CreateVolume").await.pop().unwrap();
-        let names = ["Size", "Iops", "Throughput", "VolumeInitializationRate", "Encrypted", "KmsKeyId"];
+        let names = [
+            "Size",
+            "Iops",
+            "Throughput",
+            "VolumeInitializationRate",
+            "Encrypted",
+            "KmsKeyId",
+        ];
         assert_eq!(names.map(|name| call.param(name).unwrap_or("-")), settings);
-        assert_eq!(new_volume(&account, &result).await.kms_key.as_deref(), new_key);
+        assert_eq!(
+            new_volume(&account, &result).await.kms_key.as_deref(),
+            new_key
+        );
     }
 }
 
@@ -42,17 +70,37 @@ async fn the_call_that_makes_it_has_the_recorded_settings_or_those_of_the_event(
 async fn what_ebs_encrypts_by_default_is_told_before_kops_or_terraform_stumble_over_it() {
     let account = LocalAws::account();
     let event = lost(&account, None).await;
-    account.ec2().enable_ebs_encryption_by_default().send().await.unwrap();
+    account
+        .ec2()
+        .enable_ebs_encryption_by_default()
+        .send()
+        .await
+        .unwrap();
     let restore = restore(&account).await;
 
     let plan = restore.invoke(event).await.unwrap();
     let result = restore.invoke(plan["apply"].clone()).await.unwrap();
 
-    let words = ["by default", "Field cannot be changed: Encrypted", "Terraform", "encryptedVolume"];
+    let words = [
+        "by default",
+        "Field cannot be changed: Encrypted",
+        "Terraform",
+        "encryptedVolume",
+    ];
     assert!(warns(&plan, "NewVolumeDiffers", &words), "{plan:#}");
-    assert!(text(&result["acceptance"]["kops"]).contains("Field cannot be changed: Encrypted"), "{result:#}");
-    let (new, settings) = (new_volume(&account, &result).await, &plan["steps"][0]["settings"]);
-    assert_eq!((new.encrypted, json!(new.kms_key)), (true, settings["kms_key"].clone()), "as the plan said");
+    assert!(
+        text(&result["acceptance"]["kops"]).contains("Field cannot be changed: Encrypted"),
+        "{result:#}"
+    );
+    let (new, settings) = (
+        new_volume(&account, &result).await,
+        &plan["steps"][0]["settings"],
+    );
+    assert_eq!(
+        (new.encrypted, json!(new.kms_key)),
+        (true, settings["kms_key"].clone()),
+        "as the plan said"
+    );
 }
 
 /// EC2 allows 50 tags. kops writes six, and a retired volume has four more.
@@ -61,7 +109,12 @@ async fn with_as_many_labels_as_fit_a_restore_and_its_undo_succeed() {
     let account = LocalAws::account();
     let labels: Vec<String> = (0..40).map(|n| format!("label-{n:02}")).collect();
     let labels = labels.iter().map(|label| (label.as_str(), "x"));
-    let cluster = Kops::cluster(CLUSTER).single_master().etcd(["main"]).cloud_labels(labels).create(&account).await;
+    let cluster = Kops::cluster(CLUSTER)
+        .single_master()
+        .etcd(["main"])
+        .cloud_labels(labels)
+        .create(&account)
+        .await;
     cluster.verified_point("main", POINT).await;
     let before = account.volumes().await;
     let restore = restore(&account).await;
@@ -84,6 +137,13 @@ async fn a_full_volume_comes_back_larger() {
     let event = main(json!({"recovery_point": POINT, "replace": true}));
     let plan = restore(&account).await.invoke(event).await.unwrap();
 
-    assert!(warns(&plan, "SnapshotNotOk", &["the volume is full: 0 MB free, etcd needs 81"]), "{plan:#}");
+    assert!(
+        warns(
+            &plan,
+            "SnapshotNotOk",
+            &["the volume is full: 0 MB free, etcd needs 81"]
+        ),
+        "{plan:#}"
+    );
     assert_eq!(plan["apply"]["size"], 40, "{plan:#}");
 }

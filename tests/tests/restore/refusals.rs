@@ -1,25 +1,41 @@
-//! A refused plan changes nothing. The plan shows each refusal, and the apply is refused for the same reason. If the
-//! reason is a risk that an operator may accept, `allow_…` removes it.
+//! A refused plan changes nothing. The plan shows each refusal, and the apply is refused for the
+//! same reason. If the reason is a risk that an operator may accept, `allow_…` removes it.
 
 use scenarios::RawVolume;
 
 use super::*;
 
-/// Checks that plan and apply are refused with this type and change nothing, and that they succeed with these
-/// additional fields.
-async fn refused_unless(account: &Account, event: Value, kind: &str, words: &str, unless: Option<Value>) {
+/// Checks that plan and apply are refused with this type and change nothing, and that they succeed
+/// with these additional fields.
+async fn refused_unless(
+    account: &Account,
+    event: Value,
+    kind: &str,
+    words: &str,
+    unless: Option<Value>,
+) {
     let restore = restore(account).await;
     let before = account.volumes().await;
     account.forget_calls().await;
 
     let plan = restore.invoke(event.clone()).await.unwrap();
 
-    assert_eq!((&plan["outcome"], plan.get("apply")), (&json!("planned"), None), "{plan:#}");
+    assert_eq!(
+        (&plan["outcome"], plan.get("apply")),
+        (&json!("planned"), None),
+        "{plan:#}"
+    );
     assert_eq!(refusals(&plan)[0], kind, "{plan:#}");
-    assert!(text(&plan["refusals"][0]["message"]).contains(words), "{plan:#}");
+    assert!(
+        text(&plan["refusals"][0]["message"]).contains(words),
+        "{plan:#}"
+    );
     assert!(account.writes().await.is_empty());
     let why = refused(account, &restore, &as_apply(&event), kind).await;
-    assert!(why.contains(words) && why.contains("Nothing was changed"), "{why}");
+    assert!(
+        why.contains(words) && why.contains("Nothing was changed"),
+        "{why}"
+    );
     assert_eq!(account.volumes().await, before);
 
     if let Some(unless) = unless {
@@ -29,10 +45,20 @@ async fn refused_unless(account: &Account, event: Value, kind: &str, words: &str
 
 /// The event, as if a plan had returned it.
 fn as_apply(event: &Value) -> Value {
-    let id = jiff::Timestamp::now().strftime("%Y%m%dT%H%M%S%.3fZ-1a2b3c4d").to_string();
-    let nothing_shown = json!({"snapshots": {}, "retire": [], "plan": "00000000000000000000000000000000"});
-    let event = with(&with(event, json!({"mode": "apply", "id": id})), nothing_shown);
-    if event.get("snapshot").is_some() { event } else { with(&event, json!({"recovery_point": POINT})) }
+    let id = jiff::Timestamp::now()
+        .strftime("%Y%m%dT%H%M%S%.3fZ-1a2b3c4d")
+        .to_string();
+    let nothing_shown =
+        json!({"snapshots": {}, "retire": [], "plan": "00000000000000000000000000000000"});
+    let event = with(
+        &with(event, json!({"mode": "apply", "id": id})),
+        nothing_shown,
+    );
+    if event.get("snapshot").is_some() {
+        event
+    } else {
+        with(&event, json!({"recovery_point": POINT}))
+    }
 }
 
 #[tokio::test]
@@ -40,28 +66,63 @@ async fn an_attached_volume_is_not_retired_unless_told_so() {
     let account = LocalAws::account();
     let instance = single(&account).await.attach("main", "a").await;
     let event = main(json!({"replace": true}));
-    refused_unless(&account, event, "VolumeAttached", &instance, Some(json!({"allow_attached": true}))).await;
+    refused_unless(
+        &account,
+        event,
+        "VolumeAttached",
+        &instance,
+        Some(json!({"allow_attached": true})),
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_volume_in_another_zone_and_without_its_clusters_tag_claims_its_member_too() {
     let account = LocalAws::account();
     let mut cluster = single(&account).await;
-    let stray = RawVolume::in_zone("eu-central-1c").tags(&cluster.get("main", "a").tags).create(&account).await;
+    let stray = RawVolume::in_zone("eu-central-1c")
+        .tags(&cluster.get("main", "a").tags)
+        .create(&account)
+        .await;
     account.untag(&stray, &["KubernetesCluster"]).await;
     cluster.lose("main", "a").await;
     // The role may not touch it.
-    refused_unless(&account, main(json!({"replace": true})), "MemberClaimed", &stray, None).await;
+    refused_unless(
+        &account,
+        main(json!({"replace": true})),
+        "MemberClaimed",
+        &stray,
+        None,
+    )
+    .await;
 }
 
 #[tokio::test]
 async fn a_snapshot_that_cannot_make_a_volume_is_refused_with_what_ec2_says_of_it() {
     let account = LocalAws::account();
-    let mut cluster = Kops::cluster(CLUSTER).single_master().create(&account).await;
-    let failed = cluster.past_point("main", POINT).with_state("a", "error").await.remove("a").unwrap();
-    account.change_snapshots(&failed).state_message("no key").await;
-    let archived = cluster.past_point("main", "2026-11-23T03:00:00Z").await.remove("a").unwrap();
-    account.change_snapshots(&archived).storage_tier("archive").await;
+    let mut cluster = Kops::cluster(CLUSTER)
+        .single_master()
+        .create(&account)
+        .await;
+    let failed = cluster
+        .past_point("main", POINT)
+        .with_state("a", "error")
+        .await
+        .remove("a")
+        .unwrap();
+    account
+        .change_snapshots(&failed)
+        .state_message("no key")
+        .await;
+    let archived = cluster
+        .past_point("main", "2026-11-23T03:00:00Z")
+        .await
+        .remove("a")
+        .unwrap();
+    account
+        .change_snapshots(&archived)
+        .storage_tier("archive")
+        .await;
     cluster.lose("main", "a").await;
     for (snapshot, kind, words) in [
         (failed, "SnapshotNotCompleted", "failed (no key)"),

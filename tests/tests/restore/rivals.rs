@@ -1,11 +1,12 @@
-//! Others work on the same members: another restore, kops, or a person. At the end, and at every moment, only one
-//! volume belongs to a member.
+//! Others work on the same members: another restore, kops, or a person. At the end, and at every
+//! moment, only one volume belongs to a member.
 
 use scenarios::RawVolume;
 
 use super::*;
 
-/// A single master's cluster, whose volume of etcd `main` is lost, unless it is to be replaced. Returns all volumes.
+/// A single master's cluster, whose volume of etcd `main` is lost, unless it is to be replaced.
+/// Returns all volumes.
 async fn one(account: &Account, replace: bool) -> Vec<Volume> {
     let mut cluster = single(account).await;
     if !replace {
@@ -14,8 +15,9 @@ async fn one(account: &Account, replace: bool) -> Vec<Volume> {
     account.volumes().await
 }
 
-/// Plans two restores one after the other, and applies both at once. Checks that exactly one succeeds, and that its
-/// volume belongs to the member. Returns whether this is the one that was planned first, and the other one's error.
+/// Plans two restores one after the other, and applies both at once. Checks that exactly one
+/// succeeds, and that its volume belongs to the member. Returns whether this is the one that was
+/// planned first, and the other one's error.
 async fn both(account: &Account, replace: bool, before: &[Volume]) -> (bool, FunctionError) {
     let (first, second) = (restore(account).await, restore(account).await);
     let older = planned(&first, main(json!({"replace": replace}))).await;
@@ -31,7 +33,10 @@ async fn both(account: &Account, replace: bool, before: &[Volume]) -> (bool, Fun
 
     // The other one's volume may still have its `Name` for a moment, by which only kops finds it.
     let accept = &won["acceptance"];
-    assert!(accept["protokube"] == "ok" && accept["etcd_manager"] == "ok", "{won:#}");
+    assert!(
+        accept["protokube"] == "ok" && accept["etcd_manager"] == "ok",
+        "{won:#}"
+    );
     assert_eq!(claimants(account, "a").await, each(&won, "new_volume"));
     check_every_moment(account, before).await;
     (is_older, lost)
@@ -42,12 +47,24 @@ async fn of_two_applies_at_once_one_gives_way() {
     for (replace, delay) in [(false, 0), (true, 0), (false, 50), (true, 50), (true, 150)] {
         let account = LocalAws::account();
         let before = one(&account, replace).await;
-        account.on_next("CreateVolume").answered_after(Duration::from_millis(delay)).times(2).await;
+        account
+            .on_next("CreateVolume")
+            .answered_after(Duration::from_millis(delay))
+            .times(2)
+            .await;
 
         let (_, lost) = both(&account, replace, &before).await;
 
-        let expected = ["RestoreInterrupted", "RestoreInProgress", "MemberClaimed", "InvalidRequest"];
-        assert!(expected.contains(&lost.error_type.as_str()), "{replace} {delay}: {lost}");
+        let expected = [
+            "RestoreInterrupted",
+            "RestoreInProgress",
+            "MemberClaimed",
+            "InvalidRequest",
+        ];
+        assert!(
+            expected.contains(&lost.error_type.as_str()),
+            "{replace} {delay}: {lost}"
+        );
     }
 }
 
@@ -58,7 +75,11 @@ async fn of_two_applies_that_see_each_other_the_one_planned_first_goes_on() {
         let before = one(&account, replace).await;
         // Neither volume exists when the other restore begins. Both exist when it looks again.
         account.volumes_stay_creating().await;
-        account.on_next("CreateVolume").done_after(Duration::from_millis(700)).times(2).await;
+        account
+            .on_next("CreateVolume")
+            .done_after(Duration::from_millis(700))
+            .times(2)
+            .await;
         account.forget_calls().await;
 
         let ((is_older, lost), ()) = tokio::join!(both(&account, replace, &before), async {
@@ -79,7 +100,10 @@ async fn a_restore_whose_volume_was_not_seen_finds_the_other_one_live_and_withdr
     let (first, second) = (restore(&account).await, restore(&account).await);
     let older = planned(&first, main(json!({}))).await;
     let younger = planned(&second, main(json!({}))).await;
-    account.on_next("CreateVolume").seen_only_after(Duration::from_secs(6)).await;
+    account
+        .on_next("CreateVolume")
+        .seen_only_after(Duration::from_secs(6))
+        .await;
     account.forget_calls().await;
 
     let (lost, won) = tokio::join!(first.invoke(older), async {
@@ -134,18 +158,25 @@ async fn a_claimant_that_appears_while_volumes_are_made_makes_the_restore_withdr
 
     let error = answer.unwrap_err();
     assert_eq!(error.error_type, "RestoreInterrupted");
-    for words in
-        [format!("{twin} now has the tags of member b").as_str(), "has withdrawn and retired its volumes; plan again"]
-    {
+    for words in [
+        format!("{twin} now has the tags of member b").as_str(),
+        "has withdrawn and retired its volumes; plan again",
+    ] {
         assert!(error.sentence().contains(words), "{error}");
     }
     check_as_before(&account, &before).await;
     for volume in each(&error.result(), "new_volume") {
         let tags = account.volume(volume).await.unwrap().tags;
-        assert!(tags.contains_key("etcd-backup/retired-at") && !tags.contains_key("Name"), "{tags:?}");
+        assert!(
+            tags.contains_key("etcd-backup/retired-at") && !tags.contains_key("Name"),
+            "{tags:?}"
+        );
     }
     let over = refused(&account, &restore, &apply, "InvalidRequest").await;
-    assert!(over.contains("was undone or withdrawn") && over.contains("plan again"), "{over}");
+    assert!(
+        over.contains("was undone or withdrawn") && over.contains("plan again"),
+        "{over}"
+    );
     planned(&restore, main(json!({"replace": true}))).await;
 }
 
@@ -155,17 +186,28 @@ async fn a_claimant_that_appears_while_tags_are_written_makes_the_restore_withdr
     one(&account, false).await;
     let restore = restore(&account).await;
     let apply = planned(&restore, main(json!({}))).await;
-    account.on_next("CreateTags").answered_after(Duration::from_secs(2)).await;
+    account
+        .on_next("CreateTags")
+        .answered_after(Duration::from_secs(2))
+        .await;
     account.forget_calls().await;
 
     let (answer, blank) = tokio::join!(restore.invoke(apply), async {
         account.until_called("CreateTags", 1).await;
         let tags = tags::kops(CLUSTER, "main", "a", &["a".to_owned()]);
-        RawVolume::in_zone("eu-central-1a").tags(&tags).create(&account).await
+        RawVolume::in_zone("eu-central-1a")
+            .tags(&tags)
+            .create(&account)
+            .await
     });
 
     let error = answer.unwrap_err();
-    assert!(error.sentence().contains(&format!("{blank} now has the tags of member a")), "{error}");
+    assert!(
+        error
+            .sentence()
+            .contains(&format!("{blank} now has the tags of member a")),
+        "{error}"
+    );
     assert_eq!(claimants(&account, "a").await, [blank]);
 }
 
@@ -176,7 +218,10 @@ async fn a_volume_that_is_attached_meanwhile_is_not_made_anyones() {
     let restore = restore(&account).await;
     let apply = planned(&restore, main(json!({}))).await;
     account.forget_calls().await;
-    account.on_next("CreateVolume").answered_after(Duration::from_secs(2)).await;
+    account
+        .on_next("CreateVolume")
+        .answered_after(Duration::from_secs(2))
+        .await;
     let instance = account.run_instance("eu-central-1a").await;
 
     let (answer, made) = tokio::join!(restore.invoke(apply.clone()), async {
@@ -186,7 +231,10 @@ async fn a_volume_that_is_attached_meanwhile_is_not_made_anyones() {
     });
 
     let error = answer.unwrap_err();
-    assert!(error.sentence().contains("not `available`: detach it"), "{error}");
+    assert!(
+        error.sentence().contains("not `available`: detach it"),
+        "{error}"
+    );
     assert!(claimants(&account, "a").await.is_empty());
     account.detach(&made).await;
     finishes(&restore, &apply).await;
@@ -197,16 +245,28 @@ async fn undone_while_it_hangs(account: &Account, call: u32) -> FunctionError {
     let (first, second) = (restore(account).await, restore(account).await);
     let apply = planned(&first, main(json!({"replace": true}))).await;
     account.forget_calls().await;
-    account.on_next("CreateTags").after(call).done_after(Duration::from_secs(4)).await;
+    account
+        .on_next("CreateTags")
+        .after(call)
+        .done_after(Duration::from_secs(4))
+        .await;
 
     let (applied, ()) = tokio::join!(first.invoke(apply), async {
         account.until_called("CreateTags", 1 + call as usize).await;
         let made = account.until_made(1).await.remove(0);
-        second.invoke(undo_of(account, json!({"a": made})).await).await.unwrap();
+        second
+            .invoke(undo_of(account, json!({"a": made})).await)
+            .await
+            .unwrap();
     });
 
     let error = applied.unwrap_err();
-    assert!(error.sentence().contains("somebody undid this restore while it ran"), "{error}");
+    assert!(
+        error
+            .sentence()
+            .contains("somebody undid this restore while it ran"),
+        "{error}"
+    );
     error
 }
 
@@ -217,7 +277,11 @@ async fn an_apply_that_is_undone_before_it_parks_takes_nothing() {
     let error = undone_while_it_hangs(&account, 0).await;
     assert_eq!(claimants(&account, "a").await.len(), 1, "{error}");
     // The same undo, sent again as the error says, removes the tags that were written too late.
-    restore(&account).await.invoke(error.result()["undo"].clone()).await.unwrap();
+    restore(&account)
+        .await
+        .invoke(error.result()["undo"].clone())
+        .await
+        .unwrap();
     check_as_before(&account, &before).await;
 }
 

@@ -1,4 +1,5 @@
-//! The events of the runbook, read from their files. Each is sent in the situation for which it is meant.
+//! The events of the runbook, read from their files. Each is sent in the situation for which it is
+//! meant.
 
 use scenarios::RawSnapshot;
 
@@ -6,21 +7,24 @@ use super::*;
 
 macro_rules! event {
     ($name:literal) => {
-        serde_json::from_str::<Value>(include_str!(concat!("../../../events/", $name, ".json"))).unwrap()
+        serde_json::from_str::<Value>(include_str!(concat!("../../../events/", $name, ".json")))
+            .unwrap()
     };
 }
 
 /// `plan` makes the plan, and `restore` applies it.
 async fn is_applied(account: &Account, plan: Value) -> Value {
     let functions = [Function::plan(), Function::named("restore")];
-    let [looking, changing] = functions.map(|one| one.account(account).env("FOREIGN_SNAPSHOTS", "account"));
+    let [looking, changing] =
+        functions.map(|one| one.account(account).env("FOREIGN_SNAPSHOTS", "account"));
     assert_eq!(plan["mode"], "plan");
     let apply = planned(&looking.start().await, plan).await;
     let result = changing.start().await.invoke(apply.clone()).await;
     result.unwrap_or_else(|error| panic!("{apply}: {error}"))
 }
 
-/// Puts into a saved event what an answer gave. Apart from that, it must have the form of the answer's event.
+/// Puts into a saved event what an answer gave. Apart from that, it must have the form of the
+/// answer's event.
 fn filled_in(mut saved: Value, given: &Value, fields: &[&str]) -> Value {
     for field in fields {
         assert!(saved.get(field).is_some(), "{field}");
@@ -34,7 +38,13 @@ fn filled_in(mut saved: Value, given: &Value, fields: &[&str]) -> Value {
 async fn the_recovery_points_are_listed() {
     let account = LocalAws::account();
     single(&account).await;
-    let listed = Function::plan().account(&account).start().await.invoke(event!("plan/list")).await.unwrap();
+    let listed = Function::plan()
+        .account(&account)
+        .start()
+        .await
+        .invoke(event!("plan/list"))
+        .await
+        .unwrap();
     assert_eq!(listed["recovery_points"].as_array().unwrap().len(), 1);
 }
 
@@ -62,14 +72,28 @@ async fn an_etcd_cluster_is_rolled_back_and_forth() {
     let before = account.volumes().await;
     let restore = restore(&account).await;
     // A plan is valid for a day, and the file is older.
-    let why = refused(&account, &restore, &event!("restore/apply"), "InvalidRequest").await;
+    let why = refused(
+        &account,
+        &restore,
+        &event!("restore/apply"),
+        "InvalidRequest",
+    )
+    .await;
     assert!(why.contains("is more than a day old; plan again"), "{why}");
-    let plan = planned(&Function::plan().account(&account).start().await, event!("plan/plan-roll-back")).await;
+    let plan = planned(
+        &Function::plan().account(&account).start().await,
+        event!("plan/plan-roll-back"),
+    )
+    .await;
     let shown = ["id", "recovery_point", "snapshots", "retire", "plan"];
     let result = finishes(&restore, &filled_in(event!("restore/apply"), &plan, &shown)).await;
     assert_eq!(result["recovery_point"], POINT);
 
-    let undo = filled_in(event!("restore/undo"), &result["undo"], &["volumes", "old_volumes"]);
+    let undo = filled_in(
+        event!("restore/undo"),
+        &result["undo"],
+        &["volumes", "old_volumes"],
+    );
     restore.invoke(undo).await.unwrap();
     check_as_before(&account, &before).await;
 }
@@ -80,7 +104,11 @@ async fn the_second_stage_follows_the_first() {
     three_in_stages(&account).await;
     let first = is_applied(&account, event!("plan/plan-roll-back")).await;
     account.attached_for(&of_stage(&first, 1), 90).await;
-    let then = filled_in(event!("restore/then"), &first["then"], &["id", "snapshots", "retire"]);
+    let then = filled_in(
+        event!("restore/then"),
+        &first["then"],
+        &["id", "snapshots", "retire"],
+    );
     finishes(&restore(&account).await, &then).await;
 }
 
@@ -88,11 +116,23 @@ async fn the_second_stage_follows_the_first() {
 async fn one_snapshot_of_the_point_is_bad_and_its_member_joins_empty() {
     let account = LocalAws::account();
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
-    cluster.verified_point("main", POINT).with_state("a", "error").await;
+    cluster
+        .verified_point("main", POINT)
+        .with_state("a", "error")
+        .await;
     let result = is_applied(&account, event!("plan/plan-others-empty")).await;
     assert!(is_accepted(&result), "{result:#}");
-    assert!(says(&result["next_steps"], &["When the others are healthy, replace a"]), "{result:#}");
-    assert!(claimants(&account, "a").await.is_empty(), "it must not meet those that went back");
+    assert!(
+        says(
+            &result["next_steps"],
+            &["When the others are healthy, replace a"]
+        ),
+        "{result:#}"
+    );
+    assert!(
+        claimants(&account, "a").await.is_empty(),
+        "it must not meet those that went back"
+    );
 }
 
 #[tokio::test]
@@ -100,7 +140,9 @@ async fn a_snapshot_of_another_tool_is_restored() {
     let account = LocalAws::account();
     let foreign = RawSnapshot::of("vol-00000000000000001", POINT).with_id("snap-0123456789abcdef0");
     account.plant_snapshots(&[foreign]).await;
-    assert!(is_accepted(&is_applied(&account, event!("plan/plan-foreign-snapshot")).await));
+    assert!(is_accepted(
+        &is_applied(&account, event!("plan/plan-foreign-snapshot")).await
+    ));
 }
 
 #[tokio::test]
@@ -108,6 +150,9 @@ async fn a_volume_for_inspection_is_made() {
     let account = LocalAws::account();
     three(&account).await;
     let result = is_applied(&account, event!("plan/plan-inspection")).await;
-    let words = ["Attach each new volume to an instance in its zone", "Delete it by hand"];
+    let words = [
+        "Attach each new volume to an instance in its zone",
+        "Delete it by hand",
+    ];
     assert!(says(&result["next_steps"], &words), "{result:#}");
 }

@@ -16,16 +16,29 @@ async fn a_set_is_restored_in_two_stages_and_no_member_is_found_before_its_own()
 
     let first = finishes(&restore, &apply).await;
 
-    assert_eq!((&first["stage"], &first["of_stages"]), (&json!(1), &json!(2)));
-    assert!(claimants(&account, "b").await.is_empty(), "b waits for the second stage");
+    assert_eq!(
+        (&first["stage"], &first["of_stages"]),
+        (&json!(1), &json!(2))
+    );
+    assert!(
+        claimants(&account, "b").await.is_empty(),
+        "b waits for the second stage"
+    );
     account.attached_for(&of_stage(&first, 1), 90).await;
 
     let second = finishes(&restore, &first["then"]).await;
 
-    assert_eq!((&second["stage"], second.get("then")), (&json!(2), None), "{second:#}");
+    assert_eq!(
+        (&second["stage"], second.get("then")),
+        (&json!(2), None),
+        "{second:#}"
+    );
     check_every_moment(&account, &before).await;
     for (member, new) in MEMBERS.iter().zip(each(&second, "new_volume")) {
-        assert_eq!(account.volume(new).await.unwrap().tags, cluster.get("main", member).tags);
+        assert_eq!(
+            account.volume(new).await.unwrap().tags,
+            cluster.get("main", member).tags
+        );
     }
     for event in [&apply, &first["then"]] {
         let again = finds_all_done(&account, &restore, event).await;
@@ -41,7 +54,12 @@ async fn the_second_stage_is_refused_before_the_first_runs_and_after_its_undo() 
     let restore = restore(&account).await;
     let first = applied(&restore, main(json!({"replace": true}))).await;
     let why = refused(&account, &restore, &first["then"], "QuorumNotUp").await;
-    assert!(of_stage(&first, 1).iter().all(|volume| why.contains(volume)), "{why}");
+    assert!(
+        of_stage(&first, 1)
+            .iter()
+            .all(|volume| why.contains(volume)),
+        "{why}"
+    );
     account.attached_for(&of_stage(&first, 1), 20).await;
     refused(&account, &restore, &first["then"], "QuorumNotUp").await;
 
@@ -63,7 +81,10 @@ async fn between_the_stages_list_plan_and_backup_tell_how_to_go_on() {
     let restore = restore(&account).await;
     let first = applied(&restore, main(json!({"replace": true}))).await;
     account.attached_for(&of_stage(&first, 1), 90).await;
-    let plan = restore.invoke(main(json!({"recovery_point": POINT, "replace": true}))).await.unwrap();
+    let plan = restore
+        .invoke(main(json!({"recovery_point": POINT, "replace": true})))
+        .await
+        .unwrap();
     assert!(refusals(&plan).contains(&"RestoreInProgress"), "{plan:#}");
     let listed = restore.invoke(json!({})).await.unwrap();
     let backup = Function::named("backup").account(&account).start().await;
@@ -73,15 +94,31 @@ async fn between_the_stages_list_plan_and_backup_tell_how_to_go_on() {
     let under_way = format!("restore {} is making volume", text(&first["then"]["id"]));
     assert!(error.sentence().contains(&under_way), "{error}");
 
-    // The warnings contain the same events as the answer. Sent unchanged, they continue the restore, and undo it.
+    // The warnings contain the same events as the answer. Sent unchanged, they continue the
+    // restore, and undo it.
     for answer in [listed, error.result()] {
-        let mut told = answer["warnings"].as_array().unwrap().iter().map(|one| text(&one["message"]));
-        let told = told.find(|one| one.contains("waits for the second")).unwrap();
+        let mut told = answer["warnings"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|one| text(&one["message"]));
+        let told = told
+            .find(|one| one.contains("waits for the second"))
+            .unwrap();
         let events = told.split("to the `restore` function: ").skip(1);
-        let event = |text| serde_json::Deserializer::from_str(text).into_iter::<Value>().next().unwrap().unwrap();
+        let event = |text| {
+            serde_json::Deserializer::from_str(text)
+                .into_iter::<Value>()
+                .next()
+                .unwrap()
+                .unwrap()
+        };
         let [undo, then] = events.map(event).collect::<Vec<_>>().try_into().unwrap();
         assert_eq!((&then, &undo), (&first["then"], &first["undo"]));
     }
     finishes(&restore, &first["then"]).await;
-    assert_eq!(restore.invoke(json!({})).await.unwrap()["warnings"], json!([]));
+    assert_eq!(
+        restore.invoke(json!({})).await.unwrap()["warnings"],
+        json!([])
+    );
 }

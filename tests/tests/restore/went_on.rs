@@ -1,4 +1,5 @@
-//! Some members kept running after the recovery point, while others go back to it. The two groups never meet.
+//! Some members kept running after the recovery point, while others go back to it. The two groups
+//! never meet.
 
 use super::*;
 
@@ -11,13 +12,22 @@ async fn a_master_that_runs_on_is_in_the_way_of_the_second_stage() {
     let before = account.volumes().await;
     let restore = restore(&account).await;
     account.forget_calls().await;
-    let first = applied(&restore, main(json!({"replace": true, "allow_attached": true}))).await;
+    let first = applied(
+        &restore,
+        main(json!({"replace": true, "allow_attached": true})),
+    )
+    .await;
     check_every_moment(&account, &before).await;
     account.attached_for(&of_stage(&first, 1), 90).await;
 
     let why = refused(&account, &restore, &first["then"], "VolumeAttached").await;
 
-    assert!([old, &master, "has newer data than the recovery point"].iter().all(|words| why.contains(words)), "{why}");
+    assert!(
+        [old, &master, "has newer data than the recovery point"]
+            .iter()
+            .all(|words| why.contains(words)),
+        "{why}"
+    );
     account.detach(old).await;
     finishes(&restore, &first["then"]).await;
 }
@@ -29,7 +39,10 @@ async fn what_claims_a_member_while_the_second_stage_runs_ends_that_stage_alone(
     let restore = restore(&account).await;
     let first = applied(&restore, main(json!({"replace": true}))).await;
     account.attached_for(&of_stage(&first, 1), 90).await;
-    account.on_next("CreateTags").answered_after(Duration::from_secs(2)).await;
+    account
+        .on_next("CreateTags")
+        .answered_after(Duration::from_secs(2))
+        .await;
     account.forget_calls().await;
 
     let (answer, twin) = tokio::join!(restore.invoke(first["then"].clone()), async {
@@ -38,7 +51,12 @@ async fn what_claims_a_member_while_the_second_stage_runs_ends_that_stage_alone(
     });
 
     let error = answer.unwrap_err();
-    assert!(error.sentence().contains(&format!("{twin} now has the tags of member b")), "{error}");
+    assert!(
+        error
+            .sentence()
+            .contains(&format!("{twin} now has the tags of member b")),
+        "{error}"
+    );
     let then = "the members of the first stage keep running: replace the others";
     assert!(error.sentence().contains(then), "{error}");
     let new = each(&first, "new_volume");
@@ -52,9 +70,14 @@ async fn over_a_member_that_went_back_alone_the_whole_set_goes_back_and_forth_ag
     let account = LocalAws::account();
     three_in_stages(&account).await;
     let restore = restore(&account).await;
-    applied(&restore, main(json!({"members": ["b"], "replace": true, "allow_rollback": true}))).await;
+    applied(
+        &restore,
+        main(json!({"members": ["b"], "replace": true, "allow_rollback": true})),
+    )
+    .await;
 
-    // a and c have kept running since b was restored. Now the whole set goes back, so all three are retired first.
+    // a and c have kept running since b was restored. Now the whole set goes back, so all three are
+    // retired first.
     let before = account.volumes().await;
     account.forget_calls().await;
     let first = applied(&restore, main(json!({"replace": true}))).await;

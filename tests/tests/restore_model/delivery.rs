@@ -59,7 +59,11 @@ struct Meanwhile {
 impl Run {
     /// The stage whose members the run tags.
     pub(super) fn stage(&self) -> usize {
-        if matches!(self.sent, Sent::Then { .. }) { 2 } else { 1 }
+        if matches!(self.sent, Sent::Then { .. }) {
+            2
+        } else {
+            1
+        }
     }
 }
 
@@ -92,9 +96,14 @@ impl World<'_> {
         }
         let start = self.prepare(restore, sent).await;
         let mut event = event.clone();
-        // If others have deleted an old volume, an undo asks the operator to remove it from the event.
+        // If others have deleted an old volume, an undo asks the operator to remove it from the
+        // event.
         if let Some(old) = event.get_mut("old_volumes").and_then(Value::as_array_mut) {
-            old.retain(|volume| volume.as_str().is_some_and(|id| start.tags.contains_key(id)));
+            old.retain(|volume| {
+                volume
+                    .as_str()
+                    .is_some_and(|id| start.tags.contains_key(id))
+            });
         }
         let (answer, mut meanwhile) = self.under(restore, trouble, &event).await;
         meanwhile.making.deleted.clone_from(&self.deleted);
@@ -102,9 +111,17 @@ impl World<'_> {
         if meanwhile.is_dead {
             self.function = function(self.account).await;
         }
-        self.foreign.extend(meanwhile.claimant.map(|volume| (volume, Timestamp::now())));
-        self.attached.extend(meanwhile.attached.map(|volume| (volume, Timestamp::now())));
-        self.record((restore, sent, trouble, true), start, answer, &meanwhile.making).await
+        self.foreign
+            .extend(meanwhile.claimant.map(|volume| (volume, Timestamp::now())));
+        self.attached
+            .extend(meanwhile.attached.map(|volume| (volume, Timestamp::now())));
+        self.record(
+            (restore, sent, trouble, true),
+            start,
+            answer,
+            &meanwhile.making,
+        )
+        .await
     }
 
     /// Delivers the applies of two restores at the same moment. Both can be the same restore.
@@ -113,10 +130,30 @@ impl World<'_> {
         let start = self.prepare(of[0], Sent::Apply).await;
         self.prepare(of[1], Sent::Apply).await;
         let events = of.map(|restore| self.restores[restore].apply.clone());
-        let (one, other) = tokio::join!(self.function.invoke(events[0].clone()), second.invoke(events[1].clone()));
-        let making = Making { deleted: self.deleted.clone(), ..Making::default() };
-        let one = self.record((of[0], Sent::Apply, Trouble::None, false), start.clone(), one, &making).await?;
-        let other = self.record((of[1], Sent::Apply, Trouble::None, false), start, other, &making).await?;
+        let (one, other) = tokio::join!(
+            self.function.invoke(events[0].clone()),
+            second.invoke(events[1].clone())
+        );
+        let making = Making {
+            deleted: self.deleted.clone(),
+            ..Making::default()
+        };
+        let one = self
+            .record(
+                (of[0], Sent::Apply, Trouble::None, false),
+                start.clone(),
+                one,
+                &making,
+            )
+            .await?;
+        let other = self
+            .record(
+                (of[1], Sent::Apply, Trouble::None, false),
+                start,
+                other,
+                &making,
+            )
+            .await?;
         Ok([one, other])
     }
 
@@ -147,36 +184,78 @@ impl World<'_> {
         making: &Making,
     ) -> Result<Run, TestCaseError> {
         let calls = self.all_ended().await;
-        let told = answer.as_ref().map_or_else(ToString::to_string, ToString::to_string);
-        tell_delivery(&format!("{sent:?} of {} under {trouble:?}", self.restores[restore].id), &calls, &told);
+        let told = answer
+            .as_ref()
+            .map_or_else(ToString::to_string, ToString::to_string);
+        tell_delivery(
+            &format!(
+                "{sent:?} of {} under {trouble:?}",
+                self.restores[restore].id
+            ),
+            &calls,
+            &told,
+        );
         self.learn(&calls)?;
         let (end, changes) = start.clone().replay(&calls, making);
         let now = self.now().await;
-        let volumes = end.tags.keys().chain(now.tags.keys()).collect::<BTreeSet<_>>();
+        let volumes = end
+            .tags
+            .keys()
+            .chain(now.tags.keys())
+            .collect::<BTreeSet<_>>();
         for volume in volumes {
             let (told, there) = (end.tags.get(volume), now.tags.get(volume));
-            prop_assert_eq!(told, there, "the call log does not tell what happened to {}", volume);
+            prop_assert_eq!(
+                told,
+                there,
+                "the call log does not tell what happened to {}",
+                volume
+            );
         }
-        let up = self.attached.keys().filter(|volume| self.is_up(volume)).cloned().collect();
-        Ok(Run { restore, sent, trouble, is_alone, start, end: now, calls, changes, answer, up })
+        let up = self
+            .attached
+            .keys()
+            .filter(|volume| self.is_up(volume))
+            .cloned()
+            .collect();
+        Ok(Run {
+            restore,
+            sent,
+            trouble,
+            is_alone,
+            start,
+            end: now,
+            calls,
+            changes,
+            answer,
+            up,
+        })
     }
 
     /// Notes which volumes the restores have made, and which they have retired.
     fn learn(&mut self, calls: &[Call]) -> Kept {
         for call in calls.iter().filter(|call| call.done.is_some()) {
             let tags = call.tags();
-            let Some(id) = tags.get("etcd-backup/restore") else { continue };
+            let Some(id) = tags.get("etcd-backup/restore") else {
+                continue;
+            };
             let restore = self.restores.iter_mut().find(|restore| restore.id == *id);
-            let Some(restore) = restore else { return Err(TestCaseError::fail(format!("who is {id}?"))) };
+            let Some(restore) = restore else {
+                return Err(TestCaseError::fail(format!("who is {id}?")));
+            };
             if let Some(made) = &call.made {
-                let member = tags["etcd-backup/lineage"].trim_start_matches("main/").to_owned();
+                let member = tags["etcd-backup/lineage"]
+                    .trim_start_matches("main/")
+                    .to_owned();
                 let before = restore.made.insert(member.clone(), made.clone());
                 prop_assert!(
                     before.as_ref().is_none_or(|before| before == made),
                     "promise 3: {id} made {before:?} and {made} for {member}"
                 );
             } else if call.action == "CreateTags" {
-                restore.retired.extend(call.param("ResourceId.1").map(str::to_owned));
+                restore
+                    .retired
+                    .extend(call.param("ResourceId.1").map(str::to_owned));
             }
         }
         Ok(())
@@ -223,11 +302,16 @@ impl World<'_> {
                 next(call).losing_the_request().always().await;
             }
             Trouble::Refused { call, times } => {
-                next(call).with("UnauthorizedOperation", 403).times(times.into()).await;
+                next(call)
+                    .with("UnauthorizedOperation", 403)
+                    .times(times.into())
+                    .await;
             }
             Trouble::Throttled(call) => next(call).with("RequestLimitExceeded", 503).await,
             Trouble::AnswerLost(call) => next(call).losing_the_answer().await,
-            Trouble::Claimed { call, .. } | Trouble::Attached { call, .. } => next(call).done_after(HANGS).await,
+            Trouble::Claimed { call, .. } | Trouble::Attached { call, .. } => {
+                next(call).done_after(HANGS).await
+            }
             Trouble::Slow | Trouble::Fails(_) => self.account.volumes_stay_creating().await,
             Trouble::Weather(weather) => self.account.weather(weather).await,
         }
@@ -261,12 +345,31 @@ impl World<'_> {
             Trouble::Attached { which, .. } => {
                 let member = MEMBERS[usize::from(which)];
                 let calls = self.account.calls("CreateVolume").await;
-                let is_of = |call: &&Call| call.tags().get("etcd-backup/lineage") == Some(&format!("main/{member}"));
-                let made = calls.iter().filter(is_of).find_map(|call| call.made.clone());
-                let Some(volume) = made.or_else(|| self.restores[restore].made.get(member).cloned()) else { return };
-                let attach = self.account.ec2().attach_volume().volume_id(&volume).device("/dev/xvdz");
+                let is_of = |call: &&Call| {
+                    call.tags().get("etcd-backup/lineage") == Some(&format!("main/{member}"))
+                };
+                let made = calls
+                    .iter()
+                    .filter(is_of)
+                    .find_map(|call| call.made.clone());
+                let Some(volume) =
+                    made.or_else(|| self.restores[restore].made.get(member).cloned())
+                else {
+                    return;
+                };
+                let attach = self
+                    .account
+                    .ec2()
+                    .attach_volume()
+                    .volume_id(&volume)
+                    .device("/dev/xvdz");
                 // Another master may hold the volume already, or the volume may be gone.
-                if attach.instance_id(&self.masters[member]).send().await.is_ok() {
+                if attach
+                    .instance_id(&self.masters[member])
+                    .send()
+                    .await
+                    .is_ok()
+                {
                     meanwhile.attached = Some(volume);
                 }
             }
@@ -294,6 +397,8 @@ impl World<'_> {
 /// Whether the function has listed the volumes since it made the last one.
 fn is_waiting_for_volumes(calls: &[Call]) -> bool {
     let made = calls.iter().rposition(|call| call.action == "CreateVolume");
-    let looked = calls.iter().rposition(|call| call.action == "DescribeVolumes");
+    let looked = calls
+        .iter()
+        .rposition(|call| call.action == "DescribeVolumes");
     made.is_some_and(|made| looked.is_some_and(|looked| looked > made))
 }

@@ -31,17 +31,33 @@ impl World<'_> {
             return Ok(());
         }
         self.send(nth, Sent::Apply, Trouble::None).await?;
-        self.send(nth, Sent::Then { allow_unattached: true }, Trouble::None).await?;
+        self.send(
+            nth,
+            Sent::Then {
+                allow_unattached: true,
+            },
+            Trouble::None,
+        )
+        .await?;
         let now = self.now().await;
         let restore = &self.restores[nth];
         let waiting: Vec<_> = restore.waiting(&now).collect();
         let is_replaced = self.restores.iter().any(|other| {
             let mut own = restore.members.iter().chain(&restore.emptied);
             let is_same = own.any(|member| other.members.contains(member));
-            other.id != restore.id && is_same && other.made.values().any(|volume| now.member(volume).is_some())
+            other.id != restore.id
+                && is_same
+                && other
+                    .made
+                    .values()
+                    .any(|volume| now.member(volume).is_some())
         });
         let is_blocked = is_replaced || self.others_wait(restore, &now);
-        prop_assert!(waiting.is_empty() || is_blocked, "promise 6: {waiting:?} of {} wait for ever", restore.id);
+        prop_assert!(
+            waiting.is_empty() || is_blocked,
+            "promise 6: {waiting:?} of {} wait for ever",
+            restore.id
+        );
         self.tally.add("went on", 1);
         Ok(())
     }
@@ -51,13 +67,18 @@ impl World<'_> {
         for nth in (0..self.restores.len()).rev() {
             let now = self.now().await;
             let restore = &self.restores[nth];
-            let is_live = |volume: &String| now.tags.contains_key(volume) && !now.is_retired(volume);
-            let is_parked = |volume: &String| now.tag(volume, "etcd-backup/restore") == Some(&restore.id);
-            let is_left = restore.made.values().any(is_live) || restore.retired.iter().any(is_parked);
+            let is_live =
+                |volume: &String| now.tags.contains_key(volume) && !now.is_retired(volume);
+            let is_parked =
+                |volume: &String| now.tag(volume, "etcd-backup/restore") == Some(&restore.id);
+            let is_left =
+                restore.made.values().any(is_live) || restore.retired.iter().any(is_parked);
             if !is_left || restore.is_for_inspection {
                 continue;
             }
-            let Some(event) = self.event(nth, Sent::Undo) else { continue };
+            let Some(event) = self.event(nth, Sent::Undo) else {
+                continue;
+            };
             let run = self.deliver(nth, Sent::Undo, &event, Trouble::None).await?;
             self.check(&run)?;
             if run.answer.is_ok() {

@@ -27,7 +27,9 @@ impl World<'_> {
         let made = self.restores[n].made.clone();
         let since = Timestamp::now() - SignedDuration::from_secs(if long_ago { 90 } else { 0 });
         for member in MEMBERS {
-            let Some(volume) = made.get(member) else { continue };
+            let Some(volume) = made.get(member) else {
+                continue;
+            };
             if now.claims(volume, member) && !now.attached.contains(volume) {
                 self.attach(volume, member, since).await;
             }
@@ -37,8 +39,11 @@ impl World<'_> {
     async fn attach(&mut self, volume: &str, member: &'static str, since: Timestamp) {
         let instance = self.master(member).await;
         self.devices += 1;
-        let device =
-            format!("/dev/xvd{}{}", char::from(b'b' + self.devices / 26), char::from(b'a' + self.devices % 26));
+        let device = format!(
+            "/dev/xvd{}{}",
+            char::from(b'b' + self.devices / 26),
+            char::from(b'a' + self.devices % 26)
+        );
         self.account.clock(&since.to_string()).await;
         self.account.attach(volume, &instance, &device).await;
         self.account.real_clock().await;
@@ -54,11 +59,16 @@ impl World<'_> {
     /// Makes a blank volume with the member's tags, as kops does if it finds none.
     pub(super) async fn blank_volume(&self, member: &str) -> String {
         let (zone, tags) = &self.places[member];
-        RawVolume::in_zone(zone).tags(tags).create(self.account).await
+        RawVolume::in_zone(zone)
+            .tags(tags)
+            .create(self.account)
+            .await
     }
 
     pub(super) async fn claim(&mut self, which: u8) {
-        let volume = self.blank_volume(MEMBERS[usize::from(which) % MEMBERS.len()]).await;
+        let volume = self
+            .blank_volume(MEMBERS[usize::from(which) % MEMBERS.len()])
+            .await;
         self.foreign.insert(volume, Timestamp::now());
     }
 
@@ -71,8 +81,14 @@ impl World<'_> {
     /// Deletes a volume that a member's master would find.
     pub(super) async fn lose(&mut self, which: u8) {
         let now = self.now().await;
-        let found: Vec<&str> = MEMBERS.iter().flat_map(|member| now.claimants(member)).collect();
-        let free: Vec<&str> = found.into_iter().filter(|volume| !now.attached.contains(*volume)).collect();
+        let found: Vec<&str> = MEMBERS
+            .iter()
+            .flat_map(|member| now.claimants(member))
+            .collect();
+        let free: Vec<&str> = found
+            .into_iter()
+            .filter(|volume| !now.attached.contains(*volume))
+            .collect();
         if let Some(volume) = pick(&free, which) {
             self.account.delete_volume(volume).await;
             self.foreign.remove(*volume);
@@ -82,7 +98,10 @@ impl World<'_> {
     }
 
     pub(super) async fn judge(&mut self, point: u8, member: u8, found: Found) {
-        let Some((id, at_first)) = self.snapshots[usize::from(point)].get(MEMBERS[usize::from(member)]).cloned() else {
+        let Some((id, at_first)) = self.snapshots[usize::from(point)]
+            .get(MEMBERS[usize::from(member)])
+            .cloned()
+        else {
             return;
         };
         let value = match found {
@@ -90,7 +109,10 @@ impl World<'_> {
             Found::Corrupt => "corrupt at=2026-11-23T03:10:00Z reason=both bbolt metas are broken",
             Found::Unsupported => "unsupported at=2026-11-23T03:10:00Z reason=no ext4",
         };
-        self.account.change_snapshots(&id).tags(&tags::of([(VERDICT, value)])).await;
+        self.account
+            .change_snapshots(&id)
+            .tags(&tags::of([(VERDICT, value)]))
+            .await;
         match found {
             Found::AsAtFirst => self.judged.remove(&id),
             Found::Corrupt => self.judged.insert(id, "corrupt"),

@@ -30,19 +30,30 @@ pub(super) struct Change {
 /// How EC2 makes volumes during a run.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Making {
-    /// When the new volumes became usable, in seconds since 1970. `None` if they were usable at once.
+    /// When the new volumes became usable, in seconds since 1970. `None` if they were usable at
+    /// once.
     pub(super) settled: Option<f64>,
     /// The volume that failed.
     pub(super) failed: Option<String>,
-    /// The deleted volumes. A client token outlives its volume, so EC2 can answer a repeated call with a deleted one.
+    /// The deleted volumes. A client token outlives its volume, so EC2 can answer a repeated call
+    /// with a deleted one.
     pub(super) deleted: BTreeSet<String>,
 }
 
 impl Moment {
     pub(super) fn of(volumes: &[Volume]) -> Self {
-        let ids = |is: fn(&Volume) -> bool| volumes.iter().filter(|one| is(one)).map(|one| one.id.clone()).collect();
+        let ids = |is: fn(&Volume) -> bool| {
+            volumes
+                .iter()
+                .filter(|one| is(one))
+                .map(|one| one.id.clone())
+                .collect()
+        };
         Self {
-            tags: volumes.iter().map(|volume| (volume.id.clone(), volume.tags.clone())).collect(),
+            tags: volumes
+                .iter()
+                .map(|volume| (volume.id.clone(), volume.tags.clone()))
+                .collect(),
             attached: ids(|volume| volume.instance.is_some()),
             unusable: ids(|volume| !["available", "in-use"].contains(&volume.state.as_str())),
         }
@@ -50,16 +61,24 @@ impl Moment {
 
     /// The volumes that protokube or etcd-manager would use for the member.
     pub(super) fn claimants(&self, member: &str) -> Vec<&str> {
-        self.tags.keys().map(String::as_str).filter(|id| self.claims(id, member)).collect()
+        self.tags
+            .keys()
+            .map(String::as_str)
+            .filter(|id| self.claims(id, member))
+            .collect()
     }
 
     pub(super) fn claims(&self, volume: &str, member: &str) -> bool {
-        self.tags.get(volume).is_some_and(|tags| claims(tags, CLUSTER, "main", member))
+        self.tags
+            .get(volume)
+            .is_some_and(|tags| claims(tags, CLUSTER, "main", member))
     }
 
     /// The member for which the programs would use the volume.
     pub(super) fn member(&self, volume: &str) -> Option<&'static str> {
-        MEMBERS.into_iter().find(|member| self.claims(volume, member))
+        MEMBERS
+            .into_iter()
+            .find(|member| self.claims(volume, member))
     }
 
     pub(super) fn tag(&self, volume: &str, key: &str) -> Option<&str> {
@@ -72,14 +91,21 @@ impl Moment {
 
     /// The state after these calls, and the changes that the function made.
     pub(super) fn replay(self, calls: &[Call], making: &Making) -> (Self, Vec<Change>) {
-        let mut in_order: Vec<(f64, &Call)> = calls.iter().filter_map(|call| Some((call.done?, call))).collect();
+        let mut in_order: Vec<(f64, &Call)> = calls
+            .iter()
+            .filter_map(|call| Some((call.done?, call)))
+            .collect();
         in_order.sort_by(|(one, _), (other, _)| one.total_cmp(other));
         let unusable_at_first = self.unusable.clone();
         let (mut now, mut seen, mut changes) = (self.clone(), self, Vec::new());
         let mut is_looking = false;
         for (done, call) in in_order {
             if making.settled.is_some_and(|settled| done > settled) {
-                now.unusable = unusable_at_first.iter().chain(&making.failed).cloned().collect();
+                now.unusable = unusable_at_first
+                    .iter()
+                    .chain(&making.failed)
+                    .cloned()
+                    .collect();
             }
             if call.is_question() {
                 if !is_looking {
@@ -92,13 +118,20 @@ impl Moment {
             }
             let before = now.clone();
             let volume = now.change(call, making);
-            // The function only writes tags, and makes volumes from snapshots. All other changes are by others.
+            // The function only writes tags, and makes volumes from snapshots. All other changes
+            // are by others.
             let is_own = ["CreateTags", "DeleteTags"].contains(&call.action.as_str())
                 || (call.action == "CreateVolume" && call.param("SnapshotId").is_some());
             if is_own {
                 is_looking = false;
                 let (action, after, seen) = (call.action.clone(), now.clone(), seen.clone());
-                changes.push(Change { action, volume, before, after, seen });
+                changes.push(Change {
+                    action,
+                    volume,
+                    before,
+                    after,
+                    seen,
+                });
             }
         }
         (now, changes)
@@ -120,13 +153,19 @@ impl Moment {
             }
             "CreateTags" => {
                 let volume = field("ResourceId.1");
-                self.tags.entry(volume.clone()).or_default().extend(call.tags());
+                self.tags
+                    .entry(volume.clone())
+                    .or_default()
+                    .extend(call.tags());
                 volume
             }
             "DeleteTags" => {
                 let volume = field("ResourceId.1");
                 let taken = call.tags();
-                self.tags.entry(volume.clone()).or_default().retain(|key, value| taken.get(key) != Some(value));
+                self.tags
+                    .entry(volume.clone())
+                    .or_default()
+                    .retain(|key, value| taken.get(key) != Some(value));
                 volume
             }
             "AttachVolume" => {

@@ -34,7 +34,8 @@ pub(super) enum Positions {
     Unknown,
 }
 
-/// One operation. A `u8` selects an item of a list, modulo the list's length. For restores, 0 is the newest one.
+/// One operation. A `u8` selects an item of a list, modulo the list's length. For restores, 0 is
+/// the newest one.
 #[derive(Clone, Debug)]
 pub(super) enum Op {
     /// Plans a restore.
@@ -44,7 +45,11 @@ pub(super) enum Op {
     /// Applies a plan, for the first time or again.
     Apply(u8, Trouble),
     /// Applies the second stage.
-    Then { which: u8, allow_unattached: bool, trouble: Trouble },
+    Then {
+        which: u8,
+        allow_unattached: bool,
+        trouble: Trouble,
+    },
     /// Undoes a restore.
     Undo(u8, Trouble),
     /// Delivers two events at once: the same apply twice, or the applies of two restores.
@@ -132,14 +137,31 @@ fn setups() -> impl Strategy<Value = Setup> {
     };
     let lost = prop_oneof![3 => Just(Vec::new()), 2 => vec(0..3_u8, 1..4)];
     let pages = prop_oneof![4 => Just(None), 1 => (2..6_u32).prop_map(Some)];
-    ([positions(), positions()], lost, option::weighted(0.15, 0..3_u8), any::<bool>(), pages, 0..=5_u8).prop_map(
-        |(points, lost, twin, labels, pages_of, behind)| Setup { points, lost, twin, labels, pages_of, behind },
+    (
+        [positions(), positions()],
+        lost,
+        option::weighted(0.15, 0..3_u8),
+        any::<bool>(),
+        pages,
+        0..=5_u8,
     )
+        .prop_map(|(points, lost, twin, labels, pages_of, behind)| Setup {
+            points,
+            lost,
+            twin,
+            labels,
+            pages_of,
+            behind,
+        })
 }
 
 fn operation() -> impl Strategy<Value = Op> {
     let restore = || prop_oneof![5 => Just(0_u8), 1 => any::<u8>()];
-    let found = prop_oneof![Just(Found::AsAtFirst), Just(Found::Corrupt), Just(Found::Unsupported)];
+    let found = prop_oneof![
+        Just(Found::AsAtFirst),
+        Just(Found::Corrupt),
+        Just(Found::Unsupported)
+    ];
     let deliveries = prop_oneof![
         2 => what().prop_map(Op::Plan),
         7 => (what(), trouble()).prop_map(|(what, trouble)| Op::Restore(what, trouble)),
@@ -170,13 +192,15 @@ fn what() -> impl Strategy<Value = Wanted> {
     let mostly = || prop_oneof![9 => Just(true), 1 => Just(false)];
     let seldom = || prop_oneof![1 => Just(true), 4 => Just(false)];
     let all = (0..3_u8, members, mostly(), seldom(), seldom());
-    all.prop_map(|(point, members, replace, allow_attached, allow_unordered)| Wanted {
-        point,
-        members,
-        replace,
-        allow_attached,
-        allow_unordered,
-    })
+    all.prop_map(
+        |(point, members, replace, allow_attached, allow_unordered)| Wanted {
+            point,
+            members,
+            replace,
+            allow_attached,
+            allow_unordered,
+        },
+    )
 }
 
 fn trouble() -> impl Strategy<Value = Trouble> {

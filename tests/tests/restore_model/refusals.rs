@@ -19,11 +19,21 @@ impl World<'_> {
         prop_assert!(
             run.changes.is_empty() || !run.is_alone,
             "{error}, and yet {:?} was changed",
-            run.changes.iter().map(|change| &change.volume).collect::<Vec<_>>()
+            run.changes
+                .iter()
+                .map(|change| &change.volume)
+                .collect::<Vec<_>>()
         );
-        // Others may have claimed or attached a volume between the start of the run and its first read.
-        let may_be = [&run.start, &run.end].iter().any(|now| self.is_justified(run, restore, &error.error_type, now));
-        prop_assert!(may_be || !run.is_alone, "promise 6: {:?} is refused without a cause: {error}", run.sent);
+        // Others may have claimed or attached a volume between the start of the run and its first
+        // read.
+        let may_be = [&run.start, &run.end]
+            .iter()
+            .any(|now| self.is_justified(run, restore, &error.error_type, now));
+        prop_assert!(
+            may_be || !run.is_alone,
+            "promise 6: {:?} is refused without a cause: {error}",
+            run.sent
+        );
         Ok(())
     }
 
@@ -31,29 +41,45 @@ impl World<'_> {
         let others_claim = || Self::others_claim(restore, now);
         if run.sent == Sent::Undo {
             return match why {
-                "VolumeAttached" => restore.made.values().any(|volume| now.attached.contains(volume)),
+                "VolumeAttached" => restore
+                    .made
+                    .values()
+                    .any(|volume| now.attached.contains(volume)),
                 "MemberClaimed" => others_claim(),
                 "RestoreInProgress" => self.others_wait(restore, now),
                 "NothingToUndo" => {
-                    let is_parked = |volume: &String| now.tag(volume, "etcd-backup/restore") == Some(&restore.id);
+                    let is_parked = |volume: &String| {
+                        now.tag(volume, "etcd-backup/restore") == Some(&restore.id)
+                    };
                     restore.is_for_inspection || !restore.retired.iter().any(is_parked)
                 }
-                "NotOurs" => restore.made.values().any(|volume| !now.tags.contains_key(volume)),
+                "NotOurs" => restore
+                    .made
+                    .values()
+                    .any(|volume| !now.tags.contains_key(volume)),
                 _ => false,
             };
         }
         match why {
             // The second stage retires no volumes.
-            "MemberClaimed" => others_claim() && (!restore.replace || matches!(run.sent, Sent::Then { .. })),
-            // Even if the first stage allowed it, the second one asks again: its members are about to meet the others.
+            "MemberClaimed" => {
+                others_claim() && (!restore.replace || matches!(run.sent, Sent::Then { .. }))
+            }
+            // Even if the first stage allowed it, the second one asks again: its members are about
+            // to meet the others.
             "VolumeAttached" if matches!(run.sent, Sent::Then { .. }) => {
-                restore.retired.iter().any(|volume| now.attached.contains(volume))
+                restore
+                    .retired
+                    .iter()
+                    .any(|volume| now.attached.contains(volume))
                     || Self::others_are_attached(restore, now)
             }
             "VolumeAttached" => !restore.allow_attached && Self::others_are_attached(restore, now),
             "RestoreInProgress" => self.others_wait(restore, now),
             "QuorumNotUp" => {
-                let Sent::Then { allow_unattached } = run.sent else { return false };
+                let Sent::Then { allow_unattached } = run.sent else {
+                    return false;
+                };
                 let mut first = restore.made_up_to(1);
                 first.any(|(member, volume)| {
                     !now.claims(volume, member) || !(allow_unattached || run.up.contains(volume))
@@ -62,7 +88,9 @@ impl World<'_> {
             "CorruptSnapshot" => self.is_judged(restore, "corrupt"),
             "PlanChanged" => {
                 let may_have_other_stages = self.setup.points[restore.point] == Positions::InStages;
-                restore.stages.len() > 1 || may_have_other_stages || Self::others_than_shown(restore, now)
+                restore.stages.len() > 1
+                    || may_have_other_stages
+                    || Self::others_than_shown(restore, now)
             }
             "PositionUnknown" => !self.is_known(restore),
             "InvalidRequest" => restore.is_over(now) || self.is_over_by_another(restore, now),
@@ -73,12 +101,19 @@ impl World<'_> {
     /// Whether the restore's members have volumes that it did not make.
     pub(super) fn others_claim(restore: &Restore, now: &Moment) -> bool {
         let members = restore.members.iter().chain(&restore.emptied);
-        members.flat_map(|member| now.claimants(member)).any(|volume| !restore.has_made(volume))
+        members
+            .flat_map(|member| now.claimants(member))
+            .any(|volume| !restore.has_made(volume))
     }
 
     /// Whether the members' volumes differ from those that the plan showed.
     fn others_than_shown(restore: &Restore, now: &Moment) -> bool {
-        let shown: Vec<&str> = restore.apply["retire"].as_array().unwrap().iter().filter_map(Value::as_str).collect();
+        let shown: Vec<&str> = restore.apply["retire"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(Value::as_str)
+            .collect();
         let members = restore.members.iter().chain(&restore.emptied);
         let mut claimants = members.flat_map(|member| now.claimants(member));
         claimants.any(|volume| !restore.has_made(volume) && !shown.contains(&volume))
@@ -86,19 +121,31 @@ impl World<'_> {
     }
 
     fn others_are_attached(restore: &Restore, now: &Moment) -> bool {
-        now.attached.iter().any(|volume| !restore.has_made(volume) && now.member(volume).is_some())
+        now.attached
+            .iter()
+            .any(|volume| !restore.has_made(volume) && now.member(volume).is_some())
     }
 
     pub(super) fn others_wait(&self, restore: &Restore, now: &Moment) -> bool {
         let mut others = self.restores.iter().filter(|other| other.id != restore.id);
-        let is_of = |member: &str| restore.members.iter().chain(&restore.emptied).any(|one| *one == member);
+        let is_of = |member: &str| {
+            restore
+                .members
+                .iter()
+                .chain(&restore.emptied)
+                .any(|one| *one == member)
+        };
         others.any(|other| other.waiting(now).any(|(member, _)| is_of(member)))
     }
 
     fn is_judged(&self, restore: &Restore, found: &str) -> bool {
         let snapshots = &self.snapshots[restore.point];
-        let of = restore.members.iter().filter_map(|member| snapshots.get(*member));
-        of.into_iter().any(|(id, _)| self.judged.get(id).is_some_and(|judged| *judged == found))
+        let of = restore
+            .members
+            .iter()
+            .filter_map(|member| snapshots.get(*member));
+        of.into_iter()
+            .any(|(id, _)| self.judged.get(id).is_some_and(|judged| *judged == found))
     }
 
     fn is_known(&self, restore: &Restore) -> bool {
@@ -107,17 +154,29 @@ impl World<'_> {
             && !self.is_judged(restore, "unsupported")
     }
 
-    /// A known limit of a restore that replaced no volume: no old volume says which restore made a member's volume. So
-    /// a volume that another restore made from the same snapshot counts as this one's.
+    /// A known limit of a restore that replaced no volume: no old volume says which restore made a
+    /// member's volume. So a volume that another restore made from the same snapshot counts as this
+    /// one's.
     fn is_over_by_another(&self, restore: &Restore, now: &Moment) -> bool {
-        let mut others = self.restores.iter().filter(|other| other.id != restore.id && other.point == restore.point);
+        let mut others = self
+            .restores
+            .iter()
+            .filter(|other| other.id != restore.id && other.point == restore.point);
         others.any(|other| other.is_over(now) || other.has_replaced_nothing())
     }
 
     /// Checks that each refusal in a plan has a cause.
-    pub(super) async fn check_plans_refusals(&self, plan: &Value, event: &Value, emptied: &[&str]) -> Kept {
+    pub(super) async fn check_plans_refusals(
+        &self,
+        plan: &Value,
+        event: &Value,
+        emptied: &[&str],
+    ) -> Kept {
         let now = self.now().await;
-        let point = POINTS.iter().position(|slot| plan["recovery_point"] == *slot).unwrap_or_default();
+        let point = POINTS
+            .iter()
+            .position(|slot| plan["recovery_point"] == *slot)
+            .unwrap_or_default();
         let of_event = |member: &&&str| {
             let named = event["members"].as_array();
             named.is_none_or(|named| named.iter().any(|one| one == **member))
@@ -131,15 +190,23 @@ impl World<'_> {
             let may_be = match why {
                 "MemberClaimed" => event["replace"] == false && claimants().next().is_some(),
                 "VolumeAttached" => claimants().any(|volume| now.attached.contains(volume)),
-                "RestoreInProgress" => self.restores.iter().any(|one| one.waiting(&now).next().is_some()),
+                "RestoreInProgress" => self
+                    .restores
+                    .iter()
+                    .any(|one| one.waiting(&now).next().is_some()),
                 "CorruptSnapshot" | "PositionUnknown" => {
-                    let snapshots = members.iter().filter_map(|member| self.snapshots[point].get(*member));
+                    let snapshots = members
+                        .iter()
+                        .filter_map(|member| self.snapshots[point].get(*member));
                     let mut judged = snapshots.filter_map(|(id, _)| self.judged.get(id));
                     judged.next().is_some() || self.setup.points[point] == Positions::Unknown
                 }
                 _ => false,
             };
-            prop_assert!(may_be, "{event} cannot be applied without a cause: {refusal}");
+            prop_assert!(
+                may_be,
+                "{event} cannot be applied without a cause: {refusal}"
+            );
         }
         Ok(())
     }
@@ -148,5 +215,7 @@ impl World<'_> {
 /// The refusal's name for the tally. Promise 7: the contract has all types.
 fn name(error_type: &str) -> &'static str {
     let known: Result<RefusalKind, _> = serde_json::from_value(error_type.into());
-    known.unwrap_or_else(|_| panic!("promise 7: {error_type} is no type of the contract")).name()
+    known
+        .unwrap_or_else(|_| panic!("promise 7: {error_type} is no type of the contract"))
+        .name()
 }

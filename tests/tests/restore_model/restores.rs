@@ -11,7 +11,10 @@ use super::world::{CLUSTER, MEMBERS};
 
 /// A restore that was planned.
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a field of the event, or something that happened")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a field of the event, or something that happened"
+)]
 pub(super) struct Restore {
     pub(super) id: String,
     /// The index of its recovery point.
@@ -38,20 +41,36 @@ pub(super) struct Restore {
 
 impl Restore {
     /// Reads a restore from a plan that can be applied.
-    pub(super) fn planned(plan: &Value, point: usize, emptied: Vec<&'static str>, replace: bool) -> Self {
+    pub(super) fn planned(
+        plan: &Value,
+        point: usize,
+        emptied: Vec<&'static str>,
+        replace: bool,
+    ) -> Self {
         let apply = plan["apply"].clone();
         let of_answer = |member: &Value| MEMBERS.into_iter().find(|one| *one == member["member"]);
-        let members = plan["members"].as_array().unwrap().iter().filter_map(of_answer);
+        let members = plan["members"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(of_answer);
         let stage = |stage: &Value| {
             let members = stage.as_array().unwrap().iter();
-            members.map(|member| member.as_str().unwrap().to_owned()).collect()
+            members
+                .map(|member| member.as_str().unwrap().to_owned())
+                .collect()
         };
         Self {
             id: apply["id"].as_str().unwrap().to_owned(),
             point,
             members: members.filter(|member| !emptied.contains(member)).collect(),
             emptied,
-            stages: plan["stages"].as_array().into_iter().flatten().map(stage).collect(),
+            stages: plan["stages"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .map(stage)
+                .collect(),
             is_for_inspection: apply["cut_over"] == false,
             allow_attached: apply["allow_attached"] == true,
             replace,
@@ -64,7 +83,8 @@ impl Restore {
         }
     }
 
-    /// Whether it restores the whole etcd cluster. Then old members must not meet the restored ones.
+    /// Whether it restores the whole etcd cluster. Then old members must not meet the restored
+    /// ones.
     pub(super) fn is_whole(&self) -> bool {
         self.members.len() + self.emptied.len() == MEMBERS.len()
     }
@@ -80,35 +100,53 @@ impl Restore {
 
     /// The member's stage, counted from 1.
     pub(super) fn stage_of(&self, member: &str) -> usize {
-        let at = self.stages.iter().position(|stage| stage.iter().any(|one| one == member));
+        let at = self
+            .stages
+            .iter()
+            .position(|stage| stage.iter().any(|one| one == member));
         at.map_or(1, |at| at + 1)
     }
 
     /// The volumes of the members up to this stage.
     pub(super) fn made_up_to(&self, stage: usize) -> impl Iterator<Item = (&str, &str)> {
-        let made = self.made.iter().map(|(member, volume)| (member.as_str(), volume.as_str()));
+        let made = self
+            .made
+            .iter()
+            .map(|(member, volume)| (member.as_str(), volume.as_str()));
         made.filter(move |(member, _)| self.stage_of(member) <= stage)
     }
 
     /// The restore's volumes that still have its tag, and have not yet been given to the members.
-    pub(super) fn waiting<'a>(&'a self, now: &'a Moment) -> impl Iterator<Item = (&'a str, &'a str)> {
+    pub(super) fn waiting<'a>(
+        &'a self,
+        now: &'a Moment,
+    ) -> impl Iterator<Item = (&'a str, &'a str)> {
         let waits = |volume: &str| {
             let is_marked = now.tag(volume, "etcd-backup/restore").is_some();
             is_marked && !now.is_retired(volume) && !now.unusable.contains(volume)
         };
-        self.made_up_to(usize::MAX).filter(move |(_, volume)| !self.is_for_inspection && waits(volume))
+        self.made_up_to(usize::MAX)
+            .filter(move |(_, volume)| !self.is_for_inspection && waits(volume))
     }
 
     /// Whether the restore made a volume for a member that had none.
     pub(super) fn has_replaced_nothing(&self) -> bool {
-        let had_one = |member: &str| self.before.values().any(|tags| claims(tags, CLUSTER, "main", member));
+        let had_one = |member: &str| {
+            self.before
+                .values()
+                .any(|tags| claims(tags, CLUSTER, "main", member))
+        };
         self.made.keys().any(|member| !had_one(member))
     }
 
-    /// Whether one of its volumes was retired, has failed or is gone. Then its event cannot continue it.
+    /// Whether one of its volumes was retired, has failed or is gone. Then its event cannot
+    /// continue it.
     pub(super) fn is_over(&self, now: &Moment) -> bool {
-        let is_lost =
-            |volume: &String| !now.tags.contains_key(volume) || now.is_retired(volume) || now.unusable.contains(volume);
+        let is_lost = |volume: &String| {
+            !now.tags.contains_key(volume)
+                || now.is_retired(volume)
+                || now.unusable.contains(volume)
+        };
         self.made.values().any(is_lost)
     }
 }

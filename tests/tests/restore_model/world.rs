@@ -48,8 +48,11 @@ pub(super) struct World<'a> {
 
 impl<'a> World<'a> {
     pub(super) async fn new(account: &'a Account, setup: &'a Setup, tally: &'a Tally) -> Self {
-        let labels: &[(&str, &str)] =
-            if setup.labels { &[("team", "a"), ("Ünusual +-=._:/@", "ä 1:2;3 ")] } else { &[] };
+        let labels: &[(&str, &str)] = if setup.labels {
+            &[("team", "a"), ("Ünusual +-=._:/@", "ä 1:2;3 ")]
+        } else {
+            &[]
+        };
         let kops = Kops::cluster(CLUSTER).cloud_labels(labels.iter().copied());
         let mut cluster = kops.create(account).await;
         let mut snapshots = [BTreeMap::new(), BTreeMap::new()];
@@ -61,7 +64,13 @@ impl<'a> World<'a> {
                 Positions::Unknown => point.await,
             };
             for (member, id) in ids {
-                let found = account.snapshot(&id).await.unwrap().tags.get("etcd-backup/verified").cloned();
+                let found = account
+                    .snapshot(&id)
+                    .await
+                    .unwrap()
+                    .tags
+                    .get("etcd-backup/verified")
+                    .cloned();
                 planted.insert(member, (id, found));
             }
         }
@@ -71,15 +80,24 @@ impl<'a> World<'a> {
         };
         let places: BTreeMap<_, _> = MEMBERS.map(of_member).into();
         if let Some(member) = setup.twin {
-            cluster.duplicate("main", MEMBERS[usize::from(member)]).await;
+            cluster
+                .duplicate("main", MEMBERS[usize::from(member)])
+                .await;
         }
         for member in setup.lost.iter().collect::<BTreeSet<_>>() {
             cluster.lose("main", MEMBERS[usize::from(*member)]).await;
         }
         let volumes = account.volumes().await;
-        let first: BTreeMap<String, Tags> = volumes.into_iter().map(|volume| (volume.id, volume.tags)).collect();
+        let first: BTreeMap<String, Tags> = volumes
+            .into_iter()
+            .map(|volume| (volume.id, volume.tags))
+            .collect();
         let of_events = |tags: &Tags| tags.contains_key("k8s.io/etcd/events");
-        let bystanders = first.iter().filter(|(_, tags)| of_events(tags)).map(|(id, _)| id.clone()).collect();
+        let bystanders = first
+            .iter()
+            .filter(|(_, tags)| of_events(tags))
+            .map(|(id, _)| id.clone())
+            .collect();
         account.clock_behind(setup.behind).await;
         if let Some(items) = setup.pages_of {
             account.pages_of(items).await;
@@ -115,34 +133,60 @@ impl<'a> World<'a> {
 
     /// The restore that has made this volume.
     pub(super) fn maker(&self, volume: &str) -> Option<&Restore> {
-        self.restores.iter().find(|restore| restore.has_made(volume))
+        self.restores
+            .iter()
+            .find(|restore| restore.has_made(volume))
     }
 
     /// Whether a volume has been attached for at least a minute.
     pub(super) fn is_up(&self, volume: &str) -> bool {
         let since = self.attached.get(volume);
-        since.is_some_and(|since| Timestamp::now().duration_since(*since) >= SignedDuration::from_secs(60))
+        since.is_some_and(|since| {
+            Timestamp::now().duration_since(*since) >= SignedDuration::from_secs(60)
+        })
     }
 
-    /// Makes a plan. Checks that it changes nothing, and that it is right about what can be applied.
+    /// Makes a plan. Checks that it changes nothing, and that it is right about what can be
+    /// applied.
     pub(super) async fn plan(&mut self, what: &Wanted) -> Result<(), TestCaseError> {
         let (event, emptied) = event(what);
         let answer = self.look(&event).await?;
         let plan = match answer {
             Ok(plan) => plan,
             Err(error) => {
-                proptest::prop_assert_eq!(&error.error_type, "NoSuchRecoveryPoint", "{}: {}", event, error);
+                proptest::prop_assert_eq!(
+                    &error.error_type,
+                    "NoSuchRecoveryPoint",
+                    "{}: {}",
+                    event,
+                    error
+                );
                 let is_latest = event["recovery_point"] == "latest";
                 proptest::prop_assert!(is_latest, "{event}: there is such a point: {error}");
                 return Ok(());
             }
         };
         proptest::prop_assert_eq!(&plan["outcome"], "planned");
-        let point = POINTS.iter().position(|slot| plan["recovery_point"] == *slot).unwrap_or_default();
-        if plan["apply"].is_object() && !self.restores.iter().any(|restore| plan["apply"]["id"] == restore.id) {
+        let point = POINTS
+            .iter()
+            .position(|slot| plan["recovery_point"] == *slot)
+            .unwrap_or_default();
+        if plan["apply"].is_object()
+            && !self
+                .restores
+                .iter()
+                .any(|restore| plan["apply"]["id"] == restore.id)
+        {
             let restore = Restore::planned(&plan, point, emptied, what.replace);
             self.check_stages(&restore, what)?;
-            self.tally.add(if restore.stages.len() > 1 { "planned in stages" } else { "planned" }, 1);
+            self.tally.add(
+                if restore.stages.len() > 1 {
+                    "planned in stages"
+                } else {
+                    "planned"
+                },
+                1,
+            );
             self.restores.push(restore);
         } else {
             self.tally.add("plan with refusals", 1);
@@ -154,18 +198,29 @@ impl<'a> World<'a> {
     fn check_stages(&self, restore: &Restore, what: &Wanted) -> Result<(), TestCaseError> {
         let all_in_stages = what.members == Members::All && !what.allow_unordered;
         if all_in_stages && self.setup.points[restore.point] == Positions::InStages {
-            proptest::prop_assert_eq!(json!(restore.stages), json!([["c", "a"], ["b"]]), "promise 2: in that order");
+            proptest::prop_assert_eq!(
+                json!(restore.stages),
+                json!([["c", "a"], ["b"]]),
+                "promise 2: in that order"
+            );
         }
         if self.setup.points[restore.point] == Positions::Unknown && restore.members.len() > 1 {
             let may_be = what.allow_unordered || restore.is_for_inspection;
-            proptest::prop_assert!(may_be, "promise 2: nobody knows in which order, and all are tagged at once");
+            proptest::prop_assert!(
+                may_be,
+                "promise 2: nobody knows in which order, and all are tagged at once"
+            );
         }
         Ok(())
     }
 }
 
 pub(super) async fn function(account: &Account) -> RunningFunction {
-    Function::named("restore").account(account).faster(SPEED).start().await
+    Function::named("restore")
+        .account(account)
+        .faster(SPEED)
+        .start()
+        .await
 }
 
 /// The event of a plan, and the members that join empty.
@@ -181,7 +236,12 @@ fn event(what: &Wanted) -> (Value, Vec<&'static str>) {
         }
         Members::AllBut(member) => {
             let left_out = MEMBERS[usize::from(member)];
-            event["members"] = json!(MEMBERS.iter().filter(|one| **one != left_out).collect::<Vec<_>>());
+            event["members"] = json!(
+                MEMBERS
+                    .iter()
+                    .filter(|one| **one != left_out)
+                    .collect::<Vec<_>>()
+            );
             event["others"] = json!("empty");
             emptied.push(left_out);
         }

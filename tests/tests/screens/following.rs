@@ -1,4 +1,5 @@
-//! Suggested commands work wherever the first one did: with a profile, through a stack, and with any name of a file.
+//! Suggested commands work wherever the first one did: with a profile, through a stack, and with
+//! any name of a file.
 
 use jiff::{Timestamp, Unit};
 use scenarios::Function;
@@ -9,7 +10,9 @@ use super::*;
 
 /// The functions do not take the time from EC2, so the point has to be recent.
 fn this_hour() -> String {
-    let down = jiff::TimestampRound::new().smallest(Unit::Hour).mode(jiff::RoundMode::Floor);
+    let down = jiff::TimestampRound::new()
+        .smallest(Unit::Hour)
+        .mode(jiff::RoundMode::Floor);
     Timestamp::now().round(down).unwrap().to_string()
 }
 
@@ -20,20 +23,47 @@ async fn with_a_profile_and_names_that_need_quoting() {
     let mut person = Transcript::of(&account).await;
     cluster.verified_point("main", POINT).await;
     let node = cluster.master("eu-central-1a").await;
-    account.change_instances(&node).tags(&tags::of([("aws:autoscaling:groupName", "it's $(a) group")])).await;
+    account
+        .change_instances(&node)
+        .tags(&tags::of([(
+            "aws:autoscaling:groupName",
+            "it's $(a) group",
+        )]))
+        .await;
     // Only the flags lead to the account and the region.
-    let profile = format!("[night+shift]\naws_access_key_id = {}\naws_secret_access_key = local\n", account.id());
+    let profile = format!(
+        "[night+shift]\naws_access_key_id = {}\naws_secret_access_key = local\n",
+        account.id()
+    );
     std::fs::write(person.shell.file("credentials"), profile).unwrap();
     let credentials = person.shell.file("credentials").display().to_string();
-    person.shell =
-        person.shell.without("AWS_ACCESS").without("AWS_SECRET").without("AWS_REGION").without("AWS_DEFAULT");
-    person.shell = person.shell.env("AWS_SHARED_CREDENTIALS_FILE", &credentials);
+    person.shell = person
+        .shell
+        .without("AWS_ACCESS")
+        .without("AWS_SECRET")
+        .without("AWS_REGION")
+        .without("AWS_DEFAULT");
+    person.shell = person
+        .shell
+        .env("AWS_SHARED_CREDENTIALS_FILE", &credentials);
     let place = "--profile night+shift --region eu-central-1";
-    person.run(&format!("plan {place} --volume-tags 'Team=night shift' --save=\"-it's \\$HOME.json\"")).await;
+    person
+        .run(&format!(
+            "plan {place} --volume-tags 'Team=night shift' --save=\"-it's \\$HOME.json\""
+        ))
+        .await;
     person.follow().await;
     person.follow_all("aws ").await;
     assert!(person.follow().await.out.starts_with("Restored: "));
-    assert_eq!(account.calls("CreateVolume").await.iter().filter(|call| call.tags().contains_key("Team")).count(), 3);
+    assert_eq!(
+        account
+            .calls("CreateVolume")
+            .await
+            .iter()
+            .filter(|call| call.tags().contains_key("Team"))
+            .count(),
+        3
+    );
     person.follow_all("kops ").await;
     person.follow_all("aws ").await;
     person.follow_all("etcd-backup undo").await;
@@ -43,7 +73,10 @@ async fn with_a_profile_and_names_that_need_quoting() {
 
 async fn stack(account: &Account) -> Deployed {
     let start = |name: &'static str, function: Function| async move {
-        (format!("ours-{name}"), function.in_stack(name).account(account).start().await)
+        (
+            format!("ours-{name}"),
+            function.in_stack(name).account(account).start().await,
+        )
     };
     let mut functions = vec![start("plan", Function::plan()).await];
     for name in ["restore", "backup", "verify", "console"] {
@@ -58,24 +91,55 @@ async fn through_a_stack() {
     let account = LocalAws::account();
     let mut cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
     let mut person = Transcript::of(&account).await;
-    person.shell = person.shell.env("AWS_ENDPOINT_URL_LAMBDA", &stack(&account).await.url);
+    person.shell = person
+        .shell
+        .env("AWS_ENDPOINT_URL_LAMBDA", &stack(&account).await.url);
     for (member, snapshot) in cluster.past_point("main", &this_hour()).await {
-        account.put_disk(&snapshot, &Disk::fixture(&format!("member-{member}")).bytes).await;
+        account
+            .put_disk(&snapshot, &Disk::fixture(&format!("member-{member}")).bytes)
+            .await;
     }
     // An error has its advice as data too.
-    for arguments in ["plan --cluster k8s.exampel.com", "plan --others empty", "plan"] {
-        let here = person.shell.run(&format!("{arguments} --name-prefix ours")).await;
-        let there = person.shell.run(&format!("{arguments} --name-prefix ours --invoke")).await;
-        assert!(here.code > 0 && here.code == there.code, "{here:?} {there:?}");
-        assert_eq!(here.err.replace(" --invoke", ""), there.err.replace(" --invoke", ""));
+    for arguments in [
+        "plan --cluster k8s.exampel.com",
+        "plan --others empty",
+        "plan",
+    ] {
+        let here = person
+            .shell
+            .run(&format!("{arguments} --name-prefix ours"))
+            .await;
+        let there = person
+            .shell
+            .run(&format!("{arguments} --name-prefix ours --invoke"))
+            .await;
+        assert!(
+            here.code > 0 && here.code == there.code,
+            "{here:?} {there:?}"
+        );
+        assert_eq!(
+            here.err.replace(" --invoke", ""),
+            there.err.replace(" --invoke", "")
+        );
     }
     for needs_stack in ["verify", "backup --only-prune"] {
-        assert_eq!(person.run(&format!("{needs_stack} --name-prefix ours")).await.code, 2);
+        assert_eq!(
+            person
+                .run(&format!("{needs_stack} --name-prefix ours"))
+                .await
+                .code,
+            2
+        );
         assert_eq!(person.follow().await.code, 0);
     }
     assert!(person.follow().await.out.starts_with("Pruned"));
-    person.run("backup --dry-run --prune --retention keep-last=1000 --name-prefix ours").await;
-    assert!(person.follow().await.out.starts_with("A backup would take"), "the stack's own policy is shown first");
+    person
+        .run("backup --dry-run --prune --retention keep-last=1000 --name-prefix ours")
+        .await;
+    assert!(
+        person.follow().await.out.starts_with("A backup would take"),
+        "the stack's own policy is shown first"
+    );
     assert!(person.follow().await.out.starts_with("Backed up"));
     for member in ["a", "b", "c"] {
         cluster.lose("main", member).await;
@@ -83,13 +147,31 @@ async fn through_a_stack() {
     // From here on, the person may only invoke functions.
     let stranger = LocalAws::account();
     person.shell = person.shell.env("AWS_ACCESS_KEY_ID", stranger.id());
-    assert!(person.run("status --name-prefix ours --invoke").await.out.starts_with("k8s.example.com has lost etcd."));
+    assert!(
+        person
+            .run("status --name-prefix ours --invoke")
+            .await
+            .out
+            .starts_with("k8s.example.com has lost etcd.")
+    );
     person.follow().await;
     let asked = person.line(&person.suggested("--check-policies")).await;
-    assert!(asked.out.starts_with("Ready: ") && !asked.out.contains("--check-policies"), "{asked:?}");
-    assert!(person.follow().await.out.starts_with("Stage 1 of 2 is done"));
+    assert!(
+        asked.out.starts_with("Ready: ") && !asked.out.contains("--check-policies"),
+        "{asked:?}"
+    );
+    assert!(
+        person
+            .follow()
+            .await
+            .out
+            .starts_with("Stage 1 of 2 is done")
+    );
     let (undo, early) = (person.suggested("undo "), person.follow().await);
-    assert!(early.code == 1 && early.words().contains("or set --allow-unattached"), "{early:?}");
+    assert!(
+        early.code == 1 && early.words().contains("or set --allow-unattached"),
+        "{early:?}"
+    );
     assert!(person.line(&undo).await.out.starts_with("Undone: "));
     person.decline("apply ");
     person.decline("verify ");
@@ -106,16 +188,28 @@ async fn an_older_stack_has_only_sentences() {
     let error = |kind, message| json!({"errorType": kind, "errorMessage": message});
     let answers = vec![
         plan,
-        error("PlanChanged", "something has changed since the plan: plan again. Nothing was changed"),
-        error("TooLittleTime", "copying a db of 9000000000 bytes may take 541 s, but only 290 s are left"),
-        error("AnswerTooLong", "the answer has more than 6000000 bytes. Ask for one `namespace`, `kind` or `name`"),
+        error(
+            "PlanChanged",
+            "something has changed since the plan: plan again. Nothing was changed",
+        ),
+        error(
+            "TooLittleTime",
+            "copying a db of 9000000000 bytes may take 541 s, but only 290 s are left",
+        ),
+        error(
+            "AnswerTooLong",
+            "the answer has more than 6000000 bytes. Ask for one `namespace`, `kind` or `name`",
+        ),
         json!({"outcome": "succeeded", "warnings": ["as version 0.1 had them"]}),
         json!({"outcome": "listed", "warnings": ["as version 0.1 had them"]}),
         json!({"outcome": "planned", "warnings": ["as version 0.1 had them"]}),
         json!("<div>status: unknown field</div>"),
     ];
     let mut person = Transcript::of(&account).await;
-    person.shell = person.shell.env("AWS_ENDPOINT_URL_LAMBDA", &Deployed::answering(answers).await.url);
+    person.shell = person.shell.env(
+        "AWS_ENDPOINT_URL_LAMBDA",
+        &Deployed::answering(answers).await.url,
+    );
     let mut screens = String::new();
     for arguments in [
         "plan --cluster k8s.example.com --replace --save plan.json",
@@ -128,7 +222,10 @@ async fn an_older_stack_has_only_sentences() {
         "status",
     ] {
         let ran = person.shell.run(&format!("{arguments} --invoke")).await;
-        screens = format!("{screens}$ etcd-backup {arguments} --invoke\n{}{}[exit {}]\n\n", ran.out, ran.err, ran.code);
+        screens = format!(
+            "{screens}$ etcd-backup {arguments} --invoke\n{}{}[exit {}]\n\n",
+            ran.out, ran.err, ran.code
+        );
     }
     // Without EC2, the age is by this machine's clock.
     let (_, rest) = screens.split_once("\n\n").unwrap();

@@ -1,5 +1,6 @@
-//! What a person sees, as whole screens. Each test writes a transcript, which is compared with its file in `snapshots/`.
-//! After an intended change, run the tests with `INSTA_UPDATE=always`, and read the difference.
+//! What a person sees, as whole screens. Each test writes a transcript, which is compared with its
+//! file in `snapshots/`. After an intended change, run the tests with `INSTA_UPDATE=always`, and
+//! read the difference.
 
 mod exports;
 mod following;
@@ -23,12 +24,18 @@ const EARLIER: &str = "2026-11-23T01:00:00Z";
 /// An account whose clock stands at [`NOW`], with a cluster that is older than its recovery points.
 async fn cluster_in<'a>(account: &'a Account, etcd: &[&str]) -> Kops<'a> {
     account.clock("2026-11-01T00:00:00Z").await;
-    let cluster = Kops::cluster(CLUSTER).etcd(etcd.iter().copied()).create(account).await;
+    let cluster = Kops::cluster(CLUSTER)
+        .etcd(etcd.iter().copied())
+        .create(account)
+        .await;
     account.clock(NOW).await;
     cluster
 }
 
 /// How many lines a screen takes in a terminal of 80 columns.
 fn height(screen: &str) -> usize {
-    screen.lines().map(|line| line.chars().count().div_ceil(80).max(1)).sum()
+    screen
+        .lines()
+        .map(|line| line.chars().count().div_ceil(80).max(1))
+        .sum()
 }

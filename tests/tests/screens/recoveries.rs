@@ -13,7 +13,9 @@ async fn running<'a>(account: &'a Account, etcd: &[&str]) -> (ControlPlane<'a>, 
     for name in etcd {
         snapshots.clear();
         for (member, snapshot) in plane.kops.past_point(name, POINT).await {
-            plane.capture(plane.kops.volume(name, &member), &snapshot).await;
+            plane
+                .capture(plane.kops.volume(name, &member), &snapshot)
+                .await;
             snapshots.push(snapshot);
         }
     }
@@ -26,8 +28,19 @@ async fn etcd_is_lost_and_comes_back() {
     let (plane, _) = running(&account, &["events", "main"]).await;
     let mut person = Transcript::beside_groups(&account).await;
     account.clock("2026-11-23T02:10:00Z").await;
-    plane.add_group("nodes", &["k8s.io/role/node"], json!({"zones": ["eu-central-1a"]})).await;
-    plane.change_groups("nodes", json!({"node_tags": {"karpenter.sh/nodepool": "default"}})).await;
+    plane
+        .add_group(
+            "nodes",
+            &["k8s.io/role/node"],
+            json!({"zones": ["eu-central-1a"]}),
+        )
+        .await;
+    plane
+        .change_groups(
+            "nodes",
+            json!({"node_tags": {"karpenter.sh/nodepool": "default"}}),
+        )
+        .await;
     account.clock(NOW).await;
     plane.lose("main", &ALL).await;
     plane.lose("events", &ALL).await;
@@ -36,7 +49,12 @@ async fn etcd_is_lost_and_comes_back() {
     assert!(height(&person.follow().await.out) <= 24);
     person.follow_all("aws ").await;
     person.follow_all("kops ").await;
-    assert_eq!(plane.groups().await.groups[&format!("nodes.{CLUSTER}")].nodes.len(), 2);
+    assert_eq!(
+        plane.groups().await.groups[&format!("nodes.{CLUSTER}")]
+            .nodes
+            .len(),
+        2
+    );
     person.run("recover --undo").await;
     insta::assert_snapshot!(person.finish());
 }
@@ -53,7 +71,11 @@ async fn a_roll_back_is_interrupted_goes_on_and_is_undone() {
     person.run("status").await;
     person.run("recover --replace --at 01:00").await;
     person.follow().await;
-    account.fail_next("TerminateInstances").saying("RequestExpired", "Request has expired.", 400).times(6).await;
+    account
+        .fail_next("TerminateInstances")
+        .saying("RequestExpired", "Request has expired.", 400)
+        .times(6)
+        .await;
     person.follow().await;
     person.run("recover --yes --verbose").await;
     person.follow_all("terraform ").await;
@@ -87,7 +109,12 @@ async fn a_run_that_cannot_stop_the_nodes_is_withdrawn_and_begun_anew() {
     let account = LocalAws::account();
     let (plane, _) = running(&account, &["main"]).await;
     let mut person = Transcript::beside_groups(&account).await;
-    account.fail_next("TerminateInstances").with("UnauthorizedOperation", 403).without_text("DryRun").always().await;
+    account
+        .fail_next("TerminateInstances")
+        .with("UnauthorizedOperation", 403)
+        .without_text("DryRun")
+        .always()
+        .await;
     person.run("recover --replace --yes").await;
     person.note("She gets the permission, and new nodes have started.");
     account.clear_faults().await;
@@ -105,12 +132,28 @@ async fn each_refusal_has_the_command_that_helps() {
     let mut person = Transcript::beside_groups(&account).await;
     let mut follow = async |what: &str| {
         person.note(what);
-        assert_eq!(person.run("recover --replace --dry-run").await.code, 1, "{what}");
+        assert_eq!(
+            person.run("recover --replace --dry-run").await.code,
+            1,
+            "{what}"
+        );
         person.follow_all("aws ").await;
-        assert_eq!(person.shell.run("recover --replace --dry-run").await.code, 0, "{what}");
+        assert_eq!(
+            person.shell.run("recover --replace --dry-run").await.code,
+            0,
+            "{what}"
+        );
     };
-    plane.state.put(&plane.control("main", "2026-11-23T02:20:00Z-000000/_command.json"), "{}").await;
-    plane.change_groups("master-a", json!({"suspended": ["Launch", "AZRebalance"]})).await;
+    plane
+        .state
+        .put(
+            &plane.control("main", "2026-11-23T02:20:00Z-000000/_command.json"),
+            "{}",
+        )
+        .await;
+    plane
+        .change_groups("master-a", json!({"suspended": ["Launch", "AZRebalance"]}))
+        .await;
     follow("A command waits, and a group is suspended.").await;
     plane
         .add_group(
@@ -120,18 +163,36 @@ async fn each_refusal_has_the_command_that_helps() {
         )
         .await;
     follow("A group has a warm pool.").await;
-    plane.change_groups("master-b", json!({"deletes_volumes": true})).await;
+    plane
+        .change_groups("master-b", json!({"deletes_volumes": true}))
+        .await;
     follow("A volume would go with its node.").await;
     let b = plane.kops.get("main", "b");
-    account.untag(&b.id, &["KubernetesCluster", "k8s.io/etcd/main"]).await;
+    account
+        .untag(&b.id, &["KubernetesCluster", "k8s.io/etcd/main"])
+        .await;
     follow("A volume has lost tags.").await;
     for (snapshot, labels) in snapshots.iter().zip(32..) {
-        account.tag(snapshot, &(0..labels).map(|nth| (format!("label-{nth:02}"), String::new())).collect()).await;
+        account
+            .tag(
+                snapshot,
+                &(0..labels)
+                    .map(|nth| (format!("label-{nth:02}"), String::new()))
+                    .collect(),
+            )
+            .await;
     }
     follow("The snapshots have many labels.").await;
     person.note("The groups are gone.");
-    plane.change_groups("master-", json!({"min": 0, "desired": 0, "hook_seconds": 0})).await;
-    plane.change_groups("master-", json!({"is_gone": true})).await;
+    plane
+        .change_groups(
+            "master-",
+            json!({"min": 0, "desired": 0, "hook_seconds": 0}),
+        )
+        .await;
+    plane
+        .change_groups("master-", json!({"is_gone": true}))
+        .await;
     person.run("recover --replace").await;
     person.run("recover --invoke").await;
     person.run("recover --undo --replace").await;

@@ -1,4 +1,5 @@
-//! Each refusal of a plan, an apply and an undo, and each wrong call. Those of `export` and `objects` stand with these.
+//! Each refusal of a plan, an apply and an undo, and each wrong call. Those of `export` and
+//! `objects` stand with these.
 
 use scenarios::RawSnapshot;
 
@@ -8,7 +9,10 @@ use super::*;
 async fn refused(person: &mut Transcript, arguments: &str) {
     let ran = person.run(arguments).await;
     let screen = format!("{}{}", ran.out, ran.err);
-    assert!(screen.starts_with("Refused: ") && height(&screen) <= 30, "{ran:?}");
+    assert!(
+        screen.starts_with("Refused: ") && height(&screen) <= 30,
+        "{ran:?}"
+    );
     assert!(!ran.next_command().is_empty());
 }
 
@@ -47,23 +51,61 @@ async fn a_wrong_call_says_what_is_accepted() {
     assert_eq!(person.run("status --cluster k8s").await.code, 1);
     person.run("list --etcd-cluster mian").await;
     for command in ["status", "backup --dry-run --exit-code"] {
-        assert_eq!(person.run(&format!("{command} --clusters k8s.example.com,gone.invalid")).await.code, 1);
+        assert_eq!(
+            person
+                .run(&format!(
+                    "{command} --clusters k8s.example.com,gone.invalid"
+                ))
+                .await
+                .code,
+            1
+        );
     }
     person.decline("etcd-backup backup");
     person.note("With a second cluster:");
-    Kops::cluster("other.example.com").etcd(["main"]).create(&account).await.verified_point("main", POINT).await;
+    Kops::cluster("other.example.com")
+        .etcd(["main"])
+        .create(&account)
+        .await
+        .verified_point("main", POINT)
+        .await;
     account.forget_calls().await;
     assert_eq!(person.run("plan --replace").await.code, 2);
     assert_eq!(person.run("status").await.code, 0);
     for (variable, arguments, cluster) in [
         ("other.example.com", "plan", "other.example.com"),
-        ("other.example.com", "plan --cluster k8s.example.com", CLUSTER),
-        ("other.example.com", r#"plan --event {"cluster":"k8s.example.com"}"#, CLUSTER),
+        (
+            "other.example.com",
+            "plan --cluster k8s.example.com",
+            CLUSTER,
+        ),
+        (
+            "other.example.com",
+            r#"plan --event {"cluster":"k8s.example.com"}"#,
+            CLUSTER,
+        ),
     ] {
-        assert_eq!(person.shell.clone().env("KOPS_CLUSTER_NAME", variable).answer(arguments).await["cluster"], cluster);
+        assert_eq!(
+            person
+                .shell
+                .clone()
+                .env("KOPS_CLUSTER_NAME", variable)
+                .answer(arguments)
+                .await["cluster"],
+            cluster
+        );
     }
-    let both = person.shell.clone().env("KOPS_CLUSTER_NAME", CLUSTER).answer("list").await;
-    assert_eq!(both["recovery_points"].as_array().unwrap().len(), 2, "a list needs no cluster");
+    let both = person
+        .shell
+        .clone()
+        .env("KOPS_CLUSTER_NAME", CLUSTER)
+        .answer("list")
+        .await;
+    assert_eq!(
+        both["recovery_points"].as_array().unwrap().len(),
+        2,
+        "a list needs no cluster"
+    );
     assert!(account.writes().await.is_empty());
     insta::assert_snapshot!(person.finish());
 }
@@ -74,13 +116,26 @@ async fn the_time_is_in_the_callers_zone() {
     let cluster = cluster_in(&account, &["main"]).await;
     cluster.past_hours("main", POINT, 8).await;
     let shell = Transcript::of(&account).await.shell;
-    for (zone, point) in
-        [("UTC0", "2026-11-23T01:00:00Z"), ("CET-1", "2026-11-23T00:00:00Z"), ("IST-5:30", "2026-11-22T19:00:00Z")]
-    {
-        assert_eq!(shell.clone().env("TZ", zone).answer("plan --at 01:20").await["recovery_point"], point, "{zone}");
+    for (zone, point) in [
+        ("UTC0", "2026-11-23T01:00:00Z"),
+        ("CET-1", "2026-11-23T00:00:00Z"),
+        ("IST-5:30", "2026-11-22T19:00:00Z"),
+    ] {
+        assert_eq!(
+            shell
+                .clone()
+                .env("TZ", zone)
+                .answer("plan --at 01:20")
+                .await["recovery_point"],
+            point,
+            "{zone}"
+        );
     }
     let unknown = shell.env("TZ", "Mars/Olympus").run("plan --at 01:20").await;
-    assert!(unknown.code == 2 && unknown.words().contains("your time zone is not known"), "{unknown:?}");
+    assert!(
+        unknown.code == 2 && unknown.words().contains("your time zone is not known"),
+        "{unknown:?}"
+    );
 }
 
 #[tokio::test]
@@ -91,17 +146,32 @@ async fn the_point_is_not_fit() {
     let slot = |hour: u8| format!("2026-11-22T{hour}:00:00Z");
     let plan = |hour| format!("plan --replace --recovery-point {}", slot(hour));
     cluster.verified_point("main", &slot(10)).without("b").await;
-    cluster.verified_point("main", &slot(11)).with_state("b", "pending").await;
+    cluster
+        .verified_point("main", &slot(11))
+        .with_state("b", "pending")
+        .await;
     let archived = cluster.verified_point("main", &slot(12)).await;
-    account.change_snapshots(&archived["b"]).storage_tier("archive").await;
+    account
+        .change_snapshots(&archived["b"])
+        .storage_tier("archive")
+        .await;
     let corrupt = cluster.verified_point("main", &slot(13)).await;
-    account.tag(&corrupt["b"], &tags::of([("etcd-backup/verified", "corrupt at=2026-11-22T13:10:00Z")])).await;
+    account
+        .tag(
+            &corrupt["b"],
+            &tags::of([("etcd-backup/verified", "corrupt at=2026-11-22T13:10:00Z")]),
+        )
+        .await;
     let apart = cluster.verified_point("main", &slot(14)).await;
-    let of_c =
-        account.snapshot(&apart["c"]).await.unwrap().tags["etcd-backup/verified"].replace("cluster=c1", "cluster=c2");
-    account.tag(&apart["c"], &tags::of([("etcd-backup/verified", &*of_c)])).await;
+    let of_c = account.snapshot(&apart["c"]).await.unwrap().tags["etcd-backup/verified"]
+        .replace("cluster=c1", "cluster=c2");
+    account
+        .tag(&apart["c"], &tags::of([("etcd-backup/verified", &*of_c)]))
+        .await;
     for (member, snapshot) in cluster.past_point("main", &slot(15)).await {
-        account.put_disk(&snapshot, &Disk::fixture(&format!("member-{member}")).bytes).await;
+        account
+            .put_disk(&snapshot, &Disk::fixture(&format!("member-{member}")).bytes)
+            .await;
     }
     for hour in 10..=15 {
         refused(&mut person, &plan(hour)).await;
@@ -118,12 +188,13 @@ async fn the_snapshots_were_taken_by_hand() {
     let account = LocalAws::account();
     let mut cluster = cluster_in(&account, &["main"]).await;
     let mut person = Transcript::of(&account).await;
-    let by_hand = cluster
-        .volumes()
-        .zip(0..)
-        .map(|(volume, n)| RawSnapshot::of(&volume.id, &format!("2026-11-23T02:00:0{n}Z")).tags(&volume.tags));
+    let by_hand = cluster.volumes().zip(0..).map(|(volume, n)| {
+        RawSnapshot::of(&volume.id, &format!("2026-11-23T02:00:0{n}Z")).tags(&volume.tags)
+    });
     let bare = RawSnapshot::of(cluster.volume("main", "a"), POINT);
-    let ids = account.plant_snapshots(&by_hand.chain([bare]).collect::<Vec<_>>()).await;
+    let ids = account
+        .plant_snapshots(&by_hand.chain([bare]).collect::<Vec<_>>())
+        .await;
     for member in ["a", "b", "c"] {
         cluster.lose("main", member).await;
     }
@@ -132,11 +203,21 @@ async fn the_snapshots_were_taken_by_hand() {
     refused(&mut person, "plan").await;
     let without_zones = person.suggested("--snapshots");
     person.line(&without_zones).await;
-    let with_zones =
-        format!("{without_zones} --zones a=eu-central-1a,b=eu-central-1b,c=eu-central-1c --allow-unordered");
-    person.line(&with_zones.replace(" --foreign-snapshots account", "")).await;
+    let with_zones = format!(
+        "{without_zones} --zones a=eu-central-1a,b=eu-central-1b,c=eu-central-1c --allow-unordered"
+    );
+    person
+        .line(&with_zones.replace(" --foreign-snapshots account", ""))
+        .await;
     assert!(person.follow().await.out.starts_with("Ready: "));
-    assert!(person.shell.line(&person.suggested("apply ")).await.out.starts_with("Restored: "));
+    assert!(
+        person
+            .shell
+            .line(&person.suggested("apply "))
+            .await
+            .out
+            .starts_with("Restored: ")
+    );
     person.decline("apply ");
     insta::assert_snapshot!(person.finish());
 }
@@ -147,18 +228,27 @@ async fn something_is_in_the_way_of_the_change() {
     let mut cluster = cluster_in(&account, &["main"]).await;
     let mut person = Transcript::of(&account).await;
     cluster.past_point("main", POINT).that_needs_stages().await;
-    let labels: tags::Tags =
-        (cluster.get("main", "b").tags.len()..50).map(|n| (format!("label-{n}"), "x".into())).collect();
+    let labels: tags::Tags = (cluster.get("main", "b").tags.len()..50)
+        .map(|n| (format!("label-{n}"), "x".into()))
+        .collect();
     account.tag(cluster.volume("main", "b"), &labels).await;
     refused(&mut person, "plan --replace --save refused.json").await;
     assert_eq!(person.run("apply refused.json").await.code, 2);
-    account.untag(cluster.volume("main", "b"), &labels.keys().map(String::as_str).collect::<Vec<_>>()).await;
+    account
+        .untag(
+            cluster.volume("main", "b"),
+            &labels.keys().map(String::as_str).collect::<Vec<_>>(),
+        )
+        .await;
 
     person.shell.run("plan --replace --save old.json").await;
     person.note("After the plan, kops makes another volume for a member.");
     cluster.replace("main", "a").await;
     assert_eq!(person.run("apply old.json").await.code, 1);
-    let new = person.shell.line(&person.suggested("etcd-backup plan")).await;
+    let new = person
+        .shell
+        .line(&person.suggested("etcd-backup plan"))
+        .await;
     assert_eq!(person.shell.line(new.next_command()).await.code, 0);
     person.note("Its first stage is applied. Somebody else plans too.");
     person.run("plan --replace").await;

@@ -24,11 +24,22 @@ async fn from_nothing_to_a_verified_backup() {
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
     person.note("A plan needs a point that was read.");
-    assert!(person.run("plan --replace").await.next_command().starts_with("etcd-backup verify "));
+    assert!(
+        person
+            .run("plan --replace")
+            .await
+            .next_command()
+            .starts_with("etcd-backup verify ")
+    );
     person.decline("--recovery-point");
     for snapshot in account.snapshots().await {
         let (member, _) = snapshot.tags["etcd-backup/member"].split_once('/').unwrap();
-        account.put_disk(&snapshot.id, &Disk::fixture(&format!("member-{member}")).bytes).await;
+        account
+            .put_disk(
+                &snapshot.id,
+                &Disk::fixture(&format!("member-{member}")).bytes,
+            )
+            .await;
     }
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
@@ -38,7 +49,15 @@ async fn from_nothing_to_a_verified_backup() {
     person.run("backup --dry-run --keep").await;
     assert_eq!(person.shell.line(&person.suggested("--keep")).await.code, 0);
     person.decline("--keep");
-    assert_eq!(account.snapshots().await.iter().filter(|one| one.tags.contains_key("etcd-backup/keep")).count(), 3);
+    assert_eq!(
+        account
+            .snapshots()
+            .await
+            .iter()
+            .filter(|one| one.tags.contains_key("etcd-backup/keep"))
+            .count(),
+        3
+    );
     insta::assert_snapshot!(person.finish());
 }
 
@@ -48,16 +67,29 @@ async fn a_list_hides_nothing() {
     let mut cluster = cluster_in(&account, &["events", "main"]).await;
     let mut person = Transcript::of(&account).await;
     cluster.past_hours("main", "2026-11-22T22:00:00Z", 9).await;
-    cluster.verified_point("main", "2026-11-22T23:00:00Z").pinned().await;
+    cluster
+        .verified_point("main", "2026-11-22T23:00:00Z")
+        .pinned()
+        .await;
     let twin = cluster.verified_point("main", "2026-11-23T00:00:00Z").await;
     let of_c = account.snapshot(&twin["c"]).await.unwrap().tags["etcd-backup/verified"].clone();
-    account.tag(&twin["c"], &tags::of([("etcd-backup/verified", &*of_c.replace("cluster=c1", "cluster=c2"))])).await;
+    account
+        .tag(
+            &twin["c"],
+            &tags::of([(
+                "etcd-backup/verified",
+                &*of_c.replace("cluster=c1", "cluster=c2"),
+            )]),
+        )
+        .await;
     cluster.past_point("main", EARLIER).without("b").await;
     cluster.verified_point("main", POINT).await;
     cluster.verified_point("events", POINT).await;
     assert_eq!(status(&mut person).await, 0);
     person.run("list").await;
-    person.run("backup --dry-run --prune --retention keep-last=2 --etcd-cluster main --verbose").await;
+    person
+        .run("backup --dry-run --prune --retention keep-last=2 --etcd-cluster main --verbose")
+        .await;
     // A test with a stack runs it.
     person.decline("--invoke");
     person.note("Three days later, no backup has run.");
@@ -75,7 +107,13 @@ async fn a_list_hides_nothing() {
     person.note("A month later.");
     account.clock("2026-12-26T02:30:10Z").await;
     person.run("list --limit 1 --etcd-cluster main").await;
-    assert!(person.run("status").await.out.starts_with("k8s.example.com has lost etcd."));
+    assert!(
+        person
+            .run("status")
+            .await
+            .out
+            .starts_with("k8s.example.com has lost etcd.")
+    );
     insta::assert_snapshot!(person.finish());
 }
 
@@ -109,7 +147,9 @@ async fn a_volume_has_lost_a_tag() {
     let cluster = cluster_in(&account, &["main"]).await;
     let mut person = Transcript::of(&account).await;
     cluster.verified_point("main", POINT).await;
-    account.untag(cluster.volume("main", "b"), &["KubernetesCluster"]).await;
+    account
+        .untag(cluster.volume("main", "b"), &["KubernetesCluster"])
+        .await;
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
     assert_eq!(status(&mut person).await, 0);
@@ -123,9 +163,11 @@ async fn the_data_were_replaced() {
     let mut person = Transcript::of(&account).await;
     cluster.verified_point("main", EARLIER).await;
     for snapshot in cluster.verified_point("main", POINT).await.values() {
-        let verdict =
-            account.snapshot(snapshot).await.unwrap().tags["etcd-backup/verified"].replace("cluster=c1", "cluster=c2");
-        account.tag(snapshot, &tags::of([("etcd-backup/verified", &*verdict)])).await;
+        let verdict = account.snapshot(snapshot).await.unwrap().tags["etcd-backup/verified"]
+            .replace("cluster=c1", "cluster=c2");
+        account
+            .tag(snapshot, &tags::of([("etcd-backup/verified", &*verdict)]))
+            .await;
     }
     assert_eq!(status(&mut person).await, 1);
     person.follow().await;
@@ -147,7 +189,17 @@ async fn a_snapshot_is_damaged() {
     let mut person = Transcript::of(&account).await;
     for (member, snapshot) in cluster.past_point("main", POINT).await {
         let disk = Disk::fixture(&format!("member-{member}"));
-        account.put_disk(&snapshot, &if member == "b" { disk.without_meta_pages() } else { disk }.bytes).await;
+        account
+            .put_disk(
+                &snapshot,
+                &if member == "b" {
+                    disk.without_meta_pages()
+                } else {
+                    disk
+                }
+                .bytes,
+            )
+            .await;
     }
     assert_eq!(person.run("verify --exit-code").await.code, 1);
     person.follow().await;
@@ -155,29 +207,54 @@ async fn a_snapshot_is_damaged() {
     insta::assert_snapshot!(person.finish());
 }
 
-/// The settings, the time and the listings are all asked for at once. So a slow answer to each adds up only once.
+/// The settings, the time and the listings are all asked for at once. So a slow answer to each adds
+/// up only once.
 #[tokio::test]
 async fn status_makes_all_its_calls_in_one_round() {
     let account = LocalAws::account();
-    cluster_in(&account, &["main"]).await.verified_point("main", POINT).await;
+    cluster_in(&account, &["main"])
+        .await
+        .verified_point("main", POINT)
+        .await;
     let shell = Transcript::of(&account).await.shell;
     account.forget_calls().await;
     let of_ec2 = || async {
-        account.all_calls().await.into_iter().filter(|call| call.action.starts_with("Describe")).collect::<Vec<_>>()
+        account
+            .all_calls()
+            .await
+            .into_iter()
+            .filter(|call| call.action.starts_with("Describe"))
+            .collect::<Vec<_>>()
     };
-    assert_eq!(shell.answer("status").await["etcd_clusters"][0]["need"], "nothing");
+    assert_eq!(
+        shell.answer("status").await["etcd_clusters"][0]["need"],
+        "nothing"
+    );
     let calls = of_ec2().await;
     assert!(account.writes().await.is_empty());
     // No call gets its answer, and Lambda accepts no connection. All calls arrive nevertheless.
     for call in &calls {
-        account.on_next(&call.action).answered_after(std::time::Duration::from_mins(10)).always().await;
+        account
+            .on_next(&call.action)
+            .answered_after(std::time::Duration::from_mins(10))
+            .always()
+            .await;
     }
     account.forget_calls().await;
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let shell = shell.env("AWS_ENDPOINT_URL_LAMBDA", &format!("http://{}", silent.local_addr().unwrap()));
-    shell.env("AWS_MAX_ATTEMPTS", "1").killed("status", account.until_arrived(calls.len())).await;
+    let shell = shell.env(
+        "AWS_ENDPOINT_URL_LAMBDA",
+        &format!("http://{}", silent.local_addr().unwrap()),
+    );
+    shell
+        .env("AWS_MAX_ATTEMPTS", "1")
+        .killed("status", account.until_arrived(calls.len()))
+        .await;
     let actions = |calls: Vec<scenarios::observed::Call>| {
-        calls.into_iter().map(|call| call.action).collect::<std::collections::BTreeSet<_>>()
+        calls
+            .into_iter()
+            .map(|call| call.action)
+            .collect::<std::collections::BTreeSet<_>>()
     };
     assert_eq!(actions(of_ec2().await), actions(calls));
 }

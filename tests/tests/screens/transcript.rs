@@ -1,4 +1,5 @@
-//! A person at a terminal. Every command that a screen suggests is run: by the test, or at once if it changes nothing.
+//! A person at a terminal. Every command that a screen suggests is run: by the test, or at once if
+//! it changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -11,7 +12,13 @@ use scenarios::control_plane::STATE;
 use scenarios::terminal::{Ran, Terminal};
 
 /// The programs whose commands a screen may suggest.
-const PROGRAMS: [&str; 5] = ["etcd-backup ", "aws ", "kops ", "terraform ", "AWS_PROFILE="];
+const PROGRAMS: [&str; 5] = [
+    "etcd-backup ",
+    "aws ",
+    "kops ",
+    "terraform ",
+    "AWS_PROFILE=",
+];
 
 pub(super) struct Transcript {
     pub(super) shell: Terminal,
@@ -28,26 +35,51 @@ impl Transcript {
     /// `aws` is the real AWS CLI. `kops` and `terraform` only print what they get.
     pub(super) async fn of(account: &Account) -> Self {
         let scaled = Arc::<Mutex<Vec<String>>>::default();
-        let (shell, stub) = (Terminal::of(account), auto_scaling(Arc::clone(&scaled)).await);
-        let (bin, aws) = (shell.file("bin"), scenarios::stack::python().with_file_name("aws"));
+        let (shell, stub) = (
+            Terminal::of(account),
+            auto_scaling(Arc::clone(&scaled)).await,
+        );
+        let (bin, aws) = (
+            shell.file("bin"),
+            scenarios::stack::python().with_file_name("aws"),
+        );
         std::fs::create_dir_all(&bin).unwrap();
         std::fs::create_dir_all(shell.file("aside")).unwrap();
-        let prints =
-            r#"printf '(%s, with the profile "%s", gets:' "${0##*/}" "$AWS_PROFILE"; printf ' [%s]' "$@"; echo ')'"#;
-        let real = format!("AWS_ENDPOINT_URL_AUTO_SCALING=${{GROUPS_AT:-{stub}}} exec '{}' \"$@\"", aws.display());
-        for (name, script) in [("aws", real), ("kops", prints.into()), ("terraform", prints.into())] {
+        let prints = r#"printf '(%s, with the profile "%s", gets:' "${0##*/}" "$AWS_PROFILE"; printf ' [%s]' "$@"; echo ')'"#;
+        let real = format!(
+            "AWS_ENDPOINT_URL_AUTO_SCALING=${{GROUPS_AT:-{stub}}} exec '{}' \"$@\"",
+            aws.display()
+        );
+        for (name, script) in [
+            ("aws", real),
+            ("kops", prints.into()),
+            ("terraform", prints.into()),
+        ] {
             std::fs::write(bin.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
-            std::fs::set_permissions(bin.join(name), std::fs::Permissions::from_mode(0o755)).unwrap();
+            std::fs::set_permissions(bin.join(name), std::fs::Permissions::from_mode(0o755))
+                .unwrap();
         }
         let path = format!("{}:{}", bin.display(), std::env::var("PATH").unwrap());
-        let shell = shell.env("PATH", &path).env("TZ", "UTC0").env("AWS_DEFAULT_REGION", scenarios::REGION);
-        Self { shell, text: String::new(), suggested: Vec::new(), open: BTreeSet::new(), scaled }
+        let shell = shell
+            .env("PATH", &path)
+            .env("TZ", "UTC0")
+            .env("AWS_DEFAULT_REGION", scenarios::REGION);
+        Self {
+            shell,
+            text: String::new(),
+            suggested: Vec::new(),
+            open: BTreeSet::new(),
+            scaled,
+        }
     }
 
     /// The same beside a cluster that runs. Its groups get the calls to Auto Scaling.
     pub(super) async fn beside_groups(account: &Account) -> Self {
         let mut person = Self::of(account).await;
-        person.shell = person.shell.env("GROUPS_AT", account.url()).env("KOPS_STATE_STORE", &format!("s3://{STATE}"));
+        person.shell = person
+            .shell
+            .env("GROUPS_AT", account.url())
+            .env("KOPS_STATE_STORE", &format!("s3://{STATE}"));
         person
     }
 
@@ -63,7 +95,11 @@ impl Transcript {
 
     /// Runs the command with which the last screen ended.
     pub(super) async fn follow(&mut self) -> Ran {
-        let last = self.suggested.last().expect("a command was suggested").clone();
+        let last = self
+            .suggested
+            .last()
+            .expect("a command was suggested")
+            .clone();
         self.line(&last).await
     }
 
@@ -76,14 +112,19 @@ impl Transcript {
             any = true;
         }
         assert!(any, "no command has {words:?}: {}", self.text);
-        if self.suggested == suggested || suggested.last().is_some_and(|last| !last.contains(words)) {
+        if self.suggested == suggested || suggested.last().is_some_and(|last| !last.contains(words))
+        {
             self.suggested = suggested;
         }
     }
 
     /// The command of the last screen that has these words.
     pub(super) fn suggested(&self, words: &str) -> String {
-        self.suggested.iter().find(|command| command.contains(words)).unwrap_or_else(|| panic!("{}", self.text)).clone()
+        self.suggested
+            .iter()
+            .find(|command| command.contains(words))
+            .unwrap_or_else(|| panic!("{}", self.text))
+            .clone()
     }
 
     /// Leaves out the open commands that have these words, because another test takes that way.
@@ -94,22 +135,51 @@ impl Transcript {
     pub(super) async fn line(&mut self, line: &str) -> Ran {
         let ran = self.shell.line(line).await;
         self.open.remove(line);
-        let errors: String = ran.err.lines().map(|line| format!("! {line}").trim_end().to_owned() + "\n").collect();
-        let sent: String = self.scaled.lock().unwrap().drain(..).map(|sent| sent + "\n").collect();
-        let code = if ran.code == 0 { String::new() } else { format!("[exit {}]\n", ran.code) };
+        let errors: String = ran
+            .err
+            .lines()
+            .map(|line| format!("! {line}").trim_end().to_owned() + "\n")
+            .collect();
+        let sent: String = self
+            .scaled
+            .lock()
+            .unwrap()
+            .drain(..)
+            .map(|sent| sent + "\n")
+            .collect();
+        let code = if ran.code == 0 {
+            String::new()
+        } else {
+            format!("[exit {}]\n", ran.code)
+        };
         writeln!(self.text, "$ {line}\n{}{errors}{sent}{code}", ran.out).unwrap();
         let is_help = line.ends_with(" -h") || line.ends_with(" --help") || line == "etcd-backup ";
         let lines = ran.out.lines().chain(ran.err.lines());
-        let is_command =
-            |line: &&str| !is_help && PROGRAMS.iter().any(|program| line.trim_start().starts_with(program));
+        let is_command = |line: &&str| {
+            !is_help
+                && PROGRAMS
+                    .iter()
+                    .any(|program| line.trim_start().starts_with(program))
+        };
         let (commands, words): (Vec<&str>, Vec<&str>) = lines.partition(is_command);
-        for words in words.iter().filter(|_| line.starts_with("etcd-backup") && !line.contains("objects get")) {
+        for words in words
+            .iter()
+            .filter(|_| line.starts_with("etcd-backup") && !line.contains("objects get"))
+        {
             // A table, a single long word, and the first line of clap's errors are not wrapped.
-            let is_whole = words.trim().contains("  ") || !words.trim().contains(' ') || words.starts_with("error: ");
-            assert!(words.chars().count() <= 80 || is_whole, "more than 80 columns: {words}");
+            let is_whole = words.trim().contains("  ")
+                || !words.trim().contains(' ')
+                || words.starts_with("error: ");
+            assert!(
+                words.chars().count() <= 80 || is_whole,
+                "more than 80 columns: {words}"
+            );
         }
         if !commands.is_empty() {
-            self.suggested = commands.iter().map(|command| command.trim().to_owned()).collect();
+            self.suggested = commands
+                .iter()
+                .map(|command| command.trim().to_owned())
+                .collect();
         }
         for command in commands.into_iter().map(str::trim) {
             self.try_out(command).await;
@@ -117,7 +187,8 @@ impl Transcript {
         ran
     }
 
-    /// Runs a command that changes nothing in another folder, so that its `--save` moves no file aside.
+    /// Runs a command that changes nothing in another folder, so that its `--save` moves no file
+    /// aside.
     async fn try_out(&mut self, command: &str) {
         let changes = ["apply ", "undo ", "verify ", "try "]
             .iter()
@@ -132,28 +203,48 @@ impl Transcript {
             return;
         }
         let ran = self.shell.line(&format!("cd aside && {command}")).await;
-        // There is no Kubernetes here. The scenarios of `undelete` follow such a command to its end.
+        // There is no Kubernetes here. The scenarios of `undelete` follow such a command to its
+        // end.
         let needs_cluster = ran.err.starts_with("Failed: there is no kubeconfig");
-        let is_understood = ran.code == 0 || (ran.code == 1 && (needs_cluster || !ran.err.starts_with("Failed")));
+        let is_understood =
+            ran.code == 0 || (ran.code == 1 && (needs_cluster || !ran.err.starts_with("Failed")));
         assert!(is_understood, "{command}: {ran:?}\n{}", self.text);
     }
 
     /// The whole text, without what differs from run to run.
     pub(super) fn finish(self) -> String {
-        assert!(self.open.is_empty(), "suggested, but never run: {:#?}\n{}", self.open, self.text);
+        assert!(
+            self.open.is_empty(),
+            "suggested, but never run: {:#?}\n{}",
+            self.open,
+            self.text
+        );
         let mut numbers = BTreeMap::new();
-        let text =
-            Regex::new(r"\b(vol|snap|i)-[0-9a-f]{17}\b").unwrap().replace_all(&self.text, |id: &Captures<'_>| {
+        let text = Regex::new(r"\b(vol|snap|i)-[0-9a-f]{17}\b")
+            .unwrap()
+            .replace_all(&self.text, |id: &Captures<'_>| {
                 let next = numbers.len() + 1;
-                format!("{}-{:017}", &id[1], numbers.entry(id[0].to_owned()).or_insert(next))
+                format!(
+                    "{}-{:017}",
+                    &id[1],
+                    numbers.entry(id[0].to_owned()).or_insert(next)
+                )
             });
         // EC2 lists ids in any order, and they are random.
-        let lists = Regex::new(r#"(?:vol|snap)-\d{17}(?:(?:,? |","|,\n[! ]*)(?:vol|snap)-\d{17})+"#).unwrap();
+        let lists =
+            Regex::new(r#"(?:vol|snap)-\d{17}(?:(?:,? |","|,\n[! ]*)(?:vol|snap)-\d{17})+"#)
+                .unwrap();
         let text = lists.replace_all(&text, |list: &Captures<'_>| {
-            Regex::new(r"\d").unwrap().replace_all(&list[0], "x").into_owned()
+            Regex::new(r"\d")
+                .unwrap()
+                .replace_all(&list[0], "x")
+                .into_owned()
         });
         [
-            (r"\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{8}", "20261123T023010.000Z-xxxxxxxx"),
+            (
+                r"\d{8}T\d{6}\.\d{3}Z-[0-9a-f]{8}",
+                "20261123T023010.000Z-xxxxxxxx",
+            ),
             (r"02:30:[1-5]\d(\.\d+)?", "02:30:xx"),
             (r"\dm \d\ds", "xm xxs"),
             (r"\b[1-9]\d{11}\b", "123456789012"),
@@ -163,14 +254,22 @@ impl Transcript {
             (r"/\S*/(before\.db)", "$1"),
         ]
         .into_iter()
-        .fold(text.into_owned(), |text, (what, with)| Regex::new(what).unwrap().replace_all(&text, with).into_owned())
+        .fold(text.into_owned(), |text, (what, with)| {
+            Regex::new(what)
+                .unwrap()
+                .replace_all(&text, with)
+                .into_owned()
+        })
     }
 }
 
 /// A server that takes every call to Auto Scaling, and notes it.
 async fn auto_scaling(calls: Arc<Mutex<Vec<String>>>) -> String {
     let take = async move |call: String| {
-        calls.lock().unwrap().push(format!("(Auto Scaling gets: {call})"));
+        calls
+            .lock()
+            .unwrap()
+            .push(format!("(Auto Scaling gets: {call})"));
         "<UpdateAutoScalingGroupResponse/>"
     };
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

@@ -11,27 +11,42 @@ use super::with_store;
 
 const TOPIC: &str = "arn:aws:sns:eu-central-1:123456789012:oncall";
 
-/// The dashboard shows the same metrics, and `dashboard::every_widget_shows_what_there_is` has seen that the functions
-/// emit them.
+/// The dashboard shows the same metrics, and `dashboard::every_widget_shows_what_there_is` has seen
+/// that the functions emit them.
 #[test]
 fn every_alarm_watches_what_is_emitted() {
     let stack = with_store(json!({}));
     let (metrics, _) = graphs(&stack);
-    let queue = stack.outputs()["FailureQueue"].as_str().unwrap().rsplit('/').next().unwrap();
+    let queue = stack.outputs()["FailureQueue"]
+        .as_str()
+        .unwrap()
+        .rsplit('/')
+        .next()
+        .unwrap();
     // Only people invoke `console` and `plan`, and they see the errors.
-    let functions = ["BackupFunction", "ExportFunction", "RestoreFunction", "VerifyFunction"];
+    let functions = [
+        "BackupFunction",
+        "ExportFunction",
+        "RestoreFunction",
+        "VerifyFunction",
+    ];
     let functions = functions.map(|function| &stack.properties(function)["FunctionName"]);
     for (alarm, properties) in stack.all("AWS::CloudWatch::Alarm") {
         let watched = watched(properties);
         let metric = watched["MetricName"].as_str().unwrap();
-        let (name, value) = (&watched["Dimensions"][0]["Name"], &watched["Dimensions"][0]["Value"]);
+        let (name, value) = (
+            &watched["Dimensions"][0]["Name"],
+            &watched["Dimensions"][0]["Value"],
+        );
         let is_there = match (watched["Namespace"].as_str().unwrap(), metric) {
             ("EtcdVolumeBackup", _) => watched["Dimensions"].is_null() && metrics.contains(metric),
             ("AWS/Lambda", "Errors") => name == "FunctionName" && functions.contains(&value),
             ("AWS/Events", "FailedInvocations") => {
                 name == "RuleName" && value.as_str().unwrap().contains("-SnapshotNotifications-")
             }
-            ("AWS/SQS", "ApproximateNumberOfMessagesVisible") => name == "QueueName" && value == queue,
+            ("AWS/SQS", "ApproximateNumberOfMessagesVisible") => {
+                name == "QueueName" && value == queue
+            }
             _ => false,
         };
         assert!(is_there, "{alarm}: {watched}");
@@ -41,23 +56,39 @@ fn every_alarm_watches_what_is_emitted() {
 #[test]
 fn the_alarms_have_the_names_of_the_contract() {
     let stack = with_store(json!({}));
-    let names = stack.all("AWS::CloudWatch::Alarm").map(|(_, alarm)| alarm["AlarmName"].as_str().unwrap().to_owned());
-    let expected = Alarm::ALL.iter().map(|alarm| format!("etcd-volume-backup-{alarm}"));
+    let names = stack
+        .all("AWS::CloudWatch::Alarm")
+        .map(|(_, alarm)| alarm["AlarmName"].as_str().unwrap().to_owned());
+    let expected = Alarm::ALL
+        .iter()
+        .map(|alarm| format!("etcd-volume-backup-{alarm}"));
     assert_eq!(names.collect::<BTreeSet<String>>(), expected.collect());
 }
 
 #[test]
 fn only_the_alarms_about_the_store_need_one() {
     let with_store = with_store(json!({}));
-    let [with, without] = [&with_store, Stack::by_default()]
-        .map(|stack| stack.all("AWS::CloudWatch::Alarm").map(|(alarm, _)| alarm).collect::<BTreeSet<&str>>());
-    assert_eq!(&with - &without, ["ExportFailed", "StoreBackupTooOld", "StoreBackupUnsound"].into());
+    let [with, without] = [&with_store, Stack::by_default()].map(|stack| {
+        stack
+            .all("AWS::CloudWatch::Alarm")
+            .map(|(alarm, _)| alarm)
+            .collect::<BTreeSet<&str>>()
+    });
+    assert_eq!(
+        &with - &without,
+        ["ExportFailed", "StoreBackupTooOld", "StoreBackupUnsound"].into()
+    );
 }
 
 /// What an alarm watches, directly or in a calculation: the metric, its period and its statistic.
 fn watched(alarm: &Value) -> Value {
-    let Some(metrics) = alarm["Metrics"].as_array() else { return alarm.clone() };
-    let stat = &metrics.iter().find(|metric| metric["ReturnData"] == false).unwrap()["MetricStat"];
+    let Some(metrics) = alarm["Metrics"].as_array() else {
+        return alarm.clone();
+    };
+    let stat = &metrics
+        .iter()
+        .find(|metric| metric["ReturnData"] == false)
+        .unwrap()["MetricStat"];
     let mut watched = stat["Metric"].clone();
     (watched["Period"], watched["Statistic"]) = (stat["Period"].clone(), stat["Stat"].clone());
     watched
@@ -65,22 +96,45 @@ fn watched(alarm: &Value) -> Value {
 
 #[test]
 fn every_alarm_can_be_evaluated_says_what_to_do_and_tells_the_topic() {
-    let (by_default, with_topic) = (with_store(json!({})), with_store(json!({"AlarmTopicArn": TOPIC})));
-    for (stack, topic) in [(&by_default, &by_default.outputs()["AlarmTopic"]), (&with_topic, &json!(TOPIC))] {
+    let (by_default, with_topic) = (
+        with_store(json!({})),
+        with_store(json!({"AlarmTopicArn": TOPIC})),
+    );
+    for (stack, topic) in [
+        (&by_default, &by_default.outputs()["AlarmTopic"]),
+        (&with_topic, &json!(TOPIC)),
+    ] {
         for (alarm, properties) in stack.all("AWS::CloudWatch::Alarm") {
             assert_eq!(properties["AlarmActions"], json!([topic]), "{alarm}");
             let description = properties["AlarmDescription"].as_str().unwrap();
-            assert!((100..1024).contains(&description.len()), "{alarm}: {} characters", description.len());
-            assert!(description.chars().all(|c| matches!(c, ' '..='~')), "{alarm}: {description}");
+            assert!(
+                (100..1024).contains(&description.len()),
+                "{alarm}: {} characters",
+                description.len()
+            );
+            assert!(
+                description.chars().all(|c| matches!(c, ' '..='~')),
+                "{alarm}: {description}"
+            );
             let watched = watched(properties);
-            for needed in [&watched["Statistic"], &properties["ComparisonOperator"], &properties["TreatMissingData"]] {
+            for needed in [
+                &watched["Statistic"],
+                &properties["ComparisonOperator"],
+                &properties["TreatMissingData"],
+            ] {
                 assert!(needed.is_string(), "{alarm}: {properties}");
             }
-            let (period, periods) =
-                (watched["Period"].as_u64().unwrap(), properties["EvaluationPeriods"].as_u64().unwrap());
-            // The limit of PutMetricAlarm is a day for periods under an hour, and otherwise seven days.
+            let (period, periods) = (
+                watched["Period"].as_u64().unwrap(),
+                properties["EvaluationPeriods"].as_u64().unwrap(),
+            );
+            // The limit of PutMetricAlarm is a day for periods under an hour, and otherwise seven
+            // days.
             let most = if period < 3600 { 86_400 } else { 604_800 };
-            assert!(period % 60 == 0 && period * periods <= most, "{alarm}: {periods} periods of {period} s");
+            assert!(
+                period % 60 == 0 && period * periods <= most,
+                "{alarm}: {periods} periods of {period} s"
+            );
         }
     }
 }
@@ -89,9 +143,20 @@ fn every_alarm_can_be_evaluated_says_what_to_do_and_tells_the_topic() {
 fn who_is_told_of_lost_or_old_backups_is_led_to_the_dashboard() {
     let stack = Stack::by_default();
     let url = stack.outputs()["DashboardUrl"].as_str().unwrap();
-    for alarm in ["RecoveryPointTooOld", "VerifiedPointTooOld", "MembersMissing", "RestoreFailed", "RestoreInterrupted"]
-    {
-        assert!(stack.properties(alarm)["AlarmDescription"].as_str().unwrap().contains(url), "{alarm}");
+    for alarm in [
+        "RecoveryPointTooOld",
+        "VerifiedPointTooOld",
+        "MembersMissing",
+        "RestoreFailed",
+        "RestoreInterrupted",
+    ] {
+        assert!(
+            stack.properties(alarm)["AlarmDescription"]
+                .as_str()
+                .unwrap()
+                .contains(url),
+            "{alarm}"
+        );
     }
 }
 
@@ -100,12 +165,25 @@ fn alarms_link_to_pages_by_full_addresses_if_the_stack_knows_them() {
     let longest = format!("https://{}/", "x".repeat(200));
     for docs in ["", &longest] {
         let stack = Stack::with(&json!({"Docs": docs, "NamePrefix": "x".repeat(50)}));
-        for (alarm, page) in
-            [("MembersMissing", "restore.md"), ("SnapshotsDoubtful", "security.md#if-your-cluster-is-taken-over")]
-        {
-            let description = stack.properties(alarm)["AlarmDescription"].as_str().unwrap();
-            assert!(description.contains(&format!(" {docs}docs/{page}")), "{description}");
-            assert!(description.len() < 1024, "{alarm}: {} characters", description.len());
+        for (alarm, page) in [
+            ("MembersMissing", "restore.md"),
+            (
+                "SnapshotsDoubtful",
+                "security.md#if-your-cluster-is-taken-over",
+            ),
+        ] {
+            let description = stack.properties(alarm)["AlarmDescription"]
+                .as_str()
+                .unwrap();
+            assert!(
+                description.contains(&format!(" {docs}docs/{page}")),
+                "{description}"
+            );
+            assert!(
+                description.len() < 1024,
+                "{alarm}: {} characters",
+                description.len()
+            );
         }
     }
 }
@@ -114,42 +192,121 @@ fn alarms_link_to_pages_by_full_addresses_if_the_stack_knows_them() {
 fn an_alarm_about_age_has_the_limit_that_follows_from_the_parameters_and_silence_may_be_one() {
     let (silence, no_alarm) = ("breaching", "notBreaching");
     for (parameters, alarm, period, threshold, missing) in [
-        (json!({"Slot": "1h"}), "RecoveryPointTooOld", 3600, 10_800, silence),
-        (json!({"Slot": "24h", "Schedule": "off"}), "RecoveryPointTooOld", 86_400, 259_200, no_alarm),
-        (json!({"Verify": "all"}), "VerifiedPointTooOld", 3600, 10_800, no_alarm),
-        (json!({"Verify": "3h"}), "VerifiedPointTooOld", 3600, 21_600, no_alarm),
-        (json!({"Verify": "daily"}), "VerifiedPointTooOld", 3600, 97_200, no_alarm),
-        (json!({"Verify": "daily", "Slot": "12h"}), "VerifiedPointTooOld", 43_200, 216_000, no_alarm),
+        (
+            json!({"Slot": "1h"}),
+            "RecoveryPointTooOld",
+            3600,
+            10_800,
+            silence,
+        ),
+        (
+            json!({"Slot": "24h", "Schedule": "off"}),
+            "RecoveryPointTooOld",
+            86_400,
+            259_200,
+            no_alarm,
+        ),
+        (
+            json!({"Verify": "all"}),
+            "VerifiedPointTooOld",
+            3600,
+            10_800,
+            no_alarm,
+        ),
+        (
+            json!({"Verify": "3h"}),
+            "VerifiedPointTooOld",
+            3600,
+            21_600,
+            no_alarm,
+        ),
+        (
+            json!({"Verify": "daily"}),
+            "VerifiedPointTooOld",
+            3600,
+            97_200,
+            no_alarm,
+        ),
+        (
+            json!({"Verify": "daily", "Slot": "12h"}),
+            "VerifiedPointTooOld",
+            43_200,
+            216_000,
+            no_alarm,
+        ),
         (json!({}), "StoreBackupTooOld", 3600, 120, silence),
-        (json!({"StoreBackupMaxAgeMinutes": "45"}), "StoreBackupTooOld", 3600, 45, silence),
+        (
+            json!({"StoreBackupMaxAgeMinutes": "45"}),
+            "StoreBackupTooOld",
+            3600,
+            45,
+            silence,
+        ),
     ] {
         let stack = with_store(parameters);
         let properties = stack.properties(alarm);
         let watched = watched(properties);
-        assert_eq!(watched["MetricName"].as_str().unwrap().replace("Age", "TooOld"), alarm);
-        assert_eq!((&watched["Statistic"], &watched["Period"]), (&json!("Maximum"), &json!(period)), "{alarm}");
-        let limit = (&properties["ComparisonOperator"], &properties["Threshold"], &properties["TreatMissingData"]);
-        assert_eq!(limit, (&json!("GreaterThanThreshold"), &json!(threshold), &json!(missing)), "{alarm}");
+        assert_eq!(
+            watched["MetricName"]
+                .as_str()
+                .unwrap()
+                .replace("Age", "TooOld"),
+            alarm
+        );
+        assert_eq!(
+            (&watched["Statistic"], &watched["Period"]),
+            (&json!("Maximum"), &json!(period)),
+            "{alarm}"
+        );
+        let limit = (
+            &properties["ComparisonOperator"],
+            &properties["Threshold"],
+            &properties["TreatMissingData"],
+        );
+        assert_eq!(
+            limit,
+            (
+                &json!("GreaterThanThreshold"),
+                &json!(threshold),
+                &json!(missing)
+            ),
+            "{alarm}"
+        );
     }
     let stack = with_store(json!({"Verify": "off", "StoreBackupMaxAgeMinutes": "0"}));
     let mut alarms = stack.all("AWS::CloudWatch::Alarm");
-    assert!(alarms.all(|(alarm, _)| !["VerifiedPointTooOld", "StoreBackupTooOld"].contains(&alarm)));
+    assert!(
+        alarms.all(|(alarm, _)| !["VerifiedPointTooOld", "StoreBackupTooOld"].contains(&alarm))
+    );
 }
 
 #[test]
 fn the_age_of_etcd_managers_newest_backup_is_compared_in_minutes() {
     let stack = with_store(json!({"StoreBackupMaxAgeMinutes": "45"}));
     let alarm = stack.properties("StoreBackupTooOld");
-    let [told, age] = &alarm["Metrics"].as_array().unwrap()[..] else { panic!("{alarm:#}") };
-    assert_eq!(told["Expression"], json!(format!("{} / 60", age["Id"].as_str().unwrap())));
-    assert!(alarm["AlarmDescription"].as_str().unwrap().contains("older than 45 minutes"));
+    let [told, age] = &alarm["Metrics"].as_array().unwrap()[..] else {
+        panic!("{alarm:#}")
+    };
+    assert_eq!(
+        told["Expression"],
+        json!(format!("{} / 60", age["Id"].as_str().unwrap()))
+    );
+    assert!(
+        alarm["AlarmDescription"]
+            .as_str()
+            .unwrap()
+            .contains("older than 45 minutes")
+    );
 }
 
 #[test]
 fn a_backup_that_was_found_unsound_alarms_until_the_next_night() {
     let stack = with_store(json!({}));
     let alarm = stack.properties("StoreBackupUnsound");
-    assert_eq!((&alarm["Statistic"], &alarm["Period"]), (&json!("Maximum"), &json!(86_400)));
+    assert_eq!(
+        (&alarm["Statistic"], &alarm["Period"]),
+        (&json!("Maximum"), &json!(86_400))
+    );
 }
 
 #[test]
@@ -158,21 +315,28 @@ fn the_topic_can_be_published_to_and_mails_who_was_named() {
     let topic = &stack.outputs()["AlarmTopic"];
     // CloudWatch could not publish to a topic that is encrypted with SNS's own key.
     assert_eq!(stack.properties("Topic")["KmsMasterKeyId"], Value::Null);
-    let statements = stack.properties("TopicPolicy")["PolicyDocument"]["Statement"].as_array().unwrap();
-    let publishers: Vec<&Value> = statements.iter().map(|statement| &statement["Principal"]["Service"]).collect();
-    // "You can't use Condition blocks in Amazon SNS topic policies for EventBridge": its user guide, "Using
-    // resource-based policies". So EventBridge publishes by a role of this account.
+    let statements = stack.properties("TopicPolicy")["PolicyDocument"]["Statement"]
+        .as_array()
+        .unwrap();
+    let publishers: Vec<&Value> = statements
+        .iter()
+        .map(|statement| &statement["Principal"]["Service"])
+        .collect();
+    // "You can't use Condition blocks in Amazon SNS topic policies for EventBridge": its user
+    // guide, "Using resource-based policies". So EventBridge publishes by a role of this account.
     assert_eq!(publishers, ["cloudwatch.amazonaws.com"]);
     assert_eq!(statements[0]["Resource"], *topic);
     let of_these_alarms = "arn:aws:cloudwatch:eu-central-1:123456789012:alarm:etcd-volume-backup-*";
-    let condition =
-        json!({"StringEquals": {"aws:SourceAccount": "123456789012"}, "ArnLike": {"aws:SourceArn": of_these_alarms}});
+    let condition = json!({"StringEquals": {"aws:SourceAccount": "123456789012"}, "ArnLike": {"aws:SourceArn": of_these_alarms}});
     assert_eq!(statements[0]["Condition"], condition);
     let mail = json!({"Protocol": "email", "Endpoint": "oncall@example.com", "TopicArn": topic});
     assert_eq!(*stack.properties("Subscription"), mail);
 
     let stack = Stack::with(&json!({"AlarmEmail": "oncall@example.com", "AlarmTopicArn": TOPIC}));
-    assert_eq!(stack.all("AWS::SNS::Topic").count() + stack.all("AWS::SNS::TopicPolicy").count(), 0);
+    assert_eq!(
+        stack.all("AWS::SNS::Topic").count() + stack.all("AWS::SNS::TopicPolicy").count(),
+        0
+    );
     assert_eq!(stack.properties("Subscription")["TopicArn"], TOPIC);
     assert_eq!(Stack::by_default().all("AWS::SNS::Subscription").count(), 0);
 }

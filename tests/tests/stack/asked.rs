@@ -1,14 +1,17 @@
-//! The permissions that AWS checks for the recorded calls. The resources and condition keys are those of the Service
-//! Authorization Reference, "Actions, resources, and condition keys for Amazon EC2", and "for Amazon S3".
+//! The permissions that AWS checks for the recorded calls. The resources and condition keys are
+//! those of the Service Authorization Reference, "Actions, resources, and condition keys for Amazon
+//! EC2", and "for Amazon S3".
 
 use scenarios::observed::Call;
 use scenarios::stack::Request;
 use scenarios::tags::{self, Tags};
 use serde_json::{Map, Value, json};
 
-pub(crate) const VOLUME: &str = "arn:aws:ec2:eu-central-1:123456789012:volume/vol-0123456789abcdef0";
+pub(crate) const VOLUME: &str =
+    "arn:aws:ec2:eu-central-1:123456789012:volume/vol-0123456789abcdef0";
 pub(crate) const SNAPSHOT: &str = "arn:aws:ec2:eu-central-1::snapshot/snap-0123456789abcdef0";
-pub(crate) const INSTANCE: &str = "arn:aws:ec2:eu-central-1:123456789012:instance/i-0123456789abcdef0";
+pub(crate) const INSTANCE: &str =
+    "arn:aws:ec2:eu-central-1:123456789012:instance/i-0123456789abcdef0";
 
 /// The account whose calls are recorded.
 pub(crate) const ACCOUNT: &str = "123456789012";
@@ -16,78 +19,154 @@ pub(crate) const ACCOUNT: &str = "123456789012";
 /// The permissions that AWS checks for a call. `tags_of` returns the tags of a resource.
 pub(crate) fn asked(call: &Call, tags_of: impl Fn(&str) -> Tags) -> Vec<Request> {
     let named = call.tags();
-    let of = |param: &str| tags_of(call.param(param).unwrap_or_else(|| panic!("{} without {param}", call.action)));
+    let of = |param: &str| {
+        tags_of(
+            call.param(param)
+                .unwrap_or_else(|| panic!("{} without {param}", call.action)),
+        )
+    };
     match call.action.as_str() {
         "CreateSnapshot" => vec![
             on(VOLUME, "ec2:CreateSnapshot", &of("VolumeId"), &Tags::new()),
             on(SNAPSHOT, "ec2:CreateSnapshot", &Tags::new(), &named),
-            with(on(SNAPSHOT, "ec2:CreateTags", &Tags::new(), &named), "ec2:CreateAction", "CreateSnapshot"),
+            with(
+                on(SNAPSHOT, "ec2:CreateTags", &Tags::new(), &named),
+                "ec2:CreateAction",
+                "CreateSnapshot",
+            ),
         ],
-        "DeleteSnapshot" => vec![on(SNAPSHOT, "ec2:DeleteSnapshot", &of("SnapshotId"), &Tags::new())],
+        "DeleteSnapshot" => vec![on(
+            SNAPSHOT,
+            "ec2:DeleteSnapshot",
+            &of("SnapshotId"),
+            &Tags::new(),
+        )],
         "CreateVolume" => {
             let volume = on(VOLUME, "ec2:CreateVolume", &Tags::new(), &named);
-            let parent = call.param("SnapshotId").map(|id| format!("arn:aws:ec2:eu-central-1::snapshot/{id}"));
+            let parent = call
+                .param("SnapshotId")
+                .map(|id| format!("arn:aws:ec2:eu-central-1::snapshot/{id}"));
             vec![
-                parent.map_or(volume.clone(), |parent| with(volume, "ec2:ParentSnapshot", &parent)),
+                parent.map_or(volume.clone(), |parent| {
+                    with(volume, "ec2:ParentSnapshot", &parent)
+                }),
                 volume_of(ACCOUNT, &of("SnapshotId")),
-                with(on(VOLUME, "ec2:CreateTags", &Tags::new(), &named), "ec2:CreateAction", "CreateVolume"),
+                with(
+                    on(VOLUME, "ec2:CreateTags", &Tags::new(), &named),
+                    "ec2:CreateAction",
+                    "CreateVolume",
+                ),
             ]
         }
         tagging @ ("CreateTags" | "DeleteTags") => {
-            let is_snapshot = call.param("ResourceId.1").is_some_and(|id| id.starts_with("snap-"));
+            let is_snapshot = call
+                .param("ResourceId.1")
+                .is_some_and(|id| id.starts_with("snap-"));
             let resource = if is_snapshot { SNAPSHOT } else { VOLUME };
-            vec![on(resource, &format!("ec2:{tagging}"), &of("ResourceId.1"), &named)]
+            vec![on(
+                resource,
+                &format!("ec2:{tagging}"),
+                &of("ResourceId.1"),
+                &named,
+            )]
         }
         reading @ ("ListSnapshotBlocks" | "GetSnapshotBlock") => {
-            vec![on(SNAPSHOT, &format!("ebs:{reading}"), &of("SnapshotId"), &Tags::new())]
+            vec![on(
+                SNAPSHOT,
+                &format!("ebs:{reading}"),
+                &of("SnapshotId"),
+                &Tags::new(),
+            )]
         }
         "ListObjectsV2" => vec![listing(param(call, "Bucket"), call.param("Prefix"))],
         "GetObject" | "HeadObject" if call.status == Some(404) => {
-            vec![object(call, "s3:GetObject"), listing(param(call, "Bucket"), call.param("Key"))]
+            vec![
+                object(call, "s3:GetObject"),
+                listing(param(call, "Bucket"), call.param("Key")),
+            ]
         }
         "GetObject" | "HeadObject" => vec![object(call, "s3:GetObject")],
         "PutObject" | "CreateMultipartUpload" | "UploadPart" | "CompleteMultipartUpload" => {
             vec![object(call, "s3:PutObject")]
         }
         "AbortMultipartUpload" => vec![object(call, "s3:AbortMultipartUpload")],
-        "TerminateInstances" => vec![on(INSTANCE, "ec2:TerminateInstances", &of("InstanceId.1"), &Tags::new())],
-        "UpdateAutoScalingGroup" => vec![resizing(param(call, "AutoScalingGroupName"), &of("AutoScalingGroupName"))],
-        looking @ ("DescribeAutoScalingGroups" | "DescribeLaunchConfigurations" | "DescribeScalingActivities") => {
-            vec![on("*", &format!("autoscaling:{looking}"), &Tags::new(), &Tags::new())]
+        "TerminateInstances" => vec![on(
+            INSTANCE,
+            "ec2:TerminateInstances",
+            &of("InstanceId.1"),
+            &Tags::new(),
+        )],
+        "UpdateAutoScalingGroup" => vec![resizing(
+            param(call, "AutoScalingGroupName"),
+            &of("AutoScalingGroupName"),
+        )],
+        looking @ ("DescribeAutoScalingGroups"
+        | "DescribeLaunchConfigurations"
+        | "DescribeScalingActivities") => {
+            vec![on(
+                "*",
+                &format!("autoscaling:{looking}"),
+                &Tags::new(),
+                &Tags::new(),
+            )]
         }
-        // It is only sent to learn the bucket's region, which S3 also names when it denies the call.
+        // It is only sent to learn the bucket's region, which S3 also names when it denies the
+        // call.
         "HeadBucket" => Vec::new(),
         "PutEvents" => vec![put_events("default")],
         looking => {
-            assert!(looking.starts_with("Describe") || looking.starts_with("GetEbs"), "what does {looking} ask?");
-            vec![on("*", &format!("ec2:{looking}"), &Tags::new(), &Tags::new())]
+            assert!(
+                looking.starts_with("Describe") || looking.starts_with("GetEbs"),
+                "what does {looking} ask?"
+            );
+            vec![on(
+                "*",
+                &format!("ec2:{looking}"),
+                &Tags::new(),
+                &Tags::new(),
+            )]
         }
     }
 }
 
 /// A request to resize a group that has these tags.
 pub(crate) fn resizing(group: &str, tags: &Tags) -> Request {
-    let arn =
-        format!("arn:aws:autoscaling:eu-central-1:123456789012:autoScalingGroup:1234:autoScalingGroupName/{group}");
-    on(&arn, "autoscaling:UpdateAutoScalingGroup", tags, &Tags::new())
+    let arn = format!(
+        "arn:aws:autoscaling:eu-central-1:123456789012:autoScalingGroup:1234:autoScalingGroupName/{group}"
+    );
+    on(
+        &arn,
+        "autoscaling:UpdateAutoScalingGroup",
+        tags,
+        &Tags::new(),
+    )
 }
 
 fn param<'c>(call: &'c Call, name: &str) -> &'c str {
-    call.param(name).unwrap_or_else(|| panic!("{} without {name}", call.action))
+    call.param(name)
+        .unwrap_or_else(|| panic!("{} without {name}", call.action))
 }
 
 fn object(call: &Call, action: &str) -> Request {
-    on_object(action, &format!("{}/{}", param(call, "Bucket"), param(call, "Key")))
+    on_object(
+        action,
+        &format!("{}/{}", param(call, "Bucket"), param(call, "Key")),
+    )
 }
 
 /// A request on an object, by bucket and key, or on a bucket.
 pub(crate) fn on_object(action: &str, object: &str) -> Request {
-    on(&format!("arn:aws:s3:::{object}"), action, &Tags::new(), &Tags::new())
+    on(
+        &format!("arn:aws:s3:::{object}"),
+        action,
+        &Tags::new(),
+        &Tags::new(),
+    )
 }
 
-/// A listing of the keys with this prefix. S3 asks for this permission before it says that an object does not exist
-/// (its API reference, `HeadObject`), with the key as prefix: <https://github.com/ceph/ceph/pull/68577>,
-/// <https://github.com/kopia/kopia/pull/3072>.
+/// A listing of the keys with this prefix. S3 asks for this permission before it says that an
+/// object does not exist (its API reference, `HeadObject`), with the key as prefix:
+/// <https://github.com/ceph/ceph/pull/68577>, <https://github.com/kopia/kopia/pull/3072>.
 pub(crate) fn listing(bucket: &str, prefix: Option<&str>) -> Request {
     let all = on_object("s3:ListBucket", bucket);
     match prefix {
@@ -96,20 +175,37 @@ pub(crate) fn listing(bucket: &str, prefix: Option<&str>) -> Request {
     }
 }
 
-/// A request on a resource that has the tags `of_resource`. The request itself names the tags `named`.
+/// A request on a resource that has the tags `of_resource`. The request itself names the tags
+/// `named`.
 pub(crate) fn on(resource: &str, action: &str, of_resource: &Tags, named: &Tags) -> Request {
     let mut context = Map::new();
-    context.extend(of_resource.iter().map(|(key, value)| (format!("aws:ResourceTag/{key}"), json!(value))));
-    context.extend(named.iter().map(|(key, value)| (format!("aws:RequestTag/{key}"), json!(value))));
+    context.extend(
+        of_resource
+            .iter()
+            .map(|(key, value)| (format!("aws:ResourceTag/{key}"), json!(value))),
+    );
+    context.extend(
+        named
+            .iter()
+            .map(|(key, value)| (format!("aws:RequestTag/{key}"), json!(value))),
+    );
     if !named.is_empty() {
         context.insert("aws:TagKeys".to_owned(), named.keys().cloned().collect());
     }
-    Request { action: action.to_owned(), resource: resource.to_owned(), context: Value::Object(context) }
+    Request {
+        action: action.to_owned(),
+        resource: resource.to_owned(),
+        context: Value::Object(context),
+    }
 }
 
 /// A request to make a volume from a snapshot with this owner and these tags.
 pub(crate) fn volume_of(owner: &str, snapshot: &Tags) -> Request {
-    with(on(SNAPSHOT, "ec2:CreateVolume", snapshot, &Tags::new()), "ec2:Owner", owner)
+    with(
+        on(SNAPSHOT, "ec2:CreateVolume", snapshot, &Tags::new()),
+        "ec2:Owner",
+        owner,
+    )
 }
 
 /// The same request with one more condition key.
@@ -121,7 +217,11 @@ pub(crate) fn with(mut request: Request, key: &str, value: &str) -> Request {
 pub(crate) fn put_events(bus: &str) -> Request {
     let arn = format!("arn:aws:events:eu-central-1:123456789012:event-bus/{bus}");
     let context = json!({"events:source": ["etcd-volume-backup"]});
-    Request { action: "events:PutEvents".to_owned(), resource: arn, context }
+    Request {
+        action: "events:PutEvents".to_owned(),
+        resource: arn,
+        context,
+    }
 }
 
 /// The tags of a volume of this cluster.
@@ -129,9 +229,14 @@ pub(crate) fn of_volume(cluster: &str) -> Tags {
     tags::kops(cluster, "main", "a", &["a".to_owned()])
 }
 
-/// The tags of a snapshot that `backup` took of such a volume. None of them is one of kops' own tags.
+/// The tags of a snapshot that `backup` took of such a volume. None of them is one of kops' own
+/// tags.
 pub(crate) fn of_snapshot(cluster: &str) -> Tags {
-    tags::snapshot(&of_volume(cluster), "2026-11-23T02:00:00Z", "id=vol-0123456789abcdef0")
+    tags::snapshot(
+        &of_volume(cluster),
+        "2026-11-23T02:00:00Z",
+        "id=vol-0123456789abcdef0",
+    )
 }
 
 /// These tags together.

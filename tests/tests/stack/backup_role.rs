@@ -12,21 +12,38 @@ use super::{CLUSTER, KEY, OTHER, is_exactly};
 
 /// The tags of everything in an account.
 async fn all_tags(account: &Account) -> BTreeMap<String, Tags> {
-    let snapshots = account.snapshots().await.into_iter().map(|snapshot| (snapshot.id, snapshot.tags));
-    let volumes = account.volumes().await.into_iter().map(|volume| (volume.id, volume.tags));
+    let snapshots = account
+        .snapshots()
+        .await
+        .into_iter()
+        .map(|snapshot| (snapshot.id, snapshot.tags));
+    let volumes = account
+        .volumes()
+        .await
+        .into_iter()
+        .map(|volume| (volume.id, volume.tags));
     snapshots.chain(volumes).collect()
 }
 
 /// What a migration of version 0.1's points asks.
 async fn of_a_migration() -> Vec<Request> {
     let account = LocalAws::account();
-    let recorded: Value = serde_json::from_str(include_str!("../../released/0.1/points.json")).unwrap();
+    let recorded: Value =
+        serde_json::from_str(include_str!("../../released/0.1/points.json")).unwrap();
     account.put_back(&recorded["account"]).await;
     let tags = all_tags(&account).await;
     account.forget_calls().await;
     let backup = Function::named("backup").account(&account).start().await;
-    assert_eq!(backup.invoke(json!({"migrate": true})).await.unwrap()["outcome"], "migrated");
-    account.all_calls().await.iter().flat_map(|call| asked(call, |id| tags[id].clone())).collect()
+    assert_eq!(
+        backup.invoke(json!({"migrate": true})).await.unwrap()["outcome"],
+        "migrated"
+    );
+    account
+        .all_calls()
+        .await
+        .iter()
+        .flat_map(|call| asked(call, |id| tags[id].clone()))
+        .collect()
 }
 
 #[tokio::test]
@@ -35,23 +52,43 @@ async fn every_call_of_a_run_is_allowed_and_no_other_action_is() {
     let mut cluster = Kops::cluster(CLUSTER).create(&account).await;
     cluster.past_hours("main", "2026-11-20T02:00:00Z", 4).await;
     cluster.past_point("events", "2026-11-20T02:00:00Z").await;
-    cluster.past_point("events", "2026-11-20T01:00:00Z").with_state("a", "error").await;
-    let backup = Function::named("backup").account(&account).env("RETENTION", "keep-last=1");
-    let backup = backup.env("SNAPSHOT_TAGS", "CostCenter=42,team=platform").start().await;
+    cluster
+        .past_point("events", "2026-11-20T01:00:00Z")
+        .with_state("a", "error")
+        .await;
+    let backup = Function::named("backup")
+        .account(&account)
+        .env("RETENTION", "keep-last=1");
+    let backup = backup
+        .env("SNAPSHOT_TAGS", "CostCenter=42,team=platform")
+        .start()
+        .await;
     let tags = all_tags(&account).await;
     account.clock("2026-11-20T03:00:02Z").await;
     account.forget_calls().await;
 
-    account.fail_next("CreateSnapshot").losing_the_answer().await;
-    backup.invoke(events::scheduled("2026-11-20T03:00:00Z")).await.unwrap();
+    account
+        .fail_next("CreateSnapshot")
+        .losing_the_answer()
+        .await;
+    backup
+        .invoke(events::scheduled("2026-11-20T03:00:00Z"))
+        .await
+        .unwrap();
     cluster.lose("events", "b").await;
     backup.invoke(json!({"keep": true})).await.unwrap_err();
 
     let calls = account.all_calls().await;
     let of_function = calls.iter().filter(|call| call.action != "DeleteVolume");
-    let mut questions: Vec<_> = of_function.flat_map(|call| asked(call, |id| tags[id].clone())).collect();
+    let mut questions: Vec<_> = of_function
+        .flat_map(|call| asked(call, |id| tags[id].clone()))
+        .collect();
     questions.extend(of_a_migration().await);
-    assert!(questions.iter().any(|request| request.action == "ec2:DeleteSnapshot"));
+    assert!(
+        questions
+            .iter()
+            .any(|request| request.action == "ec2:DeleteSnapshot")
+    );
     for clusters in ["*", CLUSTER, "other.example.com,k8s.example.com"] {
         let stack = Stack::with(&json!({"Clusters": clusters, "KmsKeyArns": KEY}));
         is_exactly(&stack.role("BackupRole"), &questions, &[]);
@@ -66,32 +103,93 @@ fn it_is_limited_to_volumes_of_the_clusters_and_to_marked_snapshots_without_a_pi
     let labelled = |key: &str| and(&marked, &tags::of([(key, "1")]));
     let of = |volume: &Tags| on(VOLUME, "ec2:CreateSnapshot", volume, &none);
     let taken = |named: &Tags| on(SNAPSHOT, "ec2:CreateSnapshot", &none, named);
-    let in_call = |action| with(on(SNAPSHOT, "ec2:CreateTags", &none, &marked), "ec2:CreateAction", action);
+    let in_call = |action| {
+        with(
+            on(SNAPSHOT, "ec2:CreateTags", &none, &marked),
+            "ec2:CreateAction",
+            action,
+        )
+    };
     let deleted = |snapshot: &Tags| on(SNAPSHOT, "ec2:DeleteSnapshot", snapshot, &none);
-    Stack::with(&json!({"Clusters": CLUSTER})).role("BackupRole").answers(&[
-        (true, "a volume of the cluster", of(&volume)),
-        (false, "a volume of another cluster", of(&of_volume(OTHER))),
-        (false, "a volume of no cluster", of(&strange)),
-        (true, "a marked snapshot", taken(&marked)),
-        (false, "an unmarked snapshot", taken(&volume)),
-        (false, "a marked snapshot that bears kops' tag too", taken(&and(&volume, &marked))),
-        (true, "one with a tag that a policy requires", taken(&labelled("CostCenter"))),
-        (false, "one with a tag by which kops gives rights", taken(&labelled("kubernetes.io/cluster/k8s.example.com"))),
-        (false, "a snapshot marked as another cluster's", taken(&of_snapshot(OTHER))),
-        (true, "tags in the create call", in_call("CreateSnapshot")),
-        (false, "tags in a create call of another kind", in_call("CopySnapshot")),
-        (false, "a stranger's snapshot marked as ours", on(SNAPSHOT, "ec2:CreateTags", &strange, &marked)),
-        (false, "a pin taken away", on(SNAPSHOT, "ec2:DeleteTags", &and(&marked, &pin("true")), &pin("true"))),
-        (false, "a volume tagged", on(VOLUME, "ec2:CreateTags", &volume, &strange)),
-        (true, "a snapshot of ours deleted", deleted(&marked)),
-        (false, "one of another cluster", deleted(&of_snapshot(OTHER))),
-        (false, "a stranger's", deleted(&strange)),
-        (false, "another tool's, which lacks the mark", deleted(&volume)),
-        (false, "a pinned one", deleted(&and(&marked, &pin("true")))),
-        (true, "one whose pin was taken back", deleted(&and(&marked, &pin("false")))),
-    ]);
+    Stack::with(&json!({"Clusters": CLUSTER}))
+        .role("BackupRole")
+        .answers(&[
+            (true, "a volume of the cluster", of(&volume)),
+            (false, "a volume of another cluster", of(&of_volume(OTHER))),
+            (false, "a volume of no cluster", of(&strange)),
+            (true, "a marked snapshot", taken(&marked)),
+            (false, "an unmarked snapshot", taken(&volume)),
+            (
+                false,
+                "a marked snapshot that bears kops' tag too",
+                taken(&and(&volume, &marked)),
+            ),
+            (
+                true,
+                "one with a tag that a policy requires",
+                taken(&labelled("CostCenter")),
+            ),
+            (
+                false,
+                "one with a tag by which kops gives rights",
+                taken(&labelled("kubernetes.io/cluster/k8s.example.com")),
+            ),
+            (
+                false,
+                "a snapshot marked as another cluster's",
+                taken(&of_snapshot(OTHER)),
+            ),
+            (true, "tags in the create call", in_call("CreateSnapshot")),
+            (
+                false,
+                "tags in a create call of another kind",
+                in_call("CopySnapshot"),
+            ),
+            (
+                false,
+                "a stranger's snapshot marked as ours",
+                on(SNAPSHOT, "ec2:CreateTags", &strange, &marked),
+            ),
+            (
+                false,
+                "a pin taken away",
+                on(
+                    SNAPSHOT,
+                    "ec2:DeleteTags",
+                    &and(&marked, &pin("true")),
+                    &pin("true"),
+                ),
+            ),
+            (
+                false,
+                "a volume tagged",
+                on(VOLUME, "ec2:CreateTags", &volume, &strange),
+            ),
+            (true, "a snapshot of ours deleted", deleted(&marked)),
+            (
+                false,
+                "one of another cluster",
+                deleted(&of_snapshot(OTHER)),
+            ),
+            (false, "a stranger's", deleted(&strange)),
+            (
+                false,
+                "another tool's, which lacks the mark",
+                deleted(&volume),
+            ),
+            (false, "a pinned one", deleted(&and(&marked, &pin("true")))),
+            (
+                true,
+                "one whose pin was taken back",
+                deleted(&and(&marked, &pin("false"))),
+            ),
+        ]);
     Stack::by_default().role("BackupRole").answers(&[
-        (true, "a volume of any cluster, if none is named", of(&of_volume(OTHER))),
+        (
+            true,
+            "a volume of any cluster, if none is named",
+            of(&of_volume(OTHER)),
+        ),
         (false, "a volume of no cluster", of(&strange)),
     ]);
 }

@@ -1,4 +1,5 @@
-//! The role of `console`, which can only read. The buttons of the dashboard use the viewer's rights.
+//! The role of `console`, which can only read. The buttons of the dashboard use the viewer's
+//! rights.
 
 use scenarios::tags::Tags;
 use scenarios::{Function, Kops, LocalAws, Stack};
@@ -14,10 +15,17 @@ async fn every_call_of_a_view_is_allowed_and_no_other_action_is() {
     cluster.lose("main", "b").await;
     let console = Function::named("console").account(&account).start().await;
     account.forget_calls().await;
-    for event in [json!({}), json!({"cluster": CLUSTER, "etcd_cluster": "main"})] {
+    for event in [
+        json!({}),
+        json!({"cluster": CLUSTER, "etcd_cluster": "main"}),
+    ] {
         console.invoke(event).await.unwrap();
     }
 
     let questions = asked_to_look(&account, &Tags::new()).await;
-    is_exactly(&Stack::with(&json!({"Clusters": CLUSTER})).role("ConsoleRole"), &questions, &[]);
+    is_exactly(
+        &Stack::with(&json!({"Clusters": CLUSTER})).role("ConsoleRole"),
+        &questions,
+        &[],
+    );
 }

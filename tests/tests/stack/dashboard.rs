@@ -8,44 +8,83 @@ use serde_json::{Value, json};
 
 use super::{CLUSTER, STORE, with_store};
 
-/// A failed backup, a restore that was applied and undone, a view of a recovery point, and a refused export. The
-/// functions write their logs as in the stack.
+/// A failed backup, a restore that was applied and undone, a view of a recovery point, and a
+/// refused export. The functions write their logs as in the stack.
 async fn runs() -> [RunningFunction; 4] {
     let account = LocalAws::account();
     let mut cluster = Kops::cluster(CLUSTER).create(&account).await;
     cluster.verified_point("main", "2026-11-20T01:00:00Z").await;
-    let start = |name| Function::named(name).account(&account).env("AWS_LAMBDA_LOG_FORMAT", "JSON").start();
+    let start = |name| {
+        Function::named(name)
+            .account(&account)
+            .env("AWS_LAMBDA_LOG_FORMAT", "JSON")
+            .start()
+    };
     let (backup, restore) = (start("backup").await, start("restore").await);
     cluster.lose("events", "b").await;
     account.clock("2026-11-20T02:00:02Z").await;
-    backup.invoke(events::scheduled("2026-11-20T02:00:00Z")).await.unwrap_err();
-    let event =
-        json!({"cluster": CLUSTER, "etcd_cluster": "main", "replace": true, "recovery_point": "2026-11-20T01:00:00Z"});
+    backup
+        .invoke(events::scheduled("2026-11-20T02:00:00Z"))
+        .await
+        .unwrap_err();
+    let event = json!({"cluster": CLUSTER, "etcd_cluster": "main", "replace": true, "recovery_point": "2026-11-20T01:00:00Z"});
     account.real_clock().await;
     let plan = restore.invoke(event).await.unwrap();
-    account.fail_next("CreateVolume").with("UnauthorizedOperation", 403).await;
+    account
+        .fail_next("CreateVolume")
+        .with("UnauthorizedOperation", 403)
+        .await;
     restore.invoke(plan["apply"].clone()).await.unwrap_err();
     let applied = restore.invoke(plan["apply"].clone()).await.unwrap();
     restore.invoke(applied["undo"].clone()).await.unwrap();
     let verify = start("verify").await;
-    verify.invoke(json!({"cluster": CLUSTER, "etcd_cluster": "main"})).await.unwrap();
-    verify.invoke(events::queued(&[json!("no notification")])).await.unwrap();
-    account.fail_next("ListSnapshotBlocks").with("AccessDeniedException", 403).await;
-    verify.invoke(json!({"cluster": CLUSTER, "etcd_cluster": "main"})).await.unwrap_err();
+    verify
+        .invoke(json!({"cluster": CLUSTER, "etcd_cluster": "main"}))
+        .await
+        .unwrap();
+    verify
+        .invoke(events::queued(&[json!("no notification")]))
+        .await
+        .unwrap();
+    account
+        .fail_next("ListSnapshotBlocks")
+        .with("AccessDeniedException", 403)
+        .await;
+    verify
+        .invoke(json!({"cluster": CLUSTER, "etcd_cluster": "main"}))
+        .await
+        .unwrap_err();
     [backup, restore, verify, export().await]
 }
 
 async fn export() -> RunningFunction {
     let account = LocalAws::account();
-    let cluster = Kops::cluster(CLUSTER).single_master().create(&account).await;
-    let snapshot = cluster.past_point("main", "2026-11-20T01:00:00Z").await.remove("a").unwrap();
-    account.put_disk(&snapshot, &Disk::fixture("clean-3.5").bytes).await;
+    let cluster = Kops::cluster(CLUSTER)
+        .single_master()
+        .create(&account)
+        .await;
+    let snapshot = cluster
+        .past_point("main", "2026-11-20T01:00:00Z")
+        .await
+        .remove("a")
+        .unwrap();
+    account
+        .put_disk(&snapshot, &Disk::fixture("clean-3.5").bytes)
+        .await;
     account.bucket("state-store").await;
-    let export = Function::named("export").account(&account).env("STORE", STORE);
+    let export = Function::named("export")
+        .account(&account)
+        .env("STORE", STORE);
     let export = export.env("AWS_LAMBDA_LOG_FORMAT", "JSON").start().await;
     export.invoke(json!({"snapshot": snapshot})).await.unwrap();
-    export.invoke(json!({"snapshot": snapshot})).await.unwrap_err();
-    export.invoke(events::scheduled("2026-11-20T02:50:00Z")).await.unwrap();
+    export
+        .invoke(json!({"snapshot": snapshot}))
+        .await
+        .unwrap_err();
+    export
+        .invoke(events::scheduled("2026-11-20T02:50:00Z"))
+        .await
+        .unwrap();
     export
 }
 
@@ -57,22 +96,40 @@ fn widgets(stack: &Stack) -> Vec<Value> {
 
 /// The names that all resources of a type have.
 fn names_of(stack: &Stack, kind: &str, property: &str) -> BTreeSet<String> {
-    stack.all(kind).map(|(_, properties)| properties[property].as_str().unwrap().to_owned()).collect()
+    stack
+        .all(kind)
+        .map(|(_, properties)| properties[property].as_str().unwrap().to_owned())
+        .collect()
 }
 
 fn of_type(widgets: &[Value], kind: &str) -> Vec<Value> {
-    widgets.iter().filter(|widget| widget["type"] == kind).map(|widget| widget["properties"].clone()).collect()
+    widgets
+        .iter()
+        .filter(|widget| widget["type"] == kind)
+        .map(|widget| widget["properties"].clone())
+        .collect()
 }
 
 /// The metrics that the graphs show, and the functions whose duration they show.
 pub(super) fn graphs(stack: &Stack) -> (BTreeSet<String>, BTreeSet<String>) {
-    let search = "SEARCH('{EtcdVolumeBackup,Cluster,EtcdCluster} MetricName=\"RecoveryPointAge\"', 'Maximum', 3600)";
+    let search = "SEARCH('{EtcdVolumeBackup,Cluster,EtcdCluster} \
+                  MetricName=\"RecoveryPointAge\"', 'Maximum', 3600)";
     let (mut metrics, mut functions) = (BTreeSet::new(), BTreeSet::new());
-    for metric in of_type(&widgets(stack), "metric").iter().flat_map(|widget| widget["metrics"].as_array().unwrap()) {
-        let words: Vec<&str> = metric.as_array().unwrap().iter().filter_map(Value::as_str).collect();
+    for metric in of_type(&widgets(stack), "metric")
+        .iter()
+        .flat_map(|widget| widget["metrics"].as_array().unwrap())
+    {
+        let words: Vec<&str> = metric
+            .as_array()
+            .unwrap()
+            .iter()
+            .filter_map(Value::as_str)
+            .collect();
         let is_known = match words[..] {
             ["EtcdVolumeBackup", name] => metrics.insert(name.to_owned()),
-            ["AWS/Lambda", "Duration", "FunctionName", function] => functions.insert(function.to_owned()),
+            ["AWS/Lambda", "Duration", "FunctionName", function] => {
+                functions.insert(function.to_owned())
+            }
             _ => metric[0]["expression"] == search,
         };
         assert!(is_known, "{metric}");
@@ -85,13 +142,22 @@ async fn every_widget_shows_what_there_is() {
     let stack = &with_store(json!({}));
     let (metrics, functions) = graphs(stack);
     let runs = runs().await;
-    let is_emitted =
-        |name: &str, dimensions: &[(&str, &str)]| runs.iter().any(|run| !run.metric(name, dimensions).is_empty());
+    let is_emitted = |name: &str, dimensions: &[(&str, &str)]| {
+        runs.iter()
+            .any(|run| !run.metric(name, dimensions).is_empty())
+    };
     for name in &metrics {
         assert!(is_emitted(name, &[]), "nothing emits {name}");
     }
-    assert!(is_emitted("RecoveryPointAge", &[("Cluster", CLUSTER), ("EtcdCluster", "events")]));
-    assert_eq!(metrics, Metric::ALL.iter().map(ToString::to_string).collect(), "every metric is shown");
+    assert!(is_emitted(
+        "RecoveryPointAge",
+        &[("Cluster", CLUSTER), ("EtcdCluster", "events")]
+    ));
+    assert_eq!(
+        metrics,
+        Metric::ALL.iter().map(ToString::to_string).collect(),
+        "every metric is shown"
+    );
     assert_eq!(
         functions,
         names_of(stack, "AWS::Lambda::Function", "FunctionName"),
@@ -100,14 +166,25 @@ async fn every_widget_shows_what_there_is() {
     shows_all_alarms(stack);
     shows_all_alarms(Stack::by_default());
     shows_all_alarms(&Stack::with(&json!({"Verify": "off"})));
-    shows_all_alarms(&with_store(json!({"Verify": "off", "StoreBackupMaxAgeMinutes": "0"})));
+    shows_all_alarms(&with_store(
+        json!({"Verify": "off", "StoreBackupMaxAgeMinutes": "0"}),
+    ));
 
     for run in runs {
         let lines = run.logs();
-        let lines = lines.iter().map(|line| serde_json::from_str::<Value>(line).unwrap_or_else(|_| panic!("{line}")));
+        let lines = lines
+            .iter()
+            .map(|line| serde_json::from_str::<Value>(line).unwrap_or_else(|_| panic!("{line}")));
         let errors: Vec<Value> = lines.filter(|line| line["level"] == "ERROR").collect();
-        let is_told = |line: &Value| line["fields"]["message"].as_str().is_some_and(|message| !message.is_empty());
-        assert!(!errors.is_empty() && errors.iter().all(is_told), "the query for the last errors reads this field");
+        let is_told = |line: &Value| {
+            line["fields"]["message"]
+                .as_str()
+                .is_some_and(|message| !message.is_empty())
+        };
+        assert!(
+            !errors.is_empty() && errors.iter().all(is_told),
+            "the query for the last errors reads this field"
+        );
     }
 }
 
@@ -115,16 +192,29 @@ async fn every_widget_shows_what_there_is() {
 fn the_custom_widget_calls_console_and_stays_where_somebody_works_in_it() {
     let stack = Stack::by_default();
     let [custom] = <[Value; 1]>::try_from(of_type(&widgets(stack), "custom")).unwrap();
-    let name = stack.properties("ConsoleFunction")["FunctionName"].as_str().unwrap();
-    assert_eq!(custom["endpoint"], format!("arn:aws:lambda:eu-central-1:123456789012:function:{name}"));
-    assert_eq!(custom["updateOn"], json!({"refresh": false, "resize": false, "timeRange": false}));
+    let name = stack.properties("ConsoleFunction")["FunctionName"]
+        .as_str()
+        .unwrap();
+    assert_eq!(
+        custom["endpoint"],
+        format!("arn:aws:lambda:eu-central-1:123456789012:function:{name}")
+    );
+    assert_eq!(
+        custom["updateOn"],
+        json!({"refresh": false, "resize": false, "timeRange": false})
+    );
 }
 
 fn shows_all_alarms(stack: &Stack) {
     let alarms = names_of(stack, "AWS::CloudWatch::Alarm", "AlarmName").into_iter();
-    let alarms = alarms.map(|name| format!("arn:aws:cloudwatch:eu-central-1:123456789012:alarm:{name}")).collect();
+    let alarms = alarms
+        .map(|name| format!("arn:aws:cloudwatch:eu-central-1:123456789012:alarm:{name}"))
+        .collect();
     let [shown] = <[Value; 1]>::try_from(of_type(&widgets(stack), "alarm")).unwrap();
-    assert_eq!(serde_json::from_value::<BTreeSet<String>>(shown["alarms"].clone()).unwrap(), alarms);
+    assert_eq!(
+        serde_json::from_value::<BTreeSet<String>>(shown["alarms"].clone()).unwrap(),
+        alarms
+    );
 }
 
 #[test]
@@ -132,23 +222,41 @@ fn the_query_for_the_last_errors_reads_all_logs() {
     let stack = &with_store(json!({}));
     let [log] = <[Value; 1]>::try_from(of_type(&widgets(stack), "log")).unwrap();
     let query = log["query"].as_str().unwrap();
-    let sources = query.split("SOURCE '").skip(1).map(|rest| rest.split('\'').next().unwrap().to_owned());
-    assert_eq!(sources.collect::<BTreeSet<String>>(), names_of(stack, "AWS::Logs::LogGroup", "LogGroupName"));
-    assert!(query.contains("filter level in ['ERROR', 'WARN']") && query.contains("`fields.message` as message"));
+    let sources = query
+        .split("SOURCE '")
+        .skip(1)
+        .map(|rest| rest.split('\'').next().unwrap().to_owned());
+    assert_eq!(
+        sources.collect::<BTreeSet<String>>(),
+        names_of(stack, "AWS::Logs::LogGroup", "LogGroupName")
+    );
+    assert!(
+        query.contains("filter level in ['ERROR', 'WARN']")
+            && query.contains("`fields.message` as message")
+    );
 }
 
 #[test]
 fn without_a_store_nothing_is_shown_of_it() {
-    let body = Stack::by_default().properties("Board")["DashboardBody"].as_str().unwrap();
-    assert!(!body.contains("store-backup") && !body.contains("StoreBackup") && !body.contains("export"), "{body}");
-    assert!(!widgets(Stack::by_default()).is_empty(), "it is JSON all the same");
+    let body = Stack::by_default().properties("Board")["DashboardBody"]
+        .as_str()
+        .unwrap();
+    assert!(
+        !body.contains("store-backup") && !body.contains("StoreBackup") && !body.contains("export"),
+        "{body}"
+    );
+    assert!(
+        !widgets(Stack::by_default()).is_empty(),
+        "it is JSON all the same"
+    );
 }
 
 #[test]
 fn no_widget_lies_on_another() {
     let mut taken = BTreeSet::new();
     for widget in widgets(&with_store(json!({}))) {
-        let [x, y, width, height] = ["x", "y", "width", "height"].map(|name| widget[name].as_u64().unwrap());
+        let [x, y, width, height] =
+            ["x", "y", "width", "height"].map(|name| widget[name].as_u64().unwrap());
         assert!(x + width <= 24, "{widget}");
         for cell in (x..x + width).flat_map(|x| (y..y + height).map(move |y| (x, y))) {
             assert!(taken.insert(cell), "{widget}");

@@ -1,27 +1,42 @@
-//! The functions' environment. The code must read exactly what the template sets, and accept every value that a
-//! parameter accepts.
+//! The functions' environment. The code must read exactly what the template sets, and accept every
+//! value that a parameter accepts.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_program::aws::config::{Configuration as _, InvalidConfiguration, Modes, RestoreConfig};
+use etcd_backup_program::aws::config::{
+    Configuration as _, InvalidConfiguration, Modes, RestoreConfig,
+};
 use regex_lite::Regex;
 use scenarios::Stack;
 use serde_json::{Value, json};
 
 use super::{CLUSTER, STORE, STORE_KEY, with_store};
 
-const SIGNING: &str = "arn:aws:lambda:eu-central-1:123456789012:code-signing-config:csc-0123456789abcdef0";
+const SIGNING: &str =
+    "arn:aws:lambda:eu-central-1:123456789012:code-signing-config:csc-0123456789abcdef0";
 const DOCS: &str = "https://github.com/example/etcd-volume-backup/blob/v0.2.0/";
 
 fn environment(stack: &Stack, function: &str) -> BTreeMap<String, String> {
-    let variables = stack.properties(function)["Environment"]["Variables"].as_object().unwrap();
-    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-    variables.iter().map(|(name, value)| (name.clone(), text(value))).collect()
+    let variables = stack.properties(function)["Environment"]["Variables"]
+        .as_object()
+        .unwrap();
+    let text = |value: &Value| {
+        value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned)
+    };
+    variables
+        .iter()
+        .map(|(name, value)| (name.clone(), text(value)))
+        .collect()
 }
 
 /// The configuration that a function of the template reads from these variables.
-fn configuration(function: &str, set: &dyn Fn(&str) -> Option<String>) -> Result<String, InvalidConfiguration> {
+fn configuration(
+    function: &str,
+    set: &dyn Fn(&str) -> Option<String>,
+) -> Result<String, InvalidConfiguration> {
     let name = function.trim_end_matches("Function").to_lowercase();
     let read = etcd_backup_program::configuration(&name, set)?;
     Ok(read.unwrap_or_else(|| panic!("{function} is not in functions/program/src/lib.rs")))
@@ -35,7 +50,13 @@ fn configured(variable: &str, value: &str) -> Result<String, InvalidConfiguratio
         "VERIFY" => "VerifyFunction",
         _ => "BackupFunction",
     };
-    configuration(function, &|name| if name == variable { Some(value.to_owned()) } else { only_store(name) })
+    configuration(function, &|name| {
+        if name == variable {
+            Some(value.to_owned())
+        } else {
+            only_store(name)
+        }
+    })
 }
 
 /// The only variable without a default.
@@ -46,7 +67,9 @@ fn only_store(name: &str) -> Option<String> {
 /// Whether the template accepts this value of a parameter.
 fn accepts(parameter: &str, value: &str) -> bool {
     let pattern = &Stack::by_default().template("Parameters")[parameter]["AllowedPattern"];
-    Regex::new(pattern.as_str().unwrap()).unwrap().is_match(value)
+    Regex::new(pattern.as_str().unwrap())
+        .unwrap()
+        .is_match(value)
 }
 
 #[test]
@@ -60,20 +83,38 @@ fn the_template_sets_what_the_code_reads_and_nothing_else() {
             only_store(name)
         };
         configuration(function, &note).unwrap();
-        assert_eq!(environment(stack, function).into_keys().collect::<BTreeSet<_>>(), read.into_inner(), "{function}");
+        assert_eq!(
+            environment(stack, function)
+                .into_keys()
+                .collect::<BTreeSet<_>>(),
+            read.into_inner(),
+            "{function}"
+        );
     }
 }
 
 #[test]
 fn the_templates_defaults_are_the_codes() {
     let stack = &with_store(json!({}));
-    for function in ["BackupFunction", "ExportFunction", "RestoreFunction", "VerifyFunction"] {
+    for function in [
+        "BackupFunction",
+        "ExportFunction",
+        "RestoreFunction",
+        "VerifyFunction",
+    ] {
         let mut set = environment(stack, function);
         if function == "ExportFunction" {
-            assert_eq!(set.remove("EVENT_BUS").as_deref(), Some(""), "it sends none");
+            assert_eq!(
+                set.remove("EVENT_BUS").as_deref(),
+                Some(""),
+                "it sends none"
+            );
         }
         let by_template = configuration(function, &|name| set.get(name).cloned());
-        assert_eq!(by_template.unwrap(), configuration(function, &only_store).unwrap());
+        assert_eq!(
+            by_template.unwrap(),
+            configuration(function, &only_store).unwrap()
+        );
     }
 }
 
@@ -83,17 +124,29 @@ fn console_and_plan_know_what_backup_and_restore_would_do_and_tell_nobody() {
         "Clusters": CLUSTER, "Slot": "6h", "Retention": "keep-daily=3", "Prune": "off", "EventBus": "ops",
         "MaxSkew": "1m", "ForeignSnapshots": "account", "VolumeTags": "a=b", "CopyLabels": "off",
     }));
-    for (looking, writing) in [("ConsoleFunction", "BackupFunction"), ("PlanFunction", "RestoreFunction")] {
-        let [mut looks, mut writes] = [looking, writing].map(|function| environment(&stack, function));
+    for (looking, writing) in [
+        ("ConsoleFunction", "BackupFunction"),
+        ("PlanFunction", "RestoreFunction"),
+    ] {
+        let [mut looks, mut writes] =
+            [looking, writing].map(|function| environment(&stack, function));
         let busses = (looks.remove("EVENT_BUS"), writes.remove("EVENT_BUS"));
         assert_eq!(busses, (Some(String::new()), Some("ops".to_owned())));
         if looking == "PlanFunction" {
-            let modes = [&looks, &writes].map(|set| RestoreConfig::read(|name| set.get(name).cloned()).unwrap().modes);
+            let modes = [&looks, &writes].map(|set| {
+                RestoreConfig::read(|name| set.get(name).cloned())
+                    .unwrap()
+                    .modes
+            });
             assert_eq!(modes, [Modes::ReadOnly, Modes::All]);
             assert_ne!(looks.remove("MODES"), writes.remove("MODES"));
         }
         assert_eq!(looks, writes);
-        assert_eq!(stack.properties(looking)["Code"], stack.properties(writing)["Code"], "the same binary");
+        assert_eq!(
+            stack.properties(looking)["Code"],
+            stack.properties(writing)["Code"],
+            "the same binary"
+        );
     }
 }
 
@@ -117,8 +170,16 @@ fn parameters_reach_the_code() {
     });
     assert_eq!(json!(environment(&stack, "ExportFunction")), of_export);
     let of_restore = environment(&stack, "RestoreFunction");
-    let restore = RestoreConfig::read(|name| of_restore.get(name).cloned()).unwrap().settings;
-    assert_eq!((restore.required_tags["CostCenter"].as_str(), restore.copy_labels), ("43", false));
+    let restore = RestoreConfig::read(|name| of_restore.get(name).cloned())
+        .unwrap()
+        .settings;
+    assert_eq!(
+        (
+            restore.required_tags["CostCenter"].as_str(),
+            restore.copy_labels
+        ),
+        ("43", false)
+    );
     assert_eq!(environment(&stack, "VerifyFunction")["VERIFY"], "daily");
     for function in ["BackupFunction", "ExportFunction"] {
         let set = environment(&stack, function);
@@ -126,37 +187,83 @@ fn parameters_reach_the_code() {
     }
 }
 
-/// A parameter, its variable, values that both accept, and values that are refused before anything is deployed.
+/// A parameter, its variable, values that both accept, and values that are refused before anything
+/// is deployed.
 type Limits<'a> = (&'a str, &'a str, &'a [&'a str], &'a [&'a str]);
 
-/// Of `Store` the template also refuses some values that the code would accept, because the role needs each name
-/// exactly once.
+/// Of `Store` the template also refuses some values that the code would accept, because the role
+/// needs each name exactly once.
 const LIMITS: [Limits<'static>; 8] = [
-    ("Clusters", "CLUSTERS", &["*", "k8s.example.com", "k8s.local", "a"], &["", "k8s.*", "K8s", "a b", "-a", "a."]),
+    (
+        "Clusters",
+        "CLUSTERS",
+        &["*", "k8s.example.com", "k8s.local", "a"],
+        &["", "k8s.*", "K8s", "a b", "-a", "a."],
+    ),
     (
         "Retention",
         "RETENTION",
-        &["keep-last=1", "keep-last=3,keep-hourly=24,keep-yearly=2,keep-within=1y2m3d4h", "keep-within=7d"],
-        &["", "keep-last", "keep-last=-1", "keep-last=1,", "keep-within=7", "last=3", "keep-last=1 keep-daily=1"],
+        &[
+            "keep-last=1",
+            "keep-last=3,keep-hourly=24,keep-yearly=2,keep-within=1y2m3d4h",
+            "keep-within=7d",
+        ],
+        &[
+            "",
+            "keep-last",
+            "keep-last=-1",
+            "keep-last=1,",
+            "keep-within=7",
+            "last=3",
+            "keep-last=1 keep-daily=1",
+        ],
     ),
-    ("MaxSkew", "MAX_SKEW", &["500ms", "5s", "1m", "0s"], &["", "5", "-1s", "5 s", "1h30m"]),
-    ("SnapshotRate", "SNAPSHOT_RATE", &["100/5", "1/1", "99999/999"], &["", "100", "0/5", "100/0", "100/5/s", "1e3/5"]),
+    (
+        "MaxSkew",
+        "MAX_SKEW",
+        &["500ms", "5s", "1m", "0s"],
+        &["", "5", "-1s", "5 s", "1h30m"],
+    ),
+    (
+        "SnapshotRate",
+        "SNAPSHOT_RATE",
+        &["100/5", "1/1", "99999/999"],
+        &["", "100", "0/5", "100/0", "100/5/s", "1e3/5"],
+    ),
     (
         "SnapshotTags",
         "SNAPSHOT_TAGS",
-        &["", "CostCenter=42", "CostCenter=42,team=", "url=https://a.example.com/?b=c,a b=c d"],
+        &[
+            "",
+            "CostCenter=42",
+            "CostCenter=42,team=",
+            "url=https://a.example.com/?b=c,a b=c d",
+        ],
         &["CostCenter", "=42", "a=1,", "a=1, b=2", ",a=1"],
     ),
     (
         "EventBus",
         "EVENT_BUS",
-        &["", "default", "ops/etcd.bus_1-a", "arn:aws:events:eu-central-1:123456789012:event-bus/ops"],
-        &["a bus", "arn:aws:sns:eu-central-1:123456789012:x", "arn:aws:events:eu-central-1:1:event-bus/ops"],
+        &[
+            "",
+            "default",
+            "ops/etcd.bus_1-a",
+            "arn:aws:events:eu-central-1:123456789012:event-bus/ops",
+        ],
+        &[
+            "a bus",
+            "arn:aws:sns:eu-central-1:123456789012:x",
+            "arn:aws:events:eu-central-1:1:event-bus/ops",
+        ],
     ),
     (
         "Store",
         "STORE",
-        &[STORE, "s3://b.1/{cluster}/{etcd_cluster}", "s3://bucket/a/b-c/x.{etcd_cluster}_y/of/{cluster}/z"],
+        &[
+            STORE,
+            "s3://b.1/{cluster}/{etcd_cluster}",
+            "s3://bucket/a/b-c/x.{etcd_cluster}_y/of/{cluster}/z",
+        ],
         &[
             "s3://backups",
             "s3://ab/{cluster}/{etcd_cluster}",
@@ -175,7 +282,12 @@ const LIMITS: [Limits<'static>; 8] = [
             "s3://backups/{cluster}/{etcd_cluster} ",
         ],
     ),
-    ("StoreRegion", "STORE_REGION", &["eu-west-1", "us-gov-east-1"], &["Frankfurt", "eu-west-1a", "eu-west"]),
+    (
+        "StoreRegion",
+        "STORE_REGION",
+        &["eu-west-1", "us-gov-east-1"],
+        &["Frankfurt", "eu-west-1a", "eu-west"],
+    ),
 ];
 
 #[test]
@@ -185,10 +297,16 @@ fn what_the_template_takes_the_code_takes() {
             assert!(accepts(parameter, value), "{parameter} refuses `{value}`");
             configured(variable, value).unwrap();
         }
-        assert!(!bad.iter().any(|value| accepts(parameter, value)), "{parameter}: {bad:?}");
+        assert!(
+            !bad.iter().any(|value| accepts(parameter, value)),
+            "{parameter}: {bad:?}"
+        );
     }
     let parameters = Stack::by_default().template("Parameters");
-    assert_eq!(parameters["VolumeTags"]["AllowedPattern"], parameters["SnapshotTags"]["AllowedPattern"]);
+    assert_eq!(
+        parameters["VolumeTags"]["AllowedPattern"],
+        parameters["SnapshotTags"]["AllowedPattern"]
+    );
     for (parameter, variable) in [
         ("CopyLabels", "COPY_LABELS"),
         ("Export", "EXPORT"),
@@ -206,8 +324,14 @@ fn what_the_template_takes_the_code_takes() {
     for (parameter, variable) in [("MaxPrune", "MAX_PRUNE"), ("Concurrency", "CONCURRENCY")] {
         for (limit, beyond) in [("MinValue", -1), ("MaxValue", 1)] {
             let most = parameters[parameter][limit].as_i64().unwrap();
-            assert!(configured(variable, &most.to_string()).is_ok(), "{parameter} {most}");
-            assert!(configured(variable, &(most + beyond).to_string()).is_err(), "{parameter}");
+            assert!(
+                configured(variable, &most.to_string()).is_ok(),
+                "{parameter} {most}"
+            );
+            assert!(
+                configured(variable, &(most + beyond).to_string()).is_err(),
+                "{parameter}"
+            );
         }
     }
 }
@@ -215,14 +339,24 @@ fn what_the_template_takes_the_code_takes() {
 #[test]
 fn the_template_takes_every_keep_rule_that_backup_names() {
     let refused = configured("RETENTION", "keep").unwrap_err().to_string();
-    let all = refused.split("is not one of ").nth(1).unwrap().replace("=N, ", "=3,");
-    assert!(configured("RETENTION", &all).is_ok() && accepts("Retention", &all), "{all}");
+    let all = refused
+        .split("is not one of ")
+        .nth(1)
+        .unwrap()
+        .replace("=N, ", "=3,");
+    assert!(
+        configured("RETENTION", &all).is_ok() && accepts("Retention", &all),
+        "{all}"
+    );
 }
 
 #[test]
 fn every_function_runs_signed_code_alone_where_that_is_asked_for() {
     let signed = with_store(json!({"CodeSigningConfigArn": SIGNING}));
-    for (stack, expected) in [(&signed, json!(SIGNING)), (&with_store(json!({})), Value::Null)] {
+    for (stack, expected) in [
+        (&signed, json!(SIGNING)),
+        (&with_store(json!({})), Value::Null),
+    ] {
         for (function, properties) in stack.all("AWS::Lambda::Function") {
             assert_eq!(properties["CodeSigningConfigArn"], expected, "{function}");
         }
@@ -233,17 +367,53 @@ fn every_function_runs_signed_code_alone_where_that_is_asked_for() {
 fn arns_and_addresses_are_told_from_what_looks_like_them() {
     let key = "arn:aws:kms:eu-central-1:123456789012:key/mrk-1234";
     for (parameter, good, bad) in [
-        ("AlarmEmail", ["", "on.call@example.com"], ["on call@example.com", "example.com"]),
-        ("AlarmTopicArn", ["", "arn:aws-cn:sns:cn-north-1:123456789012:on_call-1"], ["oncall", key]),
-        ("KmsKeyArns", ["", key], ["alias/etcd", "arn:aws:kms:eu-central-1:123456789012:alias/etcd"]),
-        ("StoreKmsKeyArn", ["", key], ["alias/etcd", "arn:aws:kms:eu-central-1:123456789012:alias/etcd"]),
-        ("PermissionsBoundaryArn", ["", "arn:aws:iam::aws:policy/PowerUserAccess"], ["bound", key]),
-        ("CodeSigningConfigArn", ["", SIGNING], ["csc-0123456789abcdef0", key]),
+        (
+            "AlarmEmail",
+            ["", "on.call@example.com"],
+            ["on call@example.com", "example.com"],
+        ),
+        (
+            "AlarmTopicArn",
+            ["", "arn:aws-cn:sns:cn-north-1:123456789012:on_call-1"],
+            ["oncall", key],
+        ),
+        (
+            "KmsKeyArns",
+            ["", key],
+            [
+                "alias/etcd",
+                "arn:aws:kms:eu-central-1:123456789012:alias/etcd",
+            ],
+        ),
+        (
+            "StoreKmsKeyArn",
+            ["", key],
+            [
+                "alias/etcd",
+                "arn:aws:kms:eu-central-1:123456789012:alias/etcd",
+            ],
+        ),
+        (
+            "PermissionsBoundaryArn",
+            ["", "arn:aws:iam::aws:policy/PowerUserAccess"],
+            ["bound", key],
+        ),
+        (
+            "CodeSigningConfigArn",
+            ["", SIGNING],
+            ["csc-0123456789abcdef0", key],
+        ),
         ("NamePrefix", ["etcd-volume-backup", "e"], ["", "2nd"]),
         ("Docs", ["", DOCS], ["https://example.com", "docs/"]),
         ("Store", ["", STORE], ["backups", "s3://"]),
     ] {
-        assert!(good.iter().all(|value| accepts(parameter, value)), "{parameter}: {good:?}");
-        assert!(!bad.iter().any(|value| accepts(parameter, value)), "{parameter}: {bad:?}");
+        assert!(
+            good.iter().all(|value| accepts(parameter, value)),
+            "{parameter}: {good:?}"
+        );
+        assert!(
+            !bad.iter().any(|value| accepts(parameter, value)),
+            "{parameter}: {bad:?}"
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The guard rails. The attackers are the masters of a taken-over cluster, and somebody with more rights.
+//! The guard rails. The attackers are the masters of a taken-over cluster, and somebody with more
+//! rights.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +24,11 @@ pub(super) fn policy() -> Value {
 }
 
 fn created(tags: &Tags, by: &str) -> Request {
-    with(on(SNAPSHOT, "ec2:CreateTags", &Tags::new(), tags), "ec2:CreateAction", by)
+    with(
+        on(SNAPSHOT, "ec2:CreateTags", &Tags::new(), tags),
+        "ec2:CreateAction",
+        by,
+    )
 }
 
 /// Each attack: its name, the attacker, the only statement that refuses it, and the request.
@@ -31,50 +36,173 @@ fn attacks() -> Vec<(&'static str, Role, &'static str, Request)> {
     let (none, kops) = (Tags::new(), tags::of([("KubernetesCluster", CLUSTER)]));
     let (volume, ours) = (of_volume(CLUSTER), of_snapshot(CLUSTER));
     let mark = |key: &str| tags::of([(key, "x")]);
-    let (point, retired, restore) =
-        (mark("etcd-backup/recovery-point"), mark("etcd-backup/retired-at"), mark("etcd-backup/restore"));
+    let (point, retired, restore) = (
+        mark("etcd-backup/recovery-point"),
+        mark("etcd-backup/retired-at"),
+        mark("etcd-backup/restore"),
+    );
     let snapshot = |action: &str, named: &Tags| on(SNAPSHOT, action, &ours, named);
     let untagged = |named: &Tags| on(VOLUME, "ec2:DeleteTags", &and(&kops, &restore), named);
-    let of_rule = on(RULE, "rbin:DeleteRule", &tags::of([("etcd-backup/guardrail", "recycle-bin")]), &none);
+    let of_rule = on(
+        RULE,
+        "rbin:DeleteRule",
+        &tags::of([("etcd-backup/guardrail", "recycle-bin")]),
+        &none,
+    );
     let public = on("*", "ec2:DisableSnapshotBlockPublicAccess", &none, &none);
     let (csi, legacy) = (|| masters(CLUSTER), || masters_that_tag_anything(CLUSTER));
     let admin = || Role::named("administrator", everything());
     vec![
-        ("deletes a snapshot", csi(), IAM, snapshot("ec2:DeleteSnapshot", &none)),
-        ("removes a mark", csi(), IAM, snapshot("ec2:DeleteTags", &point)),
-        ("moves a point", csi(), IAM, snapshot("ec2:CreateTags", &point)),
+        (
+            "deletes a snapshot",
+            csi(),
+            IAM,
+            snapshot("ec2:DeleteSnapshot", &none),
+        ),
+        (
+            "removes a mark",
+            csi(),
+            IAM,
+            snapshot("ec2:DeleteTags", &point),
+        ),
+        (
+            "moves a point",
+            csi(),
+            IAM,
+            snapshot("ec2:CreateTags", &point),
+        ),
         (
             "forges the record of a recovery",
             csi(),
             IAM,
             snapshot("ec2:CreateTags", &mark("etcd-backup/recovery/1/intent/1")),
         ),
-        ("makes it the cluster's", csi(), IAM, snapshot("ec2:CreateTags", &kops)),
-        ("shares it", csi(), IAM, snapshot("ec2:ModifySnapshotAttribute", &none)),
-        ("forges a snapshot", csi(), "WriteMarks", created(&and(&kops, &ours), "CreateSnapshot")),
-        ("forges one later", csi(), "WriteMarks", on(SNAPSHOT, "ec2:CreateTags", &kops, &ours)),
-        ("retires a volume", csi(), "WriteMarks", on(VOLUME, "ec2:CreateTags", &volume, &retired)),
+        (
+            "makes it the cluster's",
+            csi(),
+            IAM,
+            snapshot("ec2:CreateTags", &kops),
+        ),
+        (
+            "shares it",
+            csi(),
+            IAM,
+            snapshot("ec2:ModifySnapshotAttribute", &none),
+        ),
+        (
+            "forges a snapshot",
+            csi(),
+            "WriteMarks",
+            created(&and(&kops, &ours), "CreateSnapshot"),
+        ),
+        (
+            "forges one later",
+            csi(),
+            "WriteMarks",
+            on(SNAPSHOT, "ec2:CreateTags", &kops, &ours),
+        ),
+        (
+            "retires a volume",
+            csi(),
+            "WriteMarks",
+            on(VOLUME, "ec2:CreateTags", &volume, &retired),
+        ),
         ("ends a restore", csi(), "WriteMarks", untagged(&restore)),
-        ("ends it with all tags", csi(), "RemoveAllTags", untagged(&none)),
-        ("makes a snapshot the cluster's", legacy(), "TouchSnapshots", snapshot("ec2:CreateTags", &kops)),
-        ("deletes it then", legacy(), "TouchSnapshots", on(SNAPSHOT, "ec2:DeleteSnapshot", &and(&ours, &kops), &none)),
-        ("labels it", legacy(), "TouchSnapshots", snapshot("ec2:CreateTags", &mark("Name"))),
-        ("deletes a snapshot", admin(), "TouchSnapshots", snapshot("ec2:DeleteSnapshot", &none)),
-        ("shares it", admin(), "TouchSnapshots", snapshot("ec2:ModifySnapshotAttribute", &none)),
-        ("archives it", admin(), "TouchSnapshots", snapshot("ec2:ModifySnapshotTier", &none)),
-        ("locks it for ever", admin(), "TouchSnapshots", snapshot("ec2:LockSnapshot", &none)),
-        ("unlocks it", admin(), "TouchSnapshots", snapshot("ec2:UnlockSnapshot", &none)),
-        ("copies it", admin(), "TouchSnapshots", snapshot("ec2:CopySnapshot", &none)),
-        ("makes a volume of it", admin(), "TouchSnapshots", snapshot("ec2:CreateVolume", &none)),
-        ("reads it", admin(), "TouchSnapshots", snapshot("ebs:GetSnapshotBlock", &none)),
+        (
+            "ends it with all tags",
+            csi(),
+            "RemoveAllTags",
+            untagged(&none),
+        ),
+        (
+            "makes a snapshot the cluster's",
+            legacy(),
+            "TouchSnapshots",
+            snapshot("ec2:CreateTags", &kops),
+        ),
+        (
+            "deletes it then",
+            legacy(),
+            "TouchSnapshots",
+            on(SNAPSHOT, "ec2:DeleteSnapshot", &and(&ours, &kops), &none),
+        ),
+        (
+            "labels it",
+            legacy(),
+            "TouchSnapshots",
+            snapshot("ec2:CreateTags", &mark("Name")),
+        ),
+        (
+            "deletes a snapshot",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ec2:DeleteSnapshot", &none),
+        ),
+        (
+            "shares it",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ec2:ModifySnapshotAttribute", &none),
+        ),
+        (
+            "archives it",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ec2:ModifySnapshotTier", &none),
+        ),
+        (
+            "locks it for ever",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ec2:LockSnapshot", &none),
+        ),
+        (
+            "unlocks it",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ec2:UnlockSnapshot", &none),
+        ),
+        (
+            "copies it",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ec2:CopySnapshot", &none),
+        ),
+        (
+            "makes a volume of it",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ec2:CreateVolume", &none),
+        ),
+        (
+            "reads it",
+            admin(),
+            "TouchSnapshots",
+            snapshot("ebs:GetSnapshotBlock", &none),
+        ),
         (
             "reads a probe",
             admin(),
             "TouchProbes",
-            on(SNAPSHOT, "ebs:GetSnapshotBlock", &mark("etcd-backup/probe"), &none),
+            on(
+                SNAPSHOT,
+                "ebs:GetSnapshotBlock",
+                &mark("etcd-backup/probe"),
+                &none,
+            ),
         ),
-        ("has deleted ones gone at once", admin(), "TakeDownTheRecycleBin", of_rule),
-        ("makes snapshots public", admin(), "LetSnapshotsBePublic", public),
+        (
+            "has deleted ones gone at once",
+            admin(),
+            "TakeDownTheRecycleBin",
+            of_rule,
+        ),
+        (
+            "makes snapshots public",
+            admin(),
+            "LetSnapshotsBePublic",
+            public,
+        ),
     ]
 }
 
@@ -83,49 +211,118 @@ fn each_attack_is_refused_and_would_not_be_without_its_statement() {
     let policy = policy();
     let statements = policy["Statement"].as_array().unwrap();
     let without = |sid: &str| {
-        let others: Vec<&Value> = statements.iter().filter(|statement| statement["Sid"] != *sid).collect();
+        let others: Vec<&Value> = statements
+            .iter()
+            .filter(|statement| statement["Sid"] != *sid)
+            .collect();
         json!({"Version": policy["Version"], "Statement": others})
     };
     for (what, role, refused_by, request) in attacks() {
         let allows = |role: &Role| role.allows(std::slice::from_ref(&request)) == [true];
-        assert!(!allows(&role.clone().under(policy.clone())), "{what}: {request:#?}");
-        let alone = if refused_by == IAM { role.clone() } else { role.clone().under(without(refused_by)) };
-        assert_eq!(allows(&alone), refused_by != IAM, "{what}, without {refused_by}: {request:#?}");
+        assert!(
+            !allows(&role.clone().under(policy.clone())),
+            "{what}: {request:#?}"
+        );
+        let alone = if refused_by == IAM {
+            role.clone()
+        } else {
+            role.clone().under(without(refused_by))
+        };
+        assert_eq!(
+            allows(&alone),
+            refused_by != IAM,
+            "{what}, without {refused_by}: {request:#?}"
+        );
     }
-    let needed: BTreeSet<&str> = attacks().iter().map(|(_, _, by, _)| *by).filter(|by| *by != IAM).collect();
-    let there: BTreeSet<&str> = statements.iter().map(|statement| statement["Sid"].as_str().unwrap()).collect();
-    assert_eq!(needed, there, "each statement refuses an attack that nothing else does");
+    let needed: BTreeSet<&str> = attacks()
+        .iter()
+        .map(|(_, _, by, _)| *by)
+        .filter(|by| *by != IAM)
+        .collect();
+    let there: BTreeSet<&str> = statements
+        .iter()
+        .map(|statement| statement["Sid"].as_str().unwrap())
+        .collect();
+    assert_eq!(
+        needed, there,
+        "each statement refuses an attack that nothing else does"
+    );
 }
 
 /// `is_exactly` shows that the functions can make their calls all the same.
 #[test]
 fn operators_are_not_bound_and_the_plan_function_is_like_anybody_else() {
     let operator = Role::named("platform-oncall", everything()).under(policy());
-    let plan = Stack::by_default().role("PlanRole").and(everything()).under(policy());
+    let plan = Stack::by_default()
+        .role("PlanRole")
+        .and(everything())
+        .under(policy());
     for (what, _, refused_by, request) in attacks() {
         let request = std::slice::from_ref(&request);
         assert_eq!(operator.allows(request), [true], "{what}: {request:#?}");
-        assert!(refused_by == IAM || plan.allows(request) == [false], "{what}: {request:#?}");
+        assert!(
+            refused_by == IAM || plan.allows(request) == [false],
+            "{what}: {request:#?}"
+        );
     }
 }
 
 #[test]
 fn what_else_a_cluster_does_goes_on() {
     let none = Tags::new();
-    let persistent = tags::of([("KubernetesCluster", CLUSTER), ("Name", "k8s.example.com-dynamic-pvc-1")]);
+    let persistent = tags::of([
+        ("KubernetesCluster", CLUSTER),
+        ("Name", "k8s.example.com-dynamic-pvc-1"),
+    ]);
     let label = tags::of([("team", "payments")]);
     let through = |request| with(request, "ec2:CreateAction", "CreateVolume");
     masters(CLUSTER).under(policy()).answers(&[
-        (true, "a volume is made", on(VOLUME, "ec2:CreateVolume", &none, &persistent)),
-        (true, "and tagged", through(on(VOLUME, "ec2:CreateTags", &none, &persistent))),
-        (true, "it is attached", on(VOLUME, "ec2:AttachVolume", &persistent, &none)),
-        (true, "it is labelled", on(VOLUME, "ec2:CreateTags", &persistent, &label)),
-        (true, "a label is removed", on(VOLUME, "ec2:DeleteTags", &persistent, &label)),
-        (true, "its snapshot is taken", on(SNAPSHOT, "ec2:CreateSnapshot", &none, &persistent)),
+        (
+            true,
+            "a volume is made",
+            on(VOLUME, "ec2:CreateVolume", &none, &persistent),
+        ),
+        (
+            true,
+            "and tagged",
+            through(on(VOLUME, "ec2:CreateTags", &none, &persistent)),
+        ),
+        (
+            true,
+            "it is attached",
+            on(VOLUME, "ec2:AttachVolume", &persistent, &none),
+        ),
+        (
+            true,
+            "it is labelled",
+            on(VOLUME, "ec2:CreateTags", &persistent, &label),
+        ),
+        (
+            true,
+            "a label is removed",
+            on(VOLUME, "ec2:DeleteTags", &persistent, &label),
+        ),
+        (
+            true,
+            "its snapshot is taken",
+            on(SNAPSHOT, "ec2:CreateSnapshot", &none, &persistent),
+        ),
         (true, "and tagged", created(&persistent, "CreateSnapshot")),
-        (true, "and deleted", on(SNAPSHOT, "ec2:DeleteSnapshot", &persistent, &none)),
-        (true, "all are looked at", on("*", "ec2:DescribeSnapshots", &none, &none)),
-        (true, "it is deleted", on(VOLUME, "ec2:DeleteVolume", &persistent, &none)),
+        (
+            true,
+            "and deleted",
+            on(SNAPSHOT, "ec2:DeleteSnapshot", &persistent, &none),
+        ),
+        (
+            true,
+            "all are looked at",
+            on("*", "ec2:DescribeSnapshots", &none, &none),
+        ),
+        (
+            true,
+            "it is deleted",
+            on(VOLUME, "ec2:DeleteVolume", &persistent, &none),
+        ),
     ]);
 }
 
@@ -139,25 +336,44 @@ fn the_policy_is_short_enough_for_an_organisation() {
 #[test]
 fn deleted_snapshots_can_be_got_back_and_none_is_public() {
     let account = Stack::guardrails("account", &json!({}));
-    let of_trigger = |value: &str| json!({"ResourceTagKey": "etcd-backup/trigger", "ResourceTagValue": value});
+    let of_trigger =
+        |value: &str| json!({"ResourceTagKey": "etcd-backup/trigger", "ResourceTagValue": value});
     for stack in [&account, &Stack::with(&json!({"RecycleBinDays": "7"}))] {
         let rule = stack.properties("RecycleBin");
-        assert_eq!(rule["ResourceTags"], json!([of_trigger("schedule"), of_trigger("manual")]));
+        assert_eq!(
+            rule["ResourceTags"],
+            json!([of_trigger("schedule"), of_trigger("manual")])
+        );
         assert_eq!(rule["LockConfiguration"], Value::Null);
         assert_eq!(rule["RetentionPeriod"]["RetentionPeriodUnit"], "DAYS");
     }
     assert_eq!(Stack::by_default().all("AWS::Rbin::Rule").count(), 0);
     let tags = &account.properties("RecycleBin")["Tags"];
-    assert_eq!(*tags, json!([{"Key": "etcd-backup/guardrail", "Value": "recycle-bin"}]));
-    assert_eq!(account.properties("NoPublicSnapshots")["State"], "block-all-sharing");
+    assert_eq!(
+        *tags,
+        json!([{"Key": "etcd-backup/guardrail", "Value": "recycle-bin"}])
+    );
+    assert_eq!(
+        account.properties("NoPublicSnapshots")["State"],
+        "block-all-sharing"
+    );
 }
 
 #[test]
 fn a_locked_rule_is_for_the_whole_region() {
-    let stack = Stack::guardrails("account", &json!({"RecycleBinDays": "30", "UnlockDays": "7"}));
+    let stack = Stack::guardrails(
+        "account",
+        &json!({"RecycleBinDays": "30", "UnlockDays": "7"}),
+    );
     let rule = stack.properties("RecycleBin");
-    assert_eq!(rule["RetentionPeriod"], json!({"RetentionPeriodUnit": "DAYS", "RetentionPeriodValue": 30}));
+    assert_eq!(
+        rule["RetentionPeriod"],
+        json!({"RetentionPeriodUnit": "DAYS", "RetentionPeriodValue": 30})
+    );
     // "You can't lock tag-level retention rules": the Recycle Bin's user guide.
     assert_eq!(rule["ResourceTags"], Value::Null);
-    assert_eq!(rule["LockConfiguration"], json!({"UnlockDelayUnit": "DAYS", "UnlockDelayValue": 7}));
+    assert_eq!(
+        rule["LockConfiguration"],
+        json!({"UnlockDelayUnit": "DAYS", "UnlockDelayValue": 7})
+    );
 }

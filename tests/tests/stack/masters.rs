@@ -1,11 +1,13 @@
-//! The role of a cluster's masters, as kops makes it (`pkg/model/iam/iam_builder.go`). An attacker who has taken over a
-//! cluster has this role. Statements that are not about volumes, snapshots or tags are left out.
+//! The role of a cluster's masters, as kops makes it (`pkg/model/iam/iam_builder.go`). An attacker
+//! who has taken over a cluster has this role. Statements that are not about volumes, snapshots or
+//! tags are left out.
 
 use scenarios::stack::Role;
 use serde_json::{Value, json};
 
-/// The role in kops since 1.22, with the EBS CSI driver and the snapshot controller: `addEtcdManagerPermissions`,
-/// `AddAWSEBSCSIDriverPermissions` and `addSnapshotPersmissions`, as `AsJSON` writes them.
+/// The role in kops since 1.22, with the EBS CSI driver and the snapshot controller:
+/// `addEtcdManagerPermissions`, `AddAWSEBSCSIDriverPermissions` and `addSnapshotPersmissions`, as
+/// `AsJSON` writes them.
 pub(crate) fn masters(cluster: &str) -> Role {
     let volumes_and_snapshots = json!(["arn:aws:ec2:*:*:volume/*", "arn:aws:ec2:*:*:snapshot/*"]);
     let statements = json!([
@@ -44,11 +46,19 @@ pub(crate) fn masters(cluster: &str) -> Role {
     Role::named("masters.k8s.example.com", policy(&statements))
 }
 
-/// The role with the in-tree cloud provider (`AddLegacyCCMPermissions`, and kops up to 1.21): it may write any tag on
-/// anything.
+/// The role with the in-tree cloud provider (`AddLegacyCCMPermissions`, and kops up to 1.21): it
+/// may write any tag on anything.
 pub(crate) fn masters_that_tag_anything(cluster: &str) -> Role {
-    let actions = ["ec2:AttachVolume", "ec2:CreateTags", "ec2:DeleteVolume", "ec2:DetachVolume", "ec2:ModifyVolume"];
-    masters(cluster).and(policy(&json!([{"Action": actions, "Effect": "Allow", "Resource": "*"}])))
+    let actions = [
+        "ec2:AttachVolume",
+        "ec2:CreateTags",
+        "ec2:DeleteVolume",
+        "ec2:DetachVolume",
+        "ec2:ModifyVolume",
+    ];
+    masters(cluster).and(policy(
+        &json!([{"Action": actions, "Effect": "Allow", "Resource": "*"}]),
+    ))
 }
 
 /// A policy that allows everything.

@@ -42,8 +42,8 @@ fn with_store(mut more: Value) -> Stack {
 }
 
 /// What every role allows although no recorded call needs it: to write
-/// [logs](https://docs.aws.amazon.com/lambda/latest/dg/monitoring-cloudwatchlogs.html),
-/// [failed events](https://docs.aws.amazon.com/lambda/latest/dg/invocation-async-retain-records.html) and
+/// [logs](https://docs.aws.amazon.com/lambda/latest/dg/monitoring-cloudwatchlogs.html), [failed
+/// events](https://docs.aws.amazon.com/lambda/latest/dg/invocation-async-retain-records.html) and
 /// [traces](https://docs.aws.amazon.com/lambda/latest/dg/services-xray.html).
 const EVERY_FUNCTION: [&str; 5] = [
     "logs:CreateLogStream",
@@ -53,8 +53,9 @@ const EVERY_FUNCTION: [&str; 5] = [
     "xray:PutTraceSegments",
 ];
 
-/// Checks that the role allows every recorded call, also under the guard rails of the organisation. It must not allow
-/// any other action, except those that are `unseen` because AWS itself uses them with the function's permissions.
+/// Checks that the role allows every recorded call, also under the guard rails of the organisation.
+/// It must not allow any other action, except those that are `unseen` because AWS itself uses them
+/// with the function's permissions.
 fn is_exactly(role: &Role, calls: &[Request], unseen: &[&str]) {
     for role in [role, &role.clone().under(guardrails::policy())] {
         for (request, allowed) in calls.iter().zip(role.allows(calls)) {
@@ -62,13 +63,29 @@ fn is_exactly(role: &Role, calls: &[Request], unseen: &[&str]) {
         }
     }
     let of_calls = calls.iter().map(|request| request.action.as_str());
-    let expected: BTreeSet<&str> = of_calls.chain(EVERY_FUNCTION).chain(unseen.iter().copied()).collect();
-    assert_eq!(role.actions().iter().map(String::as_str).collect::<BTreeSet<_>>(), expected);
+    let expected: BTreeSet<&str> = of_calls
+        .chain(EVERY_FUNCTION)
+        .chain(unseen.iter().copied())
+        .collect();
+    assert_eq!(
+        role.actions()
+            .iter()
+            .map(String::as_str)
+            .collect::<BTreeSet<_>>(),
+        expected
+    );
 }
 
-/// The permissions that AWS checked for the recorded calls, which must change nothing. The resources have these tags.
+/// The permissions that AWS checked for the recorded calls, which must change nothing. The
+/// resources have these tags.
 async fn asked_to_look(account: &Account, tags: &Tags) -> Vec<Request> {
     let calls = account.all_calls().await;
-    assert!(!calls.is_empty() && calls.iter().all(Call::is_question), "{calls:#?}");
-    calls.iter().flat_map(|call| asked::asked(call, |_| tags.clone())).collect()
+    assert!(
+        !calls.is_empty() && calls.iter().all(Call::is_question),
+        "{calls:#?}"
+    );
+    calls
+        .iter()
+        .flat_map(|call| asked::asked(call, |_| tags.clone()))
+        .collect()
 }

@@ -15,7 +15,8 @@ fn policy(parameters: &Value) -> Value {
     Stack::with(parameters).properties("RecoverPolicy")["PolicyDocument"].clone()
 }
 
-/// The calls of a roll-back, its undo, and the recovery of a loss with a survivor, in which a launch fails for a moment.
+/// The calls of a roll-back, its undo, and the recovery of a loss with a survivor, in which a
+/// launch fails for a moment.
 async fn calls() -> Vec<Request> {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
@@ -30,14 +31,22 @@ async fn calls() -> Vec<Request> {
     for flags in ["--replace", "--undo", ""] {
         if flags.is_empty() {
             plane.lose("main", &["a", "b"]).await;
-            plane.change_groups("api", json!({"launch_fails": "No capacity"})).await;
+            plane
+                .change_groups("api", json!({"launch_fails": "No capacity"}))
+                .await;
         }
         account.forget_calls().await;
-        assert_eq!(shell.run(&format!("recover {flags} --yes")).await.code, 0, "{flags}");
+        assert_eq!(
+            shell.run(&format!("recover {flags} --yes")).await.code,
+            0,
+            "{flags}"
+        );
         calls.extend(account.all_calls().await);
     }
-    let mut requests: Vec<Request> =
-        calls.iter().flat_map(|call| asked(call, |id| call.tags_then[id].clone())).collect();
+    let mut requests: Vec<Request> = calls
+        .iter()
+        .flat_map(|call| asked(call, |id| call.tags_then[id].clone()))
+        .collect();
     let mut seen = BTreeSet::new();
     requests.retain(|request| seen.insert(json!(request).to_string()));
     requests
@@ -46,48 +55,117 @@ async fn calls() -> Vec<Request> {
 #[tokio::test]
 async fn it_is_enough_and_each_of_its_statements_and_actions_is_needed() {
     let calls = calls().await;
-    let of_stack = policy(&json!({"Store": "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"}));
+    let of_stack =
+        policy(&json!({"Store": "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}"}));
     let allows_all = |role: Role| role.allows(&calls).into_iter().all(|is_allowed| is_allowed);
     let trusted = Role::named("platform-oncall", of_stack.clone());
-    trusted
-        .clone()
-        .under(guardrails::policy())
-        .answers(&calls.iter().map(|call| (true, "a call", call.clone())).collect::<Vec<_>>());
-    assert!(!allows_all(Role::named("untrusted", of_stack.clone()).under(guardrails::policy())));
+    trusted.clone().under(guardrails::policy()).answers(
+        &calls
+            .iter()
+            .map(|call| (true, "a call", call.clone()))
+            .collect::<Vec<_>>(),
+    );
+    assert!(!allows_all(
+        Role::named("untrusted", of_stack.clone()).under(guardrails::policy())
+    ));
 
     // The local AWS has no functions, and does not log the questions for their settings.
-    let used: BTreeSet<String> =
-        calls.iter().map(|call| call.action.clone()).chain(["lambda:GetFunctionConfiguration".into()]).collect();
+    let used: BTreeSet<String> = calls
+        .iter()
+        .map(|call| call.action.clone())
+        .chain(["lambda:GetFunctionConfiguration".into()])
+        .collect();
     assert_eq!(trusted.actions(), used);
     let statements = of_stack["Statement"].as_array().unwrap();
-    for left_out in statements.iter().filter(|one| one["Sid"] != "ReadTheSettings") {
+    for left_out in statements
+        .iter()
+        .filter(|one| one["Sid"] != "ReadTheSettings")
+    {
         let others: Vec<&Value> = statements.iter().filter(|one| *one != left_out).collect();
-        let is_its = |call: &&Request| left_out["Action"].to_string().contains(&format!("\"{}\"", call.action));
+        let is_its = |call: &&Request| {
+            left_out["Action"]
+                .to_string()
+                .contains(&format!("\"{}\"", call.action))
+        };
         let own: Vec<Request> = calls.iter().filter(is_its).cloned().collect();
-        let without = Role::named("oncall", json!({"Version": "2012-10-17", "Statement": others}));
+        let without = Role::named(
+            "oncall",
+            json!({"Version": "2012-10-17", "Statement": others}),
+        );
         assert!(without.allows(&own).contains(&false), "{}", left_out["Sid"]);
     }
 
     // Without `Store`, the statements of the docs do the same.
-    let docs = include_str!("../../../docs/recover.md").split("```json\n").nth(1).unwrap().split("```").next().unwrap();
-    assert!(allows_all(Role::named("oncall", policy(&json!({}))).and(serde_json::from_str(docs).unwrap())));
+    let docs = include_str!("../../../docs/recover.md")
+        .split("```json\n")
+        .nth(1)
+        .unwrap()
+        .split("```")
+        .next()
+        .unwrap();
+    assert!(allows_all(
+        Role::named("oncall", policy(&json!({}))).and(serde_json::from_str(docs).unwrap())
+    ));
 }
 
 #[test]
 fn it_touches_no_worker_and_deletes_no_recovery_point() {
     let none = Tags::new();
     let of_cluster = tags::of([("KubernetesCluster", CLUSTER), ("k8s.io/role/master", "1")]);
-    let worker = and(&of_cluster, &tags::of([("aws:autoscaling:groupName", "nodes.k8s.example.com")]));
-    let point = and(&of_snapshot(CLUSTER), &tags::of([("etcd-backup/probe", "forged")]));
+    let worker = and(
+        &of_cluster,
+        &tags::of([("aws:autoscaling:groupName", "nodes.k8s.example.com")]),
+    );
+    let point = and(
+        &of_snapshot(CLUSTER),
+        &tags::of([("etcd-backup/probe", "forged")]),
+    );
     let strange = tags::of([("Name", "a database")]);
     Role::named("oncall", policy(&json!({}))).answers(&[
-        (false, "a worker that calls itself a master", on(INSTANCE, "ec2:TerminateInstances", &worker, &none)),
-        (false, "an instance without a group", on(INSTANCE, "ec2:TerminateInstances", &of_cluster, &none)),
-        (false, "the workers' group", resizing("nodes.k8s.example.com", &of_cluster)),
-        (false, "a recovery point", on(SNAPSHOT, "ec2:DeleteSnapshot", &point, &none)),
-        (false, "a mark of one", on(SNAPSHOT, "ec2:CreateTags", &point, &tags::of([("etcd-backup/verified", "ok")]))),
-        (false, "somebody else's snapshot", on(SNAPSHOT, "ebs:GetSnapshotBlock", &strange, &none)),
-        (false, "somebody else's volume", on(VOLUME, "ec2:CreateTags", &strange, &of_cluster)),
-        (false, "any volume's end", on(VOLUME, "ec2:DeleteVolume", &of_cluster, &none)),
+        (
+            false,
+            "a worker that calls itself a master",
+            on(INSTANCE, "ec2:TerminateInstances", &worker, &none),
+        ),
+        (
+            false,
+            "an instance without a group",
+            on(INSTANCE, "ec2:TerminateInstances", &of_cluster, &none),
+        ),
+        (
+            false,
+            "the workers' group",
+            resizing("nodes.k8s.example.com", &of_cluster),
+        ),
+        (
+            false,
+            "a recovery point",
+            on(SNAPSHOT, "ec2:DeleteSnapshot", &point, &none),
+        ),
+        (
+            false,
+            "a mark of one",
+            on(
+                SNAPSHOT,
+                "ec2:CreateTags",
+                &point,
+                &tags::of([("etcd-backup/verified", "ok")]),
+            ),
+        ),
+        (
+            false,
+            "somebody else's snapshot",
+            on(SNAPSHOT, "ebs:GetSnapshotBlock", &strange, &none),
+        ),
+        (
+            false,
+            "somebody else's volume",
+            on(VOLUME, "ec2:CreateTags", &strange, &of_cluster),
+        ),
+        (
+            false,
+            "any volume's end",
+            on(VOLUME, "ec2:DeleteVolume", &of_cluster, &none),
+        ),
     ]);
 }

@@ -8,11 +8,14 @@ use scenarios::tags::{self, Tags};
 use scenarios::{Function, Kops, LocalAws, Stack, events};
 use serde_json::json;
 
-use super::asked::{ACCOUNT, SNAPSHOT, VOLUME, and, asked, of_snapshot, of_volume, on, volume_of, with};
+use super::asked::{
+    ACCOUNT, SNAPSHOT, VOLUME, and, asked, of_snapshot, of_volume, on, volume_of, with,
+};
 use super::masters::everything;
 use super::{CLUSTER, KEY, OTHER, is_exactly};
 
-/// EC2 [uses the KMS key](https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html) with the
+/// EC2 [uses the KMS
+/// key](https://docs.aws.amazon.com/ebs/latest/userguide/ebs-encryption-requirements.html) with the
 /// caller's permissions.
 const UNSEEN: [&str; 6] = [
     "kms:CreateGrant",
@@ -32,13 +35,20 @@ async fn every_call_of_an_apply_a_withdrawal_and_an_undo_is_allowed_and_no_other
     }
     cluster.lose("events", "b").await;
     let first = account.volumes().await;
-    let required = Function::named("restore").account(&account).env("VOLUME_TAGS", "CostCenter=42,team=platform");
+    let required = Function::named("restore")
+        .account(&account)
+        .env("VOLUME_TAGS", "CostCenter=42,team=platform");
     let restore = required.start().await;
     account.forget_calls().await;
     let replacing = |etcd: &str| events::about(CLUSTER, etcd, json!({"replace": true}));
     restore.invoke(json!({})).await.unwrap();
     let apply = restore.invoke(replacing("main")).await.unwrap()["apply"].clone();
-    account.fail_next("DeleteTags").after(2).with("InternalError", 500).times(9).await;
+    account
+        .fail_next("DeleteTags")
+        .after(2)
+        .with("InternalError", 500)
+        .times(9)
+        .await;
     restore.invoke(apply.clone()).await.unwrap_err();
     account.clear_faults().await;
     let result = restore.invoke(apply).await.unwrap();
@@ -54,7 +64,10 @@ async fn every_call_of_an_apply_a_withdrawal_and_an_undo_is_allowed_and_no_other
     });
     assert!(withdrawn.unwrap_err().sentence().contains("is `error`"));
     account.volumes_are_made_at_once().await;
-    for event in [replacing("events"), events::about(CLUSTER, "main", json!({"cut_over": false}))] {
+    for event in [
+        replacing("events"),
+        events::about(CLUSTER, "main", json!({"cut_over": false})),
+    ] {
         let plan = restore.invoke(event).await.unwrap();
         let result = restore.invoke(plan["apply"].clone()).await.unwrap();
         if result["undo"].is_object() {
@@ -63,13 +76,19 @@ async fn every_call_of_an_apply_a_withdrawal_and_an_undo_is_allowed_and_no_other
     }
 
     let calls = account.all_calls().await;
-    let snapshots = account.snapshots().await.into_iter().map(|snapshot| (snapshot.id, snapshot.tags));
+    let snapshots = account
+        .snapshots()
+        .await
+        .into_iter()
+        .map(|snapshot| (snapshot.id, snapshot.tags));
     let snapshots: BTreeMap<String, Tags> = snapshots.collect();
     let mut now = Ledger::from(&first);
     let mut moments = now.clone().moments(&calls).into_iter();
     let mut questions: Vec<Request> = Vec::new();
     for call in &calls {
-        questions.extend(asked(call, |id| now.tags(id).unwrap_or_else(|| &snapshots[id]).clone()));
+        questions.extend(asked(call, |id| {
+            now.tags(id).unwrap_or_else(|| &snapshots[id]).clone()
+        }));
         let changed = ["CreateVolume", "CreateTags", "DeleteTags"].contains(&call.action.as_str());
         if changed && call.done.is_some() {
             now = moments.next().unwrap().1;
@@ -83,7 +102,11 @@ async fn every_call_of_an_apply_a_withdrawal_and_an_undo_is_allowed_and_no_other
 
 #[test]
 fn it_makes_marked_volumes_of_snapshots_and_tags_only_volumes_of_the_clusters() {
-    let (none, strange, volume) = (Tags::new(), tags::of([("Name", "a database")]), of_volume(CLUSTER));
+    let (none, strange, volume) = (
+        Tags::new(),
+        tags::of([("Name", "a database")]),
+        of_volume(CLUSTER),
+    );
     let retired = tags::of([("etcd-backup/retired-at", "2026-11-23T02:15:00Z")]);
     let mark = tags::of([("etcd-backup/restore", "20261123T021500.041Z-1a2b3c4d")]);
     let marked = |cluster: &str| and(&mark, &tags::of([("KubernetesCluster", cluster)]));
@@ -92,49 +115,153 @@ fn it_makes_marked_volumes_of_snapshots_and_tags_only_volumes_of_the_clusters() 
     let made = |named: &Tags| with(blank(named), "ec2:ParentSnapshot", SNAPSHOT);
     let tagged = |volume: &Tags, named: &Tags| on(VOLUME, "ec2:CreateTags", volume, named);
     let untagged = |volume: &Tags, named: &Tags| on(VOLUME, "ec2:DeleteTags", volume, named);
-    Stack::with(&json!({"Clusters": CLUSTER})).role("RestoreRole").answers(&[
-        (true, "a marked volume of a snapshot", made(&marked(CLUSTER))),
-        (false, "a blank volume", blank(&marked(CLUSTER))),
-        (false, "an unmarked volume", made(&volume)),
-        (false, "a volume for another cluster", made(&marked(OTHER))),
-        (false, "one that etcd-manager could find at once", made(&and(&volume, &marked(CLUSTER)))),
-        (true, "one with a label that a policy asks for", made(&labelled("CostCenter"))),
-        (false, "one by whose label kops' programs may find it", made(&labelled("k8s.io/role/master"))),
-        (false, "one that looks retired", made(&labelled("etcd-backup/retired-at"))),
-        (true, "one of no cluster, to look at", made(&mark)),
-        (true, "a kops volume is parked", tagged(&volume, &retired)),
-        (true, "and loses its tags", untagged(&volume, &volume)),
-        (true, "a retired one is given back", tagged(&retired, &volume)),
-        (false, "another cluster's volume is parked", tagged(&of_volume(OTHER), &retired)),
-        (false, "and loses its tags", untagged(&of_volume(OTHER), &of_volume(OTHER))),
-        (false, "even where it bears our mark", untagged(&and(&retired, &of_volume(OTHER)), &of_volume(OTHER))),
-        (true, "one that is given back", untagged(&and(&retired, &volume), &retired)),
-        (false, "another cluster's volume is made ours", tagged(&of_volume(OTHER), &volume)),
-        (false, "our volume is made another cluster's", tagged(&volume, &of_volume(OTHER))),
-        (false, "so is a retired one", tagged(&retired, &of_volume(OTHER))),
-        (false, "a stranger's volume is made kops'", tagged(&strange, &volume)),
-        (false, "a stranger's volume loses tags", untagged(&strange, &strange)),
-        (false, "a stranger's is marked as retired, to be tagged next", tagged(&strange, &retired)),
-        (false, "tags in a call of another kind", with(tagged(&none, &volume), "ec2:CreateAction", "RunInstances")),
-        (false, "a snapshot is tagged", on(SNAPSHOT, "ec2:CreateTags", &volume, &volume)),
-    ]);
+    Stack::with(&json!({"Clusters": CLUSTER}))
+        .role("RestoreRole")
+        .answers(&[
+            (
+                true,
+                "a marked volume of a snapshot",
+                made(&marked(CLUSTER)),
+            ),
+            (false, "a blank volume", blank(&marked(CLUSTER))),
+            (false, "an unmarked volume", made(&volume)),
+            (false, "a volume for another cluster", made(&marked(OTHER))),
+            (
+                false,
+                "one that etcd-manager could find at once",
+                made(&and(&volume, &marked(CLUSTER))),
+            ),
+            (
+                true,
+                "one with a label that a policy asks for",
+                made(&labelled("CostCenter")),
+            ),
+            (
+                false,
+                "one by whose label kops' programs may find it",
+                made(&labelled("k8s.io/role/master")),
+            ),
+            (
+                false,
+                "one that looks retired",
+                made(&labelled("etcd-backup/retired-at")),
+            ),
+            (true, "one of no cluster, to look at", made(&mark)),
+            (true, "a kops volume is parked", tagged(&volume, &retired)),
+            (true, "and loses its tags", untagged(&volume, &volume)),
+            (
+                true,
+                "a retired one is given back",
+                tagged(&retired, &volume),
+            ),
+            (
+                false,
+                "another cluster's volume is parked",
+                tagged(&of_volume(OTHER), &retired),
+            ),
+            (
+                false,
+                "and loses its tags",
+                untagged(&of_volume(OTHER), &of_volume(OTHER)),
+            ),
+            (
+                false,
+                "even where it bears our mark",
+                untagged(&and(&retired, &of_volume(OTHER)), &of_volume(OTHER)),
+            ),
+            (
+                true,
+                "one that is given back",
+                untagged(&and(&retired, &volume), &retired),
+            ),
+            (
+                false,
+                "another cluster's volume is made ours",
+                tagged(&of_volume(OTHER), &volume),
+            ),
+            (
+                false,
+                "our volume is made another cluster's",
+                tagged(&volume, &of_volume(OTHER)),
+            ),
+            (
+                false,
+                "so is a retired one",
+                tagged(&retired, &of_volume(OTHER)),
+            ),
+            (
+                false,
+                "a stranger's volume is made kops'",
+                tagged(&strange, &volume),
+            ),
+            (
+                false,
+                "a stranger's volume loses tags",
+                untagged(&strange, &strange),
+            ),
+            (
+                false,
+                "a stranger's is marked as retired, to be tagged next",
+                tagged(&strange, &retired),
+            ),
+            (
+                false,
+                "tags in a call of another kind",
+                with(tagged(&none, &volume), "ec2:CreateAction", "RunInstances"),
+            ),
+            (
+                false,
+                "a snapshot is tagged",
+                on(SNAPSHOT, "ec2:CreateTags", &volume, &volume),
+            ),
+        ]);
 }
 
 #[test]
 fn of_whose_snapshots_it_makes_volumes_follows_one_parameter() {
     let claimed = tags::of([("etcd-backup/cluster", CLUSTER)]);
-    for (foreign, [another_clusters, unmarked, others]) in
-        [("off", [false; 3]), ("account", [true, true, false]), ("any", [true; 3])]
-    {
+    for (foreign, [another_clusters, unmarked, others]) in [
+        ("off", [false; 3]),
+        ("account", [true, true, false]),
+        ("any", [true; 3]),
+    ] {
         let stack = Stack::with(&json!({"Clusters": CLUSTER, "ForeignSnapshots": foreign}));
         stack.role("RestoreRole").answers(&[
-            (true, "one of ours", volume_of(ACCOUNT, &of_snapshot(CLUSTER))),
-            (another_clusters, "one that is marked as another cluster's", volume_of(ACCOUNT, &of_snapshot(OTHER))),
-            (unmarked, "another tool's", volume_of(ACCOUNT, &of_volume(CLUSTER))),
-            (unmarked, "one with half a mark", volume_of(ACCOUNT, &claimed)),
-            (others, "one that another account shares", volume_of("999900001111", &Tags::new())),
-            (others, "though it bears our marks", volume_of("999900001111", &of_snapshot(CLUSTER))),
-            (others, "one that AWS shares", volume_of("amazon", &Tags::new())),
+            (
+                true,
+                "one of ours",
+                volume_of(ACCOUNT, &of_snapshot(CLUSTER)),
+            ),
+            (
+                another_clusters,
+                "one that is marked as another cluster's",
+                volume_of(ACCOUNT, &of_snapshot(OTHER)),
+            ),
+            (
+                unmarked,
+                "another tool's",
+                volume_of(ACCOUNT, &of_volume(CLUSTER)),
+            ),
+            (
+                unmarked,
+                "one with half a mark",
+                volume_of(ACCOUNT, &claimed),
+            ),
+            (
+                others,
+                "one that another account shares",
+                volume_of("999900001111", &Tags::new()),
+            ),
+            (
+                others,
+                "though it bears our marks",
+                volume_of("999900001111", &of_snapshot(CLUSTER)),
+            ),
+            (
+                others,
+                "one that AWS shares",
+                volume_of("amazon", &Tags::new()),
+            ),
         ]);
     }
     let for_all = Stack::by_default().role("RestoreRole");
@@ -148,11 +275,29 @@ fn of_whose_snapshots_it_makes_volumes_follows_one_parameter() {
 #[test]
 fn no_other_policy_could_let_it_claim_a_strangers_volume() {
     let strange = tags::of([("Name", "a database")]);
-    let tagged = |key: &str| on(VOLUME, "ec2:CreateTags", &strange, &tags::of([(key, CLUSTER)]));
-    Stack::by_default().role("RestoreRole").and(everything()).answers(&[
-        (true, "a stranger's volume is tagged", tagged("team")),
-        (false, "is made the cluster's", tagged("KubernetesCluster")),
-        (false, "is marked as retired", tagged("etcd-backup/retired-at")),
-        (false, "in letters that IAM takes for the same", tagged("Etcd-Backup/Retired-At")),
-    ]);
+    let tagged = |key: &str| {
+        on(
+            VOLUME,
+            "ec2:CreateTags",
+            &strange,
+            &tags::of([(key, CLUSTER)]),
+        )
+    };
+    Stack::by_default()
+        .role("RestoreRole")
+        .and(everything())
+        .answers(&[
+            (true, "a stranger's volume is tagged", tagged("team")),
+            (false, "is made the cluster's", tagged("KubernetesCluster")),
+            (
+                false,
+                "is marked as retired",
+                tagged("etcd-backup/retired-at"),
+            ),
+            (
+                false,
+                "in letters that IAM takes for the same",
+                tagged("Etcd-Backup/Retired-At"),
+            ),
+        ]);
 }

@@ -10,14 +10,33 @@ use super::{KEY, STORE_KEY, with_store};
 
 #[test]
 fn a_function_that_is_optional_only_exists_if_it_is_wanted() {
-    let kinds = ["AWS::Lambda::Function", "AWS::IAM::Role", "AWS::Logs::LogGroup", "AWS::Events::Rule"];
+    let kinds = [
+        "AWS::Lambda::Function",
+        "AWS::IAM::Role",
+        "AWS::Logs::LogGroup",
+        "AWS::Events::Rule",
+    ];
     for (function, stack, expected) in [
         ("Export", with_store(json!({})), [1, 1, 1, 2]),
-        ("Objects", Stack::with(&json!({"Objects": "on"})), [1, 1, 1, 0]),
+        (
+            "Objects",
+            Stack::with(&json!({"Objects": "on"})),
+            [1, 1, 1, 0],
+        ),
     ] {
-        let count =
-            |stack: &Stack| kinds.map(|kind| stack.all(kind).filter(|(name, _)| name.contains(function)).count());
-        assert_eq!((count(Stack::by_default()), count(&stack)), ([0; 4], expected), "{function}");
+        let count = |stack: &Stack| {
+            kinds.map(|kind| {
+                stack
+                    .all(kind)
+                    .filter(|(name, _)| name.contains(function))
+                    .count()
+            })
+        };
+        assert_eq!(
+            (count(Stack::by_default()), count(&stack)),
+            ([0; 4], expected),
+            "{function}"
+        );
     }
 }
 
@@ -26,12 +45,22 @@ fn events_may_be_sent_to_the_bus_that_is_named_and_to_none_where_none_is() {
     let arn = "arn:aws:events:eu-central-1:999999999999:event-bus/central";
     let requests = [
         put_events("ops"),
-        Request { resource: arn.to_owned(), ..put_events("") },
+        Request {
+            resource: arn.to_owned(),
+            ..put_events("")
+        },
         put_events("default"),
         // Of another source.
-        Request { context: json!({"events:source": ["payments"]}), ..put_events("ops") },
+        Request {
+            context: json!({"events:source": ["payments"]}),
+            ..put_events("ops")
+        },
     ];
-    for (bus, allowed) in [("ops", [true, false, false, false]), (arn, [false, true, false, false]), ("", [false; 4])] {
+    for (bus, allowed) in [
+        ("ops", [true, false, false, false]),
+        (arn, [false, true, false, false]),
+        ("", [false; 4]),
+    ] {
         let stack = Stack::with(&json!({"EventBus": bus}));
         for role in ["BackupRole", "RestoreRole", "VerifyRole"] {
             assert_eq!(stack.role(role).allows(&requests), allowed, "{role}, {bus}");
@@ -41,58 +70,126 @@ fn events_may_be_sent_to_the_bus_that_is_named_and_to_none_where_none_is() {
 
 #[test]
 fn keys_are_used_through_their_service_and_region_alone_and_only_those_given() {
-    let with_keys =
-        |region: &str| with_store(json!({"KmsKeyArns": KEY, "StoreKmsKeyArn": STORE_KEY, "StoreRegion": region}));
+    let with_keys = |region: &str| {
+        with_store(json!({"KmsKeyArns": KEY, "StoreKmsKeyArn": STORE_KEY, "StoreRegion": region}))
+    };
     let used = |key: &str, action: &str, service: &str| {
         let request = on(key, action, &Tags::new(), &Tags::new());
-        with(request, "kms:ViaService", &format!("{service}.amazonaws.com"))
+        with(
+            request,
+            "kms:ViaService",
+            &format!("{service}.amazonaws.com"),
+        )
     };
-    let (ec2, ebs, here, there) = ("ec2.eu-central-1", "ebs.eu-central-1", "s3.eu-central-1", "s3.eu-west-1");
-    let granted = |to_aws: &str| with(used(KEY, "kms:CreateGrant", ec2), "kms:GrantIsForAWSResource", to_aws);
+    let (ec2, ebs, here, there) = (
+        "ec2.eu-central-1",
+        "ebs.eu-central-1",
+        "s3.eu-central-1",
+        "s3.eu-west-1",
+    );
+    let granted = |to_aws: &str| {
+        with(
+            used(KEY, "kms:CreateGrant", ec2),
+            "kms:GrantIsForAWSResource",
+            to_aws,
+        )
+    };
 
     let stack = with_keys("");
     stack.role("RestoreRole").answers(&[
-        (true, "a volume's key through EC2", used(KEY, "kms:Decrypt", ec2)),
-        (false, "not through EC2", on(KEY, "kms:Decrypt", &Tags::new(), &Tags::new())),
-        (false, "through another service", used(KEY, "kms:Decrypt", here)),
-        (false, "another key", used(&KEY.replace("1234abcd", "ffffffff"), "kms:Decrypt", ec2)),
+        (
+            true,
+            "a volume's key through EC2",
+            used(KEY, "kms:Decrypt", ec2),
+        ),
+        (
+            false,
+            "not through EC2",
+            on(KEY, "kms:Decrypt", &Tags::new(), &Tags::new()),
+        ),
+        (
+            false,
+            "through another service",
+            used(KEY, "kms:Decrypt", here),
+        ),
+        (
+            false,
+            "another key",
+            used(&KEY.replace("1234abcd", "ffffffff"), "kms:Decrypt", ec2),
+        ),
         (true, "a grant for EC2", granted("true")),
         (false, "a grant for anybody", granted("false")),
     ]);
     stack.role("VerifyRole").answers(&[
-        (true, "a snapshot's key through EBS", used(KEY, "kms:Decrypt", ebs)),
-        (false, "through another service", used(KEY, "kms:Decrypt", here)),
+        (
+            true,
+            "a snapshot's key through EBS",
+            used(KEY, "kms:Decrypt", ebs),
+        ),
+        (
+            false,
+            "through another service",
+            used(KEY, "kms:Decrypt", here),
+        ),
     ]);
     for (region, is_here) in [("", true), ("eu-west-1", false)] {
         with_keys(region).role("ExportRole").answers(&[
-            (true, "a snapshot's key through EBS", used(KEY, "kms:Decrypt", ebs)),
+            (
+                true,
+                "a snapshot's key through EBS",
+                used(KEY, "kms:Decrypt", ebs),
+            ),
             (false, "through S3", used(KEY, "kms:Decrypt", here)),
             (false, "written with", used(KEY, "kms:GenerateDataKey", ebs)),
-            (is_here, "the store's key through S3", used(STORE_KEY, "kms:Decrypt", here)),
-            (is_here, "written with", used(STORE_KEY, "kms:GenerateDataKey", here)),
-            (!is_here, "through S3 of the bucket's region", used(STORE_KEY, "kms:Decrypt", there)),
-            (!is_here, "written with there", used(STORE_KEY, "kms:GenerateDataKey", there)),
+            (
+                is_here,
+                "the store's key through S3",
+                used(STORE_KEY, "kms:Decrypt", here),
+            ),
+            (
+                is_here,
+                "written with",
+                used(STORE_KEY, "kms:GenerateDataKey", here),
+            ),
+            (
+                !is_here,
+                "through S3 of the bucket's region",
+                used(STORE_KEY, "kms:Decrypt", there),
+            ),
+            (
+                !is_here,
+                "written with there",
+                used(STORE_KEY, "kms:GenerateDataKey", there),
+            ),
             (false, "through EBS", used(STORE_KEY, "kms:Decrypt", ebs)),
         ]);
     }
     for role in ["ExportRole", "RestoreRole", "VerifyRole"] {
         let actions = with_store(json!({})).role(role).actions();
-        assert!(actions.iter().all(|action| !action.starts_with("kms:")), "{role}, if no key is given");
+        assert!(
+            actions.iter().all(|action| !action.starts_with("kms:")),
+            "{role}, if no key is given"
+        );
     }
 }
 
-/// The policies in a role may have 10,240 characters together, and a managed one 6,144 (IAM's quotas). The documents name
-/// this number of clusters.
+/// The policies in a role may have 10,240 characters together, and a managed one 6,144 (IAM's
+/// quotas). The documents name this number of clusters.
 #[test]
 fn every_role_has_room_for_25_names_of_clusters() {
-    let names: Vec<String> = (10..35).map(|n| format!("{n}-{}.example.com", "x".repeat(21))).collect();
+    let names: Vec<String> = (10..35)
+        .map(|n| format!("{n}-{}.example.com", "x".repeat(21)))
+        .collect();
     assert_eq!(names[0].len(), 36);
     let store = "s3://state-store/{cluster}/{etcd_cluster}";
     let keys = [KEY; 3].join(",");
-    let stack = Stack::with(&json!({"Clusters": names.join(","), "Store": store, "KmsKeyArns": keys}));
+    let stack =
+        Stack::with(&json!({"Clusters": names.join(","), "Store": store, "KmsKeyArns": keys}));
     for (name, role) in stack.all("AWS::IAM::Role") {
         let policies = role["Policies"].as_array().into_iter().flatten();
-        let characters: usize = policies.map(|policy| policy["PolicyDocument"].to_string().len()).sum();
+        let characters: usize = policies
+            .map(|policy| policy["PolicyDocument"].to_string().len())
+            .sum();
         assert!(characters <= 10_240, "{name}: {characters}");
     }
     for (name, policy) in stack.all("AWS::IAM::ManagedPolicy") {

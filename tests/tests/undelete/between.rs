@@ -1,4 +1,5 @@
-//! A server between the program and the API server. A test sees each call, and can delay it, refuse it, or lose its answer.
+//! A server between the program and the API server. A test sees each call, and can delay it, refuse
+//! it, or lose its answer.
 
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
@@ -20,32 +21,49 @@ pub(super) struct Call(Request<Bytes>);
 impl Between {
     pub(super) async fn of(team: &Team<'_>) -> Self {
         let (sender, calls) = mpsc::unbounded_channel();
-        let hand_on =
-            async move |request: Request<Body>| {
-                let ((head, body), (reply, answer)) = (request.into_parts(), oneshot::channel());
-                drop(sender.send((
-                    Call(Request::from_parts(head, to_bytes(body, usize::MAX).await.unwrap_or_default())),
-                    reply,
-                )));
-                answer.await.unwrap_or_else(|_| failure(502, "the test has ended")).map(Body::from)
-            };
+        let hand_on = async move |request: Request<Body>| {
+            let ((head, body), (reply, answer)) = (request.into_parts(), oneshot::channel());
+            drop(sender.send((
+                Call(Request::from_parts(
+                    head,
+                    to_bytes(body, usize::MAX).await.unwrap_or_default(),
+                )),
+                reply,
+            )));
+            answer
+                .await
+                .unwrap_or_else(|_| failure(502, "the test has ended"))
+                .map(Body::from)
+        };
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let mut config = team.cluster.kubeconfig(&team.name);
-        config["clusters"][0]["cluster"] = json!({"server": format!("http://{}", listener.local_addr().unwrap())});
+        config["clusters"][0]["cluster"] =
+            json!({"server": format!("http://{}", listener.local_addr().unwrap())});
         team.write("between", &config.to_string());
         tokio::spawn(axum::serve(listener, Router::new().fallback(hand_on)).into_future());
-        Self { flag: "--kubeconfig between".to_owned(), calls }
+        Self {
+            flag: "--kubeconfig between".to_owned(),
+            calls,
+        }
     }
 
     /// Answers all calls, at the same time. It never ends.
     pub(super) async fn serve(mut self, answer: impl AsyncFn(Call) -> Response<Bytes>) {
         let answer = &answer;
         let calls = stream::poll_fn(|context| self.calls.poll_recv(context));
-        calls.for_each_concurrent(None, |(call, reply)| async move { drop(reply.send(answer(call).await)) }).await;
+        calls
+            .for_each_concurrent(None, |(call, reply)| async move {
+                drop(reply.send(answer(call).await))
+            })
+            .await;
     }
 
     /// Runs the program, and answers its calls.
-    pub(super) async fn run(team: &Team<'_>, arguments: &str, answer: impl AsyncFn(Call) -> Response<Bytes>) -> Ran {
+    pub(super) async fn run(
+        team: &Team<'_>,
+        arguments: &str,
+        answer: impl AsyncFn(Call) -> Response<Bytes>,
+    ) -> Ran {
         let between = Self::of(team).await;
         let arguments = format!("{arguments} {}", between.flag);
         tokio::select! {
@@ -78,5 +96,8 @@ impl Call {
 /// An answer in the API server's own form.
 pub(super) fn failure(code: u16, message: &str) -> Response<Bytes> {
     let status = json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "message": message});
-    Response::builder().status(code).body(status.to_string().into()).unwrap()
+    Response::builder()
+        .status(code)
+        .body(status.to_string().into())
+        .unwrap()
 }

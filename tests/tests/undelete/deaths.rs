@@ -11,9 +11,14 @@ use super::*;
 
 /// An application that needs every kind of write. Returns its state.
 pub(super) async fn application(team: &Team<'_>) -> BTreeMap<String, Value> {
-    team.patch("serviceaccounts/default", json!({"automountServiceAccountToken": false})).await;
+    team.patch(
+        "serviceaccounts/default",
+        json!({"automountServiceAccountToken": false}),
+    )
+    .await;
     let shop = team.create(custom("Shop", "a")).await;
-    team.patch("shops/a/status", json!({"status": {"id": 7}})).await;
+    team.patch("shops/a/status", json!({"status": {"id": 7}}))
+        .await;
     let set = json!({"spec": {"updateStrategy": {"rollingUpdate": {"partition": 1}}}});
     for one in [
         object("ConfigMap", "empty", json!({})),
@@ -26,9 +31,17 @@ pub(super) async fn application(team: &Team<'_>) -> BTreeMap<String, Value> {
         team.create(one).await;
     }
     team.end_job("once", "Succeeded").await;
-    team.until("statefulsets/db", |set| set["status"]["replicas"] == 1).await;
-    team.patch("statefulsets/db", json!({"spec": {"template": {"spec": containers(2)}}})).await;
-    team.until("statefulsets/db", |set| set["status"]["observedGeneration"] == 2).await;
+    team.until("statefulsets/db", |set| set["status"]["replicas"] == 1)
+        .await;
+    team.patch(
+        "statefulsets/db",
+        json!({"spec": {"template": {"spec": containers(2)}}}),
+    )
+    .await;
+    team.until("statefulsets/db", |set| {
+        set["status"]["observedGeneration"] == 2
+    })
+    .await;
     team.until("persistentvolumeclaims/data", is_bound).await;
     team.state("shops").await
 }
@@ -37,14 +50,18 @@ pub(super) async fn is_whole(team: &Team<'_>, before: &BTreeMap<String, Value>) 
     team.until("persistentvolumeclaims/data", is_bound).await;
     let pods = team.until_there_are(1, "pods").await;
     assert_eq!(
-        (name_of(&pods[0]), &pods[0]["spec"]["containers"][0]["image"]),
+        (
+            name_of(&pods[0]),
+            &pods[0]["spec"]["containers"][0]["image"]
+        ),
         ("db-0", &json!("images.invalid/app:1"))
     );
     assert_eq!(end_of(&team.get("jobs/once").await), Some("Complete"));
     team.is_again(before, "shops").await;
 }
 
-/// Kills the program when the API server has carried out so many of its writes. Returns whether it got so far.
+/// Kills the program when the API server has carried out so many of its writes. Returns whether it
+/// got so far.
 pub(super) async fn kill(team: &Team<'_>, arguments: &str, after: usize) -> bool {
     let (between, writes, done) = (Between::of(team).await, Cell::new(0), Cell::new(0));
     let (arguments, is_time) = (format!("{arguments} {}", between.flag), Notify::new());
@@ -83,7 +100,9 @@ async fn killed_after_each_write_the_next_run_finishes() {
         let before = application(&team).await;
         (team, before)
     };
-    let names = (1..=WRITES).map(|nth| format!("death-{nth}")).chain(["weather".into(), "twice".into()]);
+    let names = (1..=WRITES)
+        .map(|nth| format!("death-{nth}"))
+        .chain(["weather".into(), "twice".into()]);
     let teams: Vec<_> = stream::iter(names).map(make).buffered(8).collect().await;
     futures::future::join_all(teams.iter().map(|(team, _)| team.lose_all())).await;
     let again = async |((team, before), after): (&(Team<'_>, _), usize)| {
@@ -92,7 +111,11 @@ async fn killed_after_each_write_the_next_run_finishes() {
         is_whole(team, before).await;
         was_killed
     };
-    let killed: Vec<bool> = stream::iter(teams.iter().zip(1..=WRITES)).map(again).buffered(4).collect().await;
+    let killed: Vec<bool> = stream::iter(teams.iter().zip(1..=WRITES))
+        .map(again)
+        .buffered(4)
+        .collect()
+        .await;
     assert!(killed[20] && !killed[WRITES - 1], "{killed:?}");
 
     // Of three calls, one is refused for now, and one is carried out but gets no answer.
@@ -106,7 +129,10 @@ async fn killed_after_each_write_the_next_run_finishes() {
         }
     };
     let result = result(&Between::run(team, &team.all(), weather).await);
-    assert_eq!((&result["failed"], &result["warnings"]), (&json!([]), &json!([])));
+    assert_eq!(
+        (&result["failed"], &result["warnings"]),
+        (&json!([]), &json!([]))
+    );
     is_whole(team, before).await;
 
     let (team, before) = &teams[WRITES + 1];
@@ -123,7 +149,8 @@ async fn a_definition_brings_its_objects_in_all_namespaces_however_often_it_is_k
     let mut states = Vec::new();
     for team in &teams {
         let ticket = team.create(custom("Ticket", "a")).await;
-        team.patch("tickets/a/status", json!({"status": {"id": 7}})).await;
+        team.patch("tickets/a/status", json!({"status": {"id": 7}}))
+            .await;
         team.create(owned(secret("a", "first"), &ticket)).await;
         states.push(team.state("tickets").await);
     }
@@ -132,13 +159,29 @@ async fn a_definition_brings_its_objects_in_all_namespaces_however_often_it_is_k
     team.delete("secrets/a").await;
     team.delete(&path_of_definition("Ticket")).await;
     other.delete(&other.namespace()).await;
-    team.until("/apis/example.com/v1", |served| !served.to_string().contains("\"tickets\"")).await;
+    team.until("/apis/example.com/v1", |served| {
+        !served.to_string().contains("\"tickets\"")
+    })
+    .await;
     let mut deaths = 0;
-    while kill(team, "undelete --db db --kind crd --name tickets.example.com --yes", 1).await {
+    while kill(
+        team,
+        "undelete --db db --kind crd --name tickets.example.com --yes",
+        1,
+    )
+    .await
+    {
         deaths += 1;
         assert!(deaths < 40, "it makes no progress");
     }
-    assert!(deaths > 12 && !team.get(&path_of_definition("Ticket")).await.to_string().contains("etcd-backup"));
+    assert!(
+        deaths > 12
+            && !team
+                .get(&path_of_definition("Ticket"))
+                .await
+                .to_string()
+                .contains("etcd-backup")
+    );
     for (team, before) in teams.iter().zip(&states) {
         team.is_again(before, "tickets").await;
     }

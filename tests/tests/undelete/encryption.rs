@@ -26,8 +26,12 @@ resources:
 #[tokio::test]
 #[ignore = "needs Kubernetes"]
 async fn each_provider_is_read_with_its_key_and_named_without() {
-    let cluster =
-        Kubernetes::start(Setup { is_bare: true, encryption: Some(CONFIGURATION.into()), ..Setup::default() }).await;
+    let cluster = Kubernetes::start(Setup {
+        is_bare: true,
+        encryption: Some(CONFIGURATION.into()),
+        ..Setup::default()
+    })
+    .await;
     let team = Team::visiting(&cluster, "default");
     team.create(definition("Vault")).await;
     let service = object("Service", "a", json!({"spec": {"ports": [{"port": 80}]}}));
@@ -46,16 +50,28 @@ async fn each_provider_is_read_with_its_key_and_named_without() {
     let before = team.state("vaults").await;
     team.save().await;
     for one in &all {
-        team.delete(&format!("{}/a", plural(one["kind"].as_str().unwrap()))).await;
+        team.delete(&format!("{}/a", plural(one["kind"].as_str().unwrap())))
+            .await;
     }
     let blind = team.undelete("--name a").await;
     assert_eq!(
         names(&blind["failed"]),
-        ["ServiceAccount a", "Secret a", "ConfigMap a", "Service a", "Vault a", "Job a", "Deployment a"]
+        [
+            "ServiceAccount a",
+            "Secret a",
+            "ConfigMap a",
+            "Service a",
+            "Vault a",
+            "Job a",
+            "Deployment a"
+        ]
     );
     assert!(why(&blind, "a").contains("--encryption-config"), "{blind}");
 
-    assert_eq!(names(&team.undelete("--kind secret -l any=label").await["failed"]), ["Secret a"]);
+    assert_eq!(
+        names(&team.undelete("--kind secret -l any=label").await["failed"]),
+        ["Secret a"]
+    );
 
     // As PowerShell saves it.
     let wide = format!("\u{feff}{}", CONFIGURATION.replace('\n', "\r\n"))
@@ -66,8 +82,15 @@ async fn each_provider_is_read_with_its_key_and_named_without() {
     team.undeletes("--encryption-config keys").await;
     team.is_again(&before, "vaults").await;
     for (flag, is_written) in [("", false), ("--secrets", true)] {
-        let got = team.sh(&format!("etcd-backup objects get --db db --name a --encryption-config keys {flag}")).await;
-        assert_eq!((got.contains("kind: Vault"), got.contains("Zmlyc3Q=")), (true, is_written));
+        let got = team
+            .sh(&format!(
+                "etcd-backup objects get --db db --name a --encryption-config keys {flag}"
+            ))
+            .await;
+        assert_eq!(
+            (got.contains("kind: Vault"), got.contains("Zmlyc3Q=")),
+            (true, is_written)
+        );
     }
 }
 
@@ -76,19 +99,41 @@ async fn a_wrong_call_changes_nothing_and_shows_no_key() {
     let account = LocalAws::account();
     let shell = Terminal::of(&account);
     std::fs::write(shell.file("keys"), CONFIGURATION).unwrap();
-    std::fs::write(shell.file("broken"), CONFIGURATION.replace("YWE=}]}}]", "YWE=}")).unwrap();
+    std::fs::write(
+        shell.file("broken"),
+        CONFIGURATION.replace("YWE=}]}}]", "YWE=}"),
+    )
+    .unwrap();
     for (line, words) in [
         ("undelete --yes", "say what is to come back"),
         ("undelete -l '' --yes", "--selector: is empty"),
-        ("undelete -n a --invoke", "no function can reach the cluster"),
+        (
+            "undelete -n a --invoke",
+            "no function can reach the cluster",
+        ),
         ("undelete -n a --context b", "there is no kubeconfig"),
-        ("undelete -n a --kubeconfig broken", "broken is no kubeconfig (line"),
-        ("undelete -n a --encryption-config broken", "broken: is neither YAML nor JSON (line"),
-        ("undelete -n a --encryption-config \"$(cat keys)\"", "cannot be opened"),
-        ("objects get --encryption-config keys --invoke", "your keys are never sent"),
+        (
+            "undelete -n a --kubeconfig broken",
+            "broken is no kubeconfig (line",
+        ),
+        (
+            "undelete -n a --encryption-config broken",
+            "broken: is neither YAML nor JSON (line",
+        ),
+        (
+            "undelete -n a --encryption-config \"$(cat keys)\"",
+            "cannot be opened",
+        ),
+        (
+            "objects get --encryption-config keys --invoke",
+            "your keys are never sent",
+        ),
     ] {
         let ran = shell.line(&format!("etcd-backup {line}")).await;
-        assert!(ran.code == 2 && ran.words().contains(words) && !ran.words().contains("YWFh"), "{line}: {ran:?}");
+        assert!(
+            ran.code == 2 && ran.words().contains(words) && !ran.words().contains("YWFh"),
+            "{line}: {ran:?}"
+        );
     }
     assert!(account.all_calls().await.is_empty());
 }

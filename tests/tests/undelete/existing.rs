@@ -6,7 +6,11 @@ use super::*;
 #[ignore = "needs Kubernetes"]
 async fn only_overwrite_changes_what_exists_and_never_a_claim() {
     let team = Team::new("changed").await;
-    let service = object("Service", "web", json!({"spec": {"type": "NodePort", "ports": [{"port": 80}]}}));
+    let service = object(
+        "Service",
+        "web",
+        json!({"spec": {"type": "NodePort", "ports": [{"port": 80}]}}),
+    );
     let frozen = merged(config_map("frozen"), json!({"immutable": true}));
     for one in [
         config_map("edited"),
@@ -26,15 +30,31 @@ async fn only_overwrite_changes_what_exists_and_never_a_claim() {
     bind("changed-old").await;
     let before = team.state("").await;
     team.save().await;
-    for path in ["configmaps/deleted", "configmaps/frozen", "secrets/login", "persistentvolumeclaims/data"] {
+    for path in [
+        "configmaps/deleted",
+        "configmaps/frozen",
+        "secrets/login",
+        "persistentvolumeclaims/data",
+    ] {
         team.delete(path).await;
     }
     bind("changed-new").await;
     team.create(secret("login", "second")).await;
-    team.create(merged(frozen, json!({"data": {"mode": "second"}}))).await;
-    team.patch("configmaps/edited", json!({"data": {"mode": "second", "more": "1"}})).await;
-    team.patch("services/web", json!({"spec": {"selector": {"app": "wrong"}}})).await;
-    let read = async |paths: &[&str]| futures::future::join_all(paths.iter().map(|path| team.get(path))).await;
+    team.create(merged(frozen, json!({"data": {"mode": "second"}})))
+        .await;
+    team.patch(
+        "configmaps/edited",
+        json!({"data": {"mode": "second", "more": "1"}}),
+    )
+    .await;
+    team.patch(
+        "services/web",
+        json!({"spec": {"selector": {"app": "wrong"}}}),
+    )
+    .await;
+    let read = async |paths: &[&str]| {
+        futures::future::join_all(paths.iter().map(|path| team.get(path))).await
+    };
     let all = [
         "configmaps/same",
         "configmaps/frozen",
@@ -46,7 +66,10 @@ async fn only_overwrite_changes_what_exists_and_never_a_claim() {
     let existing = read(&all).await;
 
     let result = team.undeletes("").await;
-    assert_eq!((names(&result["created"]), read(&all).await), (vec!["ConfigMap deleted".to_owned()], existing.clone()));
+    assert_eq!(
+        (names(&result["created"]), read(&all).await),
+        (vec!["ConfigMap deleted".to_owned()], existing.clone())
+    );
     assert!(
         warns(&result, "made anew", "Secret changed/login")
             && warns(&result, "made anew", "its volume was changed-old"),
@@ -54,11 +77,22 @@ async fn only_overwrite_changes_what_exists_and_never_a_claim() {
     );
 
     let result = team.undelete("--overwrite").await;
-    assert_eq!(names(&result["replaced"]), ["Secret login", "ConfigMap edited", "Service web"]);
-    assert!(why(&result, "data").contains("changed-old") && why(&result, "frozen").contains("immutable"), "{result}");
+    assert_eq!(
+        names(&result["replaced"]),
+        ["Secret login", "ConfigMap edited", "Service web"]
+    );
+    assert!(
+        why(&result, "data").contains("changed-old")
+            && why(&result, "frozen").contains("immutable"),
+        "{result}"
+    );
     assert_eq!(read(&all[..3]).await, existing[..3]);
     let now = team.state("").await;
-    for (name, part) in [("configmaps edited", "data"), ("secrets login", "data"), ("services web", "spec")] {
+    for (name, part) in [
+        ("configmaps edited", "data"),
+        ("secrets login", "data"),
+        ("services web", "spec"),
+    ] {
         assert_eq!(now[name][part], before[name][part]);
     }
 }
@@ -76,9 +110,15 @@ async fn an_object_gets_the_owner_that_has_stayed_and_none_that_stays_gone() {
         team.delete(path).await;
     }
     let result = team.undeletes("--kind secret").await;
-    assert!(warns(&result, "no owner", "orphans/goes") && !warns(&result, "no owner", "orphans/stays"), "{result}");
+    assert!(
+        warns(&result, "no owner", "orphans/goes") && !warns(&result, "no owner", "orphans/stays"),
+        "{result}"
+    );
     let owners = async |path| team.get(path).await["metadata"]["ownerReferences"].take();
-    assert_eq!(owners("secrets/stays").await[0]["uid"], team.get("configmaps/stays").await["metadata"]["uid"]);
+    assert_eq!(
+        owners("secrets/stays").await[0]["uid"],
+        team.get("configmaps/stays").await["metadata"]["uid"]
+    );
     assert_eq!(owners("secrets/goes").await, Value::Null);
 }
 
@@ -93,11 +133,15 @@ async fn an_object_that_somebody_makes_meanwhile_is_hers() {
     let hers = OnceCell::new();
     let faster = async |call: between::Call| {
         if call.creates("secrets") {
-            hers.get_or_init(|| team.create(secret("login", "second"))).await;
+            hers.get_or_init(|| team.create(secret("login", "second")))
+                .await;
         }
         call.pass(&team).await
     };
     let result = result(&Between::run(&team, &team.all(), faster).await);
-    assert!(result["created"] == json!([]) && warns(&result, "made anew", "Secret raced/login"), "{result}");
+    assert!(
+        result["created"] == json!([]) && warns(&result, "made anew", "Secret raced/login"),
+        "{result}"
+    );
     assert_eq!(hers.get(), Some(&team.get("secrets/login").await));
 }

@@ -6,12 +6,25 @@ use super::*;
 #[ignore = "needs Kubernetes"]
 async fn no_job_that_has_ended_runs_again() {
     let team = Team::new("jobs").await;
-    let schedule = json!({"spec": {"schedule": "0 0 1 1 *", "jobTemplate": {"spec": job("any")["spec"]}}});
-    let cron = team.create(object("batch/v1 CronJob", "yearly", schedule)).await;
-    for one in [job("good"), job("bad"), job("busy"), owned(job("of-then"), &cron), owned(job("of-now"), &cron)] {
+    let schedule =
+        json!({"spec": {"schedule": "0 0 1 1 *", "jobTemplate": {"spec": job("any")["spec"]}}});
+    let cron = team
+        .create(object("batch/v1 CronJob", "yearly", schedule))
+        .await;
+    for one in [
+        job("good"),
+        job("bad"),
+        job("busy"),
+        owned(job("of-then"), &cron),
+        owned(job("of-now"), &cron),
+    ] {
         team.create(one).await;
     }
-    for (name, phase) in [("good", "Succeeded"), ("bad", "Failed"), ("of-then", "Succeeded")] {
+    for (name, phase) in [
+        ("good", "Succeeded"),
+        ("bad", "Failed"),
+        ("of-then", "Succeeded"),
+    ] {
         team.end_job(name, phase).await;
     }
     team.patch(
@@ -24,10 +37,17 @@ async fn no_job_that_has_ended_runs_again() {
     team.lose_all().await;
 
     let result = team.undeletes("").await;
-    assert!(warns(&result, "run again", "Job jobs/busy") && !warns(&result, "run again", "good"), "{result}");
+    assert!(
+        warns(&result, "run again", "Job jobs/busy") && !warns(&result, "run again", "good"),
+        "{result}"
+    );
     team.is_again(&before, "").await;
     assert!(name_of(&team.until_there_are(1, "pods").await[0]).starts_with("busy-"));
-    for (name, end) in [("good", "Complete"), ("bad", "Failed"), ("of-then", "Complete")] {
+    for (name, end) in [
+        ("good", "Complete"),
+        ("bad", "Failed"),
+        ("of-then", "Complete"),
+    ] {
         assert_eq!(end_of(&team.get(&format!("jobs/{name}")).await), Some(end));
     }
     assert!(team.get("cronjobs/yearly").await["status"]["lastScheduleTime"].is_null());
@@ -39,15 +59,30 @@ async fn no_job_that_has_ended_runs_again() {
 async fn a_stateful_set_in_the_middle_of_a_rollout_keeps_both_versions() {
     let team = Team::new("canary").await;
     let spec = json!({"podManagementPolicy": "Parallel", "updateStrategy": {"rollingUpdate": {"partition": 1}}});
-    team.create(merged(workload("StatefulSet", "db", 2), json!({"spec": spec}))).await;
-    team.until("statefulsets/db", |set| set["status"]["replicas"] == 2).await;
-    team.patch("statefulsets/db", json!({"spec": {"template": {"spec": containers(2)}}})).await;
-    team.until("statefulsets/db", |set| set["status"]["observedGeneration"] == 2).await;
+    team.create(merged(
+        workload("StatefulSet", "db", 2),
+        json!({"spec": spec}),
+    ))
+    .await;
+    team.until("statefulsets/db", |set| set["status"]["replicas"] == 2)
+        .await;
+    team.patch(
+        "statefulsets/db",
+        json!({"spec": {"template": {"spec": containers(2)}}}),
+    )
+    .await;
+    team.until("statefulsets/db", |set| {
+        set["status"]["observedGeneration"] == 2
+    })
+    .await;
     let before = team.state("").await;
     team.lose_all().await;
     team.undeletes("").await;
     let pods = team.until_there_are(2, "pods").await;
-    let images: Vec<&Value> = pods.iter().map(|pod| &pod["spec"]["containers"][0]["image"]).collect();
+    let images: Vec<&Value> = pods
+        .iter()
+        .map(|pod| &pod["spec"]["containers"][0]["image"])
+        .collect();
     assert_eq!(images, ["images.invalid/app:1", "images.invalid/app:2"]);
     team.is_again(&before, "").await;
 }
@@ -57,7 +92,11 @@ async fn a_stateful_set_in_the_middle_of_a_rollout_keeps_both_versions() {
 async fn a_service_gives_up_an_address_that_was_taken_unless_a_person_chose_it() {
     let (team, rival) = (Team::new("addresses").await, Team::new("squatters").await);
     let service = |name, spec| {
-        object("Service", name, json!({"spec": merged(json!({"type": "NodePort", "ports": [{"port": 80}]}), spec)}))
+        object(
+            "Service",
+            name,
+            json!({"spec": merged(json!({"type": "NodePort", "ports": [{"port": 80}]}), spec)}),
+        )
     };
     let by_chance = team.create(service("by-chance", json!({}))).await["spec"].take();
     let chosen = [
@@ -67,23 +106,42 @@ async fn a_service_gives_up_an_address_that_was_taken_unless_a_person_chose_it()
     for (name, spec) in &chosen {
         team.create(service(name, spec.clone())).await;
     }
-    team.create(service("balanced", json!({"type": "LoadBalancer"}))).await;
+    team.create(service("balanced", json!({"type": "LoadBalancer"})))
+        .await;
     team.lose_all().await;
     for (name, spec) in chosen.into_iter().chain([("all", by_chance.clone())]) {
         rival.create(service(name, spec)).await;
     }
     let result = team.undelete("").await;
-    assert_eq!(names(&result["failed"]), ["Service address", "Service port"]);
-    assert!(why(&result, "address").contains("203.0.113.6") && why(&result, "port").contains("30006"), "{result}");
-    assert!(warns(&result, "was taken", "by-chance") && warns(&result, "load balancers", "balanced"), "{result}");
-    assert_ne!(team.get("services/by-chance").await["spec"]["clusterIP"], by_chance["clusterIP"]);
+    assert_eq!(
+        names(&result["failed"]),
+        ["Service address", "Service port"]
+    );
+    assert!(
+        why(&result, "address").contains("203.0.113.6") && why(&result, "port").contains("30006"),
+        "{result}"
+    );
+    assert!(
+        warns(&result, "was taken", "by-chance") && warns(&result, "load balancers", "balanced"),
+        "{result}"
+    );
+    assert_ne!(
+        team.get("services/by-chance").await["spec"]["clusterIP"],
+        by_chance["clusterIP"]
+    );
 }
 
 #[tokio::test]
 #[ignore = "needs Kubernetes"]
 async fn a_pod_gets_the_priority_of_today_and_a_token_is_made_anew() {
     let team = Team::new("singles").await;
-    let class = |value| object("scheduling.k8s.io/v1 PriorityClass", "singles", json!({"value": value}));
+    let class = |value| {
+        object(
+            "scheduling.k8s.io/v1 PriorityClass",
+            "singles",
+            json!({"value": value}),
+        )
+    };
     team.create(class(1)).await;
     team.create(object("ServiceAccount", "ci", json!({}))).await;
     let token = json!({"type": "kubernetes.io/service-account-token", "metadata": {"annotations": {"kubernetes.io/service-account.name": "ci"}}});
@@ -98,17 +156,32 @@ async fn a_pod_gets_the_priority_of_today_and_a_token_is_made_anew() {
         ))
         .await;
     }
-    team.patch("pods/done/status", json!({"status": {"phase": "Succeeded"}})).await;
+    team.patch(
+        "pods/done/status",
+        json!({"status": {"phase": "Succeeded"}}),
+    )
+    .await;
     team.lose_all().await;
-    team.delete("/apis/scheduling.k8s.io/v1/priorityclasses/singles").await;
+    team.delete("/apis/scheduling.k8s.io/v1/priorityclasses/singles")
+        .await;
     team.create(class(2)).await;
 
-    assert!(warns(&team.undeletes("").await, "new tokens", "Secret singles/ci"));
+    assert!(warns(
+        &team.undeletes("").await,
+        "new tokens",
+        "Secret singles/ci"
+    ));
     assert_eq!(
-        (&team.get("pods/waits").await["spec"]["priority"], team.get("pods/done").await),
+        (
+            &team.get("pods/waits").await["spec"]["priority"],
+            team.get("pods/done").await
+        ),
         (&json!(2), Value::Null)
     );
-    assert_ne!(team.until("secrets/ci", has_token).await["data"]["token"], old["data"]["token"]);
+    assert_ne!(
+        team.until("secrets/ci", has_token).await["data"]["token"],
+        old["data"]["token"]
+    );
 }
 
 #[tokio::test]
@@ -119,11 +192,24 @@ async fn a_custom_object_comes_in_the_version_that_is_served_now() {
     team.create(custom("Plan", "a")).await;
     team.save().await;
     team.delete("plans/a").await;
-    let versions =
-        [merged(first.clone(), json!({"served": false, "storage": false})), merged(first, json!({"name": "v2"}))];
-    team.patch(&path_of_definition("Plan"), json!({"spec": {"versions": versions}})).await;
+    let versions = [
+        merged(first.clone(), json!({"served": false, "storage": false})),
+        merged(first, json!({"name": "v2"})),
+    ];
+    team.patch(
+        &path_of_definition("Plan"),
+        json!({"spec": {"versions": versions}}),
+    )
+    .await;
     team.until("/apis/example.com/v2", Value::is_object).await;
-    team.until("/apis/example.com/v1", |served| !served.to_string().contains("\"plans\"")).await;
+    team.until("/apis/example.com/v1", |served| {
+        !served.to_string().contains("\"plans\"")
+    })
+    .await;
     team.undeletes("").await;
-    assert_eq!(team.get("/apis/example.com/v2/namespaces/versions/plans/a").await["spec"]["size"], 1);
+    assert_eq!(
+        team.get("/apis/example.com/v2/namespaces/versions/plans/a")
+            .await["spec"]["size"],
+        1
+    );
 }

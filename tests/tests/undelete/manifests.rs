@@ -4,8 +4,14 @@ use serde_json::{Value, json};
 
 /// The object with a merge patch (RFC 7386).
 pub(super) fn merged(object: Value, patch: Value) -> Value {
-    let Value::Object(changes) = patch else { return patch };
-    let mut fields = if let Value::Object(fields) = object { fields } else { serde_json::Map::new() };
+    let Value::Object(changes) = patch else {
+        return patch;
+    };
+    let mut fields = if let Value::Object(fields) = object {
+        fields
+    } else {
+        serde_json::Map::new()
+    };
     for (name, change) in changes {
         let old = fields.remove(&name).unwrap_or_default();
         fields.extend((!change.is_null()).then(|| (name, merged(old, change))));
@@ -15,13 +21,20 @@ pub(super) fn merged(object: Value, patch: Value) -> Value {
 
 pub(super) fn plural(kind: &str) -> String {
     let kind = kind.to_lowercase();
-    if kind == "endpoints" { kind } else { format!("{kind}{}s", if kind.ends_with('s') { "e" } else { "" }) }
+    if kind == "endpoints" {
+        kind
+    } else {
+        format!("{kind}{}s", if kind.ends_with('s') { "e" } else { "" })
+    }
 }
 
 /// An object of this kind, which may begin with its version: `apps/v1 Deployment`.
 pub(super) fn object(kind: &str, name: &str, rest: Value) -> Value {
     let (version, kind) = kind.split_once(' ').unwrap_or(("v1", kind));
-    merged(json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}}), rest)
+    merged(
+        json!({"apiVersion": version, "kind": kind, "metadata": {"name": name}}),
+        rest,
+    )
 }
 
 pub(super) fn owned(object: Value, by: &Value) -> Value {
@@ -34,7 +47,11 @@ pub(super) fn config_map(name: &str) -> Value {
 }
 
 pub(super) fn secret(name: &str, password: &str) -> Value {
-    object("Secret", name, json!({"stringData": {"password": password}}))
+    object(
+        "Secret",
+        name,
+        json!({"stringData": {"password": password}}),
+    )
 }
 
 pub(super) fn containers(version: u32) -> Value {
@@ -53,14 +70,17 @@ pub(super) fn workload(kind: &str, name: &str, replicas: u32) -> Value {
 
 pub(super) fn job(name: &str) -> Value {
     let pod = merged(containers(1), json!({"restartPolicy": "Never"}));
-    object("batch/v1 Job", name, json!({"spec": {"backoffLimit": 0, "template": {"spec": pod}}}))
+    object(
+        "batch/v1 Job",
+        name,
+        json!({"spec": {"backoffLimit": 0, "template": {"spec": pod}}}),
+    )
 }
 
 /// The definition of a kind in `example.com`, with the subresource `status`.
 pub(super) fn definition(kind: &str) -> Value {
     let schema = json!({"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}});
-    let version =
-        json!({"name": "v1", "served": true, "storage": true, "schema": schema, "subresources": {"status": {}}});
+    let version = json!({"name": "v1", "served": true, "storage": true, "schema": schema, "subresources": {"status": {}}});
     let spec = json!({"group": "example.com", "scope": "Namespaced", "names": {"kind": kind, "plural": plural(kind)}, "versions": [version]});
     object(
         "apiextensions.k8s.io/v1 CustomResourceDefinition",
@@ -70,11 +90,18 @@ pub(super) fn definition(kind: &str) -> Value {
 }
 
 pub(super) fn path_of_definition(kind: &str) -> String {
-    format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{}.example.com", plural(kind))
+    format!(
+        "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{}.example.com",
+        plural(kind)
+    )
 }
 
 pub(super) fn custom(kind: &str, name: &str) -> Value {
-    object(&format!("example.com/v1 {kind}"), name, json!({"spec": {"size": 1}}))
+    object(
+        &format!("example.com/v1 {kind}"),
+        name,
+        json!({"spec": {"size": 1}}),
+    )
 }
 
 /// A volume whose class has its name.

@@ -1,5 +1,6 @@
-//! `undelete` against a real control plane, with Helm. `make test-kubernetes` installs them, and runs these. The tests share
-//! one cluster, in which each has a namespace and its own cluster-wide names.
+//! `undelete` against a real control plane, with Helm. `make test-kubernetes` installs them, and
+//! runs these. The tests share one cluster, in which each has a namespace and its own cluster-wide
+//! names.
 
 mod between;
 mod chain;
@@ -29,7 +30,9 @@ use self::manifests::*;
 
 async fn shared() -> &'static Kubernetes {
     static SHARED: OnceCell<Kubernetes> = OnceCell::const_new();
-    SHARED.get_or_init(|| Kubernetes::start(Setup::default())).await
+    SHARED
+        .get_or_init(|| Kubernetes::start(Setup::default()))
+        .await
 }
 
 /// Some people with a namespace, and their shell.
@@ -44,9 +47,13 @@ struct Team<'k> {
 const GROUPS: [(&str, &str); 7] = [
     (
         "api/v1",
-        "configmaps endpoints limitranges persistentvolumeclaims pods resourcequotas secrets serviceaccounts services",
+        "configmaps endpoints limitranges persistentvolumeclaims pods resourcequotas secrets \
+         serviceaccounts services",
     ),
-    ("apis/apps/v1", "controllerrevisions deployments replicasets statefulsets"),
+    (
+        "apis/apps/v1",
+        "controllerrevisions deployments replicasets statefulsets",
+    ),
     ("apis/batch/v1", "cronjobs jobs"),
     ("apis/discovery.k8s.io/v1", "endpointslices"),
     ("apis/networking.k8s.io/v1", "ingresses"),
@@ -57,16 +64,25 @@ const GROUPS: [(&str, &str); 7] = [
 impl<'k> Team<'k> {
     async fn new(name: &str) -> Team<'static> {
         let team = Team::visiting(shared().await, name);
-        team.create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})).await;
-        team.until("serviceaccounts/default", Value::is_object).await;
+        team.create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}))
+            .await;
+        team.until("serviceaccounts/default", Value::is_object)
+            .await;
         team
     }
 
     /// Its namespace is not made.
     fn visiting(cluster: &'k Kubernetes, name: &str) -> Self {
         let account = LocalAws::account();
-        let shell = Terminal::of(&account).env("PATH", &cluster.path).env("KUBECONFIG", "kubeconfig");
-        let team = Self { name: name.to_owned(), cluster, account, shell };
+        let shell = Terminal::of(&account)
+            .env("PATH", &cluster.path)
+            .env("KUBECONFIG", "kubeconfig");
+        let team = Self {
+            name: name.to_owned(),
+            cluster,
+            account,
+            shell,
+        };
         team.write("kubeconfig", &cluster.kubeconfig(name).to_string());
         team
     }
@@ -91,31 +107,56 @@ impl<'k> Team<'k> {
             .iter()
             .find(|(_, all)| all.split(' ').any(|one| one == plural))
             .map_or("apis/example.com/v1", |it| it.0);
-        if plural.is_empty() { short.to_owned() } else { format!("/{group}/namespaces/{}/{short}", self.name) }
+        if plural.is_empty() {
+            short.to_owned()
+        } else {
+            format!("/{group}/namespaces/{}/{short}", self.name)
+        }
     }
 
     async fn get(&self, path: &str) -> Value {
-        self.cluster.call(Method::GET, &self.path(path), &Value::Null).await
+        self.cluster
+            .call(Method::GET, &self.path(path), &Value::Null)
+            .await
     }
 
     async fn list(&self, path: &str) -> Vec<Value> {
-        self.get(path).await["items"].as_array().cloned().unwrap_or_default()
+        self.get(path).await["items"]
+            .as_array()
+            .cloned()
+            .unwrap_or_default()
     }
 
     async fn patch(&self, path: &str, change: Value) -> Value {
-        self.cluster.call(Method::PATCH, &self.path(path), &change).await
+        self.cluster
+            .call(Method::PATCH, &self.path(path), &change)
+            .await
     }
 
     /// Creates an object, and waits until a definition is served.
     async fn create(&self, object: Value) -> Value {
-        let (version, plural) = (object["apiVersion"].as_str().unwrap(), plural(object["kind"].as_str().unwrap()));
+        let (version, plural) = (
+            object["apiVersion"].as_str().unwrap(),
+            plural(object["kind"].as_str().unwrap()),
+        );
         let group = format!("/api{}/{version}", if version == "v1" { "" } else { "s" });
-        let is_wide = ["namespaces", "persistentvolumes", "customresourcedefinitions", "priorityclasses"]
-            .contains(&&*plural)
+        let is_wide = [
+            "namespaces",
+            "persistentvolumes",
+            "customresourcedefinitions",
+            "priorityclasses",
+        ]
+        .contains(&&*plural)
             || plural.contains("webhook");
-        let path =
-            if is_wide { format!("{group}/{plural}") } else { format!("{group}/namespaces/{}/{plural}", self.name) };
-        let made = self.cluster.call(Method::POST, &format!("{path}?fieldManager=team"), &object).await;
+        let path = if is_wide {
+            format!("{group}/{plural}")
+        } else {
+            format!("{group}/namespaces/{}/{plural}", self.name)
+        };
+        let made = self
+            .cluster
+            .call(Method::POST, &format!("{path}?fieldManager=team"), &object)
+            .await;
         if let Some(defined) = object["spec"]["names"]["plural"].as_str() {
             self.until(defined, Value::is_object).await;
         }
@@ -123,18 +164,31 @@ impl<'k> Team<'k> {
     }
 
     async fn until(&self, path: &str, is_so: impl Fn(&Value) -> bool) -> Value {
-        until(&format!("{path} of {} is as expected", self.name), async || is_so(&self.get(path).await)).await;
+        until(
+            &format!("{path} of {} is as expected", self.name),
+            async || is_so(&self.get(path).await),
+        )
+        .await;
         self.get(path).await
     }
 
     async fn until_there_are(&self, count: usize, path: &str) -> Vec<Value> {
-        self.until(path, |list| list["items"].as_array().unwrap().len() == count).await;
+        self.until(path, |list| {
+            list["items"].as_array().unwrap().len() == count
+        })
+        .await;
         self.list(path).await
     }
 
     /// Deletes an object, and waits until it is gone.
     async fn delete(&self, path: &str) {
-        self.cluster.call(Method::DELETE, &self.path(path), &json!({"propagationPolicy": "Background"})).await;
+        self.cluster
+            .call(
+                Method::DELETE,
+                &self.path(path),
+                &json!({"propagationPolicy": "Background"}),
+            )
+            .await;
         self.until(path, Value::is_null).await;
     }
 
@@ -160,8 +214,16 @@ impl<'k> Team<'k> {
 
     /// Brings back what these flags choose of the namespace, and returns the result.
     async fn undelete(&self, flags: &str) -> Value {
-        let result = result(&self.shell.line(&format!("etcd-backup {} {flags}", self.all())).await);
-        assert!(self.account.all_calls().await.is_empty(), "a file needs no AWS");
+        let result = result(
+            &self
+                .shell
+                .line(&format!("etcd-backup {} {flags}", self.all()))
+                .await,
+        );
+        assert!(
+            self.account.all_calls().await.is_empty(),
+            "a file needs no AWS"
+        );
         result
     }
 
@@ -174,19 +236,38 @@ impl<'k> Team<'k> {
 
     /// Ends a Job's Pod, as a kubelet would, and waits until the Job has ended.
     async fn end_job(&self, name: &str, phase: &str) {
-        let pod = &self.until_there_are(1, &format!("pods?labelSelector=job-name={name}")).await[0];
-        self.patch(&format!("pods/{}/status", name_of(pod)), json!({"status": {"phase": phase}})).await;
-        self.until(&format!("jobs/{name}"), |job| end_of(job).is_some()).await;
+        let pod = &self
+            .until_there_are(1, &format!("pods?labelSelector=job-name={name}"))
+            .await[0];
+        self.patch(
+            &format!("pods/{}/status", name_of(pod)),
+            json!({"status": {"phase": phase}}),
+        )
+        .await;
+        self.until(&format!("jobs/{name}"), |job| end_of(job).is_some())
+            .await;
     }
 
-    /// All that people made in the namespace, without what must differ after it was made again. No object may have a trace
-    /// of `undelete`, or an owner that does not exist.
+    /// All that people made in the namespace, without what must differ after it was made again. No
+    /// object may have a trace of `undelete`, or an owner that does not exist.
     async fn state(&self, custom: &str) -> BTreeMap<String, Value> {
         let mut all = vec![self.get(&self.namespace()).await];
-        for plural in GROUPS.iter().flat_map(|(_, all)| all.split(' ')).chain(custom.split_whitespace()) {
-            all.extend(self.list(plural).await.into_iter().map(|it| merged(it, json!({"kind": plural}))));
+        for plural in GROUPS
+            .iter()
+            .flat_map(|(_, all)| all.split(' '))
+            .chain(custom.split_whitespace())
+        {
+            all.extend(
+                self.list(plural)
+                    .await
+                    .into_iter()
+                    .map(|it| merged(it, json!({"kind": plural}))),
+            );
         }
-        let uids: Vec<Value> = all.iter().map(|object| object["metadata"]["uid"].clone()).collect();
+        let uids: Vec<Value> = all
+            .iter()
+            .map(|object| object["metadata"]["uid"].clone())
+            .collect();
         let is_automatic = |it: &Value| {
             it["metadata"]["generateName"].is_string()
                 || it["metadata"]["labels"]["endpoints.kubernetes.io/managed-by"].is_string()
@@ -199,16 +280,28 @@ impl<'k> Team<'k> {
                 text = text.replace(uid.as_str().unwrap(), "an id");
             }
             let mut object: Value = serde_json::from_str(&text).unwrap();
-            let mut managers = object["metadata"]["managedFields"].as_array().cloned().unwrap_or_default();
+            let mut managers = object["metadata"]["managedFields"]
+                .as_array()
+                .cloned()
+                .unwrap_or_default();
             managers.retain(|entry| entry["manager"] != "kube-controller-manager");
-            let status =
-                if custom.contains(object["kind"].as_str().unwrap()) { object["status"].take() } else { Value::Null };
-            let by_job = json!({"batch.kubernetes.io/controller-uid": null, "controller-uid": null});
+            let status = if custom.contains(object["kind"].as_str().unwrap()) {
+                object["status"].take()
+            } else {
+                Value::Null
+            };
+            let by_job =
+                json!({"batch.kubernetes.io/controller-uid": null, "controller-uid": null});
             let by_binder = json!({"pv.kubernetes.io/bound-by-controller": null});
             let metadata = json!({"creationTimestamp": null, "generation": null, "resourceVersion": null, "managedFields": managers, "annotations": by_binder, "labels": by_job});
-            let object =
-                merged(merged(object, json!({"metadata": metadata, "status": null})), json!({"status": status}));
-            (format!("{} {}", object["kind"].as_str().unwrap(), name_of(&object)), object)
+            let object = merged(
+                merged(object, json!({"metadata": metadata, "status": null})),
+                json!({"status": status}),
+            );
+            (
+                format!("{} {}", object["kind"].as_str().unwrap(), name_of(&object)),
+                object,
+            )
         };
         all.into_iter().map(plain).collect()
     }
@@ -222,19 +315,38 @@ impl<'k> Team<'k> {
             tokio::time::sleep(std::time::Duration::from_millis(500)).await;
         }
         let now = self.state(custom).await;
-        assert_eq!(now.keys().collect::<Vec<_>>(), before.keys().collect::<Vec<_>>(), "{}", self.name);
+        assert_eq!(
+            now.keys().collect::<Vec<_>>(),
+            before.keys().collect::<Vec<_>>(),
+            "{}",
+            self.name
+        );
         for (name, object) in now {
-            assert_eq!(object.to_string(), before[&name].to_string(), "{name} in {}", self.name);
+            assert_eq!(
+                object.to_string(),
+                before[&name].to_string(),
+                "{name} in {}",
+                self.name
+            );
         }
     }
 }
 
-/// The result of a command with `--json`, which must agree with its exit code and its standard error.
+/// The result of a command with `--json`, which must agree with its exit code and its standard
+/// error.
 fn result(ran: &Ran) -> Value {
     let result: Value = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("{ran:?}"));
-    assert_eq!(ran.code, i32::from(result["failed"] != json!([])), "{ran:?}");
+    assert_eq!(
+        ran.code,
+        i32::from(result["failed"] != json!([])),
+        "{ran:?}"
+    );
     assert!(
-        result["warnings"].as_array().unwrap().iter().all(|one| ran.err.contains(one.as_str().unwrap())),
+        result["warnings"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .all(|one| ran.err.contains(one.as_str().unwrap())),
         "{ran:?}"
     );
     result
@@ -242,14 +354,26 @@ fn result(ran: &Ran) -> Value {
 
 /// The objects in a part of a result, as `Secret login`.
 fn names(part: &Value) -> Vec<String> {
-    let named = |one: &Value| format!("{} {}", one["kind"].as_str().unwrap(), one["name"].as_str().unwrap());
+    let named = |one: &Value| {
+        format!(
+            "{} {}",
+            one["kind"].as_str().unwrap(),
+            one["name"].as_str().unwrap()
+        )
+    };
     part.as_array().unwrap().iter().map(named).collect()
 }
 
 /// Why the object with this name has failed.
 fn why<'r>(result: &'r Value, name: &str) -> &'r str {
-    let failed = result["failed"].as_array().unwrap().iter().find(|one| one["name"] == name);
-    failed.unwrap_or_else(|| panic!("{name} has not failed: {result}"))["why"].as_str().unwrap()
+    let failed = result["failed"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|one| one["name"] == name);
+    failed.unwrap_or_else(|| panic!("{name} has not failed: {result}"))["why"]
+        .as_str()
+        .unwrap()
 }
 
 /// Whether one warning has both of these.
@@ -267,6 +391,11 @@ fn name_of(object: &Value) -> &str {
 }
 
 fn end_of(job: &Value) -> Option<&str> {
-    let conditions = job["status"]["conditions"].as_array()?.iter().filter(|one| one["status"] == "True");
-    conditions.filter_map(|one| one["type"].as_str()).find(|end| ["Complete", "Failed"].contains(end))
+    let conditions = job["status"]["conditions"]
+        .as_array()?
+        .iter()
+        .filter(|one| one["status"] == "True");
+    conditions
+        .filter_map(|one| one["type"].as_str())
+        .find(|end| ["Complete", "Failed"].contains(end))
 }

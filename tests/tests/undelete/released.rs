@@ -13,7 +13,8 @@ const UNFINISHED: &str = "undelete-unfinished.db.gz";
 /// It has the certificate of the control plane, which each test makes anew.
 const CERTIFICATE: &str = "configmaps kube-root-ca.crt";
 
-/// Each namespace has the same application, and the program is killed after another number of writes in each.
+/// Each namespace has the same application, and the program is killed after another number of
+/// writes in each.
 #[tokio::test]
 #[ignore = "writes files"]
 async fn record() {
@@ -22,8 +23,12 @@ async fn record() {
     for writes in [1, 4, 7, 10, 13, 16, 19] {
         let mut team = Team::visiting(&cluster, &format!("killed-{writes}"));
         team.shell = team.shell.at(record::program());
-        team.create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": team.name}})).await;
-        team.until("serviceaccounts/default", Value::is_object).await;
+        team.create(
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": team.name}}),
+        )
+        .await;
+        team.until("serviceaccounts/default", Value::is_object)
+            .await;
         if teams.is_empty() {
             team.create(definition("Shop")).await;
         }
@@ -35,7 +40,10 @@ async fn record() {
 
     let mut states = BTreeMap::new();
     for (team, writes, mut state) in teams {
-        assert!(kill(&team, &team.all(), writes).await, "the program has ended before {writes} writes");
+        assert!(
+            kill(&team, &team.all(), writes).await,
+            "the program has ended before {writes} writes"
+        );
         state.remove(CERTIFICATE);
         states.insert(team.name, state);
     }
@@ -45,21 +53,36 @@ async fn record() {
 
 async fn save_gzipped(cluster: &Kubernetes, name: &str) {
     cluster.save("recorded.db".as_ref()).await;
-    cluster.run(&format!("gzip -9nc recorded.db > '{}'", record::file(name).display()));
+    cluster.run(&format!(
+        "gzip -9nc recorded.db > '{}'",
+        record::file(name).display()
+    ));
 }
 
 #[tokio::test]
 #[ignore = "needs Kubernetes"]
 async fn what_a_version_left_unfinished_is_finished() {
     for version in versions_since_0_4() {
-        let cluster = Kubernetes::start(Setup { data: Some(version.join(UNFINISHED)), ..Setup::default() }).await;
+        let cluster = Kubernetes::start(Setup {
+            data: Some(version.join(UNFINISHED)),
+            ..Setup::default()
+        })
+        .await;
         let states: BTreeMap<String, BTreeMap<String, Value>> =
             serde_json::from_value(read(&version, "undeletes.json")).unwrap();
         for (namespace, mut before) in states {
             let team = Team::visiting(&cluster, &namespace);
-            team.sh(&format!("gzip -dc '{}' > db", version.join(BEFORE).display())).await;
+            team.sh(&format!(
+                "gzip -dc '{}' > db",
+                version.join(BEFORE).display()
+            ))
+            .await;
             let result = team.undeletes("").await;
-            assert_ne!(result["created"], json!([]), "{namespace} was not unfinished");
+            assert_ne!(
+                result["created"],
+                json!([]),
+                "{namespace} was not unfinished"
+            );
             before.extend(team.state("shops").await.remove_entry(CERTIFICATE));
             is_whole(&team, &before).await;
         }

@@ -8,15 +8,26 @@ use super::*;
 
 /// Reading this snapshot never ends.
 async fn is_deadly(account: &Account, snapshot: &str) {
-    account.on_next("GetSnapshotBlock").on_snapshot(snapshot).always().done_after(Duration::from_mins(9)).await;
+    account
+        .on_next("GetSnapshotBlock")
+        .on_snapshot(snapshot)
+        .always()
+        .done_after(Duration::from_mins(9))
+        .await;
 }
 
-/// Kills a sweep when it begins to read this snapshot. The same happens if a disk needs more memory than there is.
+/// Kills a sweep when it begins to read this snapshot. The same happens if a disk needs more memory
+/// than there is.
 async fn dies_of(account: &Account, snapshot: &str) {
     account.forget_calls().await;
     let dying = verify(account).await;
     let (killed, ()) = tokio::join!(dying.invoke(events::scheduled(POINT)), async {
-        while !account.calls("GetSnapshotBlock").await.iter().any(|call| call.param("SnapshotId") == Some(snapshot)) {
+        while !account
+            .calls("GetSnapshotBlock")
+            .await
+            .iter()
+            .any(|call| call.param("SnapshotId") == Some(snapshot))
+        {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
         dying.kill(account).await;
@@ -27,34 +38,67 @@ async fn dies_of(account: &Account, snapshot: &str) {
 #[tokio::test]
 async fn a_snapshot_that_ends_each_sweep_is_read_last_and_then_passed_over() {
     let account = LocalAws::account();
-    let slots = ["2026-11-23T03:00:00Z", "2026-11-23T02:00:00Z", "2026-11-23T01:00:00Z"];
+    let slots = [
+        "2026-11-23T03:00:00Z",
+        "2026-11-23T02:00:00Z",
+        "2026-11-23T01:00:00Z",
+    ];
     let [first, deadly, last] = &points(&account, slots).await;
     is_deadly(&account, deadly).await;
 
     dies_of(&account, deadly).await;
 
     assert!(verdict(&account, first).await.unwrap().starts_with("ok"));
-    assert!(verified(&account, deadly).await.unwrap().starts_with("begun at="));
+    assert!(
+        verified(&account, deadly)
+            .await
+            .unwrap()
+            .starts_with("begun at=")
+    );
     assert_eq!(verified(&account, last).await, None, "it was not come to");
 
     dies_of(&account, deadly).await;
 
-    assert!(verdict(&account, last).await.unwrap().starts_with("ok"), "it was read before the deadly one");
+    assert!(
+        verdict(&account, last).await.unwrap().starts_with("ok"),
+        "it was read before the deadly one"
+    );
     let said = verdict(&account, deadly).await.unwrap();
-    assert!(said.starts_with("unsupported at=") && said.contains("ran out of memory or time twice"), "{said}");
+    assert!(
+        said.starts_with("unsupported at=") && said.contains("ran out of memory or time twice"),
+        "{said}"
+    );
 
     account.forget_calls().await;
-    let result = verify(&account).await.invoke(events::scheduled(POINT)).await.unwrap();
+    let result = verify(&account)
+        .await
+        .invoke(events::scheduled(POINT))
+        .await
+        .unwrap();
 
-    assert_eq!((&result["outcome"], &result["left"]), (&json!("verified"), &json!(0)));
-    assert!(account.calls("GetSnapshotBlock").await.is_empty(), "nothing is left to a sweep");
+    assert_eq!(
+        (&result["outcome"], &result["left"]),
+        (&json!("verified"), &json!(0))
+    );
+    assert!(
+        account.calls("GetSnapshotBlock").await.is_empty(),
+        "nothing is left to a sweep"
+    );
     account.clear_faults().await;
-    let by_hand = verify(&account).await.invoke(json!({"snapshot": deadly})).await.unwrap();
+    let by_hand = verify(&account)
+        .await
+        .invoke(json!({"snapshot": deadly}))
+        .await
+        .unwrap();
     assert_eq!(by_hand["members"][0]["verdict"], "ok");
-    assert!(verdict(&account, deadly).await.unwrap().starts_with("ok"), "by hand it is read all the same");
+    assert!(
+        verdict(&account, deadly).await.unwrap().starts_with("ok"),
+        "by hand it is read all the same"
+    );
 }
 
-/// When the function died, it had read the point's other snapshots, but had not written their verdicts.
+/// When the function died, it had read the point's other snapshots, but had not written their
+/// verdicts.
 #[tokio::test]
 async fn what_was_read_beside_a_deadly_one_is_read_again() {
     let account = LocalAws::account();
@@ -64,22 +108,55 @@ async fn what_was_read_beside_a_deadly_one_is_read_again() {
         dies_of(&account, &snapshots["c"]).await;
     }
     for member in ["a", "b"] {
-        assert!(verdict(&account, &snapshots[member]).await.unwrap().starts_with("ok"), "{member}");
+        assert!(
+            verdict(&account, &snapshots[member])
+                .await
+                .unwrap()
+                .starts_with("ok"),
+            "{member}"
+        );
     }
-    assert!(verdict(&account, &snapshots["c"]).await.unwrap().starts_with("unsupported"));
+    assert!(
+        verdict(&account, &snapshots["c"])
+            .await
+            .unwrap()
+            .starts_with("unsupported")
+    );
 }
 
 #[tokio::test]
 async fn what_fails_again_without_a_death_is_tried_once_more() {
     let account = LocalAws::account();
     let snapshot = one_at(&hours_ago(1), &account, &sound()).await;
-    account.fail_next("ListSnapshotBlocks").with("AccessDeniedException", 403).always().await;
+    account
+        .fail_next("ListSnapshotBlocks")
+        .with("AccessDeniedException", 403)
+        .always()
+        .await;
     for _ in 0..3 {
-        let error = verify(&account).await.invoke(events::scheduled(POINT)).await.unwrap_err();
+        let error = verify(&account)
+            .await
+            .invoke(events::scheduled(POINT))
+            .await
+            .unwrap_err();
         assert!(error.sentence().contains("AccessDenied"), "{error}");
-        assert!(verified(&account, &snapshot).await.unwrap().starts_with("begun at="));
+        assert!(
+            verified(&account, &snapshot)
+                .await
+                .unwrap()
+                .starts_with("begun at=")
+        );
     }
     account.clear_faults().await;
-    verify(&account).await.invoke(events::scheduled(POINT)).await.unwrap();
-    assert!(verdict(&account, &snapshot).await.unwrap().starts_with("ok"));
+    verify(&account)
+        .await
+        .invoke(events::scheduled(POINT))
+        .await
+        .unwrap();
+    assert!(
+        verdict(&account, &snapshot)
+            .await
+            .unwrap()
+            .starts_with("ok")
+    );
 }

@@ -1,4 +1,5 @@
-//! The tag with the verdict. `verify` sends an event before it writes the tag, and keeps the verdict of another run.
+//! The tag with the verdict. `verify` sends an event before it writes the tag, and keeps the
+//! verdict of another run.
 
 use std::time::Duration;
 
@@ -10,7 +11,11 @@ use super::*;
 async fn a_sweep_that_dies_before_it_marks_is_told_again_and_marked_by_the_next() {
     let account = LocalAws::account();
     let snapshot = one(&account, &sound()).await;
-    account.on_next("CreateTags").after(1).done_after(Duration::from_mins(5)).await;
+    account
+        .on_next("CreateTags")
+        .after(1)
+        .done_after(Duration::from_mins(5))
+        .await;
     let dying = verify(&account).await;
 
     let (killed, ()) = tokio::join!(dying.invoke(events::scheduled(POINT)), async {
@@ -18,12 +23,27 @@ async fn a_sweep_that_dies_before_it_marks_is_told_again_and_marked_by_the_next(
         dying.kill(&account).await;
     });
     assert_eq!(killed.unwrap_err().error_type, "Runtime.ExitError");
-    assert_eq!((told(&account).await.len(), verdict(&account, &snapshot).await), (1, None));
+    assert_eq!(
+        (
+            told(&account).await.len(),
+            verdict(&account, &snapshot).await
+        ),
+        (1, None)
+    );
 
-    verify(&account).await.invoke(events::scheduled(POINT)).await.unwrap();
+    verify(&account)
+        .await
+        .invoke(events::scheduled(POINT))
+        .await
+        .unwrap();
 
     assert_eq!(told(&account).await, ["Etcd Snapshot Verified"; 2]);
-    assert!(verdict(&account, &snapshot).await.unwrap().starts_with("ok"));
+    assert!(
+        verdict(&account, &snapshot)
+            .await
+            .unwrap()
+            .starts_with("ok")
+    );
 }
 
 #[tokio::test]
@@ -33,21 +53,44 @@ async fn what_another_run_finds_corrupt_meanwhile_stays_so_unless_the_look_is_de
         let account = LocalAws::account();
         let snapshot = one(&account, &sound()).await;
         let verify = verify(&account).await;
-        account.on_next("GetSnapshotBlock").done_after(Duration::from_secs(1)).await;
+        account
+            .on_next("GetSnapshotBlock")
+            .done_after(Duration::from_secs(1))
+            .await;
 
-        let (result, ()) = tokio::join!(verify.invoke(json!({"snapshot": snapshot, "deep": deep})), async {
-            account.until_called("GetSnapshotBlock", 1).await;
-            account.change_snapshots(&snapshot).tags(&tags::of([("etcd-backup/verified", FOUND)])).await;
-        });
+        let (result, ()) = tokio::join!(
+            verify.invoke(json!({"snapshot": snapshot, "deep": deep})),
+            async {
+                account.until_called("GetSnapshotBlock", 1).await;
+                account
+                    .change_snapshots(&snapshot)
+                    .tags(&tags::of([("etcd-backup/verified", FOUND)]))
+                    .await;
+            }
+        );
 
         let (result, tag) = (result.unwrap(), verdict(&account, &snapshot).await.unwrap());
         assert_eq!(result["members"][0]["verdict"], "ok");
         assert_eq!(verify.metric("SnapshotsCorrupt", &[]), [0.0]);
         if deep {
-            assert!(tag.starts_with("ok") && result["warnings"] == json!([]), "{tag}: {result}");
+            assert!(
+                tag.starts_with("ok") && result["warnings"] == json!([]),
+                "{tag}: {result}"
+            );
         } else {
-            assert!(warns(&result, "VerdictNotWritten", &["was found corrupt before and stays marked so"]), "{result}");
-            assert_eq!((tag.as_str(), account.calls("CreateTags").await.len()), (FOUND, 1), "it was marked as begun");
+            assert!(
+                warns(
+                    &result,
+                    "VerdictNotWritten",
+                    &["was found corrupt before and stays marked so"]
+                ),
+                "{result}"
+            );
+            assert_eq!(
+                (tag.as_str(), account.calls("CreateTags").await.len()),
+                (FOUND, 1),
+                "it was marked as begun"
+            );
         }
     }
 }
@@ -57,7 +100,11 @@ async fn what_cannot_be_seen_again_is_not_written_over() {
     let account = LocalAws::account();
     let (_cluster, snapshots) = three(&account).await;
     let verify = verify(&account).await;
-    account.fail_next("DescribeSnapshots").after(1 + 3).with("UnauthorizedOperation", 403).await;
+    account
+        .fail_next("DescribeSnapshots")
+        .after(1 + 3)
+        .with("UnauthorizedOperation", 403)
+        .await;
 
     let result = verify.invoke(events::scheduled(POINT)).await.unwrap();
 
@@ -65,9 +112,16 @@ async fn what_cannot_be_seen_again_is_not_written_over() {
     let words = ["could not be marked `ok`: DescribeSnapshots: UnauthorizedOperation"];
     assert!(warns(point, "VerdictNotWritten", &words), "{point}");
     assert_eq!(point["warnings"].as_array().unwrap().len(), 1, "{point}");
-    assert_eq!(account.calls("CreateTags").await.len(), 3 + 2, "the others are marked");
+    assert_eq!(
+        account.calls("CreateTags").await.len(),
+        3 + 2,
+        "the others are marked"
+    );
     verify.invoke(events::scheduled(POINT)).await.unwrap();
     for snapshot in snapshots.values() {
-        assert!(verdict(&account, snapshot).await.unwrap().starts_with("ok"), "the next sweep reads what is left");
+        assert!(
+            verdict(&account, snapshot).await.unwrap().starts_with("ok"),
+            "the next sweep reads what is left"
+        );
     }
 }

@@ -21,7 +21,11 @@ use crate::backup::hours_ago;
 use crate::etcds::{CLUSTER, POINT, one, one_at, three};
 
 async fn verify(account: &Account) -> RunningFunction {
-    Function::named("verify").env("VERIFY", "all").account(account).start().await
+    Function::named("verify")
+        .env("VERIFY", "all")
+        .account(account)
+        .start()
+        .await
 }
 
 /// A healthy volume.
@@ -29,24 +33,34 @@ fn sound() -> Written {
     Disk::fixture("clean-3.5").bytes
 }
 
-/// Etcd `main` with a single master. For each of these slots it has a recovery point, whose snapshot is sound.
+/// Etcd `main` with a single master. For each of these slots it has a recovery point, whose
+/// snapshot is sound.
 async fn points<const N: usize>(account: &Account, slots: [impl AsRef<str>; N]) -> [String; N] {
     let cluster = Kops::cluster(CLUSTER).single_master().create(account).await;
     let mut snapshots = Vec::new();
     for slot in slots {
-        let snapshot = cluster.past_point("main", slot.as_ref()).await.remove("a").unwrap();
+        let snapshot = cluster
+            .past_point("main", slot.as_ref())
+            .await
+            .remove("a")
+            .unwrap();
         account.put_disk(&snapshot, &sound()).await;
         snapshots.push(snapshot);
     }
     snapshots.try_into().unwrap()
 }
 
-/// Sends these notifications to `verify` as one batch. Returns the ids of the messages that have to be delivered again.
-/// The first message has the id `1`.
+/// Sends these notifications to `verify` as one batch. Returns the ids of the messages that have to
+/// be delivered again. The first message has the id `1`.
 async fn notify(verify: &RunningFunction, notifications: &[Value]) -> Vec<String> {
     let answer = verify.invoke(events::queued(notifications)).await.unwrap();
-    let again = answer["batchItemFailures"].as_array().unwrap_or_else(|| panic!("{answer}"));
-    again.iter().map(|one| one["itemIdentifier"].as_str().unwrap().to_owned()).collect()
+    let again = answer["batchItemFailures"]
+        .as_array()
+        .unwrap_or_else(|| panic!("{answer}"));
+    again
+        .iter()
+        .map(|one| one["itemIdentifier"].as_str().unwrap().to_owned())
+        .collect()
 }
 
 /// EC2's notification that a snapshot is complete.
@@ -61,15 +75,28 @@ fn failed(snapshot: &str) -> Value {
 
 /// The tag that contains the verdict, or says that `verify` has begun to read.
 async fn verified(account: &Account, snapshot: &str) -> Option<String> {
-    account.snapshot(snapshot).await.unwrap().tags.get("etcd-backup/verified").cloned()
+    account
+        .snapshot(snapshot)
+        .await
+        .unwrap()
+        .tags
+        .get("etcd-backup/verified")
+        .cloned()
 }
 
 /// The verdict.
 async fn verdict(account: &Account, snapshot: &str) -> Option<String> {
-    verified(account, snapshot).await.filter(|value| !value.starts_with("begun at="))
+    verified(account, snapshot)
+        .await
+        .filter(|value| !value.starts_with("begun at="))
 }
 
 /// The types of the events that were sent.
 async fn told(account: &Account) -> Vec<String> {
-    account.events().await.into_iter().map(|event| event.detail_type).collect()
+    account
+        .events()
+        .await
+        .into_iter()
+        .map(|event| event.detail_type)
+        .collect()
 }

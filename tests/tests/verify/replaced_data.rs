@@ -1,4 +1,5 @@
-//! Two different etcds on the same volumes: etcd-manager moved the first one's data away, and made a new etcd.
+//! Two different etcds on the same volumes: etcd-manager moved the first one's data away, and made
+//! a new etcd.
 
 use std::collections::BTreeMap;
 
@@ -6,11 +7,18 @@ use scenarios::{Kops, LocalAws};
 
 use super::*;
 
-async fn put(account: &Account, snapshots: &BTreeMap<String, String>, disk: impl Fn(&str) -> Disk) -> Vec<Value> {
+async fn put(
+    account: &Account,
+    snapshots: &BTreeMap<String, String>,
+    disk: impl Fn(&str) -> Disk,
+) -> Vec<Value> {
     for (member, snapshot) in snapshots {
         account.put_disk(snapshot, &disk(member).bytes).await;
     }
-    snapshots.values().map(|snapshot| complete(snapshot)).collect()
+    snapshots
+        .values()
+        .map(|snapshot| complete(snapshot))
+        .collect()
 }
 
 #[tokio::test]
@@ -18,7 +26,10 @@ async fn another_etcd_on_the_same_volumes_is_told_once_with_the_way_back() {
     let account = LocalAws::account();
     let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
     let [good, emptied, later] = [9, 7, 6].map(hours_ago);
-    let old = put(&account, &cluster.past_point("main", &good).await, |one| Disk::of_set("3.5-close-0", one)).await;
+    let old = put(&account, &cluster.past_point("main", &good).await, |one| {
+        Disk::of_set("3.5-close-0", one)
+    })
+    .await;
     cluster.past_point("main", &hours_ago(8)).await;
     let new = |one: &str| Disk::fixture(&format!("member-{one}"));
     let first = put(&account, &cluster.past_point("main", &emptied).await, new).await;
@@ -32,10 +43,20 @@ async fn another_etcd_on_the_same_volumes_is_told_once_with_the_way_back() {
     let (sound, replaced) = ("Etcd Snapshot Verified", "Etcd Data Replaced");
     assert_eq!(told(&account).await, [sound, sound, replaced, sound]);
     let data = &account.events().await[2].detail;
-    assert_eq!((&data["last_before"], &data["recovery_point"]), (&json!(good), &json!(emptied)));
+    assert_eq!(
+        (&data["last_before"], &data["recovery_point"]),
+        (&json!(good), &json!(emptied))
+    );
     assert_eq!(verify.metric("DataReplaced", &[]), [0.0, 1.0, 0.0]);
     let message = data["message"].as_str().unwrap();
-    assert!(verify.logs().iter().any(|line| line.contains("DataReplaced: main of")), "{:#?}", verify.logs());
+    assert!(
+        verify
+            .logs()
+            .iter()
+            .any(|line| line.contains("DataReplaced: main of")),
+        "{:#?}",
+        verify.logs()
+    );
 
     let plan = Function::plan().account(&account).start().await;
     let latest = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": "latest", "replace": true});
@@ -43,20 +64,36 @@ async fn another_etcd_on_the_same_volumes_is_told_once_with_the_way_back() {
     assert_eq!(latest["recovery_point"], later);
     assert!(warns(&latest, "DataReplaced", &[message]), "{latest:#}");
     let event = message.split_once("`plan` function: ").unwrap().1;
-    let way_back = plan.invoke(serde_json::from_str(event).unwrap()).await.unwrap();
+    let way_back = plan
+        .invoke(serde_json::from_str(event).unwrap())
+        .await
+        .unwrap();
     assert_eq!(way_back["apply"]["recovery_point"], good, "{way_back:#}");
 }
 
 #[tokio::test]
 async fn a_single_snapshot_that_is_read_by_hand_tells_it_too() {
     let account = LocalAws::account();
-    let cluster = Kops::cluster(CLUSTER).single_master().create(&account).await;
+    let cluster = Kops::cluster(CLUSTER)
+        .single_master()
+        .create(&account)
+        .await;
     cluster.verified_point("main", "2026-11-23T01:00:00Z").await;
     let snapshot = cluster.past_point("main", POINT).await.remove("a").unwrap();
     account.put_disk(&snapshot, &sound()).await;
 
-    let result = verify(&account).await.invoke(json!({"snapshot": snapshot})).await.unwrap();
+    let result = verify(&account)
+        .await
+        .invoke(json!({"snapshot": snapshot}))
+        .await
+        .unwrap();
 
-    assert!(warns(&result, "DataReplaced", &["44788c1a5d31b4a3 instead of c1"]), "{result:#}");
-    assert_eq!(told(&account).await, ["Etcd Snapshot Verified", "Etcd Data Replaced"]);
+    assert!(
+        warns(&result, "DataReplaced", &["44788c1a5d31b4a3 instead of c1"]),
+        "{result:#}"
+    );
+    assert_eq!(
+        told(&account).await,
+        ["Etcd Snapshot Verified", "Etcd Data Replaced"]
+    );
 }

@@ -11,7 +11,8 @@ use crate::sequences::weather;
 /// One operation. A number selects an item of a list, modulo the list's length.
 #[derive(Clone, Debug)]
 pub(super) enum Op {
-    /// An hour later there is one more recovery point, and all its snapshots are pending. This member's etcd is broken.
+    /// An hour later there is one more recovery point, and all its snapshots are pending. This
+    /// member's etcd is broken.
     Taken { corrupt: Option<u8> },
     /// A pending snapshot is completed, or fails. EC2 sends a notification.
     Ends { which: u8, fails: bool },

@@ -7,8 +7,9 @@ use super::world::{Known, World};
 use crate::sequences::Kept;
 
 const VERDICT: &str = "etcd-backup/verified";
-/// `verify` writes this before it reads a snapshot for the second time. It stays if the function dies again, even if
-/// the snapshot is sound. It also stays if both the read and the call that removes this text fail.
+/// `verify` writes this before it reads a snapshot for the second time. It stays if the function
+/// dies again, even if the snapshot is sound. It also stays if both the read and the call that
+/// removes this text fail.
 const DEADLY: &str = "ran out of memory or time twice";
 
 impl Known {
@@ -25,11 +26,19 @@ impl World<'_> {
 
     async fn no_verdict_is_wrong(&self) -> Kept {
         for snapshot in self.account.snapshots().await {
-            let Some(written) = snapshot.tags.get(VERDICT) else { continue };
+            let Some(written) = snapshot.tags.get(VERDICT) else {
+                continue;
+            };
             let known = self.snapshots[&snapshot.id];
             let is_deadly = written.contains(DEADLY) && self.troubled >= 2;
-            let is_right = written.starts_with("begun at=") || written.starts_with(known.verdict()) || is_deadly;
-            prop_assert!(is_right, "{} is {known:?}, and bears: {written}", snapshot.id);
+            let is_right = written.starts_with("begun at=")
+                || written.starts_with(known.verdict())
+                || is_deadly;
+            prop_assert!(
+                is_right,
+                "{} is {known:?}, and bears: {written}",
+                snapshot.id
+            );
         }
         Ok(())
     }
@@ -40,31 +49,59 @@ impl World<'_> {
         for event in told {
             if event.detail_type == "Etcd Backup Failed" {
                 let has_failed = self.snapshots.values().any(|known| known.state == "error");
-                prop_assert!(has_failed, "no snapshot has failed, and it is told: {}", event.detail);
+                prop_assert!(
+                    has_failed,
+                    "no snapshot has failed, and it is told: {}",
+                    event.detail
+                );
                 continue;
             }
             let mut is_corrupt = false;
             for member in event.detail["members"].as_array().into_iter().flatten() {
                 let known = self.snapshots[member["snapshot"].as_str().unwrap_or_default()];
-                prop_assert!(member["verdict"] == known.verdict(), "of {known:?} it is told: {member}");
+                prop_assert!(
+                    member["verdict"] == known.verdict(),
+                    "of {known:?} it is told: {member}"
+                );
                 is_corrupt |= !known.is_sound;
             }
-            let expected = if is_corrupt { "Etcd Snapshot Corrupt" } else { "Etcd Snapshot Verified" };
-            prop_assert!(event.detail_type == expected, "{}: {}", event.detail_type, event.detail);
+            let expected = if is_corrupt {
+                "Etcd Snapshot Corrupt"
+            } else {
+                "Etcd Snapshot Verified"
+            };
+            prop_assert!(
+                event.detail_type == expected,
+                "{}: {}",
+                event.detail_type,
+                event.detail
+            );
         }
         Ok(())
     }
 
     pub(super) async fn everything_is_judged(&self) -> Kept {
-        for (id, known) in self.snapshots.iter().filter(|(_, known)| known.state == "completed") {
-            let bears = async || self.account.snapshot(id).await.and_then(|found| found.tags.get(VERDICT).cloned());
+        for (id, known) in self
+            .snapshots
+            .iter()
+            .filter(|(_, known)| known.state == "completed")
+        {
+            let bears = async || {
+                self.account
+                    .snapshot(id)
+                    .await
+                    .and_then(|found| found.tags.get(VERDICT).cloned())
+            };
             let mut written = bears().await.unwrap_or_default();
             if written.contains(DEADLY) {
                 // By hand, `verify` reads a snapshot whatever its tag says.
                 self.invoke(&json!({"snapshot": id})).await;
                 written = bears().await.unwrap_or_default();
             }
-            prop_assert!(written.starts_with(known.verdict()), "in the end {id}, {known:?}, bears: {written:?}");
+            prop_assert!(
+                written.starts_with(known.verdict()),
+                "in the end {id}, {known:?}, bears: {written:?}"
+            );
         }
         Ok(())
     }

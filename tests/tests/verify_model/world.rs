@@ -23,7 +23,10 @@ const TIME: Duration = Duration::from_mins(15);
 static DISKS: LazyLock<BTreeMap<String, [Written; 2]>> = LazyLock::new(|| {
     let disks = MEMBERS.map(|member| {
         let disk = Disk::fixture(&format!("member-{member}"));
-        (member.to_owned(), [disk.bytes.clone(), disk.without_meta_pages().bytes])
+        (
+            member.to_owned(),
+            [disk.bytes.clone(), disk.without_meta_pages().bytes],
+        )
     });
     disks.into()
 });
@@ -73,23 +76,48 @@ impl<'a> World<'a> {
         for (member, id) in point.await {
             let is_sound = corrupt.is_none_or(|n| MEMBERS[usize::from(n)] != member);
             let [sound, corrupt] = &DISKS[&member];
-            self.account.put_disk(&id, if is_sound { sound } else { corrupt }).await;
-            self.snapshots.insert(id, Known { is_sound, state: "pending" });
+            self.account
+                .put_disk(&id, if is_sound { sound } else { corrupt })
+                .await;
+            self.snapshots.insert(
+                id,
+                Known {
+                    is_sound,
+                    state: "pending",
+                },
+            );
         }
         self.slot += SignedDuration::from_hours(1);
     }
 
     fn pending(&self) -> Vec<String> {
-        let pending = self.snapshots.iter().filter(|(_, known)| known.state == "pending");
+        let pending = self
+            .snapshots
+            .iter()
+            .filter(|(_, known)| known.state == "pending");
         pending.map(|(id, _)| id.clone()).collect()
     }
 
     pub(super) async fn ends(&mut self, which: u8, fails: bool) {
-        self.tally.add(if fails { "a snapshot fails" } else { "a snapshot is completed" }, 1);
-        let Some(id) = pick(&self.pending(), which).cloned() else { return };
-        let (state, result) = if fails { ("error", "failed") } else { ("completed", "succeeded") };
+        self.tally.add(
+            if fails {
+                "a snapshot fails"
+            } else {
+                "a snapshot is completed"
+            },
+            1,
+        );
+        let Some(id) = pick(&self.pending(), which).cloned() else {
+            return;
+        };
+        let (state, result) = if fails {
+            ("error", "failed")
+        } else {
+            ("completed", "succeeded")
+        };
         self.account.change_snapshots(&id).state(state).await;
-        self.notifications.push(events::queued(&[events::snapshot_taken(&id, result)]));
+        self.notifications
+            .push(events::queued(&[events::snapshot_taken(&id, result)]));
         self.snapshots.get_mut(&id).unwrap().state = state;
     }
 
@@ -141,5 +169,10 @@ impl<'a> World<'a> {
 }
 
 async fn start(account: &Account) -> RunningFunction {
-    Function::named("verify").env("VERIFY", "all").account(account).faster(SPEED).start().await
+    Function::named("verify")
+        .env("VERIFY", "all")
+        .account(account)
+        .faster(SPEED)
+        .start()
+        .await
 }

@@ -60,30 +60,47 @@ impl Context<'_> {
             zone: found.volume.map(|volume| volume.zone.clone()),
             volume: found.volume.map(|volume| volume.id.clone()),
             step: Step::Nothing,
-            known: found.member.as_ref().is_some_and(|member| self.is_known(member)),
+            known: found
+                .member
+                .as_ref()
+                .is_some_and(|member| self.is_known(member)),
             ailment: self.ailment(&found),
             problem: self.being_restored(&found).or(found.problem),
         };
-        if let (Some(member), Some(stalled @ Ailment::Stalled { .. })) = (&planned.member, &planned.ailment) {
-            let lineage = Lineage { etcd_cluster: self.etcd_cluster.clone(), member: member.clone() };
-            let message = format!("{lineage}: {stalled}. `etcd-backup status --verbose` says what to do");
+        if let (Some(member), Some(stalled @ Ailment::Stalled { .. })) =
+            (&planned.member, &planned.ailment)
+        {
+            let lineage = Lineage {
+                etcd_cluster: self.etcd_cluster.clone(),
+                member: member.clone(),
+            };
+            let message =
+                format!("{lineage}: {stalled}. `etcd-backup status --verbose` says what to do");
             warnings.push(lineage.warning(WarningType::MemberStalled, message));
         }
-        let (Some(member), Some(volume), true) = (found.member, found.volume, found.take_snapshot) else {
+        let (Some(member), Some(volume), true) = (found.member, found.volume, found.take_snapshot)
+        else {
             return planned;
         };
-        let lineage = Lineage { etcd_cluster: self.etcd_cluster.clone(), member };
+        let lineage = Lineage {
+            etcd_cluster: self.etcd_cluster.clone(),
+            member,
+        };
         if let Some(taken) = has.of_member(&lineage.member, volume) {
             if self.request.keep && taken.request != self.request.id {
                 let message = format!(
-                    "snapshot {} of this slot already existed and is not pinned. To pin it, add the tag `{}`",
+                    "snapshot {} of this slot already existed and is not pinned. To pin it, add \
+                     the tag `{}`",
                     taken.id,
                     tags::KEEP
                 );
                 warnings.push(lineage.warning(WarningType::SnapshotNotPinned, message));
             }
-            planned.step =
-                Step::Existing(Taken { snapshot: taken.id.clone(), state: taken.state, started: taken.started });
+            planned.step = Step::Existing(Taken {
+                snapshot: taken.id.clone(),
+                state: taken.state,
+                started: taken.started,
+            });
             return planned;
         }
         let by_hand = self.request.trigger == Trigger::Manual;
@@ -92,16 +109,27 @@ impl Context<'_> {
             planned.problem = Some(MemberProblem::OtherTime);
             return planned;
         }
-        let etcd_value = volume.tags.get(&self.etcd_cluster.etcd_key()).map_or("", String::as_str);
-        match snapshot_tags(volume, (self.etcd_cluster, etcd_value), self.slot, (self.request, self.settings)) {
+        let etcd_value = volume
+            .tags
+            .get(&self.etcd_cluster.etcd_key())
+            .map_or("", String::as_str);
+        match snapshot_tags(
+            volume,
+            (self.etcd_cluster, etcd_value),
+            self.slot,
+            (self.request, self.settings),
+        ) {
             Ok(new) => {
-                for (labels, what) in
-                    [(new.left_out, "not copied to the snapshot"), (new.lost, "not copied back by a restore")]
-                {
+                for (labels, what) in [
+                    (new.left_out, "not copied to the snapshot"),
+                    (new.lost, "not copied back by a restore"),
+                ] {
                     if !labels.is_empty() {
                         let labels = printable::list(&labels);
-                        let message =
-                            format!("{lineage}: there are too many tags. These custom tags are {what}: {labels}");
+                        let message = format!(
+                            "{lineage}: there are too many tags. These custom tags are {what}: \
+                             {labels}"
+                        );
                         warnings.push(lineage.warning(WarningType::LabelsLeftOut, message));
                     }
                 }
@@ -122,24 +150,43 @@ impl Context<'_> {
 
     /// A restore may be making the volume that a member lacks.
     fn being_restored(&self, found: &FoundMember<'_>) -> Option<MemberProblem> {
-        let member = found.member.as_ref().filter(|_| found.problem == Some(MemberProblem::NoVolume))?;
+        let member = found
+            .member
+            .as_ref()
+            .filter(|_| found.problem == Some(MemberProblem::NoVolume))?;
         let waits = |restore: &&UnderWay| restore.waiting.contains_key(member);
         let restore = self.restores.iter().find(waits)?;
         let (volume, _) = restore.waiting.get(member)?;
-        Some(MemberProblem::BeingRestored { volume: volume.clone(), restore: restore.id.clone() })
+        Some(MemberProblem::BeingRestored {
+            volume: volume.clone(),
+            restore: restore.id.clone(),
+        })
     }
 
     /// Whether the newest point that counts has this member. If not, only a volume's tag names it.
     fn is_known(&self, member: &Member) -> bool {
-        self.newest(RecoveryPoint::counts).is_some_and(|point| point.expected().contains(member))
+        self.newest(RecoveryPoint::counts)
+            .is_some_and(|point| point.expected().contains(member))
     }
 
-    /// If the etcd cluster became smaller: the members of the newest complete point that no volume's tag lists.
+    /// If the etcd cluster became smaller: the members of the newest complete point that no
+    /// volume's tag lists.
     pub(super) fn shrunk<'f>(&self, found: &FoundEtcdCluster<'_>) -> Vec<FoundMember<'f>> {
-        let Some(point) = self.newest(is_whole) else { return Vec::new() };
-        let (before, now) = (point.expected(), found.members.iter().filter_map(|member| member.member.as_ref()));
+        let Some(point) = self.newest(is_whole) else {
+            return Vec::new();
+        };
+        let (before, now) = (
+            point.expected(),
+            found
+                .members
+                .iter()
+                .filter_map(|member| member.member.as_ref()),
+        );
         let now: BTreeSet<&Member> = now.collect();
-        if self.request.accept_members || now.len() >= before.len() || self.slot.since(point.slot) >= SHRUNK_FOR {
+        if self.request.accept_members
+            || now.len() >= before.len()
+            || self.slot.since(point.slot) >= SHRUNK_FOR
+        {
             return Vec::new();
         }
         let gone = before.difference(&now).map(|member| FoundMember {
@@ -151,12 +198,17 @@ impl Context<'_> {
         gone.collect()
     }
 
-    /// The members that have lost their data. While a restore is making volumes, only that restore matters.
+    /// The members that have lost their data. While a restore is making volumes, only that restore
+    /// matters.
     pub(super) fn lost(&self, found: &[FoundMember<'_>]) -> Option<Lost> {
-        let before = with_data(self.points).map(RecoveryPoint::chosen).unwrap_or_default();
+        let before = with_data(self.points)
+            .map(RecoveryPoint::chosen)
+            .unwrap_or_default();
         let has_data = |member: &Member| {
-            let mut volumes =
-                found.iter().filter(|one| one.member.as_ref() == Some(member)).filter_map(|one| one.volume);
+            let mut volumes = found
+                .iter()
+                .filter(|one| one.member.as_ref() == Some(member))
+                .filter_map(|one| one.volume);
             volumes.any(|volume| has_data(volume, before.get(member).copied()))
         };
         let members = found.iter().filter_map(|one| one.member.as_ref());
@@ -170,11 +222,19 @@ impl Context<'_> {
         !self.restores.is_empty() || self.recovery.is_some()
     }
 
-    /// Whether the member's volume was made from one of its own snapshots, or a recovery or its undo gave it this volume.
+    /// Whether the member's volume was made from one of its own snapshots, or a recovery or its
+    /// undo gave it this volume.
     fn is_restored(&self, member: &Member, volume: &Volume) -> bool {
-        let mut own = self.points.iter().flat_map(|point| &point.snapshots).filter(|one| one.lineage.member == *member);
+        let mut own = self
+            .points
+            .iter()
+            .flat_map(|point| &point.snapshots)
+            .filter(|one| one.lineage.member == *member);
         own.any(|one| volume.snapshot.as_ref() == Some(&one.id))
-            || self.records.iter().any(|record| record.has_given_back(&volume.id))
+            || self
+                .records
+                .iter()
+                .any(|record| record.has_given_back(&volume.id))
     }
 
     /// What the recovery points show to be wrong with a member's present volume.
@@ -182,21 +242,39 @@ impl Context<'_> {
         ailment(self.points, found.member.as_ref()?, &found.volume?.id)
     }
 
-    /// A warning if the member has another volume than in the newest point that counts, or one without its data.
-    pub(super) fn replaced_volume(&self, found: &FoundMember<'_>, lost: Option<&Lost>) -> Option<Warning> {
+    /// A warning if the member has another volume than in the newest point that counts, or one
+    /// without its data.
+    pub(super) fn replaced_volume(
+        &self,
+        found: &FoundMember<'_>,
+        lost: Option<&Lost>,
+    ) -> Option<Warning> {
         let (member, volume) = (found.member.as_ref()?, found.volume?);
         let lost = lost.filter(|lost| lost.members.contains(member));
         if lost.is_none() && self.is_restored(member, volume) {
             return None;
         }
-        let point = if lost.is_some() { with_data(self.points) } else { self.newest(RecoveryPoint::counts) }?;
+        let point = if lost.is_some() {
+            with_data(self.points)
+        } else {
+            self.newest(RecoveryPoint::counts)
+        }?;
         let before = &point.chosen().get(member)?.volume.id;
         (*before != volume.id).then(|| {
-            let lineage = Lineage { etcd_cluster: self.etcd_cluster.clone(), member: member.clone() };
-            let advice = lost.map(|lost| text!["If its data is lost, ", lost.advice(Some(&self.etcd_cluster.cluster))]);
+            let lineage = Lineage {
+                etcd_cluster: self.etcd_cluster.clone(),
+                member: member.clone(),
+            };
+            let advice = lost.map(|lost| {
+                text![
+                    "If its data is lost, ",
+                    lost.advice(Some(&self.etcd_cluster.cluster))
+                ]
+            });
             let message = format!(
-                "{lineage}: volume {before} was replaced by {}. kops makes a blank volume when it finds none, so check \
-                 that the new one has etcd's data. The recovery point {} is kept for 30 days",
+                "{lineage}: volume {before} was replaced by {}. kops makes a blank volume when it \
+                 finds none, so check that the new one has etcd's data. The recovery point {} is \
+                 kept for 30 days",
                 volume.id, point.slot
             );
             lineage.warning(WarningType::VolumeReplaced, Text::from(message).and(advice))

@@ -32,18 +32,20 @@ pub struct EtcdClusterMetrics {
     pub missing: usize,
     /// Members whose log stood still while the others' grew.
     pub stalled: usize,
-    /// The time since the newest point that counts, or if there is none, since the oldest volume was made. While
-    /// the first points of all are pending, it is the time since the first one.
+    /// The time since the newest point that counts, or if there is none, since the oldest volume
+    /// was made. While the first points of all are pending, it is the time since the first one.
     pub age: Option<SignedDuration>,
-    /// The time since the newest verified point, or if there is none, since the oldest volume was made.
+    /// The time since the newest verified point, or if there is none, since the oldest volume was
+    /// made.
     pub verified_age: Option<SignedDuration>,
     /// Skew of this run's point.
     pub skew_ms: Option<i64>,
 }
 
 impl EtcdClusterMetrics {
-    /// Whether no member is missing, and the age is at most two periods. Only an etcd cluster with a problem has its
-    /// own metrics, because CloudWatch charges for each hour in which a metric is written.
+    /// Whether no member is missing, and the age is at most two periods. Only an etcd cluster with
+    /// a problem has its own metrics, because CloudWatch charges for each hour in which a metric is
+    /// written.
     #[must_use]
     pub fn is_well(&self, period: Period) -> bool {
         self.missing == 0 && self.age.is_some_and(|age| age <= period.length() * 2)
@@ -60,7 +62,10 @@ impl EtcdClusterMetrics {
 
     /// Its values for the metrics over all etcd clusters.
     #[must_use]
-    #[expect(clippy::cast_precision_loss, reason = "counts and milliseconds are far below 2^52")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "counts and milliseconds are far below 2^52"
+    )]
     pub fn all(&self) -> Vec<(Metric, f64)> {
         let mut figures = self.own();
         figures.extend([
@@ -70,8 +75,14 @@ impl EtcdClusterMetrics {
             (Metric::SnapshotsPruned, self.pruned as f64),
             (Metric::PruneBacklog, self.backlog as f64),
         ]);
-        figures.extend(self.verified_age.map(|age| (Metric::VerifiedPointAge, seconds(age))));
-        figures.extend(self.skew_ms.map(|skew| (Metric::RecoveryPointSkew, skew as f64)));
+        figures.extend(
+            self.verified_age
+                .map(|age| (Metric::VerifiedPointAge, seconds(age))),
+        );
+        figures.extend(
+            self.skew_ms
+                .map(|skew| (Metric::RecoveryPointSkew, skew as f64)),
+        );
         figures
     }
 
@@ -81,23 +92,37 @@ impl EtcdClusterMetrics {
         point: &PointReport,
         now: Timestamp,
     ) -> Self {
-        let created = outcome.members.iter().filter(|member| matches!(member, MemberOutcome::Created(_))).count();
-        let pruned = outcome.deletions.iter().filter(|deletion| **deletion == DeletionOutcome::Deleted).count();
-        let expected = || with_outcomes(&plan.members, &point.members).filter(|(planned, _)| planned.member.is_some());
+        let created = outcome
+            .members
+            .iter()
+            .filter(|member| matches!(member, MemberOutcome::Created(_)))
+            .count();
+        let pruned = outcome
+            .deletions
+            .iter()
+            .filter(|deletion| **deletion == DeletionOutcome::Deleted)
+            .count();
+        let expected = || {
+            with_outcomes(&plan.members, &point.members)
+                .filter(|(planned, _)| planned.member.is_some())
+        };
         let age = |newest: Option<Slot>| {
             let since = newest.map(Slot::time).or(plan.oldest_volume)?;
             Some(now.duration_since(since).max(SignedDuration::ZERO))
         };
-        // A member with two volumes is not missing. A run that only prunes takes no snapshot of them.
+        // A member with two volumes is not missing. A run that only prunes takes no snapshot of
+        // them.
         let is_missing = |planned: &MemberPlan| {
             planned.step == Step::Nothing
                 && !matches!(
                     planned.problem,
-                    Some(MemberProblem::SharedLineage { .. } | MemberProblem::SeveralEtcdTags { .. })
+                    Some(
+                        MemberProblem::SharedLineage { .. } | MemberProblem::SeveralEtcdTags { .. }
+                    )
                 )
         };
-        // EBS takes minutes to copy a new etcd cluster's first snapshots. If they counted only an hour later, every new
-        // stack would begin with an alarm.
+        // EBS takes minutes to copy a new etcd cluster's first snapshots. If they counted only an
+        // hour later, every new stack would begin with an alarm.
         let first = plan.first.filter(|_| point.state == PointState::Pending);
         Self {
             etcd_cluster: plan.etcd_cluster.clone(),
@@ -107,7 +132,9 @@ impl EtcdClusterMetrics {
             backlog: plan.prune.backlog + plan.prune.deletions.len() - pruned,
             missing: members(expected().filter(|(planned, _)| is_missing(planned))),
             stalled: members(
-                expected().filter(|(planned, _)| matches!(planned.ailment, Some(Ailment::Stalled { .. }))),
+                expected().filter(|(planned, _)| {
+                    matches!(planned.ailment, Some(Ailment::Stalled { .. }))
+                }),
             ),
             age: age(plan.newest_complete.or(first)),
             verified_age: age(plan.newest_verified),
@@ -122,5 +149,8 @@ fn seconds(age: SignedDuration) -> f64 {
 
 /// Counts members. Several volumes may claim one.
 fn members<'a>(reports: impl Iterator<Item = (&'a MemberPlan, &'a MemberReport)>) -> usize {
-    reports.map(|(planned, _)| &planned.member).collect::<BTreeSet<_>>().len()
+    reports
+        .map(|(planned, _)| &planned.member)
+        .collect::<BTreeSet<_>>()
+        .len()
 }

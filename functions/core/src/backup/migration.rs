@@ -1,11 +1,13 @@
 //! Takes over the recovery points of version 0.1.
 //!
-//! Their snapshots have all tags of the volume, also those of kops, with which a cluster's masters may change and
-//! delete them. So they do not count. A migration writes today's marks, and then removes kops' tags.
+//! Their snapshots have all tags of the volume, also those of kops, with which a cluster's masters
+//! may change and delete them. So they do not count. A migration writes today's marks, and then
+//! removes kops' tags.
 //!
-//! Masters could also have made such snapshots, or changed their tags. So a point is taken over only if it is whole,
-//! and if nothing contradicts it: neither what EC2 alone writes, see [`crate::snapshot::provenance`], nor the other snapshots. A
-//! run has one slot, and alone makes a whole point; a volume is of one member, and a member has one volume at a time.
+//! Masters could also have made such snapshots, or changed their tags. So a point is taken over
+//! only if it is whole, and if nothing contradicts it: neither what EC2 alone writes, see
+//! [`crate::snapshot::provenance`], nor the other snapshots. A run has one slot, and alone makes a
+//! whole point; a volume is of one member, and a member has one volume at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,10 +31,16 @@ use crate::text;
 
 /// What to do about such snapshots.
 pub(crate) fn take_them_over() -> Text {
-    let migrate = Event { migrate: Some(true), ..Event::default() };
+    let migrate = Event {
+        migrate: Some(true),
+        ..Event::default()
+    };
     text![
         "Take them over (docs/upgrade.md#from-01). To see first what that changes, ",
-        Remedy::send(Event { dry_run: Some(true), ..migrate.clone() }),
+        Remedy::send(Event {
+            dry_run: Some(true),
+            ..migrate.clone()
+        }),
         ". To do it, ",
         Remedy::send(migrate),
     ]
@@ -58,8 +66,8 @@ pub struct FormerPoint {
     pub snapshots: Vec<Change>,
 }
 
-/// How the tags of a snapshot change. All snapshots of a point get their new tags before one of them loses its old
-/// ones: until then, `backup` deletes nothing of the etcd cluster.
+/// How the tags of a snapshot change. All snapshots of a point get their new tags before one of
+/// them loses its old ones: until then, `backup` deletes nothing of the etcd cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
     /// The snapshot.
@@ -74,12 +82,22 @@ pub struct Change {
 #[must_use]
 pub fn plan(former: &[Snapshot], observed: &Observed, scope: &Scope) -> MigrationPlan {
     let mut warnings = observed.unreadable.clone();
-    let is_meant = |one: &Doubtful| one.etcd_cluster.as_ref().is_none_or(|one| scope.contains(one));
-    let unnamed = observed.snapshots.doubtful.iter().filter(|one| one.doubt == Doubt::FormerChanged && is_meant(one));
+    let is_meant = |one: &Doubtful| {
+        one.etcd_cluster
+            .as_ref()
+            .is_none_or(|one| scope.contains(one))
+    };
+    let unnamed = observed
+        .snapshots
+        .doubtful
+        .iter()
+        .filter(|one| one.doubt == Doubt::FormerChanged && is_meant(one));
     warnings.extend(unnamed.map(Doubtful::warning));
     let (mut all, mut changes) = (observed.snapshots.ours.clone(), BTreeMap::new());
     for snapshot in former {
-        let Provenance::Doubtful(doubtful) = provenance(snapshot) else { continue };
+        let Provenance::Doubtful(doubtful) = provenance(snapshot) else {
+            continue;
+        };
         match change(snapshot) {
             _ if doubtful.doubt != Doubt::Former => {}
             Ok((ours, change)) => {
@@ -88,7 +106,10 @@ pub fn plan(former: &[Snapshot], observed: &Observed, scope: &Scope) -> Migratio
             }
             Err(why) if is_meant(&doubtful) => {
                 let message = format!("{} is left out: {why}", snapshot.id);
-                warnings.push(Warning { message: message.into(), ..doubtful.warning() });
+                warnings.push(Warning {
+                    message: message.into(),
+                    ..doubtful.warning()
+                });
             }
             Err(_) => {}
         }
@@ -97,74 +118,129 @@ pub fn plan(former: &[Snapshot], observed: &Observed, scope: &Scope) -> Migratio
     let mut points = Vec::new();
     for (etcd_cluster, its_points) in group(all.clone()) {
         for point in its_points.iter().filter(|_| scope.contains(&etcd_cluster)) {
-            if !point.snapshots.iter().any(|one| changes.contains_key(&one.id)) {
+            if !point
+                .snapshots
+                .iter()
+                .any(|one| changes.contains_key(&one.id))
+            {
                 continue;
             }
             let mut leave_out = |what: &str, why: &str| {
-                let message = format!("{what} of {} of {etcd_cluster} is left out: {why}", point.slot);
+                let message = format!(
+                    "{what} of {} of {etcd_cluster} is left out: {why}",
+                    point.slot
+                );
                 warnings.push(etcd_cluster.warning(WarningType::SnapshotDoubtful, message));
             };
             match history.genuine(point) {
                 Ok(genuine) => {
-                    let snapshots: Vec<Change> = genuine.iter().filter_map(|one| changes.remove(*one)).collect();
-                    for one in point.snapshots.iter().filter(|one| changes.contains_key(&one.id)) {
-                        leave_out(one.id.as_str(), "the snapshots of another run are a whole recovery point");
+                    let snapshots: Vec<Change> = genuine
+                        .iter()
+                        .filter_map(|one| changes.remove(*one))
+                        .collect();
+                    for one in point
+                        .snapshots
+                        .iter()
+                        .filter(|one| changes.contains_key(&one.id))
+                    {
+                        leave_out(
+                            one.id.as_str(),
+                            "the snapshots of another run are a whole recovery point",
+                        );
                     }
                     if !snapshots.is_empty() {
-                        points.push(FormerPoint { etcd_cluster: etcd_cluster.clone(), slot: point.slot, snapshots });
+                        points.push(FormerPoint {
+                            etcd_cluster: etcd_cluster.clone(),
+                            slot: point.slot,
+                            snapshots,
+                        });
                     }
                 }
                 Err(why) => leave_out("the recovery point", &why),
             }
         }
     }
-    points.sort_by(|a, b| b.slot.cmp(&a.slot).then_with(|| a.etcd_cluster.cmp(&b.etcd_cluster)));
+    points.sort_by(|a, b| {
+        b.slot
+            .cmp(&a.slot)
+            .then_with(|| a.etcd_cluster.cmp(&b.etcd_cluster))
+    });
     warnings.extend(pin_the_newest_sound(&mut points, former));
-    let taken_over: BTreeSet<&EtcdClusterId> = points.iter().map(|point| &point.etcd_cluster).collect();
+    let taken_over: BTreeSet<&EtcdClusterId> =
+        points.iter().map(|point| &point.etcd_cluster).collect();
     warnings.extend(history.replacements(|etcd_cluster| taken_over.contains(etcd_cluster)));
     MigrationPlan { points, warnings }
 }
 
-/// The verdicts of version 0.1 do not count any more, and it kept the newest sound point under every policy. So that
-/// point gets a pin, until `verify` has read newer ones and the operator removes it.
+/// The verdicts of version 0.1 do not count any more, and it kept the newest sound point under
+/// every policy. So that point gets a pin, until `verify` has read newer ones and the operator
+/// removes it.
 fn pin_the_newest_sound(points: &mut [FormerPoint], former: &[Snapshot]) -> Vec<Warning> {
-    let tags: BTreeMap<&SnapshotId, &Tags> = former.iter().map(|one| (&one.id, &one.tags)).collect();
+    let tags: BTreeMap<&SnapshotId, &Tags> =
+        former.iter().map(|one| (&one.id, &one.tags)).collect();
     let has = |change: &Change, key, value: &str| {
-        tags.get(&change.snapshot).and_then(|tags| tags.get(key)).is_some_and(|found| found.starts_with(value))
+        tags.get(&change.snapshot)
+            .and_then(|tags| tags.get(key))
+            .is_some_and(|found| found.starts_with(value))
     };
     let (mut seen, mut warnings) = (BTreeSet::new(), Vec::new());
     for point in points {
-        let is_sound = point.snapshots.iter().all(|change| has(change, tags::VERIFIED, "ok "));
-        let is_pinned = point.snapshots.iter().any(|change| has(change, tags::KEEP, ""));
+        let is_sound = point
+            .snapshots
+            .iter()
+            .all(|change| has(change, tags::VERIFIED, "ok "));
+        let is_pinned = point
+            .snapshots
+            .iter()
+            .any(|change| has(change, tags::KEEP, ""));
         if !is_sound || !seen.insert(point.etcd_cluster.clone()) || is_pinned {
             continue;
         }
         for change in &mut point.snapshots {
-            change.write.insert(tags::KEEP.to_owned(), "true".to_owned());
+            change
+                .write
+                .insert(tags::KEEP.to_owned(), "true".to_owned());
         }
         let message = format!(
-            "{}: `verify` has to read the recovery points anew. That of {} is the newest that version 0.1 found sound, so it \
-             gets the tag `{}`, and no run deletes it. Remove the tag when a newer point is `ok`",
+            "{}: `verify` has to read the recovery points anew. That of {} is the newest that \
+             version 0.1 found sound, so it gets the tag `{}`, and no run deletes it. Remove the \
+             tag when a newer point is `ok`",
             point.etcd_cluster,
             point.slot,
             tags::KEEP
         );
-        warnings.push(point.etcd_cluster.warning(WarningType::NotExamined, message));
+        warnings.push(
+            point
+                .etcd_cluster
+                .warning(WarningType::NotExamined, message),
+        );
     }
     warnings
 }
 
-/// Warnings about the recovery points of version 0.1 that wait to be taken over, one for each etcd cluster.
-pub(crate) fn waiting(doubtful: &[Doubtful], is_meant: impl Fn(&EtcdClusterId) -> bool) -> Vec<Warning> {
+/// Warnings about the recovery points of version 0.1 that wait to be taken over, one for each etcd
+/// cluster.
+pub(crate) fn waiting(
+    doubtful: &[Doubtful],
+    is_meant: impl Fn(&EtcdClusterId) -> bool,
+) -> Vec<Warning> {
     let mut slots: BTreeMap<&EtcdClusterId, BTreeSet<Slot>> = BTreeMap::new();
     for one in doubtful.iter().filter(|one| one.doubt == Doubt::Former) {
-        let Some(etcd_cluster) = one.etcd_cluster.as_ref().filter(|one| is_meant(one)) else { continue };
+        let Some(etcd_cluster) = one.etcd_cluster.as_ref().filter(|one| is_meant(one)) else {
+            continue;
+        };
         slots.entry(etcd_cluster).or_default().extend(one.slot);
     }
     let warning = |(etcd_cluster, slots): (&EtcdClusterId, BTreeSet<Slot>)| {
-        let newest = slots.last().map(|newest| format!(", the newest of {newest}")).unwrap_or_default();
+        let newest = slots
+            .last()
+            .map(|newest| format!(", the newest of {newest}"))
+            .unwrap_or_default();
         let message = text![
-            format!("{etcd_cluster}: recovery points of version 0.1 do not count yet: {}{newest}. ", slots.len()),
+            format!(
+                "{etcd_cluster}: recovery points of version 0.1 do not count yet: {}{newest}. ",
+                slots.len()
+            ),
             take_them_over(),
         ];
         etcd_cluster.warning(WarningType::MigrationNeeded, message)
@@ -180,7 +256,11 @@ impl MigrationPlan {
             cluster: point.etcd_cluster.cluster.to_string(),
             etcd_cluster: point.etcd_cluster.name.to_string(),
             recovery_point: point.slot.time(),
-            snapshots: point.snapshots.into_iter().map(|one| one.snapshot.to_string()).collect(),
+            snapshots: point
+                .snapshots
+                .into_iter()
+                .map(|one| one.snapshot.to_string())
+                .collect(),
         };
         MigrationAnswer {
             outcome,
@@ -202,9 +282,15 @@ fn change(snapshot: &Snapshot) -> Result<(OurSnapshot, Change), String> {
     ];
     let kept = [tags::RECOVERY_POINT, tags::VOLUME, tags::TRIGGER];
     let kept = kept.map(|key| (key, snapshot.tags.get(key).map(String::as_str)));
-    let marks = of_kops.into_iter().chain(kept).filter_map(|(key, value)| Some((key.to_owned(), value?.to_owned())));
+    let marks = of_kops
+        .into_iter()
+        .chain(kept)
+        .filter_map(|(key, value)| Some((key.to_owned(), value?.to_owned())));
     write.extend(marks);
-    let etcd_cluster = Marks::read(&write).map_err(|unmarked| unmarked.to_string())?.lineage.etcd_cluster;
+    let etcd_cluster = Marks::read(&write)
+        .map_err(|unmarked| unmarked.to_string())?
+        .lineage
+        .etcd_cluster;
     let description = Description {
         request: String::new(),
         etcd_cluster: etcd_cluster_digest(&etcd_cluster),
@@ -217,17 +303,31 @@ fn change(snapshot: &Snapshot) -> Result<(OurSnapshot, Change), String> {
         let is_packed = key.starts_with(tags::ORIGINALS_PREFIX) && !write.contains_key(key);
         tags::gives_rights(key) || key == tags::VERIFIED || is_packed
     };
-    let remove: BTreeSet<String> = snapshot.tags.keys().filter(|key| is_removed(key)).cloned().collect();
+    let remove: BTreeSet<String> = snapshot
+        .tags
+        .keys()
+        .filter(|key| is_removed(key))
+        .cloned()
+        .collect();
     let mut after = snapshot.clone();
     after.tags.extend(write.clone());
     // One more may be needed for a pin.
     let over = (tags::count(after.tags.keys()) + 1).saturating_sub(tags::MOST);
     if over > 0 {
-        return Err(format!("it would have too many tags for a moment. Remove custom tags from it: {over}"));
+        return Err(format!(
+            "it would have too many tags for a moment. Remove custom tags from it: {over}"
+        ));
     }
     after.tags.retain(|key, _| !remove.contains(key));
     match provenance(&after) {
-        Provenance::Ours(ours) => Ok((*ours, Change { snapshot: snapshot.id.clone(), write, remove })),
+        Provenance::Ours(ours) => Ok((
+            *ours,
+            Change {
+                snapshot: snapshot.id.clone(),
+                write,
+                remove,
+            },
+        )),
         Provenance::Doubtful(doubtful) => Err(doubtful.doubt.to_string()),
         Provenance::Copy | Provenance::Foreign => Err("this account did not take it".to_owned()),
     }
@@ -243,33 +343,51 @@ struct History<'a> {
     zones: BTreeMap<&'a VolumeId, &'a Zone>,
     /// The first and the last snapshot of each volume, by member.
     spans: BTreeMap<&'a Lineage, BTreeMap<&'a VolumeId, (Timestamp, Timestamp)>>,
-    /// Volumes that certainly are the member's own: those of newer snapshots, and live ones without a rival.
+    /// Volumes that certainly are the member's own: those of newer snapshots, and live ones without
+    /// a rival.
     believed: BTreeSet<&'a VolumeId>,
 }
 
 impl<'a> History<'a> {
     fn of(all: &'a [OurSnapshot], observed: &'a Observed) -> Self {
-        let mut spans: BTreeMap<&Lineage, BTreeMap<&VolumeId, (Timestamp, Timestamp)>> = BTreeMap::new();
+        let mut spans: BTreeMap<&Lineage, BTreeMap<&VolumeId, (Timestamp, Timestamp)>> =
+            BTreeMap::new();
         for one in all {
-            let span =
-                spans.entry(&one.lineage).or_default().entry(&one.volume.id).or_insert((one.started, one.started));
+            let span = spans
+                .entry(&one.lineage)
+                .or_default()
+                .entry(&one.volume.id)
+                .or_insert((one.started, one.started));
             *span = (span.0.min(one.started), span.1.max(one.started));
         }
         let newer = &observed.snapshots.ours;
-        let members = |of: &'a [OurSnapshot]| agreed(of.iter().map(|one| (&one.volume.id, &*one.lineage)));
-        let zones = |of: &'a [OurSnapshot]| agreed(of.iter().map(|one| (&one.volume.id, &one.volume.zone)));
-        let living = observed.volumes.iter().map(|volume| (&volume.id, &volume.zone));
+        let members =
+            |of: &'a [OurSnapshot]| agreed(of.iter().map(|one| (&one.volume.id, &*one.lineage)));
+        let zones =
+            |of: &'a [OurSnapshot]| agreed(of.iter().map(|one| (&one.volume.id, &one.volume.zone)));
+        let living = observed
+            .volumes
+            .iter()
+            .map(|volume| (&volume.id, &volume.zone));
         Self {
             slots: agreed(all.iter().map(|one| (one.request.as_str(), one.slot))),
             members: members(all).into_iter().chain(members(newer)).collect(),
-            zones: zones(all).into_iter().chain(zones(newer)).chain(living).collect(),
+            zones: zones(all)
+                .into_iter()
+                .chain(zones(newer))
+                .chain(living)
+                .collect(),
             spans,
-            believed: newer.iter().map(|one| &one.volume.id).chain(without_rival(&observed.volumes)).collect(),
+            believed: newer
+                .iter()
+                .map(|one| &one.volume.id)
+                .chain(without_rival(&observed.volumes))
+                .collect(),
         }
     }
 
-    /// The snapshots of the first run that made a whole point. Masters can add snapshots of another run. The error says
-    /// why there is no such run.
+    /// The snapshots of the first run that made a whole point. Masters can add snapshots of another
+    /// run. The error says why there is no such run.
     fn genuine<'p>(&self, point: &'p RecoveryPoint) -> Result<BTreeSet<&'p SnapshotId>, String> {
         let mut runs: BTreeMap<&str, Vec<&OurSnapshot>> = BTreeMap::new();
         for one in &point.snapshots {
@@ -279,7 +397,10 @@ impl<'a> History<'a> {
         runs.sort_by_key(|run| run.iter().map(|one| one.started).min());
         let mut doubts = Vec::new();
         for run in runs {
-            match self.doubt(&RecoveryPoint::new(point.slot, run.iter().map(|one| (*one).clone()).collect())) {
+            match self.doubt(&RecoveryPoint::new(
+                point.slot,
+                run.iter().map(|one| (*one).clone()).collect(),
+            )) {
                 None => return Ok(run.iter().map(|one| &one.id).collect()),
                 Some(why) => doubts.push(why),
             }
@@ -292,14 +413,25 @@ impl<'a> History<'a> {
         if let Some(flaw @ (Flaw::Contested(_) | Flaw::Crowded(_))) = point.flaw() {
             return Some(flaw.to_string());
         }
-        if let Some(why) = point.snapshots.iter().find_map(|one| self.contradiction(one)) {
+        if let Some(why) = point
+            .snapshots
+            .iter()
+            .find_map(|one| self.contradiction(one))
+        {
             return Some(why);
         }
-        (point.state() == PointState::Partial).then(|| "not every member has a snapshot that counts".to_owned())
+        (point.state() == PointState::Partial)
+            .then(|| "not every member has a snapshot that counts".to_owned())
     }
 
     fn contradiction(&self, one: &OurSnapshot) -> Option<String> {
-        let OurSnapshot { id, slot, lineage, volume, .. } = one;
+        let OurSnapshot {
+            id,
+            slot,
+            lineage,
+            volume,
+            ..
+        } = one;
         if self.slots.get(one.request.as_str()) != Some(slot) {
             return Some(format!(
                 "the tag `{}` of {id} contradicts the other snapshots of its run",
@@ -307,10 +439,17 @@ impl<'a> History<'a> {
             ));
         }
         if self.members.get(&volume.id) != Some(&&**lineage) {
-            return Some(format!("{id} says that {} is of {lineage}, but other snapshots of it do not", volume.id));
+            return Some(format!(
+                "{id} says that {} is of {lineage}, but other snapshots of it do not",
+                volume.id
+            ));
         }
         if self.zones.get(&volume.id) != Some(&&volume.zone) {
-            return Some(format!("the tag `{}` of {id} names another zone than that of {}", tags::VOLUME, volume.id));
+            return Some(format!(
+                "the tag `{}` of {id} names another zone than that of {}",
+                tags::VOLUME,
+                volume.id
+            ));
         }
         let spans = self.spans.get(&**lineage)?;
         let (first, _) = spans.get(&volume.id)?;
@@ -318,22 +457,34 @@ impl<'a> History<'a> {
             begun < first && (first < ended || self.believed.contains(**other))
         };
         let (other, _) = spans.iter().find(still_had)?;
-        (!self.believed.contains(&volume.id))
-            .then(|| format!("{id} is of {}, but {lineage} still had {other} when that one appeared", volume.id))
+        (!self.believed.contains(&volume.id)).then(|| {
+            format!(
+                "{id} is of {}, but {lineage} still had {other} when that one appeared",
+                volume.id
+            )
+        })
     }
 
-    /// Warnings about members that had several volumes. Nothing but the operator's memory proves that the later ones
-    /// are genuine.
+    /// Warnings about members that had several volumes. Nothing but the operator's memory proves
+    /// that the later ones are genuine.
     fn replacements(&self, is_meant: impl Fn(&EtcdClusterId) -> bool) -> Vec<Warning> {
         let mut warnings = Vec::new();
-        for (lineage, volumes) in self.spans.iter().filter(|(lineage, _)| is_meant(&lineage.etcd_cluster)) {
-            let Some(oldest) = volumes.values().map(|(first, _)| *first).min() else { continue };
-            for (volume, (first, _)) in
-                volumes.iter().filter(|(id, (first, _))| *first > oldest && !self.believed.contains(*id))
+        for (lineage, volumes) in self
+            .spans
+            .iter()
+            .filter(|(lineage, _)| is_meant(&lineage.etcd_cluster))
+        {
+            let Some(oldest) = volumes.values().map(|(first, _)| *first).min() else {
+                continue;
+            };
+            for (volume, (first, _)) in volumes
+                .iter()
+                .filter(|(id, (first, _))| *first > oldest && !self.believed.contains(*id))
             {
                 let message = format!(
-                    "{lineage} has snapshots of {volume} since {first}, and of another volume before. If nobody replaced \
-                     its volume then, somebody has forged them: do not restore them"
+                    "{lineage} has snapshots of {volume} since {first}, and of another volume \
+                     before. If nobody replaced its volume then, somebody has forged them: do not \
+                     restore them"
                 );
                 warnings.push(lineage.warning(WarningType::VolumeReplaced, message));
             }
@@ -361,12 +512,23 @@ fn agreed<K: Ord, V: Ord>(said: impl Iterator<Item = (K, V)>) -> BTreeMap<K, V> 
 fn without_rival(volumes: &[Volume]) -> Vec<&VolumeId> {
     let mut claims: BTreeMap<(EtcdClusterId, String), Vec<&VolumeId>> = BTreeMap::new();
     for volume in volumes.iter().filter(|volume| !volume.is_leaving()) {
-        let Some(named) = Named::by(&volume.tags) else { continue };
+        let Some(named) = Named::by(&volume.tags) else {
+            continue;
+        };
         let member = named.member.and_then(|value| Membership::parse(value).ok());
-        let Some((etcd_cluster, member)) = named.etcd_cluster().zip(member) else { continue };
-        claims.entry((etcd_cluster, member.member.to_string())).or_default().push(&volume.id);
+        let Some((etcd_cluster, member)) = named.etcd_cluster().zip(member) else {
+            continue;
+        };
+        claims
+            .entry((etcd_cluster, member.member.to_string()))
+            .or_default()
+            .push(&volume.id);
     }
-    claims.into_values().filter(|volumes| volumes.len() == 1).flatten().collect()
+    claims
+        .into_values()
+        .filter(|volumes| volumes.len() == 1)
+        .flatten()
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Decides a backup run. It makes a plan from what was observed, the request and `now`, and a report from the outcome.
+//! Decides a backup run. It makes a plan from what was observed, the request and `now`, and a
+//! report from the outcome.
 
 // The event, as a request.
 mod request;
@@ -29,7 +30,9 @@ mod report;
 #[cfg(test)]
 pub(crate) mod tests;
 
-pub use crate::contract::backup::{Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport};
+pub use crate::contract::backup::{
+    Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
+};
 
 pub use metrics::EtcdClusterMetrics;
 pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};

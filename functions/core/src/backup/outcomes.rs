@@ -41,7 +41,8 @@ pub enum DeletionOutcome {
     NotTried,
 }
 
-/// The outcomes of one etcd cluster's plan: one for each member and each deletion, in the plan's order.
+/// The outcomes of one etcd cluster's plan: one for each member and each deletion, in the plan's
+/// order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EtcdClusterOutcome {
     /// One for each member.
@@ -75,8 +76,8 @@ impl NewSnapshot {
         (now > self.until).then(|| MemberOutcome::Failed(MemberProblem::OtherTime.message()))
     }
 
-    /// Finds this snapshot in a listing: a good one of ours, of the same volume, member and slot. The one that this
-    /// invocation took comes first, then the oldest.
+    /// Finds this snapshot in a listing: a good one of ours, of the same volume, member and slot.
+    /// The one that this invocation took comes first, then the oldest.
     #[must_use]
     pub fn found_among(&self, listed: &[Snapshot]) -> Option<MemberOutcome> {
         let is_it = |snapshot: &OurSnapshot| {
@@ -87,8 +88,18 @@ impl NewSnapshot {
         };
         let is_anothers = |snapshot: &OurSnapshot| snapshot.request != self.description.request;
         let found = listed.iter().filter_map(Snapshot::ours).filter(is_it);
-        let found = found.min_by_key(|snapshot| (is_anothers(snapshot), snapshot.started, snapshot.id.clone()))?;
-        let taken = Taken { snapshot: found.id.clone(), state: found.state, started: found.started };
-        Some(if is_anothers(&found) { MemberOutcome::Existing(taken) } else { MemberOutcome::Created(taken) })
+        let found = found.min_by_key(|snapshot| {
+            (is_anothers(snapshot), snapshot.started, snapshot.id.clone())
+        })?;
+        let taken = Taken {
+            snapshot: found.id.clone(),
+            state: found.state,
+            started: found.started,
+        };
+        Some(if is_anothers(&found) {
+            MemberOutcome::Existing(taken)
+        } else {
+            MemberOutcome::Created(taken)
+        })
     }
 }

@@ -21,8 +21,8 @@ use crate::snapshot::SnapshotState;
 use crate::snapshot::marks::Description;
 use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 
-/// How many snapshots a Kubernetes cluster gets before it is the others' turn. kops makes two or three etcd clusters, and
-/// etcd advises against more than seven members.
+/// How many snapshots a Kubernetes cluster gets before it is the others' turn. kops makes two or
+/// three etcd clusters, and etcd advises against more than seven members.
 const MOST_AT_FIRST: usize = 50;
 
 /// What EC2 listed.
@@ -30,7 +30,8 @@ const MOST_AT_FIRST: usize = 50;
 pub struct Observed {
     /// Volumes that have an etcd tag.
     pub volumes: Vec<Volume>,
-    /// This account's snapshots with the tag `etcd-backup/recovery-point`, or with a description of this tool.
+    /// This account's snapshots with the tag `etcd-backup/recovery-point`, or with a description of
+    /// this tool.
     pub snapshots: OwnAndDoubtful,
     /// Locked snapshots. Nobody can delete them before the lock expires.
     pub locked: BTreeSet<SnapshotId>,
@@ -43,11 +44,12 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// The warning that the locked snapshots could not be listed. If one snapshot of a point is locked, the others must
-    /// stay too.
+    /// The warning that the locked snapshots could not be listed. If one snapshot of a point is
+    /// locked, the others must stay too.
     pub(crate) fn locks_warning(&self) -> Option<Warning> {
         let why = self.locks_unknown.as_ref()?;
-        let message = format!("nothing is pruned, because the locked snapshots could not be listed: {why}");
+        let message =
+            format!("nothing is pruned, because the locked snapshots could not be listed: {why}");
         Some(Warning::new(WarningType::PruningPaused, message))
     }
 }
@@ -72,20 +74,26 @@ pub struct BackupPlan {
 }
 
 impl BackupPlan {
-    /// The order in which the etcd clusters get their snapshots, as places in the list. It matters if EC2 does not
-    /// accept all calls at once. Those that got no snapshots last time come first. The others follow in the reverse
-    /// order of last time, so that none is last twice in a row.
+    /// The order in which the etcd clusters get their snapshots, as places in the list. It matters
+    /// if EC2 does not accept all calls at once. Those that got no snapshots last time come first.
+    /// The others follow in the reverse order of last time, so that none is last twice in a row.
     ///
-    /// A Kubernetes cluster gets only 50 snapshots before the others have theirs. Otherwise a master with a thousand
-    /// tagged volumes could use up the time of all runs.
+    /// A Kubernetes cluster gets only 50 snapshots before the others have theirs. Otherwise a
+    /// master with a thousand tagged volumes could use up the time of all runs.
     #[must_use]
     pub fn turns(&self) -> Vec<usize> {
         let mut turns: Vec<usize> = (0..self.etcd_clusters.len()).collect();
-        turns.sort_by_key(|n| self.etcd_clusters[*n].last_taken.map(|(slot, taken)| (slot, Reverse(taken))));
+        turns.sort_by_key(|n| {
+            self.etcd_clusters[*n]
+                .last_taken
+                .map(|(slot, taken)| (slot, Reverse(taken)))
+        });
         let mut left: BTreeMap<&Cluster, usize> = BTreeMap::new();
         let (first, last): (Vec<usize>, Vec<usize>) = turns.into_iter().partition(|n| {
             let plan = &self.etcd_clusters[*n];
-            let left = left.entry(&plan.etcd_cluster.cluster).or_insert(MOST_AT_FIRST);
+            let left = left
+                .entry(&plan.etcd_cluster.cluster)
+                .or_insert(MOST_AT_FIRST);
             let rest = left.checked_sub(plan.new_snapshots().count());
             *left = rest.unwrap_or(*left);
             rest.is_some()
@@ -94,8 +102,8 @@ impl BackupPlan {
     }
 }
 
-/// What is done for one etcd cluster: snapshots of all members at one moment. If every member has one, deletions
-/// follow.
+/// What is done for one etcd cluster: snapshots of all members at one moment. If every member has
+/// one, deletions follow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EtcdClusterPlan {
     /// The etcd cluster.
@@ -116,10 +124,11 @@ pub struct EtcdClusterPlan {
     pub newest_verified: Option<Slot>,
     /// When the oldest of its volumes was made.
     pub oldest_volume: Option<Timestamp>,
-    /// The slot of its newest earlier recovery point, in any state, and the time of that point's last snapshot.
+    /// The slot of its newest earlier recovery point, in any state, and the time of that point's
+    /// last snapshot.
     pub last_taken: Option<(Slot, Timestamp)>,
-    /// If it has lost its volumes, and all that is left of the last days are snapshots that do not count: what they are,
-    /// and what to do about them. This makes the run fail.
+    /// If it has lost its volumes, and all that is left of the last days are snapshots that do not
+    /// count: what they are, and what to do about them. This makes the run fail.
     pub only_uncounted: Option<Text>,
 }
 
@@ -132,10 +141,13 @@ impl EtcdClusterPlan {
 
     /// The snapshots to take, each with its member's place in the list.
     pub fn new_snapshots(&self) -> impl Iterator<Item = (usize, &NewSnapshot)> {
-        self.members.iter().enumerate().filter_map(|(n, member)| match &member.step {
-            Step::Create(new) => Some((n, &**new)),
-            Step::Existing(_) | Step::Nothing => None,
-        })
+        self.members
+            .iter()
+            .enumerate()
+            .filter_map(|(n, member)| match &member.step {
+                Step::Create(new) => Some((n, &**new)),
+                Step::Existing(_) | Step::Nothing => None,
+            })
     }
 }
 
@@ -176,7 +188,8 @@ pub struct NewSnapshot {
     pub volume: VolumeId,
     /// Its slot.
     pub slot: Slot,
-    /// The latest moment, by EC2's clock, to ask for it. A later snapshot might not belong to the slot.
+    /// The latest moment, by EC2's clock, to ask for it. A later snapshot might not belong to the
+    /// slot.
     pub until: Timestamp,
     /// The member that it is a snapshot of.
     pub lineage: Lineage,
@@ -197,8 +210,8 @@ impl NewSnapshot {
         labels
     }
 
-    /// Its tags without the volume's labels: the marks, and the tags that policies require. The marks contain the
-    /// packed labels, so that a restore gives them back.
+    /// Its tags without the volume's labels: the marks, and the tags that policies require. The
+    /// marks contain the packed labels, so that a restore gives them back.
     #[must_use]
     pub fn tags_without_labels(&self) -> Tags {
         let mut needed = self.tags.clone();

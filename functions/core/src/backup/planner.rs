@@ -28,17 +28,33 @@ use crate::snapshot::marks::Named;
 use crate::snapshot::uncounted::{Existing, Uncounted};
 use crate::snapshot::{OurSnapshot, SnapshotState};
 
-/// For this long, an etcd cluster without volumes fails the run, even if no setting names its cluster. Then it counts
-/// as deleted on purpose.
+/// For this long, an etcd cluster without volumes fails the run, even if no setting names its
+/// cluster. Then it counts as deleted on purpose.
 pub(crate) const MISSED_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// Decides a run.
 #[must_use]
-pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Timestamp) -> BackupPlan {
+pub fn plan(
+    observed: Observed,
+    request: &Request,
+    settings: &Settings,
+    now: Timestamp,
+) -> BackupPlan {
     let locks_warning = observed.locks_warning();
-    let Observed { volumes, snapshots, locked, locks_unknown, unreadable: mut warnings, .. } = observed;
+    let Observed {
+        volumes,
+        snapshots,
+        locked,
+        locks_unknown,
+        unreadable: mut warnings,
+        ..
+    } = observed;
     let mut existing = Existing::of(&snapshots);
-    existing.names.extend(volumes.iter().filter_map(|volume| Named::by(&volume.tags)?.etcd_cluster()));
+    existing.names.extend(
+        volumes
+            .iter()
+            .filter_map(|volume| Named::by(&volume.tags)?.etcd_cluster()),
+    );
     let records = snapshots.recoveries.clone();
     let mut seen = Seen::of(snapshots, &request.scope);
     warnings.append(&mut seen.warnings);
@@ -46,19 +62,38 @@ pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Tim
     let mut discovery = discovery::discover(&volumes, &request.scope);
     warnings.append(&mut discovery.warnings);
     existing.uncounted.retain(|etcd_cluster, one| {
-        // If others of its cluster have volumes, nobody misses an etcd cluster that was removed long ago.
-        let is_left = || !discovery.etcd_clusters.keys().any(|other| other.cluster == etcd_cluster.cluster);
-        request.scope.contains(etcd_cluster) && (one.newest.is_some_and(|newest| is_recent(newest, now)) || is_left())
+        // If others of its cluster have volumes, nobody misses an etcd cluster that was removed
+        // long ago.
+        let is_left = || {
+            !discovery
+                .etcd_clusters
+                .keys()
+                .any(|other| other.cluster == etcd_cluster.cluster)
+        };
+        request.scope.contains(etcd_cluster)
+            && (one.newest.is_some_and(|newest| is_recent(newest, now)) || is_left())
     });
     let mut recoveries = recover::unfinished(&records, &volumes);
     recoveries.retain(|etcd_cluster, _| request.scope.contains(etcd_cluster));
-    warnings.extend(recoveries.iter().map(|(etcd_cluster, recovery)| recovery.warning(etcd_cluster)));
+    warnings.extend(
+        recoveries
+            .iter()
+            .map(|(etcd_cluster, recovery)| recovery.warning(etcd_cluster)),
+    );
     let restores = restores((&volumes, &seen.ours), &recoveries, request, &mut warnings);
-    let pending = seen.ours.iter().filter(|snapshot| snapshot.state == SnapshotState::Pending);
+    let pending = seen
+        .ours
+        .iter()
+        .filter(|snapshot| snapshot.state == SnapshotState::Pending);
     let pending = pending.map(|snapshot| snapshot.id.clone()).collect();
     let mut points = group(std::mem::take(&mut seen.ours));
-    let ids: BTreeSet<EtcdClusterId> =
-        discovery.etcd_clusters.keys().chain(points.keys()).chain(existing.uncounted.keys()).cloned().collect();
+    let ids: BTreeSet<EtcdClusterId> = discovery
+        .etcd_clusters
+        .keys()
+        .chain(points.keys())
+        .chain(existing.uncounted.keys())
+        .cloned()
+        .collect();
     let not_found = not_found(&ids, &existing, request);
     let mut etcd_clusters = Vec::new();
     for etcd_cluster in ids {
@@ -83,7 +118,9 @@ pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Tim
         };
         let planned = match discovery.etcd_clusters.remove(&etcd_cluster) {
             Some(found) => context.with_volumes(found, &mut warnings),
-            None => context.without_volumes(existing.uncounted.remove(&etcd_cluster), &mut warnings),
+            None => {
+                context.without_volumes(existing.uncounted.remove(&etcd_cluster), &mut warnings)
+            }
         };
         etcd_clusters.push(planned);
     }
@@ -100,7 +137,15 @@ pub fn plan(observed: Observed, request: &Request, settings: &Settings, now: Tim
         );
         warnings.push(Warning::new(WarningType::NotFound, message));
     }
-    BackupPlan { slot, dry_run: request.dry_run, etcd_clusters, not_found, pending, doubtful: seen.doubtful, warnings }
+    BackupPlan {
+        slot,
+        dry_run: request.dry_run,
+        etcd_clusters,
+        not_found,
+        pending,
+        doubtful: seen.doubtful,
+        warnings,
+    }
 }
 
 /// Whether an etcd cluster that had a snapshot at this time is still missed if it has no volumes.
@@ -116,45 +161,90 @@ fn restores(
     warnings: &mut Vec<Warning>,
 ) -> BTreeMap<EtcdClusterId, Vec<UnderWay>> {
     let mut restores: BTreeMap<EtcdClusterId, Vec<UnderWay>> = BTreeMap::new();
-    for restore in under_way(volumes).into_iter().filter(|restore| request.scope.contains(&restore.etcd_cluster)) {
-        warnings.extend(restore.is_by_hand(recoveries).then(|| restore.warning(volumes, ours)));
-        restores.entry(restore.etcd_cluster.clone()).or_default().push(restore);
+    for restore in under_way(volumes)
+        .into_iter()
+        .filter(|restore| request.scope.contains(&restore.etcd_cluster))
+    {
+        warnings.extend(
+            restore
+                .is_by_hand(recoveries)
+                .then(|| restore.warning(volumes, ours)),
+        );
+        restores
+            .entry(restore.etcd_cluster.clone())
+            .or_default()
+            .push(restore);
     }
     restores
 }
 
-/// The slot that the same invocation chose when Lambda delivered it before. For a backup by hand, `now` would give
-/// another slot.
+/// The slot that the same invocation chose when Lambda delivered it before. For a backup by hand,
+/// `now` would give another slot.
 fn taken_slot(ours: &[OurSnapshot], request: &Request) -> Option<Slot> {
-    let taken = ours.iter().filter(|snapshot| snapshot.request == request.id);
-    taken.map(|snapshot| snapshot.slot).min().filter(|_| request.trigger == Trigger::Manual)
+    let taken = ours
+        .iter()
+        .filter(|snapshot| snapshot.request == request.id);
+    taken
+        .map(|snapshot| snapshot.slot)
+        .min()
+        .filter(|_| request.trigger == Trigger::Manual)
 }
 
 /// Warnings about named clusters for which nothing was found.
-fn not_found(found: &BTreeSet<EtcdClusterId>, existing: &Existing, request: &Request) -> Vec<Warning> {
+fn not_found(
+    found: &BTreeSet<EtcdClusterId>,
+    existing: &Existing,
+    request: &Request,
+) -> Vec<Warning> {
     let not_found = |missing: Scope| {
         let (what, tag) = match &missing.etcd_cluster {
-            Some(_) => ("volumes of an etcd cluster", format!("{}<name>", tags::ETCD_PREFIX)),
+            Some(_) => (
+                "volumes of an etcd cluster",
+                format!("{}<name>", tags::ETCD_PREFIX),
+            ),
             None => ("etcd volumes of a cluster", tags::CLUSTER.to_owned()),
         };
-        let message = format!("there are no {what} {missing}. Give the name that the tag `{tag}` has");
-        missing.warning(WarningType::NotFound, Text::from(message).and(existing.alike(&missing)))
+        let message =
+            format!("there are no {what} {missing}. Give the name that the tag `{tag}` has");
+        missing.warning(
+            WarningType::NotFound,
+            Text::from(message).and(existing.alike(&missing)),
+        )
     };
-    request.scope.missing(&found.iter().collect()).into_iter().map(not_found).collect()
+    request
+        .scope
+        .missing(&found.iter().collect())
+        .into_iter()
+        .map(not_found)
+        .collect()
 }
 
 impl Context<'_> {
-    fn with_volumes(&self, found: FoundEtcdCluster<'_>, warnings: &mut Vec<Warning>) -> EtcdClusterPlan {
+    fn with_volumes(
+        &self,
+        found: FoundEtcdCluster<'_>,
+        warnings: &mut Vec<Warning>,
+    ) -> EtcdClusterPlan {
         let lost = self.lost(&found.members);
-        warnings.extend(found.members.iter().filter_map(|member| self.replaced_volume(member, lost.as_ref())));
+        warnings.extend(
+            found
+                .members
+                .iter()
+                .filter_map(|member| self.replaced_volume(member, lost.as_ref())),
+        );
         let shrunk = self.shrunk(&found);
         let has = SlotSnapshots::of(self.slot, self.points, &found.members);
         let found_members = found.members.into_iter().chain(shrunk);
-        let mut members: Vec<MemberPlan> = found_members.map(|member| self.member(member, has, warnings)).collect();
+        let mut members: Vec<MemberPlan> = found_members
+            .map(|member| self.member(member, has, warnings))
+            .collect();
         if self.request.only_prune {
             // A problem still makes the run fail, and nothing of the etcd cluster is pruned.
             members.retain(|member| member.problem.is_some());
-            for member in members.iter_mut().filter(|member| matches!(member.step, Step::Create(_))) {
+            for member in members
+                .iter_mut()
+                .filter(|member| matches!(member.step, Step::Create(_)))
+            {
                 member.step = Step::Nothing;
             }
         }
@@ -164,31 +254,47 @@ impl Context<'_> {
             Some(KeepReason::MemberFailed)
         } else if self.touched {
             let message = format!(
-                "{}: nothing is pruned, because snapshots that do not count may be backups of this etcd cluster. Undo \
-                 the changes that the warnings name. If a migration stopped half-way, repeat it. Delete a snapshot \
-                 only if you know that it is no backup of yours",
+                "{}: nothing is pruned, because snapshots that do not count may be backups of \
+                 this etcd cluster. Undo the changes that the warnings name. If a migration \
+                 stopped half-way, repeat it. Delete a snapshot only if you know that it is no \
+                 backup of yours",
                 self.etcd_cluster
             );
-            warnings.push(self.etcd_cluster.warning(WarningType::PruningPaused, message));
+            warnings.push(
+                self.etcd_cluster
+                    .warning(WarningType::PruningPaused, message),
+            );
             Some(KeepReason::DoubtfulSnapshots)
         } else if self.locks_unknown {
             Some(KeepReason::LocksUnknown)
         } else {
             None
         };
-        EtcdClusterPlan { lost, ..self.etcd_cluster(members, found.oldest_volume, paused, warnings) }
+        EtcdClusterPlan {
+            lost,
+            ..self.etcd_cluster(members, found.oldest_volume, paused, warnings)
+        }
     }
 
-    fn without_volumes(&self, uncounted: Option<Uncounted>, warnings: &mut Vec<Warning>) -> EtcdClusterPlan {
+    fn without_volumes(
+        &self,
+        uncounted: Option<Uncounted>,
+        warnings: &mut Vec<Warning>,
+    ) -> EtcdClusterPlan {
         let named = matches!(self.request.scope.clusters, ClusterSet::Named(_));
         let newest = self.points.first();
-        let is_missed = |newest: Option<Timestamp>| named || newest.is_some_and(|newest| is_recent(newest, self.now));
+        let is_missed = |newest: Option<Timestamp>| {
+            named || newest.is_some_and(|newest| is_recent(newest, self.now))
+        };
         let expected = newest.filter(|point| is_missed(Some(point.slot.time())));
         let expected = expected.map(RecoveryPoint::expected).unwrap_or_default();
         let mut only_uncounted = None;
         if expected.is_empty() {
-            let points =
-                if newest.is_some() { "any more; its recovery points are kept" } else { "and no recovery points" };
+            let points = if newest.is_some() {
+                "any more; its recovery points are kept"
+            } else {
+                "and no recovery points"
+            };
             let mut message = Text::from(format!("{} has no volumes {points}", self.etcd_cluster));
             if let Some(Uncounted { told, newest }) = uncounted {
                 message = message.and(Some(told));
@@ -196,7 +302,8 @@ impl Context<'_> {
             }
             warnings.push(self.etcd_cluster.warning(WarningType::NotFound, message));
         }
-        let lost = Lost::among(expected.iter().copied(), |_| false).filter(|_| !self.is_being_restored());
+        let lost =
+            Lost::among(expected.iter().copied(), |_| false).filter(|_| !self.is_being_restored());
         let members = expected.into_iter().map(|member| MemberPlan {
             known: true,
             member: Some(member.clone()),
@@ -206,8 +313,17 @@ impl Context<'_> {
             ailment: None,
             problem: Some(MemberProblem::VolumesGone),
         });
-        let plan = self.etcd_cluster(members.collect(), None, Some(KeepReason::MemberFailed), warnings);
-        EtcdClusterPlan { lost, only_uncounted, ..plan }
+        let plan = self.etcd_cluster(
+            members.collect(),
+            None,
+            Some(KeepReason::MemberFailed),
+            warnings,
+        );
+        EtcdClusterPlan {
+            lost,
+            only_uncounted,
+            ..plan
+        }
     }
 
     fn etcd_cluster(
@@ -225,11 +341,20 @@ impl Context<'_> {
             locked: self.locked.iter().collect(),
         };
         let prune = plan_prune(self.points, self.slot, self.settings, &protections);
-        let stuck = prune.stuck.iter().map(|why| format!("{}: nothing can be pruned: {why}", self.etcd_cluster));
-        warnings.extend(stuck.map(|message| self.etcd_cluster.warning(WarningType::PruningPaused, message)));
+        let stuck = prune
+            .stuck
+            .iter()
+            .map(|why| format!("{}: nothing can be pruned: {why}", self.etcd_cluster));
+        warnings.extend(stuck.map(|message| {
+            self.etcd_cluster
+                .warning(WarningType::PruningPaused, message)
+        }));
         let newest_complete = self.newest(RecoveryPoint::counts).map(|point| point.slot);
-        let newest_verified = self.newest(RecoveryPoint::is_verified).map(|point| point.slot);
-        let is_young = |point: &RecoveryPoint| point.state() == PointState::Pending && point.slot <= self.slot;
+        let newest_verified = self
+            .newest(RecoveryPoint::is_verified)
+            .map(|point| point.slot);
+        let is_young =
+            |point: &RecoveryPoint| point.state() == PointState::Pending && point.slot <= self.slot;
         let first = self.points.last().map_or(self.slot, |point| point.slot);
         let etcd_cluster = self.etcd_cluster.clone();
         EtcdClusterPlan {
@@ -250,7 +375,14 @@ impl Context<'_> {
     /// The newest point before this slot, and when its last snapshot was taken.
     fn last_taken(&self) -> Option<(Slot, Timestamp)> {
         let point = self.points.iter().find(|point| point.slot < self.slot)?;
-        Some((point.slot, point.snapshots.iter().map(|snapshot| snapshot.started).max()?))
+        Some((
+            point.slot,
+            point
+                .snapshots
+                .iter()
+                .map(|snapshot| snapshot.started)
+                .max()?,
+        ))
     }
 
     /// The newest point for which `is_one` is true.

@@ -73,73 +73,97 @@ impl MemberProblem {
         match self {
             Self::NoVolume => text!["no volume has this member's tag"],
             Self::MembersShrunk => text![
-                "no volume's tag lists this member any more, but recent recovery points have it (MembersShrunk). If \
-                 the tags were changed by mistake, correct them. If the member was removed on purpose, back up by hand \
-                 with ",
+                "no volume's tag lists this member any more, but recent recovery points have it \
+                 (MembersShrunk). If the tags were changed by mistake, correct them. If the \
+                 member was removed on purpose, back up by hand with ",
                 switch("accept_members"),
                 "; otherwise this error ends 7 days after the member's last recovery point",
             ],
             Self::BeingRestored { volume, restore } => {
                 let restore = printable::value(restore);
                 text![
-                    "restore {restore} is making volume {volume} for this member and has not finished. The warnings \
-                       say how to continue or undo it"
+                    "restore {restore} is making volume {volume} for this member and has not \
+                     finished. The warnings say how to continue or undo it"
                 ]
             }
             Self::VolumesGone => {
                 text![
-                    "this etcd cluster has recovery points, but no volumes. Were their tags changed? Is this the \
-                       right region? If you deleted the cluster, remove it from CLUSTERS. If you removed only this \
-                       etcd cluster, delete its recovery points. If CLUSTERS is `*`, this error ends by itself 7 days \
-                       after the last recovery point"
+                    "this etcd cluster has recovery points, but no volumes. Were their tags \
+                     changed? Is this the right region? If you deleted the cluster, remove it \
+                     from CLUSTERS. If you removed only this etcd cluster, delete its recovery \
+                     points. If CLUSTERS is `*`, this error ends by itself 7 days after the last \
+                     recovery point"
                 ]
             }
             Self::LacksCluster { volume, cluster } => {
-                let (key, tag) = (tags::CLUSTER, format!("Key={},Value={cluster}", tags::CLUSTER));
+                let (key, tag) = (
+                    tags::CLUSTER,
+                    format!("Key={},Value={cluster}", tags::CLUSTER),
+                );
                 text![
-                    "volume {volume} has kops' tags of this member, but lacks `{key}`, by which this tool finds \
-                     volumes. Add it: ",
-                    Shell::new(Tool::Aws, ["ec2", "create-tags", "--resources", volume.as_str(), "--tags", &tag]),
+                    "volume {volume} has kops' tags of this member, but lacks `{key}`, by which \
+                     this tool finds volumes. Add it: ",
+                    Shell::new(
+                        Tool::Aws,
+                        [
+                            "ec2",
+                            "create-tags",
+                            "--resources",
+                            volume.as_str(),
+                            "--tags",
+                            &tag
+                        ]
+                    ),
                 ]
             }
             Self::NotReady { volume, state } => {
-                text!["volume {volume} is `{state}`. Only volumes that are `available` or `in-use` can be snapshotted"]
+                text![
+                    "volume {volume} is `{state}`. Only volumes that are `available` or `in-use` \
+                     can be snapshotted"
+                ]
             }
             Self::OtherTime => {
                 text![
-                    "it was too late for a snapshot of this slot, so none was taken. A scheduled backup may be 6 \
-                       hours late, one by hand 15 minutes. Do not repeat it: the next run backs up the next slot"
+                    "it was too late for a snapshot of this slot, so none was taken. A scheduled \
+                     backup may be 6 hours late, one by hand 15 minutes. Do not repeat it: the \
+                     next run backs up the next slot"
                 ]
             }
             Self::TooManyTags { over } => {
                 text![
-                    "the snapshot cannot hold all required tags: kops' tags of the volume, this tool's own and those \
-                       of `SNAPSHOT_TAGS` are {over} too many. Remove some from the stack's parameter SnapshotTags, or \
-                       from the volume"
+                    "the snapshot cannot hold all required tags: kops' tags of the volume, this \
+                     tool's own and those of `SNAPSHOT_TAGS` are {over} too many. Remove some \
+                     from the stack's parameter SnapshotTags, or from the volume"
                 ]
             }
             Self::SharedLineage { volumes } => {
                 text![
-                    "volumes {volumes} all have this member's tag, so each gets a snapshot. Remove the etcd tags \
-                       from all but one"
+                    "volumes {volumes} all have this member's tag, so each gets a snapshot. \
+                     Remove the etcd tags from all but one"
                 ]
             }
-            Self::Unreadable { volume, key, why } => text!["volume {volume}: tag `{key}`: {why}; correct the tag"],
+            Self::Unreadable { volume, key, why } => {
+                text!["volume {volume}: tag `{key}`: {why}; correct the tag"]
+            }
             Self::SeveralEtcdTags { volume, keys } => {
                 let prefix = tags::ETCD_PREFIX;
                 text![
-                    "volume {volume} has several etcd tags ({keys}), so it gets a snapshot for each. Remove all but \
-                       one `{prefix}<name>`"
+                    "volume {volume} has several etcd tags ({keys}), so it gets a snapshot for \
+                     each. Remove all but one `{prefix}<name>`"
                 ]
             }
         }
     }
 
-    /// The lowest rank is reported first: a lost member comes before problems that anybody can cause with one more tag.
+    /// The lowest rank is reported first: a lost member comes before problems that anybody can
+    /// cause with one more tag.
     pub(super) fn rank(&self) -> u8 {
         match self {
             Self::NoVolume | Self::MembersShrunk | Self::VolumesGone => 0,
-            Self::BeingRestored { .. } | Self::NotReady { .. } | Self::OtherTime | Self::TooManyTags { .. } => 1,
+            Self::BeingRestored { .. }
+            | Self::NotReady { .. }
+            | Self::OtherTime
+            | Self::TooManyTags { .. } => 1,
             Self::SharedLineage { .. } | Self::LacksCluster { .. } => 2,
             Self::Unreadable { .. } | Self::SeveralEtcdTags { .. } => 3,
         }

@@ -34,7 +34,9 @@ impl fmt::Display for PruneReason {
             Self::NoRuleKeepsIt => "no rule keeps it",
             Self::Surplus => "surplus: its recovery point has a set of snapshots with less skew",
             Self::Failed => "the snapshot failed, and a newer recovery point is complete",
-            Self::Partial => "its recovery point never became complete, and is a day older than a complete one",
+            Self::Partial => {
+                "its recovery point never became complete, and is a day older than a complete one"
+            }
         })
     }
 }
@@ -81,7 +83,8 @@ pub struct PrunePlan {
 pub(super) struct Protections<'a> {
     /// The reason to delete nothing at all.
     pub(super) paused: Option<KeepReason>,
-    /// The snapshots from which an unfinished restore has made volumes. Nothing of their points is deleted.
+    /// The snapshots from which an unfinished restore has made volumes. Nothing of their points is
+    /// deleted.
     pub(super) restored_from: BTreeSet<&'a SnapshotId>,
     /// The points that a recovery has used.
     pub(super) recovered: BTreeSet<Slot>,
@@ -89,15 +92,22 @@ pub(super) struct Protections<'a> {
     pub(super) locked: BTreeSet<&'a SnapshotId>,
 }
 
-/// Plans the pruning of one etcd cluster's points, sorted newest first. `this_run` is the slot that the run works on.
+/// Plans the pruning of one etcd cluster's points, sorted newest first. `this_run` is the slot that
+/// the run works on.
 pub(super) fn plan_prune(
     points: &[RecoveryPoint],
     this_run: Slot,
     settings: &Settings,
     protections: &Protections<'_>,
 ) -> PrunePlan {
-    let complete: Vec<&RecoveryPoint> = points.iter().filter(|point| point.state() == PointState::Complete).collect();
-    let newest_complete = complete.iter().find(|point| point.counts()).map(|point| point.slot);
+    let complete: Vec<&RecoveryPoint> = points
+        .iter()
+        .filter(|point| point.state() == PointState::Complete)
+        .collect();
+    let newest_complete = complete
+        .iter()
+        .find(|point| point.counts())
+        .map(|point| point.slot);
     let judgements = judge(&complete, &settings.policy);
     let mut plan = PrunePlan::default();
     let mut planned: Vec<(PlannedPoint, Vec<Deletion>)> = Vec::new();
@@ -105,7 +115,10 @@ pub(super) fn plan_prune(
         let mut reasons = judgements
             .iter()
             .find(|judgement| judgement.slot == point.slot)
-            .map_or_else(|| why_incomplete_stays(point, newest_complete), |judgement| judgement.reasons.clone());
+            .map_or_else(
+                || why_incomplete_stays(point, newest_complete),
+                |judgement| judgement.reasons.clone(),
+            );
         if point.is_pinned() {
             reasons.insert(KeepReason::Pinned);
         }
@@ -115,21 +128,33 @@ pub(super) fn plan_prune(
         if is_acceptance(point, points) {
             reasons.insert(KeepReason::AcceptsMembers);
         }
-        if point.snapshots.iter().any(|snapshot| protections.restored_from.contains(&snapshot.id)) {
+        if point
+            .snapshots
+            .iter()
+            .any(|snapshot| protections.restored_from.contains(&snapshot.id))
+        {
             reasons.insert(KeepReason::RestoreUnderWay);
         }
         if protections.recovered.contains(&point.slot) {
             reasons.insert(KeepReason::Recovery);
         }
-        if point.snapshots.iter().any(|snapshot| protections.locked.contains(&snapshot.id)) {
+        if point
+            .snapshots
+            .iter()
+            .any(|snapshot| protections.locked.contains(&snapshot.id))
+        {
             reasons.insert(KeepReason::Locked);
         }
         let mut deletions = deletions(point, &reasons, newest_complete);
         if let Some(paused) = protections.paused
             && !deletions.is_empty()
         {
-            // Somebody may have caused this pause. It must not stay unnoticed, and the backlog has an alarm.
-            if matches!(paused, KeepReason::DoubtfulSnapshots | KeepReason::LocksUnknown) {
+            // Somebody may have caused this pause. It must not stay unnoticed, and the backlog has
+            // an alarm.
+            if matches!(
+                paused,
+                KeepReason::DoubtfulSnapshots | KeepReason::LocksUnknown
+            ) {
                 plan.backlog += deletions.len();
             }
             deletions.clear();
@@ -138,36 +163,62 @@ pub(super) fn plan_prune(
         if deletions.is_empty() && reasons.is_empty() {
             reasons.insert(KeepReason::NotDeletable);
         }
-        let snapshots = point.snapshots.iter().filter(|snapshot| snapshot.state.is_good()).count();
-        planned.push((PlannedPoint { slot: point.slot, snapshots, reasons }, deletions));
+        let snapshots = point
+            .snapshots
+            .iter()
+            .filter(|snapshot| snapshot.state.is_good())
+            .count();
+        planned.push((
+            PlannedPoint {
+                slot: point.slot,
+                snapshots,
+                reasons,
+            },
+            deletions,
+        ));
     }
     cap(&mut plan, &mut planned, settings.max_prune);
     plan.points = planned.into_iter().map(|(point, _)| point).collect();
     plan
 }
 
-/// Whether this point proves that the etcd cluster became smaller on purpose. Without it, later points would count as
-/// [shrunk](RecoveryPoint::shrunk) for seven days.
+/// Whether this point proves that the etcd cluster became smaller on purpose. Without it, later
+/// points would count as [shrunk](RecoveryPoint::shrunk) for seven days.
 fn is_acceptance(point: &RecoveryPoint, points: &[RecoveryPoint]) -> bool {
     let members = point.expected().len();
-    let is_before = |one: &RecoveryPoint| one.slot < point.slot && point.slot.since(one.slot) < SHRUNK_FOR;
-    point.snapshots.iter().any(|snapshot| snapshot.accepts_members)
+    let is_before =
+        |one: &RecoveryPoint| one.slot < point.slot && point.slot.since(one.slot) < SHRUNK_FOR;
+    point
+        .snapshots
+        .iter()
+        .any(|snapshot| snapshot.accepts_members)
         && point.state() == PointState::Complete
-        && points.iter().any(|one| is_before(one) && one.expected().len() > members)
+        && points
+            .iter()
+            .any(|one| is_before(one) && one.expected().len() > members)
 }
 
-fn why_incomplete_stays(point: &RecoveryPoint, newest_complete: Option<Slot>) -> BTreeSet<KeepReason> {
+fn why_incomplete_stays(
+    point: &RecoveryPoint,
+    newest_complete: Option<Slot>,
+) -> BTreeSet<KeepReason> {
     let reason = match newest_complete {
         _ if point.state() == PointState::Pending => Some(KeepReason::Pending),
         None => Some(KeepReason::NoCompletePoint),
-        Some(newest) if newest.since(point.slot) < PARTIAL_GOES_AFTER => Some(KeepReason::RecentPartial),
+        Some(newest) if newest.since(point.slot) < PARTIAL_GOES_AFTER => {
+            Some(KeepReason::RecentPartial)
+        }
         Some(_) => None,
     };
     reason.into_iter().collect()
 }
 
 /// The snapshots of one point to delete, never pending ones.
-fn deletions(point: &RecoveryPoint, reasons: &BTreeSet<KeepReason>, newest_complete: Option<Slot>) -> Vec<Deletion> {
+fn deletions(
+    point: &RecoveryPoint,
+    reasons: &BTreeSet<KeepReason>,
+    newest_complete: Option<Slot>,
+) -> Vec<Deletion> {
     const WHOLE: [KeepReason; 6] = [
         KeepReason::Pinned,
         KeepReason::Locked,
@@ -180,20 +231,35 @@ fn deletions(point: &RecoveryPoint, reasons: &BTreeSet<KeepReason>, newest_compl
         return Vec::new();
     }
     let complete = point.state() == PointState::Complete;
-    let chosen: BTreeSet<&SnapshotId> = point.chosen().values().map(|snapshot| &snapshot.id).collect();
-    // A pending snapshot may still become part of a closer set. If the set is corrupt, or of several volumes, the
-    // surplus snapshots may be the sound ones.
-    let settled = point.counts() && point.snapshots.iter().all(|snapshot| snapshot.state != SnapshotState::Pending);
+    let chosen: BTreeSet<&SnapshotId> = point
+        .chosen()
+        .values()
+        .map(|snapshot| &snapshot.id)
+        .collect();
+    // A pending snapshot may still become part of a closer set. If the set is corrupt, or of
+    // several volumes, the surplus snapshots may be the sound ones.
+    let settled = point.counts()
+        && point
+            .snapshots
+            .iter()
+            .all(|snapshot| snapshot.state != SnapshotState::Pending);
     let is_surplus = |snapshot: &OurSnapshot| settled && !chosen.contains(&snapshot.id);
-    // Perhaps only the failed snapshots' tags list certain members. Without them, the point could look complete.
+    // Perhaps only the failed snapshots' tags list certain members. Without them, the point could
+    // look complete.
     let mut not_failed = point.clone();
-    not_failed.snapshots.retain(|snapshot| snapshot.state != SnapshotState::Error);
+    not_failed
+        .snapshots
+        .retain(|snapshot| snapshot.state != SnapshotState::Error);
     let failed_tell = !not_failed.snapshots.is_empty() && not_failed.state() != point.state();
     let why = |snapshot: &OurSnapshot| match snapshot.state {
         SnapshotState::Pending | SnapshotState::Other => None,
         SnapshotState::Error if !reasons.is_empty() && failed_tell => None,
-        SnapshotState::Error => newest_complete.filter(|newest| *newest > point.slot).map(|_| PruneReason::Failed),
-        SnapshotState::Completed if !reasons.is_empty() => is_surplus(snapshot).then_some(PruneReason::Surplus),
+        SnapshotState::Error => newest_complete
+            .filter(|newest| *newest > point.slot)
+            .map(|_| PruneReason::Failed),
+        SnapshotState::Completed if !reasons.is_empty() => {
+            is_surplus(snapshot).then_some(PruneReason::Surplus)
+        }
         SnapshotState::Completed if complete => Some(PruneReason::NoRuleKeepsIt),
         SnapshotState::Completed => Some(PruneReason::Partial),
     };
@@ -208,8 +274,8 @@ fn deletions(point: &RecoveryPoint, reasons: &BTreeSet<KeepReason>, newest_compl
     point.snapshots.iter().filter_map(deletion).collect()
 }
 
-/// Takes whole points, oldest first, up to `MAX_PRUNE`. It stops at the first one that does not fit, so that older
-/// points are always deleted first.
+/// Takes whole points, oldest first, up to `MAX_PRUNE`. It stops at the first one that does not
+/// fit, so that older points are always deleted first.
 fn cap(plan: &mut PrunePlan, points: &mut [(PlannedPoint, Vec<Deletion>)], max_prune: usize) {
     for (planned, deletions) in points.iter_mut().rev() {
         if deletions.is_empty() {
@@ -221,8 +287,8 @@ fn cap(plan: &mut PrunePlan, points: &mut [(PlannedPoint, Vec<Deletion>)], max_p
         }
         if plan.deletions.is_empty() && plan.backlog == 0 {
             plan.stuck = Some(format!(
-                "the recovery point of {} alone has {} snapshots to delete, more than MAX_PRUNE={max_prune}. Raise \
-                 MAX_PRUNE",
+                "the recovery point of {} alone has {} snapshots to delete, more than \
+                 MAX_PRUNE={max_prune}. Raise MAX_PRUNE",
                 planned.slot,
                 deletions.len()
             ));

@@ -37,10 +37,13 @@ impl Trigger {
 
 /// The request for one run.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a field of the event by its own name")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a field of the event by its own name"
+)]
 pub struct Request {
-    /// The invocation's id, which a redelivery has too. The description of every snapshot contains it, so that a
-    /// redelivery finds the snapshots.
+    /// The invocation's id, which a redelivery has too. The description of every snapshot contains
+    /// it, so that a redelivery finds the snapshots.
     pub id: String,
     /// What started it.
     pub trigger: Trigger,
@@ -74,7 +77,8 @@ impl Request {
         }
     }
 
-    /// The run's slot: that of the scheduled time, or for a backup by hand, the second of the invocation.
+    /// The run's slot: that of the scheduled time, or for a backup by hand, the second of the
+    /// invocation.
     #[must_use]
     pub fn slot(&self, settings: &Settings, now: Timestamp) -> Slot {
         match self.trigger {
@@ -83,12 +87,19 @@ impl Request {
         }
     }
 
-    /// How long a scheduled run may still take before the next one begins. No limit for a run by hand, or if the next
-    /// one has already begun.
+    /// How long a scheduled run may still take before the next one begins. No limit for a run by
+    /// hand, or if the next one has already begun.
     #[must_use]
     pub fn time_left(&self, settings: &Settings, now: Timestamp) -> Option<Duration> {
-        let Trigger::Schedule(time) = self.trigger else { return None };
-        let next = settings.period.slot(time).time().checked_add(settings.period.length()).ok()?;
+        let Trigger::Schedule(time) = self.trigger else {
+            return None;
+        };
+        let next = settings
+            .period
+            .slot(time)
+            .time()
+            .checked_add(settings.period.length())
+            .ok()?;
         Duration::try_from(now.duration_until(next)).ok()
     }
 
@@ -124,8 +135,8 @@ pub struct Settings {
 }
 
 impl Request {
-    /// Accepts a scheduled time, unless it is in the future: no snapshot is taken before its slot. `id` is the
-    /// invocation's.
+    /// Accepts a scheduled time, unless it is in the future: no snapshot is taken before its slot.
+    /// `id` is the invocation's.
     pub fn accept_time(
         time: Timestamp,
         id: &str,
@@ -137,23 +148,54 @@ impl Request {
         if slot.time() > now && !fits(slot, false, now) {
             return Err(format!("{time} lies in the future").into());
         }
-        let scope = Scope { clusters: clusters.clone(), etcd_cluster: None };
-        Ok(Self { prune: true, ..Self::new(id, Trigger::Schedule(time), scope) })
+        let scope = Scope {
+            clusters: clusters.clone(),
+            etcd_cluster: None,
+        };
+        Ok(Self {
+            prune: true,
+            ..Self::new(id, Trigger::Schedule(time), scope)
+        })
     }
 
     /// Accepts an event with `migrate`, which names at most a scope.
     pub fn accept_migration(event: &Event, clusters: &ClusterSet) -> Result<Scope, Text> {
-        let Event { keep, prune, only_prune, accept_members, .. } = *event;
-        let others = [("keep", keep), ("prune", prune), ("only_prune", only_prune), ("accept_members", accept_members)];
+        let Event {
+            keep,
+            prune,
+            only_prune,
+            accept_members,
+            ..
+        } = *event;
+        let others = [
+            ("keep", keep),
+            ("prune", prune),
+            ("only_prune", only_prune),
+            ("accept_members", accept_members),
+        ];
         if let Some((wrong, _)) = others.into_iter().find(|(_, given)| *given == Some(true)) {
-            return Err(about(wrong, text!["cannot be combined with ", field("migrate"), ", which makes no backup",]));
+            return Err(about(
+                wrong,
+                text![
+                    "cannot be combined with ",
+                    field("migrate"),
+                    ", which makes no backup"
+                ],
+            ));
         }
         clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
     }
 
     /// Accepts an event that was sent by hand.
     pub fn accept(event: &Event, id: &str, clusters: &ClusterSet) -> Result<Self, Text> {
-        let Event { keep, prune, only_prune, accept_members, dry_run, .. } = *event;
+        let Event {
+            keep,
+            prune,
+            only_prune,
+            accept_members,
+            dry_run,
+            ..
+        } = *event;
         let [keep, prune, only_prune, accept_members, dry_run] =
             [keep, prune, only_prune, accept_members, dry_run].map(Option::unwrap_or_default);
         let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
@@ -161,12 +203,23 @@ impl Request {
             if only_prune && given {
                 return Err(about(
                     wrong,
-                    text!["cannot be combined with ", field("only_prune"), ", which takes no snapshot",],
+                    text![
+                        "cannot be combined with ",
+                        field("only_prune"),
+                        ", which takes no snapshot"
+                    ],
                 ));
             }
         }
         let prune = prune || only_prune;
-        Ok(Self { keep, prune, only_prune, accept_members, dry_run, ..Self::new(id, Trigger::Manual, scope) })
+        Ok(Self {
+            keep,
+            prune,
+            only_prune,
+            accept_members,
+            dry_run,
+            ..Self::new(id, Trigger::Manual, scope)
+        })
     }
 }
 
@@ -180,15 +233,36 @@ mod tests {
 
     #[test]
     fn a_run_that_only_prunes_takes_nothing_else() {
-        let only_prune = || Event { only_prune: Some(true), ..Event::default() };
+        let only_prune = || Event {
+            only_prune: Some(true),
+            ..Event::default()
+        };
         assert!(accepted(&only_prune()).is_ok_and(|request| request.prune && request.only_prune));
         for (wrong, event) in [
-            ("keep", Event { keep: Some(true), ..only_prune() }),
-            ("accept_members", Event { accept_members: Some(true), ..only_prune() }),
+            (
+                "keep",
+                Event {
+                    keep: Some(true),
+                    ..only_prune()
+                },
+            ),
+            (
+                "accept_members",
+                Event {
+                    accept_members: Some(true),
+                    ..only_prune()
+                },
+            ),
         ] {
             let why = accepted(&event).expect_err(wrong);
             assert!(why.starts_with(wrong), "{why}");
         }
-        assert!(accepted(&Event { cluster: Some("*".to_owned()), ..Event::default() }).is_err());
+        assert!(
+            accepted(&Event {
+                cluster: Some("*".to_owned()),
+                ..Event::default()
+            })
+            .is_err()
+        );
     }
 }

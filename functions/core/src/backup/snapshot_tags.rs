@@ -26,9 +26,9 @@ pub(super) struct SnapshotTags {
     pub lost: Vec<String>,
 }
 
-/// Makes the marks, with all tags of the volume packed in them, and adds the tags that policies require. The volume's
-/// labels become tags of their own too, because cost reports need them. If there are too many, some are left out, in
-/// the order of their keys.
+/// Makes the marks, with all tags of the volume packed in them, and adds the tags that policies
+/// require. The volume's labels become tags of their own too, because cost reports need them. If
+/// there are too many, some are left out, in the order of their keys.
 pub(super) fn snapshot_tags(
     volume: &Volume,
     etcd_cluster: (&EtcdClusterId, &str),
@@ -48,31 +48,58 @@ pub(super) fn snapshot_tags(
         if over == 0 {
             break packed;
         }
-        let Some((label, _)) = labels.pop_first() else { return Err(MemberProblem::TooManyTags { over }) };
+        let Some((label, _)) = labels.pop_first() else {
+            return Err(MemberProblem::TooManyTags { over });
+        };
         originals.remove(&label);
         lost.push(label);
     };
     tags.extend(packed);
-    let labels = if settings.copy_labels { labels_beside(&settings.required_tags, labels) } else { Tags::new() };
+    let labels = if settings.copy_labels {
+        labels_beside(&settings.required_tags, labels)
+    } else {
+        Tags::new()
+    };
     let over = (tags.len() + later + labels.len()).saturating_sub(tags::MOST);
     let left_out: Vec<String> = labels.keys().take(over).cloned().collect();
     let labels: Tags = labels.into_iter().skip(over).collect();
     let keys = labels.keys().cloned().collect();
     tags.extend(labels);
-    Ok(SnapshotTags { tags, labels: keys, left_out, lost })
+    Ok(SnapshotTags {
+        tags,
+        labels: keys,
+        left_out,
+        lost,
+    })
 }
 
 /// The tags that identify the snapshot.
-fn marks(volume: &Volume, (etcd_cluster, etcd_value): (&EtcdClusterId, &str), slot: Slot, request: &Request) -> Tags {
+fn marks(
+    volume: &Volume,
+    (etcd_cluster, etcd_value): (&EtcdClusterId, &str),
+    slot: Slot,
+    request: &Request,
+) -> Tags {
     let mut marks = Tags::from([
-        (tags::SNAPSHOT_CLUSTER.to_owned(), etcd_cluster.cluster.to_string()),
-        (tags::SNAPSHOT_ETCD_CLUSTER.to_owned(), etcd_cluster.name.to_string()),
+        (
+            tags::SNAPSHOT_CLUSTER.to_owned(),
+            etcd_cluster.cluster.to_string(),
+        ),
+        (
+            tags::SNAPSHOT_ETCD_CLUSTER.to_owned(),
+            etcd_cluster.name.to_string(),
+        ),
         (tags::SNAPSHOT_MEMBER.to_owned(), etcd_value.to_owned()),
         (tags::RECOVERY_POINT.to_owned(), slot.to_string()),
         (tags::VOLUME.to_owned(), volume.recorded().to_string()),
         (tags::TRIGGER.to_owned(), request.trigger.word().to_owned()),
     ]);
-    marks.extend(volume.tags.get(tags::NAME).map(|name| (tags::NAME.to_owned(), name.clone())));
+    marks.extend(
+        volume
+            .tags
+            .get(tags::NAME)
+            .map(|name| (tags::NAME.to_owned(), name.clone())),
+    );
     if request.keep {
         marks.insert(tags::KEEP.to_owned(), "true".to_owned());
     }

@@ -4,15 +4,17 @@ use std::time::Duration;
 
 /// The share of the bucket that is left to other callers.
 const LEFT_TO_OTHERS: f64 = 0.1;
-/// Once the bucket is half empty, calls start at most this many times as fast as the refill. So few are under way, and
-/// few etcd clusters are snapshotted in pieces, when a refusal shows that others use the bucket too.
+/// Once the bucket is half empty, calls start at most this many times as fast as the refill. So few
+/// are under way, and few etcd clusters are snapshotted in pieces, when a refusal shows that others
+/// use the bucket too.
 const CAREFUL: f64 = 10.0;
 /// Refusals within this time count as one, because their calls were sent together.
 const SAME_REFUSAL: Duration = Duration::from_secs(1);
-/// The share of the measured refill that is used, so that EC2's bucket does not run empty again at once.
+/// The share of the measured refill that is used, so that EC2's bucket does not run empty again at
+/// once.
 const USED: f64 = 0.95;
-/// The estimated refill never falls below this share of the limit: only further calls can show that others have
-/// stopped.
+/// The estimated refill never falls below this share of the limit: only further calls can show that
+/// others have stopped.
 const LEAST: f64 = 0.05;
 /// The share of the limit that the estimated refill regains each second, as other callers stop.
 const REGAINED: f64 = 0.002;
@@ -26,7 +28,8 @@ pub struct CallRate {
     pub refill: u32,
 }
 
-/// One caller's estimate of EC2's bucket for one kind of call. All times count from the same moment.
+/// One caller's estimate of EC2's bucket for one kind of call. All times count from the same
+/// moment.
 #[derive(Debug, Clone)]
 pub struct Bucket {
     limit: CallRate,
@@ -45,7 +48,14 @@ impl Bucket {
     #[must_use]
     pub fn full(limit: CallRate) -> Self {
         let refill = f64::from(limit.refill);
-        let mut bucket = Self { limit, tokens: 0.0, refill, filled: Duration::ZERO, next: Duration::ZERO, empty: None };
+        let mut bucket = Self {
+            limit,
+            tokens: 0.0,
+            refill,
+            filled: Duration::ZERO,
+            next: Duration::ZERO,
+            empty: None,
+        };
         bucket.tokens = bucket.size();
         bucket
     }
@@ -73,8 +83,8 @@ impl Bucket {
         }
     }
 
-    /// EC2 refused a call: its bucket is empty, because others use it too. It was also empty at the last refusal, so
-    /// the calls accepted since then show this caller's share.
+    /// EC2 refused a call: its bucket is empty, because others use it too. It was also empty at the
+    /// last refusal, so the calls accepted since then show this caller's share.
     pub fn refused(&mut self, now: Duration) {
         self.fill(now);
         self.tokens = self.tokens.min(0.0);
@@ -93,7 +103,8 @@ impl Bucket {
     fn fill(&mut self, now: Duration) {
         let passed = now.saturating_sub(self.filled).as_secs_f64();
         self.filled = now.max(self.filled);
-        self.refill = (self.refill + self.full_refill() * REGAINED * passed).min(self.full_refill());
+        self.refill =
+            (self.refill + self.full_refill() * REGAINED * passed).min(self.full_refill());
         self.tokens = (self.tokens + self.refill * passed).min(self.size());
     }
 
@@ -110,8 +121,8 @@ impl Bucket {
 const MOST: usize = 100;
 /// For this long after a refusal, other callers' snapshots are assumed to be still pending.
 const OTHERS_STAY: Duration = Duration::from_secs(15);
-/// After that, so many more places are assumed to be free each second. If they are not, few etcd clusters find out at the
-/// same time.
+/// After that, so many more places are assumed to be free each second. If they are not, few etcd
+/// clusters find out at the same time.
 const FREED: f64 = 5.0;
 
 /// One caller's estimate of how many of its snapshots can be pending at once.
@@ -122,18 +133,24 @@ pub struct PendingLimit {
 }
 
 impl PendingLimit {
-    /// Whether this many snapshots can start at the same moment, while `pending` of this caller's are pending.
+    /// Whether this many snapshots can start at the same moment, while `pending` of this caller's
+    /// are pending.
     #[must_use]
     pub fn has_room(&self, snapshots: usize, pending: usize, now: Duration) -> bool {
         let most = self.refused.map_or(MOST, |(at, most)| {
-            let freed = now.saturating_sub(at + OTHERS_STAY).mul_f64(FREED).as_secs();
+            let freed = now
+                .saturating_sub(at + OTHERS_STAY)
+                .mul_f64(FREED)
+                .as_secs();
             MOST.min(most + usize::try_from(freed).unwrap_or(MOST))
         });
-        // With none of its own pending, the caller always tries: only a call shows whether others have left a place.
+        // With none of its own pending, the caller always tries: only a call shows whether others
+        // have left a place.
         pending == 0 || pending + snapshots <= most
     }
 
-    /// EC2 refused a snapshot while `pending` of this caller's were pending. So others have all the other places.
+    /// EC2 refused a snapshot while `pending` of this caller's were pending. So others have all the
+    /// other places.
     pub fn refused(&mut self, pending: usize, now: Duration) {
         self.refused = Some((now, pending));
     }

@@ -34,7 +34,13 @@ impl ButtonStyle {
 
 impl Viewer {
     /// A button that calls a function and shows its answer. In a file there are no buttons.
-    pub(crate) fn call(&self, function: Function, event: &Value, style: ButtonStyle, label: &str) -> Markup {
+    pub(crate) fn call(
+        &self,
+        function: Function,
+        event: &Value,
+        style: ButtonStyle,
+        label: &str,
+    ) -> Markup {
         self.button(function, event, style, label, None)
     }
 
@@ -50,9 +56,10 @@ impl Viewer {
         self.button(function, event, style, label, Some(what_happens))
     }
 
-    /// Calls a function when somebody presses Enter in a text field of the same form, because a browser then clicks the
-    /// form's first submit button. The form must have `method="dialog"`: outside a dialog, submitting it does nothing.
-    /// Any other form would load the whole page again.
+    /// Calls a function when somebody presses Enter in a text field of the same form, because a
+    /// browser then clicks the form's first submit button. The form must have `method="dialog"`:
+    /// outside a dialog, submitting it does nothing. Any other form would load the whole page
+    /// again.
     pub(crate) fn call_on_enter(&self, function: Function, event: &Value) -> Markup {
         html! { button type="submit" hidden {} (self.action(function, event, None)) }
     }
@@ -74,7 +81,12 @@ impl Viewer {
     }
 
     /// The call that CloudWatch makes when somebody clicks the element before it.
-    pub(crate) fn action(&self, function: Function, event: &Value, confirm: Option<&str>) -> Markup {
+    pub(crate) fn action(
+        &self,
+        function: Function,
+        event: &Value,
+        confirm: Option<&str>,
+    ) -> Markup {
         html! {
             @if let Some(functions) = &self.functions {
                 cwdb-action action="call" display="widget" endpoint=(functions.arn(function)) confirmation=[confirm] {
@@ -118,19 +130,31 @@ impl Viewer {
 
 /// The anchor of a view in a file.
 pub(crate) fn anchor(event: &Value) -> String {
-    let fields = ["cluster", "etcd_cluster", "recovery_point"].into_iter().filter_map(|field| event[field].as_str());
+    let fields = ["cluster", "etcd_cluster", "recovery_point"]
+        .into_iter()
+        .filter_map(|field| event[field].as_str());
     let fields: Vec<&str> = fields.collect();
-    if fields.is_empty() { "all".to_owned() } else { fields.join("/") }
+    if fields.is_empty() {
+        "all".to_owned()
+    } else {
+        fields.join("/")
+    }
 }
 
-/// The parameters of a call, in the form that the user guide describes: JSON between the tags. None of its characters
-/// has a meaning in HTML, so CloudWatch reads the same text in whichever way it extracts it.
+/// The parameters of a call, in the form that the user guide describes: JSON between the tags. None
+/// of its characters has a meaning in HTML, so CloudWatch reads the same text in whichever way it
+/// extracts it.
 fn parameters(event: &Value) -> Markup {
     let json = event.to_string();
-    PreEscaped(json.replace('&', "\\u0026").replace('<', "\\u003c").replace('>', "\\u003e"))
+    PreEscaped(
+        json.replace('&', "\\u0026")
+            .replace('<', "\\u003c")
+            .replace('>', "\\u003e"),
+    )
 }
 
-/// An event of the contract, as a button sends it. It has only texts and numbers, which JSON can always represent.
+/// An event of the contract, as a button sends it. It has only texts and numbers, which JSON can
+/// always represent.
 pub(crate) fn sent(event: &impl Serialize) -> Value {
     json!(event)
 }
@@ -143,7 +167,10 @@ pub(crate) fn open_etcd_cluster(etcd_cluster: &EtcdClusterId) -> Value {
 /// The event that opens a recovery point.
 pub(crate) fn open_point(etcd_cluster: &EtcdClusterId, point: &SurveyedPoint) -> Value {
     let recovery_point = point.listed.recovery_point.to_string();
-    sent(&console::Event { recovery_point: Some(recovery_point), ..of_etcd_cluster(etcd_cluster) })
+    sent(&console::Event {
+        recovery_point: Some(recovery_point),
+        ..of_etcd_cluster(etcd_cluster)
+    })
 }
 
 fn of_etcd_cluster(EtcdClusterId { cluster, name }: &EtcdClusterId) -> console::Event {
@@ -171,10 +198,11 @@ pub(crate) fn plan(etcd_cluster: &EtcdClusterId, recovery_point: String) -> rest
 }
 
 /// What `verify` will do with a recovery point.
-pub(crate) const READ: &str =
-    "Reads the snapshots of this point and stores the result in the tags of each. No volume is touched.";
+pub(crate) const READ: &str = "Reads the snapshots of this point and stores the result in the \
+                               tags of each. No volume is touched.";
 
-/// Describes what happens if the viewer sends this event to the same function again. `None` if that changes nothing.
+/// Describes what happens if the viewer sends this event to the same function again. `None` if that
+/// changes nothing.
 pub(crate) fn again(called: Function, event: &Value) -> Option<String> {
     if called == Function::Verify {
         return Some(READ.to_owned());
@@ -188,14 +216,24 @@ pub(crate) fn again(called: Function, event: &Value) -> Option<String> {
         Some(Mode::Undo) => undone(&event),
         _ => return None,
     };
-    Some(format!("{what} What has been done already is not repeated."))
+    Some(format!(
+        "{what} What has been done already is not repeated."
+    ))
 }
 
-/// The volumes of the stage that the event is for, unless that is the first one. The event only names their members.
+/// The volumes of the stage that the event is for, unless that is the first one. The event only
+/// names their members.
 fn later_stage(event: &Event) -> Option<String> {
-    let before = usize::try_from(event.stage?).ok()?.checked_sub(1).filter(|before| *before > 0)?;
+    let before = usize::try_from(event.stage?)
+        .ok()?
+        .checked_sub(1)
+        .filter(|before| *before > 0)?;
     let members = event.stages.as_ref()?.get(before)?;
-    Some(list(members.iter().map(|member| format!("{member}'s new volume"))))
+    Some(list(
+        members
+            .iter()
+            .map(|member| format!("{member}'s new volume")),
+    ))
 }
 
 /// What an apply will do, with its volumes.
@@ -204,31 +242,39 @@ pub(crate) fn applied(apply: &Event) -> String {
     let etcd_cluster = etcd_cluster(apply);
     if apply.cut_over == Some(false) {
         return format!(
-            "This makes new volumes for {made} of {etcd_cluster}, and retires no volume. No member uses them. Delete them \
-             by hand when you are done."
+            "This makes new volumes for {made} of {etcd_cluster}, and retires no volume. No \
+             member uses them. Delete them by hand when you are done."
         );
     }
-    let retired = apply.retire.as_deref().filter(|retire| !retire.is_empty()).map_or("no volume".to_owned(), list);
+    let retired = apply
+        .retire
+        .as_deref()
+        .filter(|retire| !retire.is_empty())
+        .map_or("no volume".to_owned(), list);
     format!(
-        "This makes new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is deleted, and it \
-             can be undone."
+        "This makes new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is \
+         deleted, and it can be undone."
     )
 }
 
 /// What the next stage will do. `waiting`: its volumes.
 pub(crate) fn joined(waiting: &str, then: &Event) -> String {
-    format!("{} also gets {waiting}. Only do this when the members of the first stage are healthy.", etcd_cluster(then))
+    format!(
+        "{} also gets {waiting}. Only do this when the members of the first stage are healthy.",
+        etcd_cluster(then)
+    )
 }
 
 /// What an undo will do, with its volumes.
 pub(crate) fn undone(undo: &Event) -> String {
     let new = list(undo.volumes.iter().flatten().map(|(_, volume)| volume));
     let old = undo.old_volumes.as_deref().filter(|old| !old.is_empty());
-    let given_back =
-        old.map_or("gives no old volume back".to_owned(), |old| format!("gives {} all tags back", list(old)));
+    let given_back = old.map_or("gives no old volume back".to_owned(), |old| {
+        format!("gives {} all tags back", list(old))
+    });
     format!(
-        "This retires {new}, and {given_back}. What etcd has written since the restore is lost. The control-plane \
-             nodes must be down."
+        "This retires {new}, and {given_back}. What etcd has written since the restore is lost. \
+         The control-plane nodes must be down."
     )
 }
 
@@ -251,7 +297,10 @@ mod tests {
         let event = json!({"find": "</cwdb-action><script>alert('&amp;')</script>"});
         let parameters = parameters(&event).into_string();
         assert!(!parameters.contains(['<', '>', '&']), "{parameters}");
-        assert_eq!(serde_json::from_str::<Value>(&parameters).expect("JSON"), event);
+        assert_eq!(
+            serde_json::from_str::<Value>(&parameters).expect("JSON"),
+            event
+        );
     }
 
     #[test]
@@ -264,15 +313,25 @@ mod tests {
         for (event, what) in [
             (
                 &apply,
-                "This makes new volumes for a, b and c of etcd main (k8s.example.com), and retires vol-1 and vol-2.",
+                "This makes new volumes for a, b and c of etcd main (k8s.example.com), and \
+                 retires vol-1 and vol-2.",
             ),
-            (&then, "etcd main (k8s.example.com) also gets c's new volume."),
+            (
+                &then,
+                "etcd main (k8s.example.com) also gets c's new volume.",
+            ),
             (&undo, "This retires vol-3, and gives vol-1 all tags back."),
         ] {
             let told = again(Function::Restore, event).expect("a confirmation");
-            assert!(told.starts_with(what) && told.ends_with("is not repeated."), "{told}");
+            assert!(
+                told.starts_with(what) && told.ends_with("is not repeated."),
+                "{told}"
+            );
         }
-        assert_eq!(again(Function::Verify, &json!({"recovery_point": "latest"})).as_deref(), Some(READ));
+        assert_eq!(
+            again(Function::Verify, &json!({"recovery_point": "latest"})).as_deref(),
+            Some(READ)
+        );
         assert_eq!(again(Function::Plan, &json!({"mode": "plan"})), None);
     }
 }

@@ -1,10 +1,12 @@
-//! The view of one etcd cluster: its problems, the progress of a restore, its members, and its recovery points as a
-//! timeline and as a list.
+//! The view of one etcd cluster: its problems, the progress of a restore, its members, and its
+//! recovery points as a timeline and as a list.
 
 use maud::{Markup, html};
 use serde_json::Value;
 
-use super::action::{ButtonStyle, joined, open_etcd_cluster, open_point, plan, plan_latest, sent, undone};
+use super::action::{
+    ButtonStyle, joined, open_etcd_cluster, open_point, plan, plan_latest, sent, undone,
+};
 use super::functions::Function;
 use super::overview::{advice, doubtful_snapshots, in_words, warnings};
 use super::page::{page, table};
@@ -81,12 +83,11 @@ fn unfinished(viewer: &Viewer, one: &Surveyed, restore: &SurveyedRestore) -> Mar
             p {
                 @if let Some(point) = restore.point { "Of the point " (at(point.time())) ". " }
                 @if then.is_some() {
-                    "The first stage is tagged; the volumes of " (waiting) " wait for the second. Continue when the \
-                                                                            members of the first are \
-                                                                            healthy: " code { "etcdctl endpoint health --cluster" } " must report each as healthy."
+                    "The first stage is tagged; the volumes of " (waiting) " wait for the second. Continue when the members of the first are \
+                         healthy: " code { "etcdctl endpoint health --cluster" } " must report each as healthy."
                 } @else {
                     "The volumes of " (waiting) " are made, but the members do not use them yet. If nothing is running \
-                                                 any more, the restore was interrupted: continue it, or undo it."
+                         any more, the restore was interrupted: continue it, or undo it."
                 }
             }
             p class="soft" { "Restore " (foreign(&restore.id)) }
@@ -105,17 +106,20 @@ fn unfinished(viewer: &Viewer, one: &Surveyed, restore: &SurveyedRestore) -> Mar
 
 /// A finished restore. It is shown as long as the old volumes exist.
 fn finished(viewer: &Viewer, restore: &Finished) -> Markup {
-    let (look, button) =
-        if restore.is_undo_begun { (ButtonStyle::Primary, "Continue the undo") } else { (ButtonStyle::Normal, "Undo") };
+    let (look, button) = if restore.is_undo_begun {
+        (ButtonStyle::Primary, "Continue the undo")
+    } else {
+        (ButtonStyle::Normal, "Undo")
+    };
     html! {
         div class="box plain" {
             @if restore.is_undo_begun {
-                p { "An undo has begun and is not finished: the old volumes still exist, without their tags. Continue \
-                     it." }
+                p { "An undo has begun and is not finished: the old volumes still exist, without \
+                     their tags. Continue it." }
             } @else {
                 span class="state" { (Mark::Sound.shape(false)) span { "Restored " (ago(restore.at.time(), viewer.now)) } }
-                p { "The old volumes still exist. If the restore was a mistake, stop the control-plane nodes, then \
-                     undo it." }
+                p { "The old volumes still exist. If the restore was a mistake, stop the \
+                     control-plane nodes, then undo it." }
             }
             div class="actions" {
                 (viewer.call_once_confirmed(Function::Restore, &sent(&restore.undo), look, button, &undone(&restore.undo)))
@@ -127,7 +131,10 @@ fn finished(viewer: &Viewer, restore: &Finished) -> Markup {
 /// A plan with the id of an interrupted restore shows its progress, and can continue it.
 fn plan_again(one: &Surveyed, restore: &SurveyedRestore) -> Option<Value> {
     let (id, point) = (RestoreId::parse(&restore.id).ok()?, restore.point?);
-    Some(sent(&Event { id: Some(id.to_string()), ..plan(&one.etcd_cluster, point.to_string()) }))
+    Some(sent(&Event {
+        id: Some(id.to_string()),
+        ..plan(&one.etcd_cluster, point.to_string())
+    }))
 }
 
 fn members(members: &[SurveyedMember]) -> Markup {
@@ -147,7 +154,8 @@ fn members(members: &[SurveyedMember]) -> Markup {
 }
 
 fn points(viewer: &Viewer, one: &Surveyed) -> Markup {
-    let rows = html! { @for point in one.points.iter().take(MOST_POINTS) { (row(viewer, one, point)) } };
+    let rows =
+        html! { @for point in one.points.iter().take(MOST_POINTS) { (row(viewer, one, point)) } };
     html! {
         @if one.points.is_empty() { p { "There is none." } }
         @else { (table("Recovery points", &["Point", "State", "Age", "Why it is kept"], &rows)) }
@@ -171,8 +179,7 @@ fn doubtful(one: &Surveyed) -> Markup {
     html! {
         @if !one.doubtful.is_empty() {
             h3 { "Doubtful snapshots" }
-            p class="soft" { (Mark::Doubtful.meaning()) " As long as a changed snapshot exists, nothing of this etcd \
-                                                         cluster is pruned." }
+            p class="soft" { (Mark::Doubtful.meaning()) " As long as a changed snapshot exists, nothing of this etcd cluster is pruned." }
             (doubtful_snapshots(&one.doubtful.iter().take(MOST_DOUBTFUL).collect::<Vec<_>>()))
             @if one.doubtful.len() > MOST_DOUBTFUL { p { (one.doubtful.len() - MOST_DOUBTFUL) " more not shown." } }
         }

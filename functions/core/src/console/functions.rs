@@ -23,9 +23,9 @@ impl Function {
     }
 }
 
-/// The ARNs of the functions. Their names follow one pattern: `<prefix>-console`, `<prefix>-plan` and so on. So the ARN
-/// of the called function shows those of the others. No setting has to name them, and nobody can point a button
-/// elsewhere.
+/// The ARNs of the functions. Their names follow one pattern: `<prefix>-console`, `<prefix>-plan`
+/// and so on. So the ARN of the called function shows those of the others. No setting has to name
+/// them, and nobody can point a button elsewhere.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Functions {
     /// `arn:aws:lambda:<region>:<account>:function:<prefix>-`
@@ -43,7 +43,10 @@ impl Functions {
         let own = parts.join(":");
         let of = |called: Function| {
             let prefix = own.strip_suffix(called.word())?.strip_suffix('-')?;
-            Some(Self { before_word: format!("{prefix}-"), called })
+            Some(Self {
+                before_word: format!("{prefix}-"),
+                called,
+            })
         };
         Function::ALL.into_iter().find_map(of).filter(|_| is_arn)
     }
@@ -63,21 +66,37 @@ impl Functions {
 mod tests {
     use super::*;
 
-    const OF_PLAN: &str = "arn:aws:lambda:eu-central-1:123456789012:function:etcd-volume-backup-plan";
+    const OF_PLAN: &str =
+        "arn:aws:lambda:eu-central-1:123456789012:function:etcd-volume-backup-plan";
 
     #[test]
     fn the_arn_of_one_function_tells_those_of_the_others() {
-        for invoked in [OF_PLAN.to_owned(), format!("{OF_PLAN}:live"), OF_PLAN.replace("-plan", "-console")] {
+        for invoked in [
+            OF_PLAN.to_owned(),
+            format!("{OF_PLAN}:live"),
+            OF_PLAN.replace("-plan", "-console"),
+        ] {
             let functions = Functions::beside(&invoked).expect("one of ours");
-            assert_eq!(functions.arn(Function::Restore), OF_PLAN.replace("-plan", "-restore"), "{invoked}");
-            assert_eq!(functions.name(Function::Verify), "etcd-volume-backup-verify");
+            assert_eq!(
+                functions.arn(Function::Restore),
+                OF_PLAN.replace("-plan", "-restore"),
+                "{invoked}"
+            );
+            assert_eq!(
+                functions.name(Function::Verify),
+                "etcd-volume-backup-verify"
+            );
         }
     }
 
     #[test]
     fn a_function_of_another_name_tells_nothing() {
-        for invoked in ["", "etcd-volume-backup-plan", &OF_PLAN.replace("-plan", ""), &OF_PLAN.replace("lambda", "s3")]
-        {
+        for invoked in [
+            "",
+            "etcd-volume-backup-plan",
+            &OF_PLAN.replace("-plan", ""),
+            &OF_PLAN.replace("lambda", "s3"),
+        ] {
             assert_eq!(Functions::beside(invoked), None, "{invoked}");
         }
     }

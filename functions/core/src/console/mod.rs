@@ -1,13 +1,15 @@
 //! Makes the HTML of a CloudWatch custom widget from the core's types.
 //!
-//! CloudWatch calls a function and shows the HTML that it answers. An element with a `<cwdb-action>` after it is a
-//! button. It calls a function with the viewer's own rights, and the answer replaces the widget's contents. So
-//! `console` shows what there is, and `plan`, `restore` and `verify` answer with their own views if the dashboard calls
-//! them. See "Custom widgets" in the `CloudWatch` user guide (`add_custom_widget_dashboard_about`, `…_interactivity`,
+//! CloudWatch calls a function and shows the HTML that it answers. An element with a
+//! `<cwdb-action>` after it is a button. It calls a function with the viewer's own rights, and the
+//! answer replaces the widget's contents. So `console` shows what there is, and `plan`, `restore`
+//! and `verify` answer with their own views if the dashboard calls them. See "Custom widgets" in
+//! the `CloudWatch` user guide (`add_custom_widget_dashboard_about`, `…_interactivity`,
 //! `…_security`).
 //!
-//! CloudWatch removes scripts, `iframe` and `use`. The views need nothing from other servers. The template library
-//! escapes all text, and [`crate::ec2::printable`] makes text safe that others wrote.
+//! CloudWatch removes scripts, `iframe` and `use`. The views need nothing from other servers. The
+//! template library escapes all text, and [`crate::ec2::printable`] makes text safe that others
+//! wrote.
 
 mod action;
 mod etcd_cluster;

@@ -21,8 +21,13 @@ const MANY: usize = 8;
 #[must_use]
 pub fn overview(viewer: &Viewer, survey: &Survey) -> String {
     let find = viewer.find.to_lowercase();
-    let is_found = |etcd_cluster: &EtcdClusterId| etcd_cluster.to_string().to_lowercase().contains(&find);
-    let found: Vec<&Surveyed> = survey.etcd_clusters.iter().filter(|one| is_found(&one.etcd_cluster)).collect();
+    let is_found =
+        |etcd_cluster: &EtcdClusterId| etcd_cluster.to_string().to_lowercase().contains(&find);
+    let found: Vec<&Surveyed> = survey
+        .etcd_clusters
+        .iter()
+        .filter(|one| is_found(&one.etcd_cluster))
+        .collect();
     let again = viewer.refresh(&viewer.home);
     let body = html! {
         @if survey.etcd_clusters.len() > MANY && viewer.functions.is_some() { (finder(viewer)) }
@@ -33,7 +38,13 @@ pub fn overview(viewer: &Viewer, survey: &Survey) -> String {
         }
         (warnings(&survey.warnings))
     };
-    page(viewer, &viewer.home, &html! { (summary(&found)) }, &again, &body)
+    page(
+        viewer,
+        &viewer.home,
+        &html! { (summary(&found)) },
+        &again,
+        &body,
+    )
 }
 
 /// One sentence that says whether somebody has to act.
@@ -41,7 +52,10 @@ fn summary(found: &[&Surveyed]) -> String {
     let urgent = found.iter().filter(|one| one.need.is_urgent()).count();
     let others = found.iter().filter(|one| one.need.is_any()).count() - urgent;
     let of = count(found.len(), "etcd cluster");
-    let now = format!("{urgent} {} attention now", if urgent == 1 { "needs" } else { "need" });
+    let now = format!(
+        "{urgent} {} attention now",
+        if urgent == 1 { "needs" } else { "need" }
+    );
     match (urgent, others) {
         (0, 0) => format!("{of}: nothing to do"),
         (0, others) => format!("{of}: {others} to look at"),
@@ -63,7 +77,8 @@ fn finder(viewer: &Viewer) -> Markup {
 
 fn nothing_found(find: &str) -> String {
     if find.is_empty() {
-        "No volume has an etcd tag, and there is no recovery point. Is this the right region?".to_owned()
+        "No volume has an etcd tag, and there is no recovery point. Is this the right region?"
+            .to_owned()
     } else {
         format!("No etcd cluster has \"{}\" in its name.", foreign(find))
     }
@@ -122,7 +137,9 @@ pub(crate) fn in_words(need: Need) -> Markup {
         Need::FinishRestore => (Mark::Pending, "bad"),
         Need::Restore | Need::Outage => (Mark::Corrupt, "bad"),
         Need::Rejoin | Need::Enlarge | Need::Impaired | Need::Repair => (Mark::Partial, "bad"),
-        Need::Mend | Need::Backup | Need::Migrate | Need::Compare | Need::Recount => (Mark::Doubtful, "warn"),
+        Need::Mend | Need::Backup | Need::Migrate | Need::Compare | Need::Recount => {
+            (Mark::Doubtful, "warn")
+        }
         Need::Verify => (Mark::Unread, "wait"),
         Need::Nothing => (Mark::Sound, "good"),
         Need::Deleted => (Mark::Flawed, "plain"),
@@ -138,9 +155,15 @@ pub(crate) fn in_words(need: Need) -> Markup {
 /// One or two sentences that say what to do.
 pub(crate) fn advice(one: &Surveyed) -> Markup {
     match one.need {
-        Need::FinishRestore if let Some(recovery) = &one.recovery => html! { (prose(&recovery.advice())) "." },
+        Need::FinishRestore if let Some(recovery) = &one.recovery => {
+            html! { (prose(&recovery.advice())) "." }
+        }
         Need::FinishRestore => {
-            let waiting = list(one.restores.iter().flat_map(|restore| restore.waiting.keys()));
+            let waiting = list(
+                one.restores
+                    .iter()
+                    .flat_map(|restore| restore.waiting.keys()),
+            );
             html! {
                 @if waiting.is_empty() { "An undo is not finished. Open this etcd cluster to continue it." }
                 @else { "The volumes of " (waiting) " wait. Open this etcd cluster to continue or undo the restore." }
@@ -155,7 +178,11 @@ pub(crate) fn advice(one: &Surveyed) -> Markup {
             @for step in &one.against_troubles { (prose(step)) ". " }
         },
         Need::Mend => {
-            let wrong = one.members.iter().find_map(|member| member.wrong.as_deref()).unwrap_or_default();
+            let wrong = one
+                .members
+                .iter()
+                .find_map(|member| member.wrong.as_deref())
+                .unwrap_or_default();
             prose(wrong)
         }
         Need::Backup => {
@@ -169,9 +196,13 @@ pub(crate) fn advice(one: &Surveyed) -> Markup {
             };
             html! { (sound) ". Open the newest point, and have it read." }
         }
-        Need::Migrate | Need::Compare | Need::Recount => prose(one.told.as_deref().unwrap_or_default()),
+        Need::Migrate | Need::Compare | Need::Recount => {
+            prose(one.told.as_deref().unwrap_or_default())
+        }
         Need::Nothing => html! { "Nothing to do." },
-        Need::Deleted => html! { "If the cluster was deleted on purpose, delete its snapshots by hand." },
+        Need::Deleted => {
+            html! { "If the cluster was deleted on purpose, delete its snapshots by hand." }
+        }
     }
 }
 

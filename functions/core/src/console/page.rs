@@ -7,25 +7,38 @@ use super::action::anchor;
 use super::view::{Theme, Viewer};
 use super::words::at;
 
-/// The largest view, in bytes. Lambda answers with at most 6 MB, in which HTML is a JSON text whose quotes take two
-/// bytes each. A browser shows a tenth of that without delay.
+/// The largest view, in bytes. Lambda answers with at most 6 MB, in which HTML is a JSON text whose
+/// quotes take two bytes each. A browser shows a tenth of that without delay.
 pub const MOST_BYTES: usize = 600_000;
 
 const STYLE: &str = include_str!("style.css");
 
 /// Makes a view from its title, its actions and its body. `place` is the event that opens it.
-pub(crate) fn page(viewer: &Viewer, place: &Value, title: &Markup, actions: &Markup, body: &Markup) -> String {
+pub(crate) fn page(
+    viewer: &Viewer,
+    place: &Value,
+    title: &Markup,
+    actions: &Markup,
+    body: &Markup,
+) -> String {
     let whole = framed(viewer, place, title, actions, body);
     if whole.len() <= MOST_BYTES {
         return whole;
     }
     let instead = html! {
-        p { "There is more here than a dashboard can show. Name the cluster in the widget's parameters, or ask the function by hand." }
+        p { "There is more here than a dashboard can show. Name the cluster in the widget's \
+             parameters, or ask the function by hand." }
     };
     framed(viewer, place, title, actions, &instead)
 }
 
-fn framed(viewer: &Viewer, place: &Value, title: &Markup, actions: &Markup, body: &Markup) -> String {
+fn framed(
+    viewer: &Viewer,
+    place: &Value,
+    title: &Markup,
+    actions: &Markup,
+    body: &Markup,
+) -> String {
     let theme = match viewer.theme {
         Theme::Light => "color-scheme: light",
         Theme::Dark => "color-scheme: dark",
@@ -42,8 +55,8 @@ fn framed(viewer: &Viewer, place: &Value, title: &Markup, actions: &Markup, body
                 }
                 div class="actions" { (actions) }
             }
-            // The style is not the first element, because a browser would move it into the head, which the dashboard
-            // does not use. A file has one style for all views.
+            // The style is not the first element, because a browser would move it into the head,
+            // which the dashboard does not use. A file has one style for all views.
             @if viewer.functions.is_some() { style { (PreEscaped(STYLE)) } }
             (body)
         }
@@ -51,7 +64,8 @@ fn framed(viewer: &Viewer, place: &Value, title: &Markup, actions: &Markup, body
     whole.into_string()
 }
 
-/// A table that may be wider than the dashboard. It can have the focus, so that the keyboard can scroll it.
+/// A table that may be wider than the dashboard. It can have the focus, so that the keyboard can
+/// scroll it.
 pub(crate) fn table(name: &str, columns: &[&str], rows: &Markup) -> Markup {
     html! {
         div class="scroll" role="region" tabindex="0" aria-label=(name) {

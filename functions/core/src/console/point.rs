@@ -30,19 +30,29 @@ pub fn point(
     one: Option<&Surveyed>,
     snapshots: &[Snapshot],
 ) -> String {
-    let found = one.and_then(|one| one.points.iter().find(|point| point.listed.recovery_point == slot.time()));
+    let found = one.and_then(|one| {
+        one.points
+            .iter()
+            .find(|point| point.listed.recovery_point == slot.time())
+    });
     let back = viewer.open(
         &open_etcd_cluster(etcd_cluster),
         ButtonStyle::Normal,
         &format!("Back to etcd {}", etcd_cluster.name),
     );
-    let title = html! { (at(slot.time())) " of etcd " (etcd_cluster.name) ", " (etcd_cluster.cluster) };
+    let title =
+        html! { (at(slot.time())) " of etcd " (etcd_cluster.name) ", " (etcd_cluster.cluster) };
     let Some(point) = found else {
         let is_of_slot = |one: &&DoubtfulSnapshot| fits(slot, true, one.started);
-        let doubtful: Vec<&DoubtfulSnapshot> = one.iter().flat_map(|one| &one.doubtful).filter(is_of_slot).collect();
+        let doubtful: Vec<&DoubtfulSnapshot> = one
+            .iter()
+            .flat_map(|one| &one.doubtful)
+            .filter(is_of_slot)
+            .collect();
         let gone = html! {
             @if doubtful.is_empty() {
-                p { "There is no such recovery point any more. Retention may have deleted it since." }
+                p { "There is no such recovery point any more. Retention may have deleted it \
+                     since." }
             } @else {
                 p { "This recovery point does not count any more. Its snapshots still exist:" }
                 (doubtful_snapshots(&doubtful))
@@ -58,7 +68,13 @@ pub fn point(
         (members(&point.listed))
         (tags(&point.listed, snapshots))
     };
-    page(viewer, &open_point(etcd_cluster, point), &title, &back, &body)
+    page(
+        viewer,
+        &open_point(etcd_cluster, point),
+        &title,
+        &back,
+        &body,
+    )
 }
 
 fn summary(point: &SurveyedPoint) -> Markup {
@@ -87,7 +103,13 @@ fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &SurveyedPoint)
 }
 
 fn facts(viewer: &Viewer, point: &SurveyedPoint) -> Markup {
-    let ListedPoint { recovery_point, skew_ms, skewed, pinned, .. } = &point.listed;
+    let ListedPoint {
+        recovery_point,
+        skew_ms,
+        skewed,
+        pinned,
+        ..
+    } = &point.listed;
     html! {
         dl class="facts" {
             div { dt { "Age" } dd { (ago(*recovery_point, viewer.now)) } }
@@ -100,7 +122,18 @@ fn facts(viewer: &Viewer, point: &SurveyedPoint) -> Markup {
 
 fn members(point: &ListedPoint) -> Markup {
     let rows = html! { @for member in &point.members { (row(member)) } };
-    table("Members", &["Member", "Snapshot", "Volume", "Size", "What was found", "Raft position"], &rows)
+    table(
+        "Members",
+        &[
+            "Member",
+            "Snapshot",
+            "Volume",
+            "Size",
+            "What was found",
+            "Raft position",
+        ],
+        &rows,
+    )
 }
 
 fn row(member: &ListedMember) -> Markup {
@@ -157,7 +190,11 @@ fn tags(point: &ListedPoint, snapshots: &[Snapshot]) -> Markup {
 pub(crate) fn kept(reasons: &BTreeSet<KeepReason>) -> String {
     let mut words: Vec<&str> = reasons.iter().map(|reason| word(*reason)).collect();
     words.dedup();
-    if words.is_empty() { "the next backup deletes it".to_owned() } else { words.join(", ") }
+    if words.is_empty() {
+        "the next backup deletes it".to_owned()
+    } else {
+        words.join(", ")
+    }
 }
 
 fn word(reason: KeepReason) -> &'static str {
@@ -246,5 +283,11 @@ pub fn refused(viewer: &Viewer, why: &str) -> String {
         }
         div class="actions" { (viewer.again("Try again", ButtonStyle::Primary)) }
     };
-    page(viewer, &json!({}), &html! { "Not done" }, &viewer.home(), &body)
+    page(
+        viewer,
+        &json!({}),
+        &html! { "Not done" },
+        &viewer.home(),
+        &body,
+    )
 }

@@ -11,7 +11,8 @@ use super::view::Viewer;
 use super::words::{Mark, at, count, list, prose};
 use crate::contract::advice::{Part, Piece, Remedy, Step, Text};
 use crate::restore::{
-    Acceptance, Event, MemberReport, Outcome, Refusal, RefusalKind, RestoreResult, StepName, StepReport, StepState,
+    Acceptance, Event, MemberReport, Outcome, Refusal, RefusalKind, RestoreResult, StepName,
+    StepReport, StepState,
 };
 
 /// Makes the view of an answer of `plan` or `restore`.
@@ -23,13 +24,16 @@ pub fn restore(viewer: &Viewer, result: &RestoreResult) -> String {
 /// Makes the view of an interrupted restore.
 #[must_use]
 pub fn interrupted(viewer: &Viewer, why: &Text, result: &RestoreResult) -> String {
-    let continues = why.parts().any(|part| matches!(part, Part::Do(Remedy::Again(_))));
+    let continues = why
+        .parts()
+        .any(|part| matches!(part, Part::Do(Remedy::Again(_))));
     let stopped = html! {
         div class="box bad" {
             span class="state" { (Mark::Partial.shape(false)) span { "It stopped before the end" } }
             p { (prose(why)) }
             @if continues {
-                p { "Continue sends the same event again. It continues where this one stopped, and repeats nothing." }
+                p { "Continue sends the same event again. It continues where this one stopped, \
+                     and repeats nothing." }
                 div class="actions" {
                     (viewer.again("Continue", ButtonStyle::Primary))
                     (undo(viewer, result, ButtonStyle::Normal))
@@ -81,33 +85,58 @@ fn title(result: &RestoreResult) -> &'static str {
 /// The state of the restore in one line.
 fn state(result: &RestoreResult) -> Markup {
     let accepted = result.acceptance.as_ref().is_none_or(Acceptance::is_ok);
-    let waits = result.stage.zip(result.of_stages).filter(|(stage, of)| stage < of);
-    let bare = result.members.iter().filter(|member| member.old_volume.is_none()).map(|member| &member.member);
+    let waits = result
+        .stage
+        .zip(result.of_stages)
+        .filter(|(stage, of)| stage < of);
+    let bare = result
+        .members
+        .iter()
+        .filter(|member| member.old_volume.is_none())
+        .map(|member| &member.member);
     let bare: Vec<&String> = bare.collect();
     let (mark, tone, words) = match (result.outcome, waits) {
         (Outcome::Interrupted, _) => return html! {},
-        (Outcome::Planned, _) if !result.refusals.is_empty() => {
-            (Mark::Partial, "warn", "Something stands in the way".to_owned())
-        }
-        (Outcome::Planned, _) => {
-            (Mark::Sound, "good", "Nothing stands in the way. Nothing has been changed yet".to_owned())
-        }
-        _ if !accepted => {
-            (Mark::Doubtful, "warn", "Done, but kops' programs do not accept the volumes as they are".to_owned())
-        }
-        (Outcome::Applied, Some((stage, of))) => {
-            (Mark::Pending, "wait", format!("Stage {stage} of {of} is done: ok so far"))
-        }
+        (Outcome::Planned, _) if !result.refusals.is_empty() => (
+            Mark::Partial,
+            "warn",
+            "Something stands in the way".to_owned(),
+        ),
+        (Outcome::Planned, _) => (
+            Mark::Sound,
+            "good",
+            "Nothing stands in the way. Nothing has been changed yet".to_owned(),
+        ),
+        _ if !accepted => (
+            Mark::Doubtful,
+            "warn",
+            "Done, but kops' programs do not accept the volumes as they are".to_owned(),
+        ),
+        (Outcome::Applied, Some((stage, of))) => (
+            Mark::Pending,
+            "wait",
+            format!("Stage {stage} of {of} is done: ok so far"),
+        ),
         (Outcome::Applied, None) if result.stage.is_none() => (
             Mark::Sound,
             "good",
             "The volumes for inspection are made. Delete them by hand when you are done".to_owned(),
         ),
-        (Outcome::Applied, None) => (Mark::Sound, "good", "The members have their new volumes: ok".to_owned()),
-        (Outcome::Undone, _) if !bare.is_empty() => {
-            (Mark::Partial, "warn", format!("No volume again, as before the restore: {}", list(bare)))
-        }
-        (Outcome::Undone, _) => (Mark::Sound, "good", "The members have their old volumes again: ok".to_owned()),
+        (Outcome::Applied, None) => (
+            Mark::Sound,
+            "good",
+            "The members have their new volumes: ok".to_owned(),
+        ),
+        (Outcome::Undone, _) if !bare.is_empty() => (
+            Mark::Partial,
+            "warn",
+            format!("No volume again, as before the restore: {}", list(bare)),
+        ),
+        (Outcome::Undone, _) => (
+            Mark::Sound,
+            "good",
+            "The members have their old volumes again: ok".to_owned(),
+        ),
     };
     html! {
         span class={ "state " (tone) } { (mark.shape(false)) span { (words) } }
@@ -135,9 +164,15 @@ fn refusals(viewer: &Viewer, result: &RestoreResult) -> Markup {
     }
 }
 
-/// The buttons for decisions that an operator can make here. Other risks need an event by hand, as the refusal says.
+/// The buttons for decisions that an operator can make here. Other risks need an event by hand, as
+/// the refusal says.
 fn way_out(viewer: &Viewer, result: &RestoreResult) -> Markup {
-    let is_there = |kind: RefusalKind| result.refusals.iter().any(|refusal: &Refusal| refusal.kind == kind);
+    let is_there = |kind: RefusalKind| {
+        result
+            .refusals
+            .iter()
+            .any(|refusal: &Refusal| refusal.kind == kind)
+    };
     let mut replacing = viewer.asked.clone();
     replacing["replace"] = json!(true);
     let point = json!({"cluster": result.cluster, "etcd_cluster": result.etcd_cluster, "recovery_point": result.recovery_point});
@@ -155,12 +190,29 @@ fn buttons(viewer: &Viewer, result: &RestoreResult) -> Buttons {
     let button = |event: &Option<Event>, label: &str, confirm: &dyn Fn(&Event) -> String| {
         let event = event.as_ref().filter(|_| viewer.functions.is_some())?;
         let confirm = confirm(event);
-        Some(viewer.call_once_confirmed(Function::Restore, &sent(event), ButtonStyle::Primary, label, &confirm))
+        Some(viewer.call_once_confirmed(
+            Function::Restore,
+            &sent(event),
+            ButtonStyle::Primary,
+            label,
+            &confirm,
+        ))
     };
     let waits = |member: &&MemberReport| member.stage > result.stage;
-    let waiting = list(result.members.iter().filter(waits).filter_map(|member| member.new_volume.as_ref()));
+    let waiting = list(
+        result
+            .members
+            .iter()
+            .filter(waits)
+            .filter_map(|member| member.new_volume.as_ref()),
+    );
     let ask = viewer.functions.as_ref().map(|_| {
-        viewer.call(Function::Restore, &viewer.asked, ButtonStyle::Normal, "Ask EC2 whether policies allow it")
+        viewer.call(
+            Function::Restore,
+            &viewer.asked,
+            ButtonStyle::Normal,
+            "Ask EC2 whether policies allow it",
+        )
     });
     Buttons {
         ask,
@@ -175,7 +227,8 @@ fn rights(viewer: &Viewer) -> Markup {
         @if let Some(functions) = &viewer.functions {
             p class="soft" {
                 "Apply, Next stage and Undo call the function " code { (functions.name(Function::Restore)) } " with your own permissions. "
-                "If CloudWatch says that you are not authorized, nothing was done: ask somebody who may call it."
+                "If CloudWatch says that you are not authorized, nothing was done: ask somebody \
+                 who may call it."
             }
         }
     }
@@ -191,8 +244,7 @@ fn undo(viewer: &Viewer, result: &RestoreResult, style: ButtonStyle) -> Markup {
 
 fn members(members: &[MemberReport], outcome: Outcome) -> Markup {
     let planned = outcome == Outcome::Planned;
-    let id =
-        |id: &Option<String>, none: &str| html! { @match id { Some(id) => span class="id" { (id) }, None => (none) } };
+    let id = |id: &Option<String>, none: &str| html! { @match id { Some(id) => span class="id" { (id) }, None => (none) } };
     let rows = html! {
         @for one in members {
             tr {
@@ -242,7 +294,8 @@ fn done(step: &StepReport) -> Markup {
     }
 }
 
-/// The buttons that replace steps. They ask EC2 about policies, apply a plan, and apply the next stage.
+/// The buttons that replace steps. They ask EC2 about policies, apply a plan, and apply the next
+/// stage.
 #[derive(Default)]
 pub(crate) struct Buttons {
     pub(crate) ask: Option<Markup>,
@@ -269,14 +322,20 @@ fn with_buttons(step: &Step, buttons: &Buttons) -> Markup {
     };
     let shown = |piece: &Piece| match piece {
         Piece::Words(words) => prose(words),
-        Piece::Part(Part::Do(Remedy::AskRestore)) => button(&buttons.ask, "ask the restore function"),
+        Piece::Part(Part::Do(Remedy::AskRestore)) => {
+            button(&buttons.ask, "ask the restore function")
+        }
         Piece::Part(Part::Do(Remedy::Apply)) => button(&buttons.apply, "Apply the plan"),
         Piece::Part(Part::Do(Remedy::NextStage)) => button(&buttons.then, "apply the next stage"),
         Piece::Part(Part::Do(Remedy::Undo)) => html! { "press Undo" },
         // The view has its own button to plan again. The dashboard can do none of the others.
         Piece::Part(
             part @ (Part::Do(
-                Remedy::PlanAgain(_) | Remedy::Again(_) | Remedy::Send(_) | Remedy::Recover(_) | Remedy::WriteCommand,
+                Remedy::PlanAgain(_)
+                | Remedy::Again(_)
+                | Remedy::Send(_)
+                | Remedy::Recover(_)
+                | Remedy::WriteCommand,
             )
             | Part::About(_)
             | Part::Field(_)

@@ -1,5 +1,5 @@
-//! Recovery points in the order of time. Retention thins them out by hours, days, weeks and months. So there is a lane
-//! for each of these, and every kept point has enough room.
+//! Recovery points in the order of time. Retention thins them out by hours, days, weeks and months.
+//! So there is a lane for each of these, and every kept point has enough room.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -29,10 +29,30 @@ struct Lane {
 }
 
 const LANES: [Lane; 4] = [
-    Lane { name: "24 hours", from: 0, to: DAY, tick: 6 * HOUR },
-    Lane { name: "7 days", from: DAY, to: 7 * DAY, tick: DAY },
-    Lane { name: "5 weeks", from: 7 * DAY, to: 35 * DAY, tick: 7 * DAY },
-    Lane { name: "12 months", from: 35 * DAY, to: 366 * DAY, tick: 30 * DAY },
+    Lane {
+        name: "24 hours",
+        from: 0,
+        to: DAY,
+        tick: 6 * HOUR,
+    },
+    Lane {
+        name: "7 days",
+        from: DAY,
+        to: 7 * DAY,
+        tick: DAY,
+    },
+    Lane {
+        name: "5 weeks",
+        from: 7 * DAY,
+        to: 35 * DAY,
+        tick: 7 * DAY,
+    },
+    Lane {
+        name: "12 months",
+        from: 35 * DAY,
+        to: 366 * DAY,
+        tick: 30 * DAY,
+    },
 ];
 
 impl Lane {
@@ -43,16 +63,25 @@ impl Lane {
     }
 
     fn ticks(&self) -> impl Iterator<Item = Place> {
-        let ages = (1..).map(|n| self.from + n * self.tick).take_while(|age| *age < self.to);
+        let ages = (1..)
+            .map(|n| self.from + n * self.tick)
+            .take_while(|age| *age < self.to);
         ages.filter_map(|age| self.place(age))
     }
 
-    /// The dots to draw, with at least this distance between them. Of dots that are closer together, the best one is
-    /// drawn.
-    fn drawn<'d>(&self, dots: &'d [Dot], now: Timestamp, apart: i64) -> impl Iterator<Item = (Place, &'d Dot)> {
+    /// The dots to draw, with at least this distance between them. Of dots that are closer
+    /// together, the best one is drawn.
+    fn drawn<'d>(
+        &self,
+        dots: &'d [Dot],
+        now: Timestamp,
+        apart: i64,
+    ) -> impl Iterator<Item = (Place, &'d Dot)> {
         let mut drawn: BTreeMap<i64, (Place, &Dot)> = BTreeMap::new();
         for dot in dots {
-            let Some(place) = self.place(age(dot.time, now)) else { continue };
+            let Some(place) = self.place(age(dot.time, now)) else {
+                continue;
+            };
             let there = drawn.entry(place.0 / apart).or_insert((place, dot));
             if (!dot.pinned, dot.mark) < (!there.1.pinned, there.1.mark) {
                 *there = (place, dot);
@@ -94,20 +123,38 @@ struct Dot {
 
 impl Dot {
     fn of(point: &SurveyedPoint) -> Self {
-        let ListedPoint { recovery_point, pinned, .. } = point.listed;
-        Self { time: recovery_point, mark: Mark::of(&point.listed), pinned, opens: None }
+        let ListedPoint {
+            recovery_point,
+            pinned,
+            ..
+        } = point.listed;
+        Self {
+            time: recovery_point,
+            mark: Mark::of(&point.listed),
+            pinned,
+            opens: None,
+        }
     }
 }
 
-/// The timeline of all points and doubtful snapshots of an etcd cluster. The table beside it contains the same in
-/// words, and is accessible by keyboard.
+/// The timeline of all points and doubtful snapshots of an etcd cluster. The table beside it
+/// contains the same in words, and is accessible by keyboard.
 pub(crate) fn timeline(viewer: &Viewer, one: &Surveyed) -> Markup {
-    let points =
-        one.points.iter().map(|point| Dot { opens: Some(open_point(&one.etcd_cluster, point)), ..Dot::of(point) });
-    let doubtful =
-        one.doubtful.iter().map(|one| Dot { time: one.started, mark: Mark::Doubtful, pinned: false, opens: None });
+    let points = one.points.iter().map(|point| Dot {
+        opens: Some(open_point(&one.etcd_cluster, point)),
+        ..Dot::of(point)
+    });
+    let doubtful = one.doubtful.iter().map(|one| Dot {
+        time: one.started,
+        mark: Mark::Doubtful,
+        pinned: false,
+        opens: None,
+    });
     let dots: Vec<Dot> = points.chain(doubtful).collect();
-    let older = dots.iter().filter(|dot| age(dot.time, viewer.now) >= LANES[3].to).count();
+    let older = dots
+        .iter()
+        .filter(|dot| age(dot.time, viewer.now) >= LANES[3].to)
+        .count();
     let mut marks: Vec<Mark> = dots.iter().map(|dot| dot.mark).collect();
     marks.sort_unstable();
     marks.dedup();
@@ -127,7 +174,12 @@ pub(crate) fn timeline(viewer: &Viewer, one: &Surveyed) -> Markup {
 }
 
 fn drawn(viewer: &Viewer, dot: &Dot, place: Place) -> Markup {
-    let title = format!("{}: {}{}", at(dot.time), dot.mark.word(), if dot.pinned { ", pinned" } else { "" });
+    let title = format!(
+        "{}: {}{}",
+        at(dot.time),
+        dot.mark.word(),
+        if dot.pinned { ", pinned" } else { "" }
+    );
     html! {
         @match &dot.opens {
             Some(event) if viewer.functions.is_some() => {
@@ -165,7 +217,14 @@ mod tests {
     #[test]
     fn each_age_up_to_a_year_is_in_one_lane() {
         for age in (0..366 * DAY).step_by(1_799) {
-            assert_eq!(LANES.iter().filter(|lane| lane.place(age).is_some()).count(), 1, "{age}");
+            assert_eq!(
+                LANES
+                    .iter()
+                    .filter(|lane| lane.place(age).is_some())
+                    .count(),
+                1,
+                "{age}"
+            );
         }
         assert!(LANES.iter().all(|lane| lane.place(366 * DAY).is_none()));
     }
@@ -173,7 +232,16 @@ mod tests {
     #[test]
     fn the_newest_is_at_the_right() {
         let place = |age| LANES[0].place(age).map(|place| place.to_string());
-        assert_eq!((place(0).as_deref(), place(12 * HOUR).as_deref()), (Some("100.0%"), Some("50.0%")));
-        assert_eq!(LANES[0].ticks().map(|tick| tick.to_string()).collect::<Vec<_>>(), ["75.0%", "50.0%", "25.0%"]);
+        assert_eq!(
+            (place(0).as_deref(), place(12 * HOUR).as_deref()),
+            (Some("100.0%"), Some("50.0%"))
+        );
+        assert_eq!(
+            LANES[0]
+                .ticks()
+                .map(|tick| tick.to_string())
+                .collect::<Vec<_>>(),
+            ["75.0%", "50.0%", "25.0%"]
+        );
     }
 }

@@ -27,22 +27,32 @@ impl View {
     pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
         let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
         let etcd_cluster = match (&event.cluster, &scope.etcd_cluster) {
-            (Some(name), Some(etcd_cluster)) => {
-                Some(EtcdClusterId { cluster: clusters.named(name)?, name: etcd_cluster.clone() })
-            }
+            (Some(name), Some(etcd_cluster)) => Some(EtcdClusterId {
+                cluster: clusters.named(name)?,
+                name: etcd_cluster.clone(),
+            }),
             _ => None,
         };
         match (event.recovery_point.as_deref(), etcd_cluster) {
             (None, None) => Ok(Self::Overview(scope)),
             (None, Some(etcd_cluster)) => Ok(Self::EtcdCluster(etcd_cluster)),
-            (Some(time), Some(etcd_cluster)) => {
-                Slot::parse(time).map(|slot| Self::Point(etcd_cluster, slot)).ok_or_else(|| {
-                    about("recovery_point", format!("`{time}` is not a time such as `2026-11-23T02:00:00Z`"))
-                })
-            }
-            (Some(_), None) => {
-                Err(about("recovery_point", text!["goes with ", field("cluster"), " and ", field("etcd_cluster"),]))
-            }
+            (Some(time), Some(etcd_cluster)) => Slot::parse(time)
+                .map(|slot| Self::Point(etcd_cluster, slot))
+                .ok_or_else(|| {
+                    about(
+                        "recovery_point",
+                        format!("`{time}` is not a time such as `2026-11-23T02:00:00Z`"),
+                    )
+                }),
+            (Some(_), None) => Err(about(
+                "recovery_point",
+                text![
+                    "goes with ",
+                    field("cluster"),
+                    " and ",
+                    field("etcd_cluster")
+                ],
+            )),
         }
     }
 
@@ -51,13 +61,15 @@ impl View {
     pub fn scope(&self) -> Scope {
         match self {
             Self::Overview(scope) => scope.clone(),
-            Self::EtcdCluster(etcd_cluster) | Self::Point(etcd_cluster, _) => Scope::from(etcd_cluster),
+            Self::EtcdCluster(etcd_cluster) | Self::Point(etcd_cluster, _) => {
+                Scope::from(etcd_cluster)
+            }
         }
     }
 }
 
-/// The field in which CloudWatch describes the dashboard. An event without it comes from another sender, and gets the
-/// usual answer.
+/// The field in which CloudWatch describes the dashboard. An event without it comes from another
+/// sender, and gets the usual answer.
 const CONTEXT: &str = "widgetContext";
 
 /// Somebody who looks at a dashboard, or at a file with the same views.
@@ -85,27 +97,43 @@ pub(crate) enum Theme {
 }
 
 impl Viewer {
-    /// Removes CloudWatch's additions from an event, so that the function can read the rest. `invoked` is the ARN that
-    /// was called. `None` if the event does not come from a dashboard.
+    /// Removes CloudWatch's additions from an event, so that the function can read the rest.
+    /// `invoked` is the ARN that was called. `None` if the event does not come from a dashboard.
     #[must_use]
     pub fn take(event: &mut Value, invoked: &str, now: Timestamp) -> Option<Self> {
         let context = event.as_object_mut()?.remove(CONTEXT)?;
         let object = |value: &Value| Some(value.clone()).filter(Value::is_object);
         Some(Self {
-            theme: if context["theme"] == "dark" { Theme::Dark } else { Theme::Light },
+            theme: if context["theme"] == "dark" {
+                Theme::Dark
+            } else {
+                Theme::Light
+            },
             functions: Functions::beside(invoked),
             home: object(&context["params"]).unwrap_or_else(|| json!({})),
-            find: context["forms"]["all"]["find"].as_str().unwrap_or_default().trim().to_owned(),
+            find: context["forms"]["all"]["find"]
+                .as_str()
+                .unwrap_or_default()
+                .trim()
+                .to_owned(),
             asked: event.clone(),
             now,
         })
     }
 
-    /// Somebody who opens a file in a browser. The views have links to each other, and nothing can be changed.
+    /// Somebody who opens a file in a browser. The views have links to each other, and nothing can
+    /// be changed.
     #[must_use]
     pub fn of_file(now: Timestamp) -> Self {
         let (home, asked) = (json!({}), Value::Object(Map::new()));
-        Self { theme: Theme::Browsers, functions: None, home, find: String::new(), asked, now }
+        Self {
+            theme: Theme::Browsers,
+            functions: None,
+            home,
+            find: String::new(),
+            asked,
+            now,
+        }
     }
 }
 
@@ -136,26 +164,45 @@ mod tests {
     use super::*;
 
     fn view(event: Value) -> Result<View, Text> {
-        View::accept(&serde_json::from_value(event).map_err(|error| error.to_string())?, &ClusterSet::All)
+        View::accept(
+            &serde_json::from_value(event).map_err(|error| error.to_string())?,
+            &ClusterSet::All,
+        )
     }
 
     #[test]
     fn the_fields_that_are_there_say_which_view() {
-        let (cluster, etcd_cluster, recovery_point) = ("k8s.example.com", "main", "2026-11-23T02:00:00Z");
+        let (cluster, etcd_cluster, recovery_point) =
+            ("k8s.example.com", "main", "2026-11-23T02:00:00Z");
         assert!(matches!(view(json!({})), Ok(View::Overview(_))));
-        assert!(matches!(view(json!({"cluster": cluster})), Ok(View::Overview(_))));
-        assert!(matches!(view(json!({"etcd_cluster": "main"})), Ok(View::Overview(_))));
+        assert!(matches!(
+            view(json!({"cluster": cluster})),
+            Ok(View::Overview(_))
+        ));
+        assert!(matches!(
+            view(json!({"etcd_cluster": "main"})),
+            Ok(View::Overview(_))
+        ));
         let point = json!({"cluster": cluster, "etcd_cluster": etcd_cluster, "recovery_point": recovery_point});
         assert!(matches!(view(point), Ok(View::Point(..))));
-        assert!(matches!(view(json!({"cluster": cluster, "etcd_cluster": "main"})), Ok(View::EtcdCluster(_))));
+        assert!(matches!(
+            view(json!({"cluster": cluster, "etcd_cluster": "main"})),
+            Ok(View::EtcdCluster(_))
+        ));
     }
 
     #[test]
     fn what_cannot_be_meant_names_its_field() {
         for (event, field) in [
             (json!({"cluster": "*"}), "cluster"),
-            (json!({"recovery_point": "2026-11-23T02:00:00Z"}), "recovery_point"),
-            (json!({"cluster": "a", "etcd_cluster": "b", "recovery_point": "now"}), "recovery_point"),
+            (
+                json!({"recovery_point": "2026-11-23T02:00:00Z"}),
+                "recovery_point",
+            ),
+            (
+                json!({"cluster": "a", "etcd_cluster": "b", "recovery_point": "now"}),
+                "recovery_point",
+            ),
             (json!({"mode": "apply"}), "mode"),
         ] {
             let why = view(event).expect_err(field);
@@ -175,7 +222,10 @@ mod tests {
         let viewer = Viewer::take(&mut event, "", now()).expect("a dashboard's");
         assert_eq!(event, json!({"mode": "plan"}));
         assert_eq!((viewer.theme, viewer.find.as_str()), (Theme::Dark, "prod"));
-        assert_eq!((viewer.home, viewer.asked), (json!({"cluster": "k8s.example.com"}), event));
+        assert_eq!(
+            (viewer.home, viewer.asked),
+            (json!({"cluster": "k8s.example.com"}), event)
+        );
     }
 
     #[test]
@@ -189,7 +239,11 @@ mod tests {
 
     #[test]
     fn a_context_of_another_shape_is_a_dashboards_all_the_same() {
-        let viewer = Viewer::take(&mut json!({"widgetContext": "?"}), "", now()).expect("a dashboard's");
-        assert_eq!((viewer.theme, viewer.find.as_str(), viewer.home), (Theme::Light, "", json!({})));
+        let viewer =
+            Viewer::take(&mut json!({"widgetContext": "?"}), "", now()).expect("a dashboard's");
+        assert_eq!(
+            (viewer.theme, viewer.find.as_str(), viewer.home),
+            (Theme::Light, "", json!({}))
+        );
     }
 }

@@ -50,14 +50,18 @@ pub(crate) fn count(number: usize, one: &str) -> String {
     format!("{number} {one}{}", if number == 1 { "" } else { "s" })
 }
 
-/// Stands in a view before each path of a document, where the address of the documents belongs. Text that others wrote is
-/// escaped, so it cannot have this.
+/// Stands in a view before each path of a document, where the address of the documents belongs.
+/// Text that others wrote is escaped, so it cannot have this.
 pub const DOCS_ADDRESS: &str = "<!--docs-->";
 
 /// A message of the core. Text between backquotes is shown as code.
 pub(crate) fn prose(message: &str) -> Markup {
-    let with_links =
-        |words: &str| maud::PreEscaped(links::with_address(DOCS_ADDRESS, &html! { (words) }.into_string()));
+    let with_links = |words: &str| {
+        maud::PreEscaped(links::with_address(
+            DOCS_ADDRESS,
+            &html! { (words) }.into_string(),
+        ))
+    };
     html! {
         @for (n, part) in message.split('`').enumerate() {
             @if n % 2 == 0 { (with_links(part)) } @else { code { (part) } }
@@ -70,8 +74,9 @@ pub(crate) fn foreign(text: &str) -> String {
     printable::sentence(text).to_string()
 }
 
-/// The state of a recovery point, as far as it matters to somebody who may have to restore it. The order matters: of two
-/// points that are close together, the timeline draws the one that comes first here.
+/// The state of a recovery point, as far as it matters to somebody who may have to restore it. The
+/// order matters: of two points that are close together, the timeline draws the one that comes
+/// first here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Mark {
     Sound,
@@ -121,30 +126,44 @@ impl Mark {
 
     pub(crate) fn meaning(self) -> &'static str {
         match self {
-            Self::Sound => "Every member has a snapshot, and each was read and found sound. All can start together.",
+            Self::Sound => {
+                "Every member has a snapshot, and each was read and found sound. All can start \
+                 together."
+            }
             Self::Staged => {
-                "Every member has a snapshot, and each was read and found sound. Some must start before the others: a \
-                 restore takes two stages."
+                "Every member has a snapshot, and each was read and found sound. Some must start \
+                 before the others: a restore takes two stages."
             }
             Self::Unread => {
-                "Every member has a snapshot, and nobody has read them all yet. Have them read before you restore."
+                "Every member has a snapshot, and nobody has read them all yet. Have them read \
+                 before you restore."
             }
             Self::Damaged => {
-                "Every member has a snapshot. One of them has damage that does not keep etcd from starting."
+                "Every member has a snapshot. One of them has damage that does not keep etcd from \
+                 starting."
             }
             Self::Unreadable => {
-                "Every member has a snapshot. This tool cannot read the file system of one of them, which says nothing \
-                 about the etcd in it."
+                "Every member has a snapshot. This tool cannot read the file system of one of \
+                 them, which says nothing about the etcd in it."
             }
             Self::Pending => {
-                "The snapshots are taken, and EBS is still copying them. Wait for that, or take an older point."
+                "The snapshots are taken, and EBS is still copying them. Wait for that, or take \
+                 an older point."
             }
-            Self::Partial => "A member has no finished snapshot. The others can be restored if they are a quorum.",
-            Self::Contradicts => "Each member can be read, but together they would not make one sound etcd.",
+            Self::Partial => {
+                "A member has no finished snapshot. The others can be restored if they are a \
+                 quorum."
+            }
+            Self::Contradicts => {
+                "Each member can be read, but together they would not make one sound etcd."
+            }
             Self::Flawed => "It looks complete, but do not rely on it.",
-            Self::Corrupt => "A member's snapshot does not hold an etcd that could start. Take another point.",
+            Self::Corrupt => {
+                "A member's snapshot does not hold an etcd that could start. Take another point."
+            }
             Self::Doubtful => {
-                "A snapshot has this tool's tags, but they cannot be true. It is restored only if you name it."
+                "A snapshot has this tool's tags, but they cannot be true. It is restored only if \
+                 you name it."
             }
         }
     }
@@ -153,9 +172,12 @@ impl Mark {
         match self {
             Self::Sound | Self::Staged => "good",
             Self::Unread | Self::Pending => "wait",
-            Self::Damaged | Self::Unreadable | Self::Partial | Self::Contradicts | Self::Flawed | Self::Doubtful => {
-                "warn"
-            }
+            Self::Damaged
+            | Self::Unreadable
+            | Self::Partial
+            | Self::Contradicts
+            | Self::Flawed
+            | Self::Doubtful => "warn",
             Self::Corrupt => "bad",
         }
     }
@@ -255,7 +277,11 @@ mod tests {
     #[test]
     fn names_are_listed_as_in_a_sentence() {
         assert_eq!(
-            (list(["a"]).as_str(), list(["a", "b", "c"]).as_str(), list([""; 0]).as_str()),
+            (
+                list(["a"]).as_str(),
+                list(["a", "b", "c"]).as_str(),
+                list([""; 0]).as_str()
+            ),
             ("a", "a, b and c", "")
         );
     }

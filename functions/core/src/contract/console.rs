@@ -1,4 +1,5 @@
-//! The function `console`. Its answers are HTML, unless the event asks for the [`Status`](super::status::Status).
+//! The function `console`. Its answers are HTML, unless the event asks for the
+//! [`Status`](super::status::Status).
 
 event! {
     /// The parameters of a widget or of a button. They choose the view.

@@ -1,5 +1,5 @@
-//! The JSON Schemas in `docs/reference/schemas`, and the tables of fields and variables in `docs/reference`, are made
-//! from these types.
+//! The JSON Schemas in `docs/reference/schemas`, and the tables of fields and variables in
+//! `docs/reference`, are made from these types.
 
 use std::path::Path;
 
@@ -16,18 +16,26 @@ use crate::contract::{backup, console, export, notification, objects, restore, s
 
 /// The schema of what a function reads.
 fn read<T: JsonSchema>() -> Schema {
-    SchemaSettings::default().for_deserialize().into_generator().into_root_schema_for::<T>()
+    SchemaSettings::default()
+        .for_deserialize()
+        .into_generator()
+        .into_root_schema_for::<T>()
 }
 
 /// The schema of what a function writes.
 fn written<T: JsonSchema>() -> Schema {
-    SchemaSettings::default().for_serialize().into_generator().into_root_schema_for::<T>()
+    SchemaSettings::default()
+        .for_serialize()
+        .into_generator()
+        .into_root_schema_for::<T>()
 }
 
 /// Compares a file with what the types say, or writes it.
 #[track_caller]
 fn is_made(name: &str, make: impl FnOnce(&str) -> String) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference").join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../docs/reference")
+        .join(name);
     let found = std::fs::read_to_string(&path).unwrap_or_default();
     let text = make(&found);
     if std::env::var_os("WRITE").is_some() {
@@ -35,8 +43,8 @@ fn is_made(name: &str, make: impl FnOnce(&str) -> String) {
     } else {
         assert!(
             found == text,
-            "docs/reference/{name} differs from the types. If the change is intended, run `make tables`, and commit the \
-             result"
+            "docs/reference/{name} differs from the types. If the change is intended, run `make \
+             tables`, and commit the result"
         );
     }
 }
@@ -65,20 +73,39 @@ fn the_schemas_are_those_of_the_types() {
     for (name, mut schema) in for_each_function!(schemas).into_iter().chain(others) {
         schema.insert("title".to_owned(), name.into());
         let schema = serde_json::to_string_pretty(&schema).expect("JSON");
-        is_made(&format!("schemas/{name}.json"), |_| format!("{}\n", without_links(&schema)));
+        is_made(&format!("schemas/{name}.json"), |_| {
+            format!("{}\n", without_links(&schema))
+        });
     }
 }
 
 /// A doc comment as the cell of a table. It has a space before each line.
 fn cell(about: &str) -> String {
-    about.split_whitespace().collect::<Vec<_>>().join(" ").trim_end_matches('.').to_owned()
+    about
+        .split_whitespace()
+        .collect::<Vec<_>>()
+        .join(" ")
+        .trim_end_matches('.')
+        .to_owned()
 }
 
 /// The page with other rows in the table that begins with this header.
-fn with_rows<const N: usize>(page: &str, header: &str, rows: impl Iterator<Item = [String; N]>) -> String {
-    let (before, table) = page.split_once(header).unwrap_or_else(|| panic!("no table begins with {header}"));
-    let after: String = table.split_inclusive('\n').skip_while(|line| line.starts_with('|')).collect();
-    let rows = rows.map(|cells| format!("| {} |\n", cells.join(" | "))).collect::<Vec<_>>().concat();
+fn with_rows<const N: usize>(
+    page: &str,
+    header: &str,
+    rows: impl Iterator<Item = [String; N]>,
+) -> String {
+    let (before, table) = page
+        .split_once(header)
+        .unwrap_or_else(|| panic!("no table begins with {header}"));
+    let after: String = table
+        .split_inclusive('\n')
+        .skip_while(|line| line.starts_with('|'))
+        .collect();
+    let rows = rows
+        .map(|cells| format!("| {} |\n", cells.join(" | ")))
+        .collect::<Vec<_>>()
+        .concat();
     format!("{before}{header}{}|\n{rows}{after}", "|---".repeat(N))
 }
 
@@ -86,18 +113,35 @@ fn with_rows<const N: usize>(page: &str, header: &str, rows: impl Iterator<Item 
 fn explained(types: &[&[[&str; 3]]]) -> impl Iterator<Item = [String; 3]> {
     let mut rows = types.concat();
     rows.sort_unstable();
-    rows.into_iter().map(|[name, about, remedy]| [format!("`{name}`"), cell(about), remedy.to_owned()])
+    rows.into_iter()
+        .map(|[name, about, remedy]| [format!("`{name}`"), cell(about), remedy.to_owned()])
 }
 
 #[test]
 fn the_tables_are_those_of_the_types() {
-    let field = |field: &Field| [format!("`{}`", field.name), field.default.to_owned(), cell(field.about)];
+    let field = |field: &Field| {
+        [
+            format!("`{}`", field.name),
+            field.default.to_owned(),
+            cell(field.about),
+        ]
+    };
     for (name, fields) in for_each_function!(fields) {
         is_made(&format!("{name}.md"), |page| {
-            let page = with_rows(page, "| field | default | meaning |\n", fields.iter().map(field));
+            let page = with_rows(
+                page,
+                "| field | default | meaning |\n",
+                fields.iter().map(field),
+            );
             let variables = VARIABLES.iter().filter(|variable| variable.page == name);
             let mut variables = variables
-                .map(|one| [format!("`{}`", one.name), one.default.to_owned(), one.about.to_owned()])
+                .map(|one| {
+                    [
+                        format!("`{}`", one.name),
+                        one.default.to_owned(),
+                        one.about.to_owned(),
+                    ]
+                })
                 .peekable();
             if variables.peek().is_none() {
                 return page;
@@ -111,12 +155,28 @@ fn the_tables_are_those_of_the_types() {
             of_page.map(move |[name, about, _]| [format!("`{prefix}{name}`"), cell(about)])
         };
         is_made(&format!("{name}.md"), |page| {
-            let page = with_rows(page, "| metric | meaning |\n", of_page(Metric::MEANINGS, ""));
-            with_rows(&page, "| alarm | what happened |\n", of_page(Alarm::MEANINGS, "…-"))
+            let page = with_rows(
+                page,
+                "| metric | meaning |\n",
+                of_page(Metric::MEANINGS, ""),
+            );
+            with_rows(
+                &page,
+                "| alarm | what happened |\n",
+                of_page(Alarm::MEANINGS, "…-"),
+            )
         });
     }
     let what_to_do = |kind: &str| format!("| {kind} | meaning | what to do |\n");
-    is_made("warnings.md", |page| with_rows(page, &what_to_do("warning"), explained(&[WarningType::MEANINGS])));
+    is_made("warnings.md", |page| {
+        with_rows(
+            page,
+            &what_to_do("warning"),
+            explained(&[WarningType::MEANINGS]),
+        )
+    });
     let errors = [RefusalKind::MEANINGS, FailureKind::MEANINGS];
-    is_made("errors.md", |page| with_rows(page, &what_to_do("error"), explained(&errors)));
+    is_made("errors.md", |page| {
+        with_rows(page, &what_to_do("error"), explained(&errors))
+    });
 }

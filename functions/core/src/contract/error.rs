@@ -15,7 +15,8 @@ explained! {
         InvalidConfiguration = "InvalidConfiguration" => "Correct the values that the message names",
         /// A member has no sound snapshot, or a cluster named in the event or in `CLUSTERS` has no volumes.
         BackupIncomplete = "BackupIncomplete" =>
-            "Do what the message says. Lambda repeats a scheduled run, and then takes only what is missing",
+            "Do what the message says. Lambda repeats a scheduled run, and then takes only what \
+             is missing",
         /// Not all recovery points of version 0.1 were taken over. The message says why.
         MigrationIncomplete = "MigrationIncomplete" => "Send the same event again",
         /// A restore or its undo stopped before its end, because a call failed.
@@ -23,8 +24,8 @@ explained! {
             "Do what the message says. In most cases the same event continues it",
         /// Some snapshots could not be read. That is no verdict.
         VerifyIncomplete = "VerifyIncomplete" =>
-            "Nothing, if it passes: the next sweep tries again. For points over seven days old, an unreadable \
-             snapshot is only a warning",
+            "Nothing, if it passes: the next sweep tries again. For points over seven days old, \
+             an unreadable snapshot is only a warning",
         /// An export failed on the way. The message says whether something was written.
         ExportIncomplete = "ExportIncomplete" => "Do what the message says",
         /// AWS did not deliver the snapshot.
@@ -42,19 +43,21 @@ explained! {
         NoSuchRecoveryPoint = "NoSuchRecoveryPoint" => "Do what the message says. The mode `list` shows all points",
         /// The tags of a snapshot or a volume do not say what it belongs to, or say something else.
         NotOurs = "NotOurs" =>
-            "Add what the message names to the event. `verify` and `export` read only what this tool took: for \
-             others, make a volume [for inspection](../restore.md#inspect-a-volume)",
+            "Add what the message names to the event. `verify` and `export` read only what this \
+             tool took: for others, make a volume [for inspection](../restore.md#inspect-a-volume)",
         /// A member has no finished snapshot in the point, or the point has a [flaw](backup.md#which-snapshots-count).
         IncompleteRecoveryPoint = "IncompleteRecoveryPoint" =>
-            "Take another point. Or name the other members in `members`, with `\"others\": \"empty\"`; or set \
-             `allow_partial`",
+            "Take another point. Or name the other members in `members`, with `\"others\": \
+             \"empty\"`; or set `allow_partial`",
         /// `verify` has not read how far a member's log goes.
         PositionUnknown = "PositionUnknown" =>
-            "Send the event in the message. Or set `allow_unordered`, which tags all members at once",
+            "Send the event in the message. Or set `allow_unordered`, which tags all members at \
+             once",
         /// The members belong to different etcd clusters, or do not share one history.
         SetContradicts = "SetContradicts" =>
-            "Take another point, or send one of the events in the message. One restores the members that agree, and \
-             leaves the others to be replaced. The other makes a volume of the best single member, for \
+            "Take another point, or send one of the events in the message. One restores the \
+             members that agree, and leaves the others to be replaced. The other makes a volume \
+             of the best single member, for \
              [`etcdutl`](../restore.md#make-an-etcd-from-one-member)",
         /// The volumes of the first stage have not been attached for a minute yet.
         QuorumNotUp = "QuorumNotUp" => "Wait, or set `allow_unattached`",
@@ -64,17 +67,18 @@ explained! {
             "Plan again. If the restore has already begun, first send the `undo` in the message",
         /// This tool did not take the snapshot, or it is a copy, or its tags were changed.
         Foreign = "Foreign" =>
-            "Set `allow_foreign`. For snapshots that others took, the stack must also allow it with \
-             [`ForeignSnapshots`](parameters.md). `export` takes none of these",
+            "Set `allow_foreign`. For snapshots that others took, the stack must also allow it \
+             with [`ForeignSnapshots`](parameters.md). `export` takes none of these",
         /// A volume already belongs to the member.
         MemberClaimed = "MemberClaimed" =>
-            "Restore nothing, unless etcd must go back in time, or too few members for a quorum have their data: then \
-             add `replace`. If the volume has no tag `KubernetesCluster`, the role may not touch it: add that tag \
-             first",
+            "Restore nothing, unless etcd must go back in time, or too few members for a quorum \
+             have their data: then add `replace`. If the volume has no tag `KubernetesCluster`, \
+             the role may not touch it: add that tag first",
         /// Only some members would go back in time, or the membership has changed since.
         MemberRollback = "MemberRollback" =>
-            "Set `allow_rollback` if you know better. It does not help if volumes that list other members would stay \
-             live: then restore all members. For an `undo`: name all volumes that the restore made",
+            "Set `allow_rollback` if you know better. It does not help if volumes that list other \
+             members would stay live: then restore all members. For an `undo`: name all volumes \
+             that the restore made",
         /// A volume is attached, or is being detached. An etcd on it may go on, and must not meet the restored members.
         VolumeAttached = "VolumeAttached" =>
             "Detach it, or set `allow_attached`. The second stage checks the retired volumes too",
@@ -84,8 +88,8 @@ explained! {
         SnapshotArchived = "SnapshotArchived" => "Restore it from there first",
         /// `verify` found the snapshot corrupt, or its etcd cannot be read.
         CorruptSnapshot = "CorruptSnapshot" =>
-            "Take another member or point. A restore can also leave the member out, as for `IncompleteRecoveryPoint`, \
-             or take the snapshot with `allow_corrupt`",
+            "Take another member or point. A restore can also leave the member out, as for \
+             `IncompleteRecoveryPoint`, or take the snapshot with `allow_corrupt`",
         /// Some step, or its undo, would need more than 50 tags on a volume.
         TooManyTags = "TooManyTags" => "Remove as many custom tags as the message says",
         /// Another restore is making a volume for the member.
@@ -106,17 +110,19 @@ explained! {
         UnsoundBackup = "UnsoundBackup" => "Take another backup",
         /// Only some versions of etcd-manager can restore this backup, and the store does not show which one you have.
         EtcdManagerUnknown = "EtcdManagerUnknown" =>
-            "[Find out](export.md#which-etcd-manager-can-restore-it), then set `allow_unknown_etcd_manager`",
+            "[Find out](export.md#which-etcd-manager-can-restore-it), then set \
+             `allow_unknown_etcd_manager`",
         /// The store has no readable `control/etcd-cluster-spec`, which names the version of etcd. Every restore needs
         /// it, and so does the export of a database that is not of etcd 3.5 or 3.6.
         StoreNotEtcdManagers = "StoreNotEtcdManagers" =>
-            "Check that this is the etcd cluster's store. `kops update cluster --yes` and a start of etcd-manager \
-             write the file",
+            "Check that this is the etcd cluster's store. `kops update cluster --yes` and a start \
+             of etcd-manager write the file",
         /// Another command waits in the store.
         CommandPending = "CommandPending" => "Let etcd-manager carry it out, or delete it",
         /// This `apply` was sent before, or a recovery has ended less than an hour ago.
         AlreadyApplied = "AlreadyApplied" =>
-            "Check whether etcd-manager has restored the backup. If it has not, plan again. For another recovery, add `--again`",
+            "Check whether etcd-manager has restored the backup. If it has not, plan again. For \
+             another recovery, add `--again`",
         /// `recover` found no etcd cluster that has lost its quorum of volumes.
         NothingLost = "NothingLost" => "Do what the message says. To go back in time, add `--replace`",
         /// `recover` could not stop the control-plane nodes safely, or could not start new ones.
@@ -124,10 +130,12 @@ explained! {
         /// EC2 finds a member's volume and the host of its node impaired. `recover` would stop the other nodes, and wait
         /// for that one.
         ZoneImpaired = "ZoneImpaired" =>
-            "If the zone is down, [restore without it](../restore.md#a-zone-is-lost). If only the host is bad, terminate the node",
+            "If the zone is down, [restore without it](../restore.md#a-zone-is-lost). If only the \
+             host is bad, terminate the node",
         /// AWS would deny a call of `recover`, or Kubernetes one of `undelete`.
         NotPermitted = "NotPermitted" =>
-            "Get the permissions for [`recover`](../recover.md#permissions) or for [`undelete`](../undelete.md#permissions)",
+            "Get the permissions for [`recover`](../recover.md#permissions) or for \
+             [`undelete`](../undelete.md#permissions)",
         /// Nobody has confirmed what `recover` or `undelete` would do.
         NotConfirmed = "NotConfirmed" => "Answer its question, or add `--yes`",
         /// `undelete` would write into another cluster than the snapshot's.
@@ -157,7 +165,10 @@ pub struct Refusal {
 impl Refusal {
     /// Makes a refusal with a message for people.
     pub fn new(kind: RefusalKind, message: impl Into<Text>) -> Self {
-        Self { kind, message: message.into() }
+        Self {
+            kind,
+            message: message.into(),
+        }
     }
 
     /// A refusal of an invalid event. The message names the field and what is accepted.
@@ -168,17 +179,30 @@ impl Refusal {
     /// Adds another sentence to the message.
     #[must_use]
     pub fn and(self, sentence: Option<Text>) -> Self {
-        Self { message: self.message.and(sentence), ..self }
+        Self {
+            message: self.message.and(sentence),
+            ..self
+        }
     }
 
     /// Combines several refusals into the one with which an invocation ends. It has the first one's type.
     #[must_use]
     pub fn all(refusals: &[Self]) -> Option<Self> {
         let first = refusals.first()?;
-        let rest = refusals.iter().zip(&refusals[1..]).map(|(before, Self { kind, message })| {
-            if before.kind == *kind { message.clone() } else { text!["{kind}: ", message] }
-        });
-        Some(Self::new(first.kind, Text::join([first.message.clone()].into_iter().chain(rest), "; ")))
+        let rest = refusals
+            .iter()
+            .zip(&refusals[1..])
+            .map(|(before, Self { kind, message })| {
+                if before.kind == *kind {
+                    message.clone()
+                } else {
+                    text!["{kind}: ", message]
+                }
+            });
+        Some(Self::new(
+            first.kind,
+            Text::join([first.message.clone()].into_iter().chain(rest), "; "),
+        ))
     }
 }
 

@@ -12,7 +12,9 @@ pub(crate) struct OnOneLine<T>(pub(crate) T);
 impl<T: Serialize> fmt::Display for OnOneLine<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut json = Vec::new();
-        self.0.serialize(&mut Serializer::with_formatter(&mut json, OneLine)).map_err(|_| fmt::Error)?;
+        self.0
+            .serialize(&mut Serializer::with_formatter(&mut json, OneLine))
+            .map_err(|_| fmt::Error)?;
         f.write_str(&String::from_utf8_lossy(&json))
     }
 }
@@ -102,11 +104,23 @@ kinds! {
 struct OneLine;
 
 impl Formatter for OneLine {
-    fn begin_array_value<W: ?Sized + io::Write>(&mut self, writer: &mut W, first: bool) -> io::Result<()> {
-        if first { Ok(()) } else { writer.write_all(b", ") }
+    fn begin_array_value<W: ?Sized + io::Write>(
+        &mut self,
+        writer: &mut W,
+        first: bool,
+    ) -> io::Result<()> {
+        if first {
+            Ok(())
+        } else {
+            writer.write_all(b", ")
+        }
     }
 
-    fn begin_object_key<W: ?Sized + io::Write>(&mut self, writer: &mut W, first: bool) -> io::Result<()> {
+    fn begin_object_key<W: ?Sized + io::Write>(
+        &mut self,
+        writer: &mut W,
+        first: bool,
+    ) -> io::Result<()> {
         self.begin_array_value(writer, first)
     }
 

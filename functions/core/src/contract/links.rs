@@ -13,5 +13,7 @@ const PAGES: [&str; 6] = [
 /// The message with this address before each path.
 #[must_use]
 pub fn with_address(address: &str, message: &str) -> String {
-    PAGES.iter().fold(message.to_owned(), |text, page| text.replace(page, &format!("{address}{page}")))
+    PAGES.iter().fold(message.to_owned(), |text, page| {
+        text.replace(page, &format!("{address}{page}"))
+    })
 }

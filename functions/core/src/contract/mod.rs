@@ -1,9 +1,11 @@
-//! The public contract as types: the events that the functions accept, their answers, the notifications that they send,
-//! and the names of metrics, alarms and errors. What a name means is in `docs/reference`.
+//! The public contract as types: the events that the functions accept, their answers, the
+//! notifications that they send, and the names of metrics, alarms and errors. What a name means is
+//! in `docs/reference`.
 //!
 //! Nothing is decided here. The other modules make these values.
 
-/// Calls a macro with the functions that answer with JSON. Each has a module here, with an `Event` and an `Answer`.
+/// Calls a macro with the functions that answer with JSON. Each has a module here, with an `Event`
+/// and an `Answer`.
 #[macro_export]
 macro_rules! for_each_function {
     ($macro:ident) => {

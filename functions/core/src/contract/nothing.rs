@@ -28,6 +28,10 @@ impl NothingResult {
     /// Nothing was done, for this reason.
     #[must_use]
     pub fn new(reason: String) -> Self {
-        Self { outcome: Outcome::NothingToDo, reason, warnings: Vec::new() }
+        Self {
+            outcome: Outcome::NothingToDo,
+            reason,
+            warnings: Vec::new(),
+        }
     }
 }

@@ -46,7 +46,8 @@ impl Verdict {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct SetReport {
     /// `null` if a member's position is unknown, or if there are too few members.
-    // With this function, a missing field is an error. So an answer without `set` has no `SetReport`.
+    // With this function, a missing field is an error. So an answer without `set` has no
+    // `SetReport`.
     #[serde(deserialize_with = "Option::deserialize")]
     pub set: Option<SetOrder>,
     /// Why `set` is `null`.

@@ -42,28 +42,47 @@ impl Recover {
     /// Recovers what this cluster has lost, or goes on with its recovery.
     #[must_use]
     pub fn of(cluster: &Cluster) -> Self {
-        Self { cluster: Some(cluster.to_string()), ..Self::default() }
+        Self {
+            cluster: Some(cluster.to_string()),
+            ..Self::default()
+        }
     }
 
     /// Goes on in this direction.
     #[must_use]
     pub fn going(cluster: &Cluster, way: Way) -> Self {
-        Self { undo: way == Way::Back, ..Self::of(cluster) }
+        Self {
+            undo: way == Way::Back,
+            ..Self::of(cluster)
+        }
     }
 }
 
 /// The whole command. No name in it needs quotes.
 impl fmt::Display for Recover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { cluster, etcd_cluster, at, initialization_rate, replace, again, undo } = self;
+        let Self {
+            cluster,
+            etcd_cluster,
+            at,
+            initialization_rate,
+            replace,
+            again,
+            undo,
+        } = self;
         f.write_str("etcd-backup recover")?;
         for (flag, value) in [
             ("cluster", cluster),
             ("etcd-cluster", etcd_cluster),
             ("at", &at.map(|at| at.to_string())),
-            ("initialization-rate", &initialization_rate.map(|rate| rate.to_string())),
+            (
+                "initialization-rate",
+                &initialization_rate.map(|rate| rate.to_string()),
+            ),
         ] {
-            value.iter().try_for_each(|value| write!(f, " --{flag} {value}"))?;
+            value
+                .iter()
+                .try_for_each(|value| write!(f, " --{flag} {value}"))?;
         }
         [("replace", replace), ("again", again), ("undo", undo)]
             .iter()
@@ -192,7 +211,10 @@ impl Answer {
     /// Whether all went well: nothing is in the way, or every member runs.
     #[must_use]
     pub fn is_success(&self) -> bool {
-        let is_proven = self.etcd_clusters.iter().all(|one| one.unproven.as_ref().is_none_or(Vec::is_empty));
+        let is_proven = self
+            .etcd_clusters
+            .iter()
+            .all(|one| one.unproven.as_ref().is_none_or(Vec::is_empty));
         is_proven && !matches!(self.outcome, Outcome::Refused | Outcome::Stopped)
     }
 }

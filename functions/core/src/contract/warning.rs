@@ -1,5 +1,5 @@
-//! Warnings: what the operator should know, although it makes no run fail. The names of their types never change,
-//! because alarms and callers match them.
+//! Warnings: what the operator should know, although it makes no run fail. The names of their types
+//! never change, because alarms and callers match them.
 
 use std::fmt;
 
@@ -13,21 +13,21 @@ explained! {
     /// Something is missing from the response: AWS did not list it, or it could not be read, or the response was too
     /// long.
     AnswerIncomplete = "AnswerIncomplete" =>
-        "Try again, or correct the permission that the message names. If the response was too long, name one etcd \
-         cluster",
+        "Try again, or correct the permission that the message names. If the response was too \
+         long, name one etcd cluster",
     /// The run's event on EventBridge or its metrics could not be sent. What the run did stays done.
     EventNotSent = "EventNotSent" => "Check the permission and the event bus",
     /// There are no volumes or no recovery points where some could be expected. If there are snapshots that do not
     /// count, or a name is only written differently, the message says so.
     NotFound = "NotFound" =>
-        "Do what the message says. Check the name and the region. If an etcd cluster was deleted on purpose, \
-         there is nothing to do",
+        "Do what the message says. Check the name and the region. If an etcd cluster was deleted \
+         on purpose, there is nothing to do",
     /// The tags of volumes do not say clearly what the volumes belong to.
     VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags that the message names",
     /// A member has another volume than before. kops makes a blank one if it finds none.
     VolumeReplaced = "VolumeReplaced" =>
-        "Check that the new volume has etcd's data. If not, do what the message says: [replace the \
-         member](../restore.md#one-of-three-members-is-lost), or [recover](../recover.md)",
+        "Check that the new volume has etcd's data. If not, do what the message says: [replace \
+         the member](../restore.md#one-of-three-members-is-lost), or [recover](../recover.md)",
     /// An etcd cluster is another one than before, or has lost writes, although no restore made new volumes.
     /// etcd-manager does this when it restores a backup, when that fails, and on the blank volumes that kops makes
     /// if all are lost.
@@ -36,8 +36,8 @@ explained! {
     /// A snapshot has this tool's tags, but [cannot be trusted](backup.md#which-snapshots-count).
     /// It does not count and is not deleted.
     SnapshotDoubtful = "SnapshotDoubtful" =>
-        "Find out [who changed it](../security.md#if-your-cluster-is-taken-over), or whether [a policy copied \
-         kops' tags](../security.md#snapshots-with-kops-tags)",
+        "Find out [who changed it](../security.md#if-your-cluster-is-taken-over), or whether [a \
+         policy copied kops' tags](../security.md#snapshots-with-kops-tags)",
     /// Recovery points of version 0.1 do not count until you take them over.
     MigrationNeeded = "MigrationNeeded" => "[Send one event](../upgrade.md#from-01)",
     /// EC2 could not complete a snapshot.
@@ -49,8 +49,8 @@ explained! {
     PointSkewed = "PointSkewed" => "Nothing, if the next point is not skewed",
     /// A snapshot or a restored volume lacks custom tags of its volume, because it would have too many tags.
     LabelsLeftOut = "LabelsLeftOut" =>
-        "Remove custom tags that nobody needs from the volume. Write missing custom tags by hand when you no longer want \
-         to undo the restore, because an undo needs some free tags",
+        "Remove custom tags that nobody needs from the volume. Write missing custom tags by hand \
+         when you no longer want to undo the restore, because an undo needs some free tags",
     /// EC2 refused to write or to remove custom tags of a snapshot or a volume, mostly because of a
     /// [policy](../deploy.md#accounts-that-require-tags).
     LabelsRefused = "LabelsRefused" =>
@@ -65,7 +65,8 @@ explained! {
     NodesAffected = "NodesAffected" => "Read the message before you confirm",
     /// The store's spec names a newer etcd than the recovery point has, so etcd-manager will upgrade the restored data.
     EtcdWillUpgrade = "EtcdWillUpgrade" =>
-        "Nothing, if you want the newer version. Otherwise [set the version back first](../recover.md#after-a-failed-upgrade-of-etcd)",
+        "Nothing, if you want the newer version. Otherwise [set the version back \
+         first](../recover.md#after-a-failed-upgrade-of-etcd)",
     /// EC2's status checks could not be read, so an impaired volume, node or zone would go unnoticed.
     StatusChecksUnknown = "StatusChecksUnknown" =>
         "Allow `ec2:DescribeVolumeStatus` and `ec2:DescribeInstanceStatus`, or update the stack",
@@ -139,7 +140,13 @@ pub struct Warning {
 impl Warning {
     /// A warning that is not about a certain cluster. `etcd-backup-core` makes the others from the cluster's name.
     pub fn new(kind: WarningType, message: impl Into<Text>) -> Self {
-        Self { kind, cluster: None, etcd_cluster: None, member: None, message: message.into() }
+        Self {
+            kind,
+            cluster: None,
+            etcd_cluster: None,
+            member: None,
+            message: message.into(),
+        }
     }
 }
 

@@ -1,5 +1,5 @@
-//! A digest of texts: 128 bits of SHA-256, in hex. An apply contains its plan's digest, and a snapshot's description
-//! that of its marks.
+//! A digest of texts: 128 bits of SHA-256, in hex. An apply contains its plan's digest, and a
+//! snapshot's description that of its marks.
 
 use sha2::{Digest as _, Sha256};
 

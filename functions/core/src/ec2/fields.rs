@@ -1,4 +1,5 @@
-//! Reads the fields that the events of several functions have. An error names the wrong field and what is accepted.
+//! Reads the fields that the events of several functions have. An error names the wrong field and
+//! what is accepted.
 
 use std::fmt::Display;
 
@@ -22,7 +23,10 @@ pub(crate) fn recovery_point(time: Option<&str>) -> Result<WhichPoint, Text> {
         None => Ok(WhichPoint::Latest),
         Some(word) if word.eq_ignore_ascii_case("latest") => Ok(WhichPoint::Latest),
         Some(time) => Slot::parse(time).map(WhichPoint::Slot).ok_or_else(|| {
-            about("recovery_point", format!("`{time}` is neither `latest` nor a time such as `2026-11-23T02:00:00Z`"))
+            about(
+                "recovery_point",
+                format!("`{time}` is neither `latest` nor a time such as `2026-11-23T02:00:00Z`"),
+            )
         }),
     }
 }
@@ -36,13 +40,19 @@ pub(crate) fn etcd_cluster(
     let missing = |field: &str| about(field, format!("is missing; {otherwise}"));
     let cluster = clusters.named(cluster.ok_or_else(|| missing("cluster"))?)?;
     let etcd_cluster = etcd_cluster.ok_or_else(|| missing("etcd_cluster"))?;
-    Ok(EtcdClusterId { cluster, name: parsed("etcd_cluster", EtcdCluster::parse(etcd_cluster))? })
+    Ok(EtcdClusterId {
+        cluster,
+        name: parsed("etcd_cluster", EtcdCluster::parse(etcd_cluster))?,
+    })
 }
 
 /// Reads `limit`: how many entries of each etcd cluster a list may have.
 pub(crate) fn limit(limit: Option<u32>) -> Result<usize, Text> {
     match limit.unwrap_or(10) {
-        0 => Err(about("limit", "0 lists nothing; give a whole number from 1")),
+        0 => Err(about(
+            "limit",
+            "0 lists nothing; give a whole number from 1",
+        )),
         limit => Ok(limit as usize),
     }
 }

@@ -54,21 +54,22 @@ macro_rules! id {
 }
 
 id!(
-    /// A kops cluster: the value of the tag `KubernetesCluster`. It is a DNS name, so it never contains a wildcard of
-    /// an EC2 filter.
+    /// A kops cluster: the value of the tag `KubernetesCluster`. It is a DNS name, so it never
+    /// contains a wildcard of an EC2 filter.
     Cluster,
     is_dns_like,
     "a kops cluster name: letters, digits, `.`, `-` and `_`, at most 253"
 );
 id!(
-    /// An etcd cluster: the part after `k8s.io/etcd/` in a volume's tag key, e.g. `main`, `events`, `cilium`.
+    /// An etcd cluster: the part after `k8s.io/etcd/` in a volume's tag key, e.g. `main`, `events`,
+    /// `cilium`.
     EtcdCluster,
     is_dns_like,
     "an etcd cluster name such as `main` or `events`: letters, digits, `.`, `-` and `_`"
 );
 id!(
-    /// A member of an etcd cluster: the part before `/` in the tag's value, usually named after its zone. kops makes a
-    /// DNS name from it.
+    /// A member of an etcd cluster: the part before `/` in the tag's value, usually named after its
+    /// zone. kops makes a DNS name from it.
     Member,
     is_dns_like,
     "an etcd member name: letters, digits, `.`, `-` and `_`"
@@ -101,14 +102,20 @@ id!(
 /// An id that passes this check never contains a wildcard of an EC2 filter.
 fn is_resource_id(value: &str, prefix: &str) -> bool {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | ':' | '.');
-    value.strip_prefix(prefix).is_some_and(|rest| !rest.is_empty() && rest.chars().all(allowed))
+    value
+        .strip_prefix(prefix)
+        .is_some_and(|rest| !rest.is_empty() && rest.chars().all(allowed))
 }
 
 fn is_dns_like(value: &str) -> bool {
-    (1..=253).contains(&value.len()) && value.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
+    (1..=253).contains(&value.len())
+        && value
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
 }
 
-/// One etcd cluster of one kops cluster. Its members are snapshotted at one moment, and judged and pruned together.
+/// One etcd cluster of one kops cluster. Its members are snapshotted at one moment, and judged and
+/// pruned together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct EtcdClusterId {
     /// The kops cluster.
@@ -118,8 +125,8 @@ pub struct EtcdClusterId {
 }
 
 impl EtcdClusterId {
-    /// The `Name` by which kops finds a member's volume (`pkg/model/master_volumes.go`). With `*` it matches every
-    /// member's volume.
+    /// The `Name` by which kops finds a member's volume (`pkg/model/master_volumes.go`). With `*`
+    /// it matches every member's volume.
     #[must_use]
     pub fn volume_name(&self, member: &str) -> String {
         format!("{member}.etcd-{}.{}", self.name, self.cluster)
@@ -169,7 +176,12 @@ mod tests {
 
     #[test]
     fn a_refused_id_says_what_is_accepted() {
-        let error = VolumeId::parse("snap-1").expect_err("not a volume").to_string();
-        assert_eq!(error, "`snap-1` is not a volume id such as `vol-0123456789abcdef0`");
+        let error = VolumeId::parse("snap-1")
+            .expect_err("not a volume")
+            .to_string();
+        assert_eq!(
+            error,
+            "`snap-1` is not a volume id such as `vol-0123456789abcdef0`"
+        );
     }
 }

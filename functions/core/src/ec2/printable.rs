@@ -1,8 +1,8 @@
 //! Makes text that others wrote safe for a message, a mail or a log line.
 //!
-//! Everybody who may write a tag, or a file on a volume, could otherwise write into the operator's mails: a line that
-//! looks like one of ours, the end of a message, or text that reads from right to left. So only printable ASCII is
-//! shown, up to a maximum length.
+//! Everybody who may write a tag, or a file on a volume, could otherwise write into the operator's
+//! mails: a line that looks like one of ours, the end of a message, or text that reads from right
+//! to left. So only printable ASCII is shown, up to a maximum length.
 
 use std::fmt;
 
@@ -10,7 +10,8 @@ use std::fmt;
 const MOST_OF_VALUE: usize = 64;
 /// The most characters shown of a sentence.
 const MOST_OF_SENTENCE: usize = 1000;
-/// The most characters of a failure in a notification. It has the advice on lost members, which must not be cut.
+/// The most characters of a failure in a notification. It has the advice on lost members, which
+/// must not be cut.
 const MOST_OF_FAILURE: usize = 2000;
 /// The most elements shown of a list.
 const MOST_OF_LIST: usize = 10;
@@ -25,22 +26,35 @@ pub struct Printable<'a> {
     is_quoted: bool,
 }
 
-/// A name or a value, e.g. of a tag. Backquotes are replaced too, because messages put values in backquotes.
+/// A name or a value, e.g. of a tag. Backquotes are replaced too, because messages put values in
+/// backquotes.
 #[must_use]
 pub fn value(text: &str) -> Printable<'_> {
-    Printable { text, most: MOST_OF_VALUE, is_quoted: true }
+    Printable {
+        text,
+        most: MOST_OF_VALUE,
+        is_quoted: true,
+    }
 }
 
 /// A sentence or more, e.g. EC2's reason for a failure.
 #[must_use]
 pub fn sentence(text: &str) -> Printable<'_> {
-    Printable { text, most: MOST_OF_SENTENCE, is_quoted: false }
+    Printable {
+        text,
+        most: MOST_OF_SENTENCE,
+        is_quoted: false,
+    }
 }
 
 /// Why a run failed, with what to do about it.
 #[must_use]
 pub fn failure(text: &str) -> Printable<'_> {
-    Printable { text, most: MOST_OF_FAILURE, is_quoted: false }
+    Printable {
+        text,
+        most: MOST_OF_FAILURE,
+        is_quoted: false,
+    }
 }
 
 /// A list of names or values, cut to a readable length.
@@ -55,11 +69,16 @@ pub fn list(texts: &[String]) -> String {
 pub fn first_of(texts: &[String], most: usize, separator: &str) -> String {
     let more = texts.len().saturating_sub(most);
     let first = texts[..texts.len() - more].join(separator);
-    if more == 0 { first } else { format!("{first}{separator}and {more} more") }
+    if more == 0 {
+        first
+    } else {
+        format!("{first}{separator}and {more} more")
+    }
 }
 
 impl Printable<'_> {
-    /// EventBridge makes a mail from quoted text, which double quotes and backslashes would end or change.
+    /// EventBridge makes a mail from quoted text, which double quotes and backslashes would end or
+    /// change.
     fn plain(self, character: char) -> char {
         match character {
             '"' => '\'',
@@ -74,7 +93,11 @@ impl Printable<'_> {
 impl fmt::Display for Printable<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let is_cut = self.text.chars().nth(self.most).is_some();
-        let most = if is_cut { self.most - CUT.len() } else { self.most };
+        let most = if is_cut {
+            self.most - CUT.len()
+        } else {
+            self.most
+        };
         for character in self.text.chars().take(most) {
             write!(f, "{}", self.plain(character))?;
         }
@@ -91,15 +114,24 @@ mod tests {
     #[test]
     fn what_is_plain_is_told_as_it_is() {
         assert_eq!(value("a/a,b,c").to_string(), "a/a,b,c");
-        assert_eq!(sentence("tag `k8s.io/etcd/main` has no `/`").to_string(), "tag `k8s.io/etcd/main` has no `/`");
+        assert_eq!(
+            sentence("tag `k8s.io/etcd/main` has no `/`").to_string(),
+            "tag `k8s.io/etcd/main` has no `/`"
+        );
     }
 
     #[test]
     fn nothing_ends_a_line_or_a_quotation_or_turns_the_reading_round() {
         assert_eq!(value("a\nrun now: rm").to_string(), "a?run now: rm");
         assert_eq!(value("`a`, says \"b\"").to_string(), "'a', says 'b'");
-        assert_eq!(value("\u{202e}cba\u{2028}\\n\u{1b}[2J").to_string(), "?cba??n?[2J");
-        assert_eq!(sentence("EC2 said \"no\"\nand more").to_string(), "EC2 said 'no'?and more");
+        assert_eq!(
+            value("\u{202e}cba\u{2028}\\n\u{1b}[2J").to_string(),
+            "?cba??n?[2J"
+        );
+        assert_eq!(
+            sentence("EC2 said \"no\"\nand more").to_string(),
+            "EC2 said 'no'?and more"
+        );
     }
 
     #[test]

@@ -5,8 +5,8 @@ use std::fmt;
 
 use crate::ec2::ids::{VolumeId, Zone};
 
-/// The value of [`crate::ec2::tags::VOLUME`]: the volume's settings at the time of the snapshot. EC2 does not store them in
-/// a snapshot, and `CreateVolume` would default to gp2.
+/// The value of [`crate::ec2::tags::VOLUME`]: the volume's settings at the time of the snapshot.
+/// EC2 does not store them in a snapshot, and `CreateVolume` would default to gp2.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RecordedVolume {
     /// The volume that was snapshotted.
@@ -25,7 +25,8 @@ pub struct RecordedVolume {
     pub encrypted: bool,
     /// The KMS key's ARN, if encrypted.
     pub kms_key: Option<String>,
-    /// Whether it was made without a snapshot, as kops does. Older versions of this tool did not record that.
+    /// Whether it was made without a snapshot, as kops does. Older versions of this tool did not
+    /// record that.
     pub made_blank: bool,
 }
 
@@ -33,8 +34,17 @@ impl RecordedVolume {
     /// Reads the tag's value. Unknown words are ignored, so that a newer version may add some.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
-        let words: BTreeMap<&str, &str> = value.split_whitespace().filter_map(|word| word.split_once('=')).collect();
-        let number = |key| words.get(key).map(|text| text.parse::<u32>()).transpose().ok();
+        let words: BTreeMap<&str, &str> = value
+            .split_whitespace()
+            .filter_map(|word| word.split_once('='))
+            .collect();
+        let number = |key| {
+            words
+                .get(key)
+                .map(|text| text.parse::<u32>())
+                .transpose()
+                .ok()
+        };
         Some(Self {
             id: VolumeId::parse(words.get("id")?).ok()?,
             volume_type: (*words.get("type")?).to_owned(),
@@ -51,7 +61,11 @@ impl RecordedVolume {
 
 impl fmt::Display for RecordedVolume {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "id={} type={} size={}", self.id, self.volume_type, self.size_gib)?;
+        write!(
+            f,
+            "id={} type={} size={}",
+            self.id, self.volume_type, self.size_gib
+        )?;
         if let Some(iops) = self.iops {
             write!(f, " iops={iops}")?;
         }

@@ -1,5 +1,5 @@
-//! Tags that an account's policies require on everything that is created in it. The operator lists them as
-//! `key=value,...`.
+//! Tags that an account's policies require on everything that is created in it. The operator lists
+//! them as `key=value,...`.
 
 use crate::ec2::printable;
 use crate::ec2::tags::{self, Tags};
@@ -7,16 +7,21 @@ use crate::ec2::tags::{self, Tags};
 /// Most characters of a tag's key.
 const MOST_KEY: usize = 128;
 
-/// Reads `SNAPSHOT_TAGS` or `VOLUME_TAGS`. An empty text lists no tags. A value may contain `=`. Neither a key nor a
-/// value may contain a comma.
+/// Reads `SNAPSHOT_TAGS` or `VOLUME_TAGS`. An empty text lists no tags. A value may contain `=`.
+/// Neither a key nor a value may contain a comma.
 pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
     let mut tags = Tags::new();
     for tag in text.split(',').filter(|_| !text.is_empty()) {
-        let invalid = |why| InvalidTag { tag: tag.to_owned(), why };
+        let invalid = |why| InvalidTag {
+            tag: tag.to_owned(),
+            why,
+        };
         let (key, value) = tag.split_once('=').ok_or_else(|| invalid("has no `=`"))?;
         check(key, value).map_err(invalid)?;
         if tags.keys().any(|other| tags::are_alike(other, key)) {
-            return Err(invalid("repeats another key; IAM does not distinguish small and capital letters in keys"));
+            return Err(invalid(
+                "repeats another key; IAM does not distinguish small and capital letters in keys",
+            ));
         }
         tags.insert(key.to_owned(), value.to_owned());
     }
@@ -48,8 +53,8 @@ fn check(key: &str, value: &str) -> Result<(), &'static str> {
     }
 }
 
-/// The volume's labels that can be sent in the same create call as the required tags. It leaves out every label that
-/// IAM could mistake for a required tag, or for a tag of kops or of this tool.
+/// The volume's labels that can be sent in the same create call as the required tags. It leaves out
+/// every label that IAM could mistake for a required tag, or for a tag of kops or of this tool.
 pub(crate) fn labels_beside(required: &Tags, mut labels: Tags) -> Tags {
     let is_alike = |key: &str| required.keys().any(|other| tags::are_alike(other, key));
     labels.retain(|key, _| !tags::gives_rights(key) && !tags::is_like_ours(key) && !is_alike(key));
@@ -58,7 +63,10 @@ pub(crate) fn labels_beside(required: &Tags, mut labels: Tags) -> Tags {
 
 /// A tag that cannot be required.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{}` {why}; give `key=value`, and separate several by commas", printable::value(tag))]
+#[error(
+    "`{}` {why}; give `key=value`, and separate several by commas",
+    printable::value(tag)
+)]
 pub struct InvalidTag {
     tag: String,
     why: &'static str,
@@ -73,14 +81,26 @@ mod tests {
         let read = |text| parse(text).map(|tags| tags.into_iter().collect::<Vec<_>>());
         let pair = |key: &str, value: &str| (key.to_owned(), value.to_owned());
         assert_eq!(read(""), Ok(Vec::new()));
-        assert_eq!(read("CostCenter=42,team="), Ok(vec![pair("CostCenter", "42"), pair("team", "")]));
-        assert_eq!(read("url=https://a.example.com/?b=c"), Ok(vec![pair("url", "https://a.example.com/?b=c")]));
-        assert_eq!(read(&format!("{}={}", "k".repeat(128), "v".repeat(256))).map(|tags| tags.len()), Ok(1));
+        assert_eq!(
+            read("CostCenter=42,team="),
+            Ok(vec![pair("CostCenter", "42"), pair("team", "")])
+        );
+        assert_eq!(
+            read("url=https://a.example.com/?b=c"),
+            Ok(vec![pair("url", "https://a.example.com/?b=c")])
+        );
+        assert_eq!(
+            read(&format!("{}={}", "k".repeat(128), "v".repeat(256))).map(|tags| tags.len()),
+            Ok(1)
+        );
     }
 
     #[test]
     fn a_tag_that_cannot_be_required_is_refused_with_the_reason() {
-        let (long_key, long_value) = (format!("{}=x", "k".repeat(129)), format!("x={}", "v".repeat(257)));
+        let (long_key, long_value) = (
+            format!("{}=x", "k".repeat(129)),
+            format!("x={}", "v".repeat(257)),
+        );
         for (text, why) in [
             ("CostCenter", "has no `=`"),
             ("a=1,", "has no `=`"),
@@ -97,14 +117,20 @@ mod tests {
             ("KubernetesCluster=k8s.example.com", "has a key of kops"),
             ("kubernetescluster=k8s.example.com", "has a key of kops"),
             ("k8s.io/role/master=1", "has a key of kops"),
-            ("Kubernetes.io/cluster/k8s.example.com=owned", "has a key of kops"),
+            (
+                "Kubernetes.io/cluster/k8s.example.com=owned",
+                "has a key of kops",
+            ),
             ("etcd-backup/keep=true", "reserved for this tool"),
             ("Etcd-Backup/keep=true", "reserved for this tool"),
             ("team=a,team=b", "repeats another key"),
             ("team=a,Team=b", "repeats another key"),
         ] {
             let error = parse(text).expect_err(text).to_string();
-            assert!(error.contains(why) && error.ends_with("separate several by commas"), "{text}: {error}");
+            assert!(
+                error.contains(why) && error.ends_with("separate several by commas"),
+                "{text}: {error}"
+            );
         }
     }
 }

@@ -25,25 +25,39 @@ impl ClusterSet {
         }
     }
 
-    /// The cluster that an event names. An error if this is no name, or if the function does not look after the cluster.
+    /// The cluster that an event names. An error if this is no name, or if the function does not
+    /// look after the cluster.
     pub fn named(&self, name: &str) -> Result<Cluster, Text> {
         let cluster = Cluster::parse(name).map_err(|error| about("cluster", error.to_string()))?;
         match self {
             Self::Named(names) if !names.contains(&cluster) => {
                 let names: Vec<&str> = names.iter().map(Cluster::as_str).collect();
-                Err(about("cluster", format!("`{cluster}` is not one of CLUSTERS ({})", names.join(", "))))
+                Err(about(
+                    "cluster",
+                    format!("`{cluster}` is not one of CLUSTERS ({})", names.join(", ")),
+                ))
             }
             Self::All | Self::Named(_) => Ok(cluster),
         }
     }
 
-    /// The scope of an event that may name a cluster and an etcd cluster. An error as for [`Self::named`].
-    pub fn narrowed(&self, cluster: Option<&str>, etcd_cluster: Option<&str>) -> Result<Scope, Text> {
+    /// The scope of an event that may name a cluster and an etcd cluster. An error as for
+    /// [`Self::named`].
+    pub fn narrowed(
+        &self,
+        cluster: Option<&str>,
+        etcd_cluster: Option<&str>,
+    ) -> Result<Scope, Text> {
         let cluster = cluster.map(|name| self.named(name)).transpose()?;
-        let etcd_cluster =
-            etcd_cluster.map(|name| EtcdCluster::parse(name).map_err(|error| about("etcd_cluster", error.to_string())));
-        let clusters = cluster.map_or_else(|| self.clone(), |cluster| Self::Named([cluster].into()));
-        Ok(Scope { clusters, etcd_cluster: etcd_cluster.transpose()? })
+        let etcd_cluster = etcd_cluster.map(|name| {
+            EtcdCluster::parse(name).map_err(|error| about("etcd_cluster", error.to_string()))
+        });
+        let clusters =
+            cluster.map_or_else(|| self.clone(), |cluster| Self::Named([cluster].into()));
+        Ok(Scope {
+            clusters,
+            etcd_cluster: etcd_cluster.transpose()?,
+        })
     }
 }
 
@@ -70,7 +84,13 @@ impl fmt::Display for Scope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let clusters = match &self.clusters {
             ClusterSet::All => None,
-            ClusterSet::Named(names) => Some(names.iter().map(Cluster::as_str).collect::<Vec<_>>().join(", ")),
+            ClusterSet::Named(names) => Some(
+                names
+                    .iter()
+                    .map(Cluster::as_str)
+                    .collect::<Vec<_>>()
+                    .join(", "),
+            ),
         };
         match (&self.etcd_cluster, clusters) {
             (Some(name), Some(clusters)) => write!(f, "{name} of {clusters}"),
@@ -81,23 +101,31 @@ impl fmt::Display for Scope {
 }
 
 impl Scope {
-    /// Whether the scope covers everything that the function looks after, so that its figures are complete.
+    /// Whether the scope covers everything that the function looks after, so that its figures are
+    /// complete.
     #[must_use]
     pub fn is_all_of(&self, clusters: &ClusterSet) -> bool {
         self.clusters == *clusters && self.etcd_cluster.is_none()
     }
 
-    /// The parts of the scope that somebody named, and of which none of these etcd clusters is. An etcd cluster that is
-    /// named alone need not be in every cluster.
+    /// The parts of the scope that somebody named, and of which none of these etcd clusters is. An
+    /// etcd cluster that is named alone need not be in every cluster.
     #[must_use]
     pub fn missing(&self, found: &BTreeSet<&EtcdClusterId>) -> Vec<Self> {
         match (&self.clusters, &self.etcd_cluster) {
             (_, Some(_)) if found.is_empty() => vec![self.clone()],
             (ClusterSet::All, None) | (_, Some(_)) => Vec::new(),
             (ClusterSet::Named(names), None) => {
-                let missing = names.iter().filter(|name| !found.iter().any(|one| one.cluster == **name));
+                let missing = names
+                    .iter()
+                    .filter(|name| !found.iter().any(|one| one.cluster == **name));
                 let only = |name: &Cluster| ClusterSet::Named([name.clone()].into());
-                missing.map(|name| Self { clusters: only(name), etcd_cluster: None }).collect()
+                missing
+                    .map(|name| Self {
+                        clusters: only(name),
+                        etcd_cluster: None,
+                    })
+                    .collect()
             }
         }
     }
@@ -106,6 +134,9 @@ impl Scope {
     #[must_use]
     pub fn contains(&self, etcd_cluster: &EtcdClusterId) -> bool {
         self.clusters.contains(&etcd_cluster.cluster)
-            && self.etcd_cluster.as_ref().is_none_or(|name| *name == etcd_cluster.name)
+            && self
+                .etcd_cluster
+                .as_ref()
+                .is_none_or(|name| *name == etcd_cluster.name)
     }
 }

@@ -9,7 +9,8 @@ const DAY: i64 = 24 * 60 * 60;
 /// By how much Lambda's clock may be ahead of EC2's.
 pub(crate) const CLOCKS_DIFFER: SignedDuration = SignedDuration::from_secs(5);
 
-/// A recovery point's time: the scheduled time, rounded down to the schedule's period, in whole seconds UTC.
+/// A recovery point's time: the scheduled time, rounded down to the schedule's period, in whole
+/// seconds UTC.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(Timestamp);
 
@@ -68,7 +69,11 @@ impl Period {
     pub const fn new(length: SignedDuration) -> Option<Self> {
         let seconds = length.as_secs();
         let divides_a_day = seconds > 0 && length.subsec_nanos() == 0 && DAY % seconds == 0;
-        if divides_a_day { Some(Self { seconds }) } else { None }
+        if divides_a_day {
+            Some(Self { seconds })
+        } else {
+            None
+        }
     }
 
     /// How long it is.
@@ -80,8 +85,8 @@ impl Period {
     /// The slot that a scheduled time belongs to.
     #[must_use]
     pub fn slot(self, scheduled: Timestamp) -> Slot {
-        // The epoch is a midnight, and UTC has no leap seconds here. So whole periods since the epoch are also whole
-        // periods of a day.
+        // The epoch is a midnight, and UTC has no leap seconds here. So whole periods since the
+        // epoch are also whole periods of a day.
         let cut = scheduled.as_second().div_euclid(self.seconds) * self.seconds;
         Timestamp::from_second(cut).map_or(Slot::at(scheduled), Slot)
     }
@@ -92,7 +97,10 @@ mod tests {
     use super::*;
 
     fn slot(period: SignedDuration, time: &str) -> String {
-        Period::new(period).expect("a period").slot(time.parse().expect("a time")).to_string()
+        Period::new(period)
+            .expect("a period")
+            .slot(time.parse().expect("a time"))
+            .to_string()
     }
 
     #[test]
@@ -100,8 +108,14 @@ mod tests {
         let hour = SignedDuration::from_hours(1);
         assert_eq!(slot(hour, "2026-11-23T02:59:59.9Z"), "2026-11-23T02:00:00Z");
         assert_eq!(slot(hour, "2026-11-23T02:00:00Z"), "2026-11-23T02:00:00Z");
-        assert_eq!(slot(SignedDuration::from_hours(6), "2026-11-23T17:10:00Z"), "2026-11-23T12:00:00Z");
-        assert_eq!(slot(SignedDuration::from_mins(15), "1969-12-31T23:59:00Z"), "1969-12-31T23:45:00Z");
+        assert_eq!(
+            slot(SignedDuration::from_hours(6), "2026-11-23T17:10:00Z"),
+            "2026-11-23T12:00:00Z"
+        );
+        assert_eq!(
+            slot(SignedDuration::from_mins(15), "1969-12-31T23:59:00Z"),
+            "1969-12-31T23:45:00Z"
+        );
     }
 
     #[test]
@@ -115,10 +129,16 @@ mod tests {
     #[test]
     fn a_period_must_divide_a_day() {
         for good in [1, 60, 900, 3600, 86_400] {
-            assert!(Period::new(SignedDuration::from_secs(good)).is_some(), "{good}");
+            assert!(
+                Period::new(SignedDuration::from_secs(good)).is_some(),
+                "{good}"
+            );
         }
         for bad in [0, -3600, 7 * 3600, 86_401, 172_800] {
-            assert!(Period::new(SignedDuration::from_secs(bad)).is_none(), "{bad}");
+            assert!(
+                Period::new(SignedDuration::from_secs(bad)).is_none(),
+                "{bad}"
+            );
         }
         assert!(Period::new(SignedDuration::from_millis(1500)).is_none());
     }

@@ -1,4 +1,5 @@
-//! All tag keys of this project, and the value of kops' etcd tag. No other module contains a tag key.
+//! All tag keys of this project, and the value of kops' etcd tag. No other module contains a tag
+//! key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,7 +16,8 @@ pub const CLUSTER: &str = "KubernetesCluster";
 pub const ETCD_PREFIX: &str = "k8s.io/etcd/";
 /// kops' tag by which it finds a volume, see [`EtcdClusterId::volume_name`].
 pub const NAME: &str = "Name";
-/// The prefix of kops' tag by which etcd-manager finds a cluster's volumes; the cluster's name follows.
+/// The prefix of kops' tag by which etcd-manager finds a cluster's volumes; the cluster's name
+/// follows.
 pub const OWNED_PREFIX: &str = "kubernetes.io/cluster/";
 /// The value of that tag.
 pub const OWNED: &str = "owned";
@@ -37,17 +39,20 @@ pub const AUTO_SCALING_GROUP: &str = "aws:autoscaling:groupName";
 pub const KARPENTER_PREFIX: &str = "karpenter.sh/";
 /// The prefix of every tag of this project.
 pub const OURS_PREFIX: &str = "etcd-backup/";
-/// On a snapshot: the kops cluster. Not kops' own tag, which would give the cluster's masters rights over the snapshot.
+/// On a snapshot: the kops cluster. Not kops' own tag, which would give the cluster's masters
+/// rights over the snapshot.
 pub const SNAPSHOT_CLUSTER: &str = "etcd-backup/cluster";
 /// On a snapshot: the etcd cluster.
 pub const SNAPSHOT_ETCD_CLUSTER: &str = "etcd-backup/etcd-cluster";
 /// On a snapshot: the whole value of the volume's etcd tag, see [`Membership`].
 pub const SNAPSHOT_MEMBER: &str = "etcd-backup/member";
-/// The prefix of the tags that contain the volume's own tags, see [`crate::snapshot::marks::pack`]. A number from 1 follows.
+/// The prefix of the tags that contain the volume's own tags, see [`crate::snapshot::marks::pack`].
+/// A number from 1 follows.
 pub const ORIGINALS_PREFIX: &str = "etcd-backup/tags/";
 /// On a snapshot: its slot, RFC 3339.
 pub const RECOVERY_POINT: &str = "etcd-backup/recovery-point";
-/// On a snapshot of version 0.1 that was taken over: what newer versions write into the description.
+/// On a snapshot of version 0.1 that was taken over: what newer versions write into the
+/// description.
 pub const MIGRATED: &str = "etcd-backup/migrated";
 /// On a snapshot: the volume it was taken of, see [`crate::ec2::recorded_volume`].
 pub const VOLUME: &str = "etcd-backup/volume";
@@ -65,16 +70,19 @@ pub const PROBE: &str = "etcd-backup/probe";
 pub const RESTORE: &str = "etcd-backup/restore";
 /// On a volume that a restore is making: `<etcd cluster>/<member>`.
 pub const LINEAGE: &str = "etcd-backup/lineage";
-/// On a volume that a restore in two stages is making: its stage and the number of stages, e.g. `1/2`.
+/// On a volume that a restore in two stages is making: its stage and the number of stages, e.g.
+/// `1/2`.
 pub const STAGE: &str = "etcd-backup/stage";
-/// On a volume that a restore is making, from the time when the first member gets its volume: all volumes that the
-/// restore makes, comma-separated. A member's own volume has no mark of the restore.
+/// On a volume that a restore is making, from the time when the first member gets its volume: all
+/// volumes that the restore makes, comma-separated. A member's own volume has no mark of the
+/// restore.
 pub const RESTORED_VOLUMES: &str = "etcd-backup/restored-volumes";
 /// On a retired volume: when it was retired.
 pub const RETIRED_AT: &str = "etcd-backup/retired-at";
 /// On a retired volume: the volume that replaced it.
 pub const REPLACED_BY: &str = "etcd-backup/replaced-by";
-/// On a retired volume whose member is to join empty: `true`. The volume that replaced it belongs to another member.
+/// On a retired volume whose member is to join empty: `true`. The volume that replaced it belongs
+/// to another member.
 pub const JOINS_EMPTY: &str = "etcd-backup/joins-empty";
 /// On a retired volume: the removed tags, packed. A number from 1 follows.
 pub const WAS_PREFIX: &str = "etcd-backup/was/";
@@ -85,14 +93,16 @@ pub const MOST_VALUE: usize = 256;
 /// The highest number of tags on a resource.
 pub const MOST: usize = 50;
 
-/// Whether kops (or a tool that finds its volumes) reads this tag. All other tags of a volume are cost labels.
+/// Whether kops (or a tool that finds its volumes) reads this tag. All other tags of a volume are
+/// cost labels.
 #[must_use]
 pub fn is_kops(key: &str) -> bool {
     key == NAME || key == CLUSTER || is_kubernetes(key)
 }
 
-/// Whether kops gives a cluster's masters rights over resources with this tag, or may do so. No snapshot of ours has
-/// such a tag. IAM ignores the difference between small and capital letters in the key that a policy names.
+/// Whether kops gives a cluster's masters rights over resources with this tag, or may do so. No
+/// snapshot of ours has such a tag. IAM ignores the difference between small and capital letters in
+/// the key that a policy names.
 #[must_use]
 pub fn gives_rights(key: &str) -> bool {
     let key = alike(key);
@@ -100,8 +110,9 @@ pub fn gives_rights(key: &str) -> bool {
 }
 
 fn is_kubernetes(key: &str) -> bool {
-    key.split_once('/')
-        .is_some_and(|(domain, _)| domain == "k8s.io" || domain == "kubernetes.io" || domain.ends_with(".k8s.io"))
+    key.split_once('/').is_some_and(|(domain, _)| {
+        domain == "k8s.io" || domain == "kubernetes.io" || domain.ends_with(".k8s.io")
+    })
 }
 
 /// Whether IAM could mistake this tag for one of ours.
@@ -116,35 +127,46 @@ pub fn are_alike(key: &str, other: &str) -> bool {
     alike(key) == alike(other)
 }
 
-/// A form that is equal for all keys that differ only in small and capital letters. It also covers characters that
-/// become an ASCII letter in one of the two cases, such as the sign of the unit kelvin.
+/// A form that is equal for all keys that differ only in small and capital letters. It also covers
+/// characters that become an ASCII letter in one of the two cases, such as the sign of the unit
+/// kelvin.
 fn alike(key: &str) -> String {
     key.to_uppercase().to_lowercase()
 }
 
-/// Whether protokube, etcd-manager or kops find a volume by this tag. Retiring a volume removes these tags.
+/// Whether protokube, etcd-manager or kops find a volume by this tag. Retiring a volume removes
+/// these tags.
 #[must_use]
 pub fn is_discovery(key: &str) -> bool {
     key == NAME
         || key == CLUSTER
-        || [OWNED_PREFIX, ETCD_PREFIX, ROLE_PREFIX].iter().any(|prefix| key.starts_with(prefix))
+        || [OWNED_PREFIX, ETCD_PREFIX, ROLE_PREFIX]
+            .iter()
+            .any(|prefix| key.starts_with(prefix))
 }
 
 /// The tags of a volume that its snapshot keeps for a restore: all but AWS's and this tool's own.
 #[must_use]
 pub fn originals(tags: &Tags) -> Tags {
-    those(tags, |key| !key.starts_with(AWS_PREFIX) && !key.starts_with(OURS_PREFIX))
+    those(tags, |key| {
+        !key.starts_with(AWS_PREFIX) && !key.starts_with(OURS_PREFIX)
+    })
 }
 
 /// The tags whose keys are wanted.
 pub(crate) fn those(tags: &Tags, is_wanted: impl Fn(&str) -> bool) -> Tags {
-    tags.iter().filter(|(key, _)| is_wanted(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
+    tags.iter()
+        .filter(|(key, _)| is_wanted(key))
+        .map(|(key, value)| (key.clone(), value.clone()))
+        .collect()
 }
 
 /// How many of the tags count against [`MOST`].
 #[must_use]
 pub fn count<'a>(keys: impl IntoIterator<Item = &'a String>) -> usize {
-    keys.into_iter().filter(|key| !key.starts_with(AWS_PREFIX)).count()
+    keys.into_iter()
+        .filter(|key| !key.starts_with(AWS_PREFIX))
+        .count()
 }
 
 /// Whether a tag has this value.
@@ -168,27 +190,40 @@ pub(crate) fn cut(text: &str, prefix: &str) -> Tags {
             last.push(character);
         }
     }
-    (1..).zip(values).map(|(n, value)| (format!("{prefix}{n}"), value)).collect()
+    (1..)
+        .zip(values)
+        .map(|(n, value)| (format!("{prefix}{n}"), value))
+        .collect()
 }
 
-/// The text that was cut into the values of numbered tags, `<prefix>1` and so on. `None` if one is missing, or if a
-/// number cannot be read.
+/// The text that was cut into the values of numbered tags, `<prefix>1` and so on. `None` if one is
+/// missing, or if a number cannot be read.
 pub(crate) fn joined(tags: &Tags, prefix: &str) -> Option<String> {
-    let numbered = tags.iter().filter_map(|(key, value)| Some((key.strip_prefix(prefix)?, value)));
-    let numbered: BTreeMap<usize, &str> =
-        numbered.map(|(n, value)| Some((n.parse().ok()?, value.as_str()))).collect::<Option<_>>()?;
-    (1..=numbered.len()).map(|n| numbered.get(&n).copied()).collect()
+    let numbered = tags
+        .iter()
+        .filter_map(|(key, value)| Some((key.strip_prefix(prefix)?, value)));
+    let numbered: BTreeMap<usize, &str> = numbered
+        .map(|(n, value)| Some((n.parse().ok()?, value.as_str())))
+        .collect::<Option<_>>()?;
+    (1..=numbered.len())
+        .map(|n| numbered.get(&n).copied())
+        .collect()
 }
 
 /// Whether the tags contain all of these, with the same values.
 #[must_use]
 pub fn has(tags: &Tags, wanted: &Tags) -> bool {
-    wanted.iter().all(|(key, value)| tags.get(key) == Some(value))
+    wanted
+        .iter()
+        .all(|(key, value)| tags.get(key) == Some(value))
 }
 
 /// The etcd clusters that the tags name, each with the tag's value. A sound volume has one.
 pub fn etcd_tags(tags: &Tags) -> impl Iterator<Item = (&str, &str)> {
-    tags.iter().filter_map(|(key, value)| key.strip_prefix(ETCD_PREFIX).map(|name| (name, value.as_str())))
+    tags.iter().filter_map(|(key, value)| {
+        key.strip_prefix(ETCD_PREFIX)
+            .map(|name| (name, value.as_str()))
+    })
 }
 
 impl EtcdClusterId {
@@ -207,9 +242,10 @@ impl EtcdClusterId {
 
 /// The value of `k8s.io/etcd/<name>`: `<member>/<all members, comma-separated>`.
 ///
-/// It is read as protokube reads it (`ParseEtcdClusterSpec`, kops `pkg/etcd/cluster_spec.go`): the whole value is
-/// trimmed, there must be exactly two tokens around `/`, the second one is split at `,` without trimming, and it must
-/// contain the first. In one point this is stricter: no name may be empty.
+/// It is read as protokube reads it (`ParseEtcdClusterSpec`, kops `pkg/etcd/cluster_spec.go`): the
+/// whole value is trimmed, there must be exactly two tokens around `/`, the second one is split at
+/// `,` without trimming, and it must contain the first. In one point this is stricter: no name may
+/// be empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Membership {
     /// The member that the volume belongs to.
@@ -221,14 +257,24 @@ pub struct Membership {
 impl Membership {
     /// Reads the tag's value.
     pub fn parse(value: &str) -> Result<Self, InvalidMembership> {
-        let invalid = |why| InvalidMembership { value: value.to_owned(), why };
-        let (member, list) = value.trim().split_once('/').ok_or_else(|| invalid("has no `/`"))?;
+        let invalid = |why| InvalidMembership {
+            value: value.to_owned(),
+            why,
+        };
+        let (member, list) = value
+            .trim()
+            .split_once('/')
+            .ok_or_else(|| invalid("has no `/`"))?;
         if list.contains('/') {
             return Err(invalid("has more than one `/`"));
         }
-        let name = |text| Member::parse(text).map_err(|_| invalid("has a name that kops does not use"));
+        let name =
+            |text| Member::parse(text).map_err(|_| invalid("has a name that kops does not use"));
         let member = name(member)?;
-        let members = list.split(',').map(name).collect::<Result<BTreeSet<_>, _>>()?;
+        let members = list
+            .split(',')
+            .map(name)
+            .collect::<Result<BTreeSet<_>, _>>()?;
         if !members.contains(&member) {
             return Err(invalid("does not list the member itself"));
         }
@@ -248,7 +294,10 @@ impl fmt::Display for Membership {
 
 /// Why a `k8s.io/etcd/<name>` value cannot be read. protokube skips such a volume.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{}` {why}; kops writes `<member>/<member>,<member>,...`, e.g. `a/a,b,c`", printable::value(value))]
+#[error(
+    "`{}` {why}; kops writes `<member>/<member>,<member>,...`, e.g. `a/a,b,c`",
+    printable::value(value)
+)]
 pub struct InvalidMembership {
     value: String,
     why: &'static str,
@@ -262,9 +311,13 @@ mod tests {
 
     #[test]
     fn a_membership_is_read_as_protokube_reads_it() {
-        let read = |value| Membership::parse(value).map(|m| (m.member.to_string(), m.members.len()));
+        let read =
+            |value| Membership::parse(value).map(|m| (m.member.to_string(), m.members.len()));
         assert_eq!(read("a/a,b,c"), Ok(("a".to_owned(), 3)));
-        assert_eq!(read(" eu-central-1a/eu-central-1a "), Ok(("eu-central-1a".to_owned(), 1)));
+        assert_eq!(
+            read(" eu-central-1a/eu-central-1a "),
+            Ok(("eu-central-1a".to_owned(), 1))
+        );
         for bad in ["", "a", "a/b,c", "a/a/b", "/", "a/a,", "/a", "a/ a,b"] {
             assert!(read(bad).is_err(), "{bad:?}");
         }
@@ -272,16 +325,25 @@ mod tests {
 
     #[test]
     fn an_unreadable_membership_says_what_kops_writes() {
-        let error = Membership::parse("a/b,c").expect_err("a is not listed").to_string();
+        let error = Membership::parse("a/b,c")
+            .expect_err("a is not listed")
+            .to_string();
         assert_eq!(
             error,
-            "`a/b,c` does not list the member itself; kops writes `<member>/<member>,<member>,...`, e.g. `a/a,b,c`"
+            "`a/b,c` does not list the member itself; kops writes \
+             `<member>/<member>,<member>,...`, e.g. `a/a,b,c`"
         );
     }
 
     #[test]
     fn cost_labels_are_what_nothing_of_kops_reads() {
-        for kops in ["Name", "KubernetesCluster", "k8s.io/etcd/main", "kubernetes.io/cluster/x", "kops.k8s.io/x"] {
+        for kops in [
+            "Name",
+            "KubernetesCluster",
+            "k8s.io/etcd/main",
+            "kubernetes.io/cluster/x",
+            "kops.k8s.io/x",
+        ] {
             assert!(is_kops(kops), "{kops}");
         }
         for label in ["team", "Owner", "example.com/k8s.io", "xk8s.io/y", "name"] {
@@ -291,13 +353,22 @@ mod tests {
 
     #[test]
     fn what_gives_rights_does_so_in_small_letters_and_large() {
-        for key in ["KubernetesCluster", "kubernetescluster", "K8s.io/etcd/main", "KUBERNETES.io/x", "kops.K8S.IO/x"] {
+        for key in [
+            "KubernetesCluster",
+            "kubernetescluster",
+            "K8s.io/etcd/main",
+            "KUBERNETES.io/x",
+            "kops.K8S.IO/x",
+        ] {
             assert!(gives_rights(key), "{key}");
         }
         for key in ["Name", "team", "example.com/k8s.io", "xk8s.io/y"] {
             assert!(!gives_rights(key), "{key}");
         }
-        assert!(!is_discovery("kubernetescluster"), "EC2's filters do tell them apart");
+        assert!(
+            !is_discovery("kubernetescluster"),
+            "EC2's filters do tell them apart"
+        );
     }
 
     proptest! {

@@ -9,7 +9,8 @@ use crate::ec2::ids::{InstanceId, SnapshotId, VolumeId, Zone};
 use crate::ec2::recorded_volume::RecordedVolume;
 use crate::ec2::tags::Tags;
 
-/// The rates at which EBS can load the blocks of a new volume, in MiB/s (EC2's API reference, `CreateVolume`).
+/// The rates at which EBS can load the blocks of a new volume, in MiB/s (EC2's API reference,
+/// `CreateVolume`).
 pub const INITIALIZATION_RATES: RangeInclusive<u32> = 100..=300;
 
 /// An EBS volume's state.
@@ -84,8 +85,8 @@ pub struct Volume {
 }
 
 impl Volume {
-    /// Whether it is attached to an instance, or was until a moment ago: EC2 shows `in-use` until it is completely
-    /// detached.
+    /// Whether it is attached to an instance, or was until a moment ago: EC2 shows `in-use` until
+    /// it is completely detached.
     #[must_use]
     pub fn is_attached(&self) -> bool {
         self.state == VolumeState::InUse || !self.attached_to.is_empty()
@@ -97,8 +98,8 @@ impl Volume {
         matches!(self.state, VolumeState::Deleting | VolumeState::Deleted)
     }
 
-    /// The settings that a restore needs to make an equal volume. EC2 reports IOPS for gp2 too, but accepts them only
-    /// for provisioned types. Values that do not apply are left out.
+    /// The settings that a restore needs to make an equal volume. EC2 reports IOPS for gp2 too, but
+    /// accepts them only for provisioned types. Values that do not apply are left out.
     #[must_use]
     pub fn recorded(&self) -> RecordedVolume {
         RecordedVolume {
@@ -106,7 +107,9 @@ impl Volume {
             volume_type: self.volume_type.clone(),
             size_gib: self.size_gib,
             iops: self.iops.filter(|_| takes_iops(&self.volume_type)),
-            throughput: self.throughput.filter(|_| takes_throughput(&self.volume_type)),
+            throughput: self
+                .throughput
+                .filter(|_| takes_throughput(&self.volume_type)),
             zone: self.zone.clone(),
             encrypted: self.encrypted,
             kms_key: self.kms_key.clone().filter(|_| self.encrypted),
@@ -137,8 +140,8 @@ pub(crate) fn sizes(volume_type: &str) -> (u32, u32) {
     }
 }
 
-/// The IOPS that EC2 accepts for a volume that takes any (EC2's API reference, `CreateVolume`; the ratios are in the EBS
-/// user guide, volume types). A gp3 volume of any size can have the least.
+/// The IOPS that EC2 accepts for a volume that takes any (EC2's API reference, `CreateVolume`; the
+/// ratios are in the EBS user guide, volume types). A gp3 volume of any size can have the least.
 pub(crate) fn iops_range(volume_type: &str, size_gib: u32) -> RangeInclusive<u32> {
     let (least, most, per_gib) = match volume_type {
         "io1" => (100, 64_000, 50),

@@ -14,14 +14,21 @@ impl Scope {
             ClusterSet::Named(_) | ClusterSet::All => None,
         };
         let etcd_cluster = self.etcd_cluster.as_ref().map(ToString::to_string);
-        Warning { cluster: only, etcd_cluster, ..Warning::new(kind, message) }
+        Warning {
+            cluster: only,
+            etcd_cluster,
+            ..Warning::new(kind, message)
+        }
     }
 }
 
 impl Cluster {
     /// A warning about this kops cluster.
     pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
-        Warning { cluster: Some(self.to_string()), ..Warning::new(kind, message) }
+        Warning {
+            cluster: Some(self.to_string()),
+            ..Warning::new(kind, message)
+        }
     }
 }
 
@@ -30,26 +37,39 @@ impl EtcdClusterId {
     #[must_use]
     pub fn event(&self, mode: Mode) -> Event {
         let (cluster, etcd_cluster) = (Some(self.cluster.to_string()), Some(self.name.to_string()));
-        Event { mode: Some(mode), cluster, etcd_cluster, ..Event::default() }
+        Event {
+            mode: Some(mode),
+            cluster,
+            etcd_cluster,
+            ..Event::default()
+        }
     }
 
     /// A warning about this etcd cluster.
     pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
-        Warning { etcd_cluster: Some(self.name.to_string()), ..self.cluster.warning(kind, message) }
+        Warning {
+            etcd_cluster: Some(self.name.to_string()),
+            ..self.cluster.warning(kind, message)
+        }
     }
 }
 
 impl Lineage {
     /// A warning about this member.
     pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
-        Warning { member: Some(self.member.to_string()), ..self.etcd_cluster.warning(kind, message) }
+        Warning {
+            member: Some(self.member.to_string()),
+            ..self.etcd_cluster.warning(kind, message)
+        }
     }
 }
 
 /// Whether one of these warnings has this type and these words.
 #[cfg(test)]
 pub(crate) fn warns(warnings: &[Warning], kind: WarningType, words: &str) -> bool {
-    warnings.iter().any(|warning| warning.kind == kind && warning.message.contains(words))
+    warnings
+        .iter()
+        .any(|warning| warning.kind == kind && warning.message.contains(words))
 }
 
 /// The warnings with their types, as the log has them.

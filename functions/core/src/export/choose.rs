@@ -40,7 +40,10 @@ impl Observed {
         let named = match (&scope.clusters, &scope.etcd_cluster) {
             (ClusterSet::Named(clusters), Some(etcd_cluster)) => clusters
                 .iter()
-                .map(|cluster| EtcdClusterId { cluster: cluster.clone(), name: etcd_cluster.clone() })
+                .map(|cluster| EtcdClusterId {
+                    cluster: cluster.clone(),
+                    name: etcd_cluster.clone(),
+                })
                 .collect(),
             _ => BTreeSet::new(),
         };
@@ -61,7 +64,9 @@ impl Observed {
         let mut points = BTreeMap::new();
         for one in snapshots.ours {
             let time = one.slot.time();
-            let span = points.entry(one.lineage.etcd_cluster.clone()).or_insert(time..=time);
+            let span = points
+                .entry(one.lineage.etcd_cluster.clone())
+                .or_insert(time..=time);
             *span = time.min(*span.start())..=time.max(*span.end());
         }
         points
@@ -91,34 +96,57 @@ pub struct Choice {
 }
 
 /// Chooses the snapshots that could be exported.
-pub fn choose(observed: &Observed, request: &ExportRequest, clusters: &ClusterSet) -> Result<Choice, Refusal> {
+pub fn choose(
+    observed: &Observed,
+    request: &ExportRequest,
+    clusters: &ClusterSet,
+) -> Result<Choice, Refusal> {
     match &request.which {
         WhichSnapshot::Snapshot(id) => named(observed, id, clusters),
-        WhichSnapshot::Point { etcd_cluster, point, member } => {
-            of_point(observed, etcd_cluster, *point, member.as_ref())
-        }
+        WhichSnapshot::Point {
+            etcd_cluster,
+            point,
+            member,
+        } => of_point(observed, etcd_cluster, *point, member.as_ref()),
     }
 }
 
 fn named(observed: &Observed, id: &SnapshotId, clusters: &ClusterSet) -> Result<Choice, Refusal> {
-    let snapshot = observed.snapshots.iter().find(|snapshot| snapshot.id == *id).ok_or_else(|| {
-        let message = about("snapshot", format!("this account has no {id} in this region"));
-        Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
-    })?;
+    let snapshot = observed
+        .snapshots
+        .iter()
+        .find(|snapshot| snapshot.id == *id)
+        .ok_or_else(|| {
+            let message = about(
+                "snapshot",
+                format!("this account has no {id} in this region"),
+            );
+            Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
+        })?;
     let refused = |kind, message: Text| Err(Refusal::new(kind, message).and(remedy(snapshot)));
     let ours = match provenance(snapshot) {
         Provenance::Ours(ours) => ours,
-        Provenance::Doubtful(doubtful) => return refused(RefusalKind::Foreign, doubtful.to_string().into()),
+        Provenance::Doubtful(doubtful) => {
+            return refused(RefusalKind::Foreign, doubtful.to_string().into());
+        }
         Provenance::Copy | Provenance::Foreign => {
-            let message = about("snapshot", format!("{id} is not one that `backup` took in this account"));
+            let message = about(
+                "snapshot",
+                format!("{id} is not one that `backup` took in this account"),
+            );
             return refused(RefusalKind::NotOurs, message);
         }
     };
-    clusters.named(ours.lineage.etcd_cluster.cluster.as_str()).map_err(Refusal::invalid)?;
+    clusters
+        .named(ours.lineage.etcd_cluster.cluster.as_str())
+        .map_err(Refusal::invalid)?;
     if let Some(refusal) = snapshot.unready() {
         return Err(refusal);
     }
-    Ok(Choice { candidates: vec![candidate(&ours)], warnings: observed.unreadable.clone() })
+    Ok(Choice {
+        candidates: vec![candidate(&ours)],
+        warnings: observed.unreadable.clone(),
+    })
 }
 
 fn of_point(
@@ -135,32 +163,52 @@ fn of_point(
         WhichPoint::Latest => point.flaw().is_none() && !ranked(observed, point, member).is_empty(),
         WhichPoint::Slot(slot) => point.slot == slot,
     };
-    let point = points.iter().find(is_meant).ok_or_else(|| none(etcd_cluster, which, member))?;
+    let point = points
+        .iter()
+        .find(is_meant)
+        .ok_or_else(|| none(etcd_cluster, which, member))?;
     if let Some(flaw) = point.flaw() {
         return Err(Refusal::new(
             RefusalKind::IncompleteRecoveryPoint,
-            text![format!("{}: {flaw}. Name a ", point.slot), field("snapshot"), " instead",],
+            text![
+                format!("{}: {flaw}. Name a ", point.slot),
+                field("snapshot"),
+                " instead"
+            ],
         ));
     }
     let candidates = ranked(observed, point, member);
     if candidates.is_empty() {
         return Err(unusable(observed, point, member));
     }
-    Ok(Choice { candidates: candidates.into_iter().map(candidate).collect(), warnings })
+    Ok(Choice {
+        candidates: candidates.into_iter().map(candidate).collect(),
+        warnings,
+    })
 }
 
-/// The members' snapshots that could be exported, best first: those found `ok` come before those that nobody has read,
-/// and among these the one with the highest revision is first. Corrupt and unreadable snapshots are left out.
-fn ranked<'p>(observed: &Observed, point: &'p RecoveryPoint, member: Option<&Member>) -> Vec<&'p OurSnapshot> {
+/// The members' snapshots that could be exported, best first: those found `ok` come before those
+/// that nobody has read, and among these the one with the highest revision is first. Corrupt and
+/// unreadable snapshots are left out.
+fn ranked<'p>(
+    observed: &Observed,
+    point: &'p RecoveryPoint,
+    member: Option<&Member>,
+) -> Vec<&'p OurSnapshot> {
     let chosen = point.chosen().into_values();
     let is_meant = |one: &&OurSnapshot| member.is_none_or(|member| one.lineage.member == *member);
-    let can_be_read =
-        |one: &&OurSnapshot| one.verdict().is_none_or(Verdict::is_restorable) && unready(observed, one).is_none();
+    let can_be_read = |one: &&OurSnapshot| {
+        one.verdict().is_none_or(Verdict::is_restorable) && unready(observed, one).is_none()
+    };
     let mut ranked: Vec<&OurSnapshot> = chosen.filter(is_meant).filter(can_be_read).collect();
     let rank = |one: &&OurSnapshot| {
         let position = one.position();
         let revision = position.map_or((None, None), |at| (at.revision, at.index));
-        (one.verdict().map_or(1, |verdict| if verdict == Verdict::Ok { 0 } else { 2 }), Reverse(revision))
+        (
+            one.verdict()
+                .map_or(1, |verdict| if verdict == Verdict::Ok { 0 } else { 2 }),
+            Reverse(revision),
+        )
     };
     ranked.sort_by_key(|one| (rank(one), one.lineage.member.clone()));
     ranked
@@ -168,28 +216,46 @@ fn ranked<'p>(observed: &Observed, point: &'p RecoveryPoint, member: Option<&Mem
 
 /// Why the snapshot cannot be read now. It may be in the archive tier.
 fn unready(observed: &Observed, ours: &OurSnapshot) -> Option<Refusal> {
-    observed.snapshots.iter().find(|snapshot| snapshot.id == ours.id)?.unready()
+    observed
+        .snapshots
+        .iter()
+        .find(|snapshot| snapshot.id == ours.id)?
+        .unready()
 }
 
 fn candidate(ours: &OurSnapshot) -> Candidate {
-    Candidate { snapshot: ours.id.clone(), lineage: (*ours.lineage).clone(), slot: ours.slot, started: ours.started }
+    Candidate {
+        snapshot: ours.id.clone(),
+        lineage: (*ours.lineage).clone(),
+        slot: ours.slot,
+        started: ours.started,
+    }
 }
 
 fn none(etcd_cluster: &EtcdClusterId, which: WhichPoint, member: Option<&Member>) -> Refusal {
-    let whose = member.map_or(String::new(), |member| format!(" with a snapshot of member {member}"));
+    let whose = member.map_or(String::new(), |member| {
+        format!(" with a snapshot of member {member}")
+    });
     let message = match which {
         WhichPoint::Latest => {
-            format!("{etcd_cluster} has no recovery point{whose} that can be read, in this account and region")
+            format!(
+                "{etcd_cluster} has no recovery point{whose} that can be read, in this account \
+                 and region"
+            )
         }
-        WhichPoint::Slot(slot) => format!("{etcd_cluster} has no recovery point of {slot} in this account and region"),
+        WhichPoint::Slot(slot) => {
+            format!("{etcd_cluster} has no recovery point of {slot} in this account and region")
+        }
     };
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
 }
 
 fn unusable(observed: &Observed, point: &RecoveryPoint, member: Option<&Member>) -> Refusal {
     let chosen = point.chosen();
-    let unusable: Vec<_> =
-        chosen.values().filter(|one| member.is_none_or(|member| one.lineage.member == *member)).collect();
+    let unusable: Vec<_> = chosen
+        .values()
+        .filter(|one| member.is_none_or(|member| one.lineage.member == *member))
+        .collect();
     if unusable.is_empty() {
         let whose = member.map_or("any member".to_owned(), |member| format!("member {member}"));
         let message = format!("{}: there is no completed snapshot of {whose}", point.slot);
@@ -198,21 +264,39 @@ fn unusable(observed: &Observed, point: &RecoveryPoint, member: Option<&Member>)
     if let Some(unready) = unusable.iter().find_map(|one| unready(observed, one)) {
         return unready;
     }
-    let is_corrupt = unusable.iter().any(|one| one.verdict() == Some(Verdict::Corrupt));
-    let kind = if is_corrupt { RefusalKind::CorruptSnapshot } else { RefusalKind::UnsupportedSnapshot };
+    let is_corrupt = unusable
+        .iter()
+        .any(|one| one.verdict() == Some(Verdict::Corrupt));
+    let kind = if is_corrupt {
+        RefusalKind::CorruptSnapshot
+    } else {
+        RefusalKind::UnsupportedSnapshot
+    };
     let verdict = |one: &OurSnapshot| one.verdict().map_or("unread", Verdict::name);
-    let found = unusable.iter().map(|one| format!("{} of member {} is {}", one.id, one.lineage.member, verdict(one)));
+    let found = unusable.iter().map(|one| {
+        format!(
+            "{} of member {} is {}",
+            one.id,
+            one.lineage.member,
+            verdict(one)
+        )
+    });
     let found = found.collect::<Vec<_>>().join(", ");
-    Refusal::new(kind, format!("{}: {found}; take another point or member", point.slot))
+    Refusal::new(
+        kind,
+        format!("{}: {found}; take another point or member", point.slot),
+    )
 }
 
-/// Whether the store already has what is due: an export of one of the point's snapshots (`names` are the names that
-/// these would have), or, if one point a day is due, an export of the same day.
+/// Whether the store already has what is due: an export of one of the point's snapshots (`names`
+/// are the names that these would have), or, if one point a day is due, an export of the same day.
 #[must_use]
 pub fn has_due(store: &Store, names: &BTreeSet<String>, slot: Slot, exports: Exports) -> bool {
     store.newest_first().into_iter().any(|backup| {
         let is_ours = backup.maker == Maker::EtcdVolumeBackup;
-        let is_of_day = backup.at.is_some_and(|at| Period::DAY.slot(at) == Period::DAY.slot(slot.time()));
+        let is_of_day = backup
+            .at
+            .is_some_and(|at| Period::DAY.slot(at) == Period::DAY.slot(slot.time()));
         names.contains(&backup.name) || (exports == Exports::Daily && is_ours && is_of_day)
     })
 }

@@ -33,7 +33,12 @@ pub fn list(
         match store {
             Ok(store) => {
                 let newest = store.newest_first().into_iter().take(limit);
-                all.extend(newest.map(|backup| (backup.at, Listed::Backup(of_store(etcd_cluster, backup, now)))));
+                all.extend(newest.map(|backup| {
+                    (
+                        backup.at,
+                        Listed::Backup(of_store(etcd_cluster, backup, now)),
+                    )
+                }));
                 warnings.extend(unfinished(etcd_cluster, store));
             }
             Err(why) => {
@@ -43,13 +48,20 @@ pub fn list(
         }
         let points = points.remove(etcd_cluster).unwrap_or_default();
         let of_point = |point: &RecoveryPoint| {
-            (Some(point.slot.time()), Listed::RecoveryPoint(listed_point(etcd_cluster, point, now)))
+            (
+                Some(point.slot.time()),
+                Listed::RecoveryPoint(listed_point(etcd_cluster, point, now)),
+            )
         };
         all.extend(points.iter().take(limit).map(of_point));
         all.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
         listed.extend(all.into_iter().map(|(_, listed)| listed));
     }
-    ListResult { outcome: Outcome::Listed, backups: listed, warnings }
+    ListResult {
+        outcome: Outcome::Listed,
+        backups: listed,
+        warnings,
+    }
 }
 
 fn of_store(etcd_cluster: &EtcdClusterId, backup: &Backup, now: Timestamp) -> ListedBackup {
@@ -58,26 +70,43 @@ fn of_store(etcd_cluster: &EtcdClusterId, backup: &Backup, now: Timestamp) -> Li
         etcd_cluster: etcd_cluster.name.to_string(),
         backup: printable::value(&backup.name).to_string(),
         at: backup.at,
-        age_seconds: backup.at.map(|at| now.duration_since(at).max(SignedDuration::ZERO).as_secs()),
+        age_seconds: backup
+            .at
+            .map(|at| now.duration_since(at).max(SignedDuration::ZERO).as_secs()),
         made_by: backup.maker,
         bytes: backup.bytes,
     }
 }
 
-fn listed_point(etcd_cluster: &EtcdClusterId, point: &RecoveryPoint, now: Timestamp) -> ListedPoint {
+fn listed_point(
+    etcd_cluster: &EtcdClusterId,
+    point: &RecoveryPoint,
+    now: Timestamp,
+) -> ListedPoint {
     ListedPoint {
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: point.slot.time(),
-        age_seconds: now.duration_since(point.slot.time()).max(SignedDuration::ZERO).as_secs(),
+        age_seconds: now
+            .duration_since(point.slot.time())
+            .max(SignedDuration::ZERO)
+            .as_secs(),
         state: point.state(),
         verified: point.verdict(),
-        members: point.chosen().into_keys().map(ToString::to_string).collect(),
+        members: point
+            .chosen()
+            .into_keys()
+            .map(ToString::to_string)
+            .collect(),
     }
 }
 
 fn unfinished(etcd_cluster: &EtcdClusterId, store: &Store) -> Option<Warning> {
-    let names = store.backups.iter().filter(|backup| !backup.is_whole).map(|backup| backup.name.clone());
+    let names = store
+        .backups
+        .iter()
+        .filter(|backup| !backup.is_whole)
+        .map(|backup| backup.name.clone());
     let names: Vec<String> = names.collect();
     let message = || {
         format!(

@@ -1,6 +1,6 @@
-//! Decides about copies of snapshots' databases in etcd-manager's backup store: which snapshot is exported and whether
-//! it may be, which backups and recovery points there are, whether a backup may be restored, and how old the newest one
-//! is.
+//! Decides about copies of snapshots' databases in etcd-manager's backup store: which snapshot is
+//! exported and whether it may be, which backups and recovery points there are, whether a backup
+//! may be restored, and how old the newest one is.
 //!
 //! This module knows neither the layout of the store nor how a database is read.
 
@@ -16,8 +16,8 @@ mod versions;
 mod watch;
 
 pub use crate::contract::export::{
-    Event, ExportResult, ListResult, Listed, ListedBackup, ListedPoint, Maker, Mode, Outcome, RestoreAnswer,
-    WatchResult, WatchedStore,
+    Event, ExportResult, ListResult, Listed, ListedBackup, ListedPoint, Maker, Mode, Outcome,
+    RestoreAnswer, WatchResult, WatchedStore,
 };
 
 pub use crate::ec2::fields::WhichPoint;

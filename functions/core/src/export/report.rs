@@ -16,9 +16,17 @@ use crate::verify::Findings;
 
 /// Makes the answer.
 #[must_use]
-pub fn report(candidate: &Candidate, found: &Findings, exported: &Exported, warnings: Vec<Warning>) -> ExportResult {
+pub fn report(
+    candidate: &Candidate,
+    found: &Findings,
+    exported: &Exported,
+    warnings: Vec<Warning>,
+) -> ExportResult {
     let etcd_cluster = &candidate.lineage.etcd_cluster;
-    let behind = found.wal_last_index.zip(found.consistent_index).map(|(log, db)| log.saturating_sub(db));
+    let behind = found
+        .wal_last_index
+        .zip(found.consistent_index)
+        .map(|(log, db)| log.saturating_sub(db));
     #[expect(clippy::cast_precision_loss, reason = "milliseconds of an invocation")]
     let seconds = exported.took_ms as f64 / 1000.0;
     ExportResult {
@@ -60,25 +68,40 @@ pub struct Exported {
     pub took_ms: u64,
 }
 
-/// The least that an export reads, compresses and sends per second, in bytes of the database: a fifth of what `make
-/// bench` measured on two cores, because Lambda provides one.
+/// The least that an export reads, compresses and sends per second, in bytes of the database: a
+/// fifth of what `make bench` measured on two cores, because Lambda provides one.
 const PACE: u64 = 16 << 20;
 /// Time added for the last part and the calls after it.
 const AROUND: Duration = Duration::from_secs(5);
 
 /// Whether a snapshot's etcd may be exported, with a warning for the operator if it is not `ok`.
-pub fn judge(candidate: &Candidate, found: &Findings, allow_degraded: bool) -> Result<Option<Warning>, Refusal> {
-    let Candidate { snapshot, lineage, .. } = candidate;
+pub fn judge(
+    candidate: &Candidate,
+    found: &Findings,
+    allow_degraded: bool,
+) -> Result<Option<Warning>, Refusal> {
+    let Candidate {
+        snapshot, lineage, ..
+    } = candidate;
     let why = found.reason.as_deref().unwrap_or("no reason was found");
     match found.verdict {
         Verdict::Ok => Ok(None),
         Verdict::Degraded if allow_degraded => {
-            let message = text!["allowed by ", field("allow_degraded"), ": {snapshot} is degraded: {why}",];
-            Ok(Some(lineage.warning(WarningType::RefusalOverridden, message)))
+            let message = text![
+                "allowed by ",
+                field("allow_degraded"),
+                ": {snapshot} is degraded: {why}"
+            ];
+            Ok(Some(
+                lineage.warning(WarningType::RefusalOverridden, message),
+            ))
         }
         Verdict::Degraded => Err(Refusal::new(
             RefusalKind::DegradedSnapshot,
-            text!["{snapshot} is degraded: {why}. Take another member or point, or set ", field("allow_degraded"),],
+            text![
+                "{snapshot} is degraded: {why}. Take another member or point, or set ",
+                field("allow_degraded")
+            ],
         )),
         Verdict::Unsupported => Err(Refusal::new(
             RefusalKind::UnsupportedSnapshot,
@@ -91,11 +114,15 @@ pub fn judge(candidate: &Candidate, found: &Findings, allow_degraded: bool) -> R
     }
 }
 
-/// Whether the refusal is only about this member's snapshot, so that another member's may be used instead.
+/// Whether the refusal is only about this member's snapshot, so that another member's may be used
+/// instead.
 #[must_use]
 pub fn speaks_of_one_member(refusal: &Refusal) -> bool {
     use RefusalKind::{CorruptSnapshot, DegradedSnapshot, UnsupportedSnapshot};
-    matches!(refusal.kind, CorruptSnapshot | DegradedSnapshot | UnsupportedSnapshot)
+    matches!(
+        refusal.kind,
+        CorruptSnapshot | DegradedSnapshot | UnsupportedSnapshot
+    )
 }
 
 /// The longest time that an export of a database of this size takes.
@@ -105,34 +132,49 @@ pub fn needs(db_bytes: u64) -> Duration {
 }
 
 /// What every restore by etcd-manager loses.
-pub(super) const LOSES: &str = "etcd-manager restores key by key into a new etcd cluster. Leases are lost, so keys \
-                                that had one never expire. All revisions are new: replace all nodes afterwards, as \
-                                after any roll-back";
+pub(super) const LOSES: &str = "etcd-manager restores key by key into a new etcd cluster. Leases \
+                                are lost, so keys that had one never expire. All revisions are \
+                                new: replace all nodes afterwards, as after any roll-back";
 
 /// How to restore a backup that was just exported.
-pub(super) fn of_export(etcd_cluster: &EtcdClusterId, exported: &Exported, behind: Option<u64>) -> Steps {
-    let Exported { backup, store, etcd_version, .. } = exported;
+pub(super) fn of_export(
+    etcd_cluster: &EtcdClusterId,
+    exported: &Exported,
+    behind: Option<u64>,
+) -> Steps {
+    let Exported {
+        backup,
+        store,
+        etcd_version,
+        ..
+    } = exported;
     let request = RestoreRequest {
         etcd_cluster: etcd_cluster.clone(),
         backup: backup.clone(),
         allow_unknown_etcd_manager: false,
     };
     // For the versions where it matters, the label is that of the etcd cluster's spec.
-    let condition = versions::condition(etcd_version, etcd_version).map(|condition| condition.needs);
+    let condition =
+        versions::condition(etcd_version, etcd_version).map(|condition| condition.needs);
     let behind = behind.filter(|behind| *behind > 0).map(|behind| {
         format!(
-            "The member's log is ahead of its database (entries: {behind}), and the backup lacks what is only in the log. A \
-             restore of volumes has it"
+            "The member's log is ahead of its database (entries: {behind}), and the backup lacks \
+             what is only in the log. A restore of volumes has it"
         )
     });
-    let plan =
-        Step::new(text!["To plan its restore by etcd-manager, ", Remedy::send(restore_event(&request))]).with(format!(
-            "Or run on a control-plane node (docs/restore.md#without-this-stack): etcd-manager-ctl \
-                       --backup-store={store} restore-backup {backup}. That command checks nothing: if the backup has \
-                       been damaged since, it destroys a healthy etcd cluster"
-        ));
+    let plan = Step::new(text![
+        "To plan its restore by etcd-manager, ",
+        Remedy::send(restore_event(&request))
+    ])
+    .with(format!(
+        "Or run on a control-plane node (docs/restore.md#without-this-stack): etcd-manager-ctl \
+         --backup-store={store} restore-backup {backup}. That command checks nothing: if the \
+         backup has been damaged since, it destroys a healthy etcd cluster"
+    ));
     let before = condition.into_iter().chain(behind).map(Step::new);
-    before.chain([plan, when(etcd_cluster), Step::new(LOSES)]).collect()
+    before
+        .chain([plan, when(etcd_cluster), Step::new(LOSES)])
+        .collect()
 }
 
 /// The event that plans a restore of a backup.
@@ -149,11 +191,13 @@ pub(super) fn restore_event(request: &RestoreRequest) -> Event {
 
 /// When etcd-manager reads a command (measured with v3.0.20260707).
 pub(super) fn when(etcd_cluster: &EtcdClusterId) -> Step {
-    Step::new("Restart etcd-manager on all control-plane nodes at the same time (`crictl`, or reboot them)").with(
-        format!(
-            "It reads a command when it starts, or while {} has no quorum. With a small database, the restore ends \
-             within a minute after that",
-            etcd_cluster.name
-        ),
+    Step::new(
+        "Restart etcd-manager on all control-plane nodes at the same time (`crictl`, or reboot \
+         them)",
     )
+    .with(format!(
+        "It reads a command when it starts, or while {} has no quorum. With a small database, the \
+         restore ends within a minute after that",
+        etcd_cluster.name
+    ))
 }

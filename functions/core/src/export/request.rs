@@ -66,7 +66,8 @@ pub struct RestoreRequest {
     pub etcd_cluster: EtcdClusterId,
     /// The backup's name.
     pub backup: String,
-    /// Whether the operator says that etcd-manager can restore it, where the store does not show that.
+    /// Whether the operator says that etcd-manager can restore it, where the store does not show
+    /// that.
     pub allow_unknown_etcd_manager: bool,
 }
 
@@ -87,26 +88,49 @@ pub enum WhichSnapshot {
 }
 
 impl Request {
-    /// The scope whose marked snapshots have to be listed. `None` if the request names a snapshot, or needs none.
+    /// The scope whose marked snapshots have to be listed. `None` if the request names a snapshot,
+    /// or needs none.
     #[must_use]
     pub fn scope(&self, settings: &Settings) -> Option<Scope> {
         match self {
-            Self::Export(ExportRequest { which: WhichSnapshot::Point { etcd_cluster, .. }, .. })
+            Self::Export(ExportRequest {
+                which: WhichSnapshot::Point { etcd_cluster, .. },
+                ..
+            })
             | Self::Verified(etcd_cluster, _) => Some(Scope::from(etcd_cluster)),
             Self::List(scope, _) => Some(scope.clone()),
-            Self::Watch(_) => Some(Scope { clusters: settings.clusters.clone(), etcd_cluster: None }),
+            Self::Watch(_) => Some(Scope {
+                clusters: settings.clusters.clone(),
+                etcd_cluster: None,
+            }),
             Self::Export(_) | Self::Restore(_) | Self::Apply(..) | Self::Other(_) => None,
         }
     }
 }
 
 impl Request {
-    /// Checks an event. The empty event `{}` lists. The error names the wrong field and what is accepted.
+    /// Checks an event. The empty event `{}` lists. The error names the wrong field and what is
+    /// accepted.
     pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
-        let mode = event.mode.unwrap_or(if *event == Event::default() { Mode::List } else { Mode::Export });
+        let mode = event.mode.unwrap_or(if *event == Event::default() {
+            Mode::List
+        } else {
+            Mode::Export
+        });
         if let Some(wrong) = event.present().find(|field| !takes(mode).contains(field)) {
-            let implied = if event.mode.is_none() { ", which is the default" } else { "" };
-            return Err(about(wrong, text!["cannot be combined with ", valued("mode", mode), "{implied}",]));
+            let implied = if event.mode.is_none() {
+                ", which is the default"
+            } else {
+                ""
+            };
+            return Err(about(
+                wrong,
+                text![
+                    "cannot be combined with ",
+                    valued("mode", mode),
+                    "{implied}"
+                ],
+            ));
         }
         match mode {
             Mode::Export => export(event, clusters).map(Self::Export),
@@ -130,21 +154,48 @@ impl Request {
 /// The fields that a mode accepts.
 fn takes(mode: Mode) -> &'static [&'static str] {
     match mode {
-        Mode::Export => &["mode", "cluster", "etcd_cluster", "recovery_point", "member", "snapshot", "allow_degraded"],
+        Mode::Export => &[
+            "mode",
+            "cluster",
+            "etcd_cluster",
+            "recovery_point",
+            "member",
+            "snapshot",
+            "allow_degraded",
+        ],
         Mode::List => &["mode", "cluster", "etcd_cluster", "limit"],
-        Mode::Restore => &["mode", "cluster", "etcd_cluster", "backup", "allow_unknown_etcd_manager"],
-        Mode::Apply => &["mode", "cluster", "etcd_cluster", "backup", "allow_unknown_etcd_manager", "plan"],
+        Mode::Restore => &[
+            "mode",
+            "cluster",
+            "etcd_cluster",
+            "backup",
+            "allow_unknown_etcd_manager",
+        ],
+        Mode::Apply => &[
+            "mode",
+            "cluster",
+            "etcd_cluster",
+            "backup",
+            "allow_unknown_etcd_manager",
+            "plan",
+        ],
     }
 }
 
 fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
     let allow_degraded = event.allow_degraded.unwrap_or_default();
     if let Some(id) = &event.snapshot {
-        let others = event.present().find(|field| !["mode", "snapshot", "allow_degraded"].contains(field));
+        let others = event
+            .present()
+            .find(|field| !["mode", "snapshot", "allow_degraded"].contains(field));
         if let Some(wrong) = others {
             return Err(about(
                 wrong,
-                text!["cannot be combined with ", field("snapshot"), ", because the snapshot's tags already say it",],
+                text![
+                    "cannot be combined with ",
+                    field("snapshot"),
+                    ", because the snapshot's tags already say it"
+                ],
             ));
         }
         return Ok(ExportRequest {
@@ -153,9 +204,17 @@ fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
         });
     }
     let point = recovery_point(event.recovery_point.as_deref())?;
-    let member = event.member.as_deref().map(|member| parsed("member", Member::parse(member))).transpose()?;
+    let member = event
+        .member
+        .as_deref()
+        .map(|member| parsed("member", Member::parse(member)))
+        .transpose()?;
     Ok(ExportRequest {
-        which: WhichSnapshot::Point { etcd_cluster: etcd_cluster(event, clusters)?, point, member },
+        which: WhichSnapshot::Point {
+            etcd_cluster: etcd_cluster(event, clusters)?,
+            point,
+            member,
+        },
         allow_degraded,
     })
 }
@@ -167,16 +226,24 @@ fn list(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
 
 fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, Text> {
     let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
-    fields::etcd_cluster(named, clusters, "name the kops cluster and the etcd cluster, e.g. `main`")
+    fields::etcd_cluster(
+        named,
+        clusters,
+        "name the kops cluster and the etcd cluster, e.g. `main`",
+    )
 }
 
 fn restore(event: &Event, clusters: &ClusterSet) -> Result<RestoreRequest, Text> {
     Ok(RestoreRequest {
         etcd_cluster: etcd_cluster(event, clusters)?,
-        backup: event
-            .backup
-            .clone()
-            .ok_or(about("backup", text!["is missing; ", valued("mode", Mode::List), " shows their names",]))?,
+        backup: event.backup.clone().ok_or(about(
+            "backup",
+            text![
+                "is missing; ",
+                valued("mode", Mode::List),
+                " shows their names"
+            ],
+        ))?,
         allow_unknown_etcd_manager: event.allow_unknown_etcd_manager.unwrap_or_default(),
     })
 }

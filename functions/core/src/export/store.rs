@@ -22,8 +22,8 @@ pub struct Backup {
 /// What etcd-manager and its tools keep beside the backups.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Control {
-    /// Whether the marker of a created cluster is there and not empty. Without it, etcd-manager assumes that the store
-    /// is new.
+    /// Whether the marker of a created cluster is there and not empty. Without it, etcd-manager
+    /// assumes that the store is new.
     pub has_created: bool,
     /// Commands that etcd-manager has not executed yet, by their keys.
     pub commands: Vec<String>,
@@ -51,7 +51,11 @@ impl Store {
     /// The complete backups, newest first. Those whose names contain no time come last.
     #[must_use]
     pub fn newest_first(&self) -> Vec<&Backup> {
-        let mut whole: Vec<&Backup> = self.backups.iter().filter(|backup| backup.is_whole).collect();
+        let mut whole: Vec<&Backup> = self
+            .backups
+            .iter()
+            .filter(|backup| backup.is_whole)
+            .collect();
         whole.sort_by(|a, b| (b.at, &b.name).cmp(&(a.at, &a.name)));
         whole
     }

@@ -1,8 +1,9 @@
 //! Which etcd-manager can restore a backup of which etcd.
 //!
-//! etcd-manager moves the live etcd cluster's data away before it reads the backup. If it cannot restore the backup, it
-//! makes a blank etcd, again and again. The store does not show which etcd-manager runs. So where a backup needs a
-//! certain one, only the operator can say that it is there.
+//! etcd-manager moves the live etcd cluster's data away before it reads the backup. If it cannot
+//! restore the backup, it makes a blank etcd, again and again. The store does not show which
+//! etcd-manager runs. So where a backup needs a certain one, only the operator can say that it is
+//! there.
 
 use std::fmt;
 
@@ -13,7 +14,8 @@ use crate::ec2::printable;
 struct Restorer {
     /// The minor version.
     etcd: (u32, u32),
-    /// The version that etcd-manager (v3.0.20260707) uses for each of its patch levels; if `None`, the backup's own.
+    /// The version that etcd-manager (v3.0.20260707) uses for each of its patch levels; if `None`,
+    /// the backup's own.
     uses: Option<&'static str>,
     /// Which etcd-manager can do it.
     etcd_manager: &'static str,
@@ -21,14 +23,15 @@ struct Restorer {
     kops: &'static str,
     /// The tool of etcd that it needs.
     tool: &'static str,
-    /// Whether the running one can do it if the etcd cluster itself has exactly the version that it uses.
+    /// Whether the running one can do it if the etcd cluster itself has exactly the version that it
+    /// uses.
     is_shown_by_spec: bool,
     /// What [`look`] prints if it can.
     shows: &'static str,
 }
 
-/// The first row is the oldest version that an etcd-manager of a supported kops restores. The last one is also for
-/// newer versions.
+/// The first row is the oldest version that an etcd-manager of a supported kops restores. The last
+/// one is also for newer versions.
 const RESTORERS: [Restorer; 4] = [
     // kops 1.36 removed etcd 3.4 (its release notes; kubernetes/kops#18290).
     Restorer {
@@ -40,10 +43,11 @@ const RESTORERS: [Restorer; 4] = [
         is_shown_by_spec: true,
         shows: "an image of etcd 3.4",
     },
-    // Before and after kubernetes-sigs/etcd-manager#64, `RestoreV3Snapshot` (pkg/etcd/etcdprocess.go) calls `etcdctl`
-    // for these. kops copies that one for every version of etcd (pkg/model/components/etcdmanager/model.go). But if the spec names an
-    // image of etcd (since kops 1.37), etcd-manager has no other version than that (kubernetes/kops#18525), also not the
-    // one that it uses.
+    // Before and after kubernetes-sigs/etcd-manager#64, `RestoreV3Snapshot`
+    // (pkg/etcd/etcdprocess.go) calls `etcdctl` for these. kops copies that one for every version
+    // of etcd (pkg/model/components/etcdmanager/model.go). But if the spec names an image of etcd
+    // (since kops 1.37), etcd-manager has no other version than that (kubernetes/kops#18525), also
+    // not the one that it uses.
     Restorer {
         etcd: (3, 5),
         uses: Some("3.5.30"),
@@ -54,9 +58,10 @@ const RESTORERS: [Restorer; 4] = [
         shows: "images of more than one version of etcd, or none at all",
     },
     // etcd 3.6 has no `etcdctl snapshot restore`. etcd-manager calls `etcdutl` since v3.0.20260512
-    // (kubernetes-sigs/etcd-manager#64). Release notes of kops: 1.34.2 and 1.35.0 have v3.0.20260227, 1.34.3 and 1.35.1
-    // have v3.0.20260512. Up to kops 1.36, masters with a containerd older than 2.1 (Flatcar's) have no image volumes:
-    // `kops-utils-cp` copies `etcd` and `etcdctl` alone (kubernetes/kops#18688).
+    // (kubernetes-sigs/etcd-manager#64). Release notes of kops: 1.34.2 and 1.35.0 have
+    // v3.0.20260227, 1.34.3 and 1.35.1 have v3.0.20260512. Up to kops 1.36, masters with a
+    // containerd older than 2.1 (Flatcar's) have no image volumes: `kops-utils-cp` copies `etcd`
+    // and `etcdctl` alone (kubernetes/kops#18688).
     Restorer {
         etcd: (3, 6),
         uses: Some("3.6.11"),
@@ -64,11 +69,12 @@ const RESTORERS: [Restorer; 4] = [
         kops: "from 1.34.3 on, but not 1.35.0",
         tool: "etcdutl",
         is_shown_by_spec: false,
-        shows: "etcd-manager with the tag v3.0.20260512 or newer, images of more than one version of etcd, and no \
-                `kops-utils-cp`, which leaves out `etcdutl`",
+        shows: "etcd-manager with the tag v3.0.20260512 or newer, images of more than one version \
+                of etcd, and no `kops-utils-cp`, which leaves out `etcdutl`",
     },
-    // kops 1.37 is the first with etcd 3.7. It has all patch levels up to its newest (`etcdSupportedVersions` in
-    // pkg/model/components/etcdmanager/options.go), and always mounts whole images (kubernetes/kops#18688).
+    // kops 1.37 is the first with etcd 3.7. It has all patch levels up to its newest
+    // (`etcdSupportedVersions` in pkg/model/components/etcdmanager/options.go), and always mounts
+    // whole images (kubernetes/kops#18688).
     Restorer {
         etcd: (3, 7),
         uses: None,
@@ -80,32 +86,45 @@ const RESTORERS: [Restorer; 4] = [
     },
 ];
 
-/// The version label for a database. It has the database's own minor version, because an older etcd cannot read newer
-/// data. The patch level is that of the etcd cluster's spec, if the spec has the same minor version, and otherwise the
-/// one that etcd-manager would use anyway. `None` if no patch level is known.
+/// The version label for a database. It has the database's own minor version, because an older etcd
+/// cannot read newer data. The patch level is that of the etcd cluster's spec, if the spec has the
+/// same minor version, and otherwise the one that etcd-manager would use anyway. `None` if no patch
+/// level is known.
 #[must_use]
 pub fn label(db: &str, spec: Option<&str>) -> Option<String> {
     let own = Version::parse(db)?.minor();
-    let is_own =
-        |text: &&str| Version::parse(text).is_some_and(|version| version.minor() == own && version.patch.is_some());
-    spec.filter(is_own).or_else(|| restorer(own)?.uses).map(str::to_owned)
+    let is_own = |text: &&str| {
+        Version::parse(text)
+            .is_some_and(|version| version.minor() == own && version.patch.is_some())
+    };
+    spec.filter(is_own)
+        .or_else(|| restorer(own)?.uses)
+        .map(str::to_owned)
 }
 
-/// Why no etcd-manager can restore a backup with this label and a database of this version; `None` if one can.
+/// Why no etcd-manager can restore a backup with this label and a database of this version; `None`
+/// if one can.
 #[must_use]
 pub fn unrestorable(label: &str, db: Option<&str>) -> Option<String> {
     let shown = printable::value(label);
     let Some(version) = Version::parse(label) else {
         return Some(format!("its version label `{shown}` is not a version"));
     };
-    if let Some(db) = db.and_then(Version::parse).filter(|db| db.minor() > version.minor()) {
-        return Some(format!("it is labelled {shown}, but its data is of etcd {db}, which an older etcd cannot read"));
+    if let Some(db) = db
+        .and_then(Version::parse)
+        .filter(|db| db.minor() > version.minor())
+    {
+        return Some(format!(
+            "it is labelled {shown}, but its data is of etcd {db}, which an older etcd cannot read"
+        ));
     }
     match restorer(version.minor()) {
-        None => Some(format!("it is labelled {shown}, which no current etcd-manager runs")),
-        Some(Restorer { etcd: (3, 7..), .. }) if version.patch.is_none() => {
-            Some(format!("it is labelled {shown}, which etcd-manager accepts only with a patch level"))
-        }
+        None => Some(format!(
+            "it is labelled {shown}, which no current etcd-manager runs"
+        )),
+        Some(Restorer { etcd: (3, 7..), .. }) if version.patch.is_none() => Some(format!(
+            "it is labelled {shown}, which etcd-manager accepts only with a patch level"
+        )),
         Some(_) => None,
     }
 }
@@ -119,30 +138,40 @@ pub(super) struct Condition {
     pub(super) shows: &'static str,
 }
 
-/// The condition for a backup with this label, unless the store shows that it holds. `spec` is the version that the
-/// etcd cluster's spec in the store names.
+/// The condition for a backup with this label, unless the store shows that it holds. `spec` is the
+/// version that the etcd cluster's spec in the store names.
 pub(super) fn condition(label: &str, spec: &str) -> Option<Condition> {
     let backup = Version::parse(label)?;
-    let Restorer { uses, etcd_manager, kops, tool, is_shown_by_spec, shows, .. } = restorer(backup.minor())?;
+    let Restorer {
+        uses,
+        etcd_manager,
+        kops,
+        tool,
+        is_shown_by_spec,
+        shows,
+        ..
+    } = restorer(backup.minor())?;
     let used = uses.map_or(Some(backup), Version::parse);
     if *is_shown_by_spec && Version::parse(spec) == used {
         return None;
     }
     let needs = format!(
-        "Only etcd-manager {etcd_manager} (kops {kops}) can restore a backup of etcd {backup}, with the tool `{tool}`. Any \
-         other one moves the live etcd cluster's data away, fails, and then makes a blank etcd every ten seconds"
+        "Only etcd-manager {etcd_manager} (kops {kops}) can restore a backup of etcd {backup}, \
+         with the tool `{tool}`. Any other one moves the live etcd cluster's data away, fails, \
+         and then makes a blank etcd every ten seconds"
     );
     Some(Condition { needs, shows })
 }
 
-/// The command that shows on a master which etcd-manager it runs, with which versions of etcd. nodeup writes these
-/// files (`ManifestsBuilder` in kops' nodeup/pkg/model/manifests.go).
+/// The command that shows on a master which etcd-manager it runs, with which versions of etcd.
+/// nodeup writes these files (`ManifestsBuilder` in kops' nodeup/pkg/model/manifests.go).
 pub(super) fn look(etcd_cluster: &EtcdCluster) -> String {
     format!("grep -hE 'image:|reference:' /etc/kubernetes/manifests/etcd-{etcd_cluster}*")
 }
 
-/// Whether etcd-manager keeps data of this version if the spec names that one. If the version goes back, or skips a minor
-/// one, it makes a new etcd cluster from a backup (`UpgradeInPlaceSupported` in `pkg/etcdversions`).
+/// Whether etcd-manager keeps data of this version if the spec names that one. If the version goes
+/// back, or skips a minor one, it makes a new etcd cluster from a backup (`UpgradeInPlaceSupported`
+/// in `pkg/etcdversions`).
 pub(crate) fn upgrades_in_place(data: &str, spec: &str) -> bool {
     let both = Version::parse(data).zip(Version::parse(spec));
     both.is_some_and(|(data, spec)| {
@@ -152,14 +181,20 @@ pub(crate) fn upgrades_in_place(data: &str, spec: &str) -> bool {
 
 /// Whether the first version has a higher minor version than the second.
 pub(crate) fn is_newer_minor(one: &str, other: &str) -> bool {
-    Version::parse(one).zip(Version::parse(other)).is_some_and(|(one, other)| one.minor() > other.minor())
+    Version::parse(one)
+        .zip(Version::parse(other))
+        .is_some_and(|(one, other)| one.minor() > other.minor())
 }
 
 fn restorer((major, minor): (u32, u32)) -> Option<&'static Restorer> {
-    RESTORERS.iter().rev().find(|restorer| restorer.etcd.0 == major && restorer.etcd.1 <= minor)
+    RESTORERS
+        .iter()
+        .rev()
+        .find(|restorer| restorer.etcd.0 == major && restorer.etcd.1 <= minor)
 }
 
-/// A version as etcd-manager reads it (`semver.ParseTolerant`). It may begin with `v`, and may lack a patch level.
+/// A version as etcd-manager reads it (`semver.ParseTolerant`). It may begin with `v`, and may lack
+/// a patch level.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Version {
     major: u32,
@@ -176,8 +211,14 @@ impl Version {
         let (major, minor) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
         let patch = parts.next().map(str::parse).transpose().ok()?;
         let is_extra = |c: char| c.is_ascii_alphanumeric() || "-+.".contains(c);
-        let is_version = parts.next().is_none() && extra.chars().all(is_extra) && (extra.is_empty() || patch.is_some());
-        is_version.then_some(Self { major, minor, patch })
+        let is_version = parts.next().is_none()
+            && extra.chars().all(is_extra)
+            && (extra.is_empty() || patch.is_some());
+        is_version.then_some(Self {
+            major,
+            minor,
+            patch,
+        })
     }
 
     fn minor(self) -> (u32, u32) {
@@ -225,8 +266,16 @@ mod tests {
     #[test]
     fn what_no_etcd_manager_restores() {
         for (label, db, why) in [
-            ("3.6.12", Some("3.7"), "labelled 3.6.12, but its data is of etcd 3.7"),
-            ("3.5.30", Some("3.6"), "labelled 3.5.30, but its data is of etcd 3.6"),
+            (
+                "3.6.12",
+                Some("3.7"),
+                "labelled 3.6.12, but its data is of etcd 3.7",
+            ),
+            (
+                "3.5.30",
+                Some("3.6"),
+                "labelled 3.5.30, but its data is of etcd 3.6",
+            ),
             ("3.7", Some("3.7"), "only with a patch level"),
             ("2.2.1", None, "no current etcd-manager"),
             ("3.3.10", None, "no current etcd-manager"),
@@ -241,11 +290,18 @@ mod tests {
             ("3.7.1 ", None, "is not a version"),
             ("4294967296.6.1", None, "is not a version"),
         ] {
-            assert!(unrestorable(label, db).is_some_and(|told| told.contains(why)), "{label} {db:?}");
+            assert!(
+                unrestorable(label, db).is_some_and(|told| told.contains(why)),
+                "{label} {db:?}"
+            );
         }
-        for (label, db) in
-            [("3.5.9", "3.5"), ("3.6.12", "3.5"), ("v3.6.12", "3.6"), ("3.6.0-rc.4", "3.6"), ("3.8.0", "3.8")]
-        {
+        for (label, db) in [
+            ("3.5.9", "3.5"),
+            ("3.6.12", "3.5"),
+            ("v3.6.12", "3.6"),
+            ("3.6.0-rc.4", "3.6"),
+            ("3.8.0", "3.8"),
+        ] {
             assert_eq!(unrestorable(label, Some(db)), None, "{label} {db:?}");
         }
     }
@@ -258,25 +314,51 @@ mod tests {
             (
                 "3.5.9",
                 "3.5.9",
-                Some("with etcd 3.5.30 (kops of any version, unless the cluster's spec names an image of etcd)"),
+                Some(
+                    "with etcd 3.5.30 (kops of any version, unless the cluster's spec names an \
+                     image of etcd)",
+                ),
             ),
-            ("3.5", "", Some("a backup of etcd 3.5, with the tool `etcdctl`")),
-            ("3.6.6", "3.6.6", Some("etcd-manager v3.0.20260512 or newer (kops from 1.34.3 on, but not 1.35.0)")),
-            ("3.6.12", "3.6.16", Some("a backup of etcd 3.6, with the tool `etcdutl`")), // an old containerd
+            (
+                "3.5",
+                "",
+                Some("a backup of etcd 3.5, with the tool `etcdctl`"),
+            ),
+            (
+                "3.6.6",
+                "3.6.6",
+                Some("etcd-manager v3.0.20260512 or newer (kops from 1.34.3 on, but not 1.35.0)"),
+            ),
+            (
+                "3.6.12",
+                "3.6.16",
+                Some("a backup of etcd 3.6, with the tool `etcdutl`"),
+            ), // an old containerd
             ("3.6.12", "3.7.3", Some("v3.0.20260512")), // an upgrade that has not reached all masters
             ("3.7.1", "3.7.1", None),
             // kubernetes/kops#18525: with an image in the spec, this is the only etcd.
             ("3.7.1", "3.7.3", Some("with exactly this etcd")),
-            ("v3.7.3", "3.7.1", Some("with exactly this etcd (kops from 1.37.0 on)")),
+            (
+                "v3.7.3",
+                "3.7.1",
+                Some("with exactly this etcd (kops from 1.37.0 on)"),
+            ),
             ("3.7.1", "3.6.12", Some("a backup of etcd 3.7")),
             ("3.8.0", "3.7.1", Some("a backup of etcd 3.8")),
             ("3.4.13", "3.4.13", None),
-            ("3.4.13", "3.5.31", Some("with an etcd 3.4 (kops up to 1.35)")),
+            (
+                "3.4.13",
+                "3.5.31",
+                Some("with an etcd 3.4 (kops up to 1.35)"),
+            ),
         ] {
             let found = condition(label, spec).map(|condition| condition.needs);
             match needs {
                 None => assert_eq!(found, None, "{label} {spec}"),
-                Some(needs) => assert!(found.as_ref().is_some_and(|found| found.contains(needs)), "{label}: {found:?}"),
+                Some(needs) => assert!(
+                    found.as_ref().is_some_and(|found| found.contains(needs)),
+                    "{label}: {found:?}"
+                ),
             }
         }
     }
@@ -284,12 +366,26 @@ mod tests {
     #[test]
     fn the_page_about_export_has_the_same_table_and_command() {
         let page = include_str!("../../../../docs/reference/export.md");
-        let rows = RESTORERS.iter().map(|Restorer { etcd: (major, minor), etcd_manager, kops, tool, .. }| {
-            format!("| {major}.{minor} | {etcd_manager} | {kops} | `{tool}` |\n")
-        });
+        let rows = RESTORERS.iter().map(
+            |Restorer {
+                 etcd: (major, minor),
+                 etcd_manager,
+                 kops,
+                 tool,
+                 ..
+             }| {
+                format!("| {major}.{minor} | {etcd_manager} | {kops} | `{tool}` |\n")
+            },
+        );
         let rows = rows.collect::<String>();
-        assert!(page.contains(&format!("|---|---|---|---|\n{rows}\n")), "docs/reference/export.md lacks:\n{rows}");
-        assert!(page.contains(&format!("```sh\n{}\n```", look(&EtcdCluster::parse("main").expect("a name")))));
+        assert!(
+            page.contains(&format!("|---|---|---|---|\n{rows}\n")),
+            "docs/reference/export.md lacks:\n{rows}"
+        );
+        assert!(page.contains(&format!(
+            "```sh\n{}\n```",
+            look(&EtcdCluster::parse("main").expect("a name"))
+        )));
     }
 
     proptest! {

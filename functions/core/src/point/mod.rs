@@ -1,5 +1,5 @@
-//! Recovery points: the snapshots of one etcd cluster for one slot, how long they are kept, and what they show about the
-//! etcd cluster.
+//! Recovery points: the snapshots of one etcd cluster for one slot, how long they are kept, and
+//! what they show about the etcd cluster.
 
 pub mod ailment;
 pub mod at;

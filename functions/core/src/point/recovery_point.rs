@@ -15,8 +15,8 @@ use crate::snapshot::{OurSnapshot, SnapshotState};
 
 /// For this long, a smaller membership counts only if an operator accepts it.
 pub(crate) const SHRUNK_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
-/// The highest plausible number of snapshots of a slot. Concurrent deliveries add one or two for each member. If there
-/// are more, somebody else made them.
+/// The highest plausible number of snapshots of a slot. Concurrent deliveries add one or two for
+/// each member. If there are more, somebody else made them.
 const MOST_OF_SLOT: usize = 64;
 
 /// The snapshots of one etcd cluster for one slot, in any state. Never empty.
@@ -26,8 +26,8 @@ pub struct RecoveryPoint {
     pub slot: Slot,
     /// All its snapshots, surplus and failed ones included.
     pub snapshots: Vec<OurSnapshot>,
-    /// Whether the etcd cluster had more members in a complete point less than seven days before, and nobody said that
-    /// the others were removed on purpose.
+    /// Whether the etcd cluster had more members in a complete point less than seven days before,
+    /// and nobody said that the others were removed on purpose.
     pub shrunk: bool,
 }
 
@@ -50,28 +50,40 @@ pub enum Flaw {
 pub fn group(snapshots: Vec<OurSnapshot>) -> BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> {
     let mut slots: BTreeMap<EtcdClusterId, BTreeMap<Slot, Vec<OurSnapshot>>> = BTreeMap::new();
     for snapshot in snapshots {
-        let slots = slots.entry(snapshot.lineage.etcd_cluster.clone()).or_default();
+        let slots = slots
+            .entry(snapshot.lineage.etcd_cluster.clone())
+            .or_default();
         slots.entry(snapshot.slot).or_default().push(snapshot);
     }
     let newest_first = |slots: BTreeMap<Slot, Vec<OurSnapshot>>| {
-        let points = slots.into_iter().map(|(slot, snapshots)| RecoveryPoint::new(slot, snapshots));
+        let points = slots
+            .into_iter()
+            .map(|(slot, snapshots)| RecoveryPoint::new(slot, snapshots));
         let mut points: Vec<RecoveryPoint> = points.collect();
         mark_shrunk(&mut points);
         points.reverse();
         points
     };
-    slots.into_iter().map(|(etcd_cluster, slots)| (etcd_cluster, newest_first(slots))).collect()
+    slots
+        .into_iter()
+        .map(|(etcd_cluster, slots)| (etcd_cluster, newest_first(slots)))
+        .collect()
 }
 
-/// Marks points that have fewer members than a complete point of the seven days before. The points must be sorted
-/// oldest first. The smaller membership becomes the expected one after seven days, or when an event accepts it.
+/// Marks points that have fewer members than a complete point of the seven days before. The points
+/// must be sorted oldest first. The smaller membership becomes the expected one after seven days,
+/// or when an event accepts it.
 fn mark_shrunk(points: &mut [RecoveryPoint]) {
     let mut most: Option<(Slot, usize)> = None;
     for point in points {
         let members = point.expected().len();
-        let accepts = point.snapshots.iter().any(|snapshot| snapshot.accepts_members);
-        point.shrunk =
-            most.is_some_and(|(slot, most)| members < most && point.slot.since(slot) < SHRUNK_FOR) && !accepts;
+        let accepts = point
+            .snapshots
+            .iter()
+            .any(|snapshot| snapshot.accepts_members);
+        point.shrunk = most
+            .is_some_and(|(slot, most)| members < most && point.slot.since(slot) < SHRUNK_FOR)
+            && !accepts;
         if !point.shrunk && point.state() == PointState::Complete && point.flaw().is_none() {
             most = Some((point.slot, members));
         }
@@ -82,28 +94,40 @@ impl RecoveryPoint {
     /// Makes a point without looking at others.
     #[must_use]
     pub fn new(slot: Slot, snapshots: Vec<OurSnapshot>) -> Self {
-        Self { slot, snapshots, shrunk: false }
+        Self {
+            slot,
+            snapshots,
+            shrunk: false,
+        }
     }
 
-    /// The members that the etcd cluster had at the time: all members that the point's own snapshots list.
+    /// The members that the etcd cluster had at the time: all members that the point's own
+    /// snapshots list.
     #[must_use]
     pub fn expected(&self) -> BTreeSet<&Member> {
-        self.snapshots.iter().flat_map(|snapshot| &*snapshot.members).collect()
+        self.snapshots
+            .iter()
+            .flat_map(|snapshot| &*snapshot.members)
+            .collect()
     }
 
     /// The state of the point.
     #[must_use]
     pub fn state(&self) -> PointState {
         let has = |member: &Member, state| {
-            self.snapshots.iter().any(|snapshot| snapshot.lineage.member == *member && snapshot.state == state)
+            self.snapshots
+                .iter()
+                .any(|snapshot| snapshot.lineage.member == *member && snapshot.state == state)
         };
         let expected = self.expected();
-        if expected.iter().all(|member| has(member, SnapshotState::Completed)) {
-            PointState::Complete
-        } else if expected
+        if expected
             .iter()
-            .all(|member| has(member, SnapshotState::Completed) || has(member, SnapshotState::Pending))
+            .all(|member| has(member, SnapshotState::Completed))
         {
+            PointState::Complete
+        } else if expected.iter().all(|member| {
+            has(member, SnapshotState::Completed) || has(member, SnapshotState::Pending)
+        }) {
             PointState::Pending
         } else {
             PointState::Partial
@@ -116,12 +140,16 @@ impl RecoveryPoint {
         self.snapshots.iter().any(|snapshot| snapshot.pinned)
     }
 
-    /// The verdict of the set that a restore would use: the worst verdict of its members. It is `ok` only if all
-    /// members are `ok`, so it is `None` while one has no verdict and the others are `ok`. Surplus snapshots do not
-    /// matter.
+    /// The verdict of the set that a restore would use: the worst verdict of its members. It is
+    /// `ok` only if all members are `ok`, so it is `None` while one has no verdict and the others
+    /// are `ok`. Surplus snapshots do not matter.
     #[must_use]
     pub fn verdict(&self) -> Option<Verdict> {
-        let verdicts: Vec<Option<Verdict>> = self.chosen().values().map(|snapshot| snapshot.verdict()).collect();
+        let verdicts: Vec<Option<Verdict>> = self
+            .chosen()
+            .values()
+            .map(|snapshot| snapshot.verdict())
+            .collect();
         let worst = verdicts.iter().flatten().max().copied()?;
         (worst > Verdict::Ok || verdicts.iter().all(Option::is_some)).then_some(worst)
     }
@@ -137,18 +165,29 @@ impl RecoveryPoint {
     pub fn set(&self) -> Set {
         let chosen = self.chosen();
         let expected = self.expected();
-        let members = expected.iter().map(|member| (*member, position(chosen.get(member).copied())));
+        let members = expected
+            .iter()
+            .map(|member| (*member, position(chosen.get(member).copied())));
         Set::of(expected.len(), members)
     }
 
     /// The members whose data are whole, but whose etcd etcd-manager would not start.
     #[must_use]
     pub fn unstartable(&self) -> Vec<&Member> {
-        let cannot_start = |snapshot: &OurSnapshot| snapshot.position().is_some_and(|position| !position.can_start);
-        self.chosen().into_iter().filter(|(_, snapshot)| cannot_start(snapshot)).map(|(member, _)| member).collect()
+        let cannot_start = |snapshot: &OurSnapshot| {
+            snapshot
+                .position()
+                .is_some_and(|position| !position.can_start)
+        };
+        self.chosen()
+            .into_iter()
+            .filter(|(_, snapshot)| cannot_start(snapshot))
+            .map(|(member, _)| member)
+            .collect()
     }
 
-    /// The members that are known to start, and that agree with each other. Empty if they are no quorum.
+    /// The members that are known to start, and that agree with each other. Empty if they are no
+    /// quorum.
     #[must_use]
     pub fn sound_quorum(&self) -> Vec<Member> {
         let mut sound = Vec::new();
@@ -157,20 +196,30 @@ impl RecoveryPoint {
                 sound.push((member, position));
             }
         }
-        match Set::of(self.expected().len(), sound.iter().map(|(member, position)| (*member, Ok(position.clone())))) {
-            Set::Ordered(_) => sound.into_iter().map(|(member, _)| member.clone()).collect(),
+        match Set::of(
+            self.expected().len(),
+            sound
+                .iter()
+                .map(|(member, position)| (*member, Ok(position.clone()))),
+        ) {
+            Set::Ordered(_) => sound
+                .into_iter()
+                .map(|(member, _)| member.clone())
+                .collect(),
             Set::Contradicts(contradiction) => contradiction.agreement.quorum,
             Set::Unknown { .. } => Vec::new(),
         }
     }
 
-    /// Whether it is complete, every member was found `ok`, and the members can be restored together.
+    /// Whether it is complete, every member was found `ok`, and the members can be restored
+    /// together.
     #[must_use]
     pub fn is_verified(&self) -> bool {
         self.counts() && self.verdict() == Some(Verdict::Ok) && self.set().order().is_some()
     }
 
-    /// Whether it counts as a complete point: it is complete, has no flaw, and was not found corrupt.
+    /// Whether it counts as a complete point: it is complete, has no flaw, and was not found
+    /// corrupt.
     #[must_use]
     pub fn counts(&self) -> bool {
         self.state() == PointState::Complete && self.flaw().is_none() && !self.is_corrupt()
@@ -192,22 +241,28 @@ impl RecoveryPoint {
     #[must_use]
     pub fn contested(&self) -> BTreeSet<&Member> {
         let mut volumes: BTreeMap<&Member, &VolumeId> = BTreeMap::new();
-        let good = self.snapshots.iter().filter(|snapshot| snapshot.state.is_good());
+        let good = self
+            .snapshots
+            .iter()
+            .filter(|snapshot| snapshot.state.is_good());
         good.filter_map(|snapshot| {
-            let first = *volumes.entry(&snapshot.lineage.member).or_insert(&snapshot.volume.id);
+            let first = *volumes
+                .entry(&snapshot.lineage.member)
+                .or_insert(&snapshot.volume.id);
             (*first != snapshot.volume.id).then_some(&snapshot.lineage.member)
         })
         .collect()
     }
 
-    /// The set that a restore would use: one completed snapshot for each member, chosen so that they are closest
-    /// together.
+    /// The set that a restore would use: one completed snapshot for each member, chosen so that
+    /// they are closest together.
     #[must_use]
     pub fn chosen(&self) -> BTreeMap<&Member, &OurSnapshot> {
         self.closest(|state| state == SnapshotState::Completed)
     }
 
-    /// The set that the slot has so far: one good snapshot for each member, chosen so that they are closest together.
+    /// The set that the slot has so far: one good snapshot for each member, chosen so that they are
+    /// closest together.
     #[must_use]
     pub fn taken(&self) -> BTreeMap<&Member, &OurSnapshot> {
         self.closest(SnapshotState::is_good)
@@ -215,7 +270,11 @@ impl RecoveryPoint {
 
     /// Concurrent deliveries can leave several snapshots of a member.
     fn closest(&self, counts: impl Fn(SnapshotState) -> bool) -> BTreeMap<&Member, &OurSnapshot> {
-        let mut counted: Vec<&OurSnapshot> = self.snapshots.iter().filter(|snapshot| counts(snapshot.state)).collect();
+        let mut counted: Vec<&OurSnapshot> = self
+            .snapshots
+            .iter()
+            .filter(|snapshot| counts(snapshot.state))
+            .collect();
         counted.sort_by_key(|snapshot| (snapshot.started, &snapshot.id));
         let mut set = BTreeMap::new();
         for snapshot in &counted[shortest_span(&counted)..] {
@@ -231,16 +290,23 @@ impl RecoveryPoint {
     }
 }
 
-/// The start of the shortest time span that contains every member. The snapshots must be sorted by their start.
+/// The start of the shortest time span that contains every member. The snapshots must be sorted by
+/// their start.
 fn shortest_span(sorted: &[&OurSnapshot]) -> usize {
-    let members: BTreeSet<&Member> = sorted.iter().map(|snapshot| &snapshot.lineage.member).collect();
+    let members: BTreeSet<&Member> = sorted
+        .iter()
+        .map(|snapshot| &snapshot.lineage.member)
+        .collect();
     let mut within: BTreeMap<&Member, usize> = BTreeMap::new();
     let mut first = 0;
     let mut shortest: Option<(SignedDuration, Timestamp)> = None;
     for last in sorted {
         *within.entry(&last.lineage.member).or_default() += 1;
         // The first snapshot can be dropped while the span has another one of the same member.
-        while let Some(more) = within.get_mut(&sorted[first].lineage.member).filter(|count| **count > 1) {
+        while let Some(more) = within
+            .get_mut(&sorted[first].lineage.member)
+            .filter(|count| **count > 1)
+        {
             *more -= 1;
             first += 1;
         }
@@ -257,7 +323,9 @@ fn shortest_span(sorted: &[&OurSnapshot]) -> usize {
 pub(crate) fn position(snapshot: Option<&OurSnapshot>) -> Result<Position, PositionUnknown> {
     let snapshot = snapshot.ok_or(PositionUnknown::NoSnapshot)?;
     snapshot.position().ok_or_else(|| match snapshot.verdict() {
-        Some(verdict @ (Verdict::Corrupt | Verdict::Unsupported)) => PositionUnknown::Found(verdict),
+        Some(verdict @ (Verdict::Corrupt | Verdict::Unsupported)) => {
+            PositionUnknown::Found(verdict)
+        }
         _ => PositionUnknown::Unread(snapshot.id.clone()),
     })
 }
@@ -287,7 +355,11 @@ pub(crate) mod tests {
             ([Completed, Error, Completed], PointState::Partial),
             ([Completed, Other, Pending], PointState::Partial),
         ] {
-            assert_eq!(point("2026-11-23T02:00:00Z", &states).state(), expected, "{states:?}");
+            assert_eq!(
+                point("2026-11-23T02:00:00Z", &states).state(),
+                expected,
+                "{states:?}"
+            );
         }
         let mut missing_one = point("2026-11-23T02:00:00Z", &[Completed; 3]);
         missing_one.snapshots.pop();
@@ -297,7 +369,8 @@ pub(crate) mod tests {
     #[test]
     fn the_closest_set_is_chosen() {
         let at = |member, id: &str, started: &str| {
-            let mut snapshot = our_snapshot("2026-11-23T02:00:00Z", member, SnapshotState::Completed);
+            let mut snapshot =
+                our_snapshot("2026-11-23T02:00:00Z", member, SnapshotState::Completed);
             snapshot.id = crate::ec2::ids::SnapshotId::parse(id).expect("an id");
             snapshot.started = started.parse().expect("a time");
             snapshot
@@ -313,7 +386,11 @@ pub(crate) mod tests {
                 at("c", "snap-c2", "2026-11-23T02:00:09.200Z"),
             ],
         };
-        let chosen: Vec<&str> = point.chosen().values().map(|snapshot| snapshot.id.as_str()).collect();
+        let chosen: Vec<&str> = point
+            .chosen()
+            .values()
+            .map(|snapshot| snapshot.id.as_str())
+            .collect();
         assert_eq!(chosen, ["snap-a2", "snap-b1", "snap-c2"]);
         assert_eq!(point.skew(), Some(SignedDuration::from_millis(200)));
     }

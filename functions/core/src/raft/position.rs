@@ -13,8 +13,8 @@ pub struct LogEnd {
     pub index: u64,
 }
 
-/// What `verify` read of one member: its position in raft's log, and the facts in its database. Values that could not
-/// be read are `None`, and are not compared.
+/// What `verify` read of one member: its position in raft's log, and the facts in its database.
+/// Values that could not be read are `None`, and are not compared.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Position {
     /// The end of its log.
@@ -23,8 +23,8 @@ pub struct Position {
     pub term: u64,
     /// The index up to which the member knows that entries are committed.
     pub commit: u64,
-    /// The term in which the member learned that: the term of the first `HardState` that says so. The entries were
-    /// committed in that term or before.
+    /// The term in which the member learned that: the term of the first `HardState` that says so.
+    /// The entries were committed in that term or before.
     pub commit_term: u64,
     /// The revision of its database.
     pub revision: Option<i64>,
@@ -41,19 +41,25 @@ pub struct Position {
 }
 
 impl Position {
-    /// The index up to which entries are known to be committed, from raft or from the database, which only applies
-    /// committed entries. In a crash image the `HardState` can be older than the database.
+    /// The index up to which entries are known to be committed, from raft or from the database,
+    /// which only applies committed entries. In a crash image the `HardState` can be older than the
+    /// database.
     pub(super) fn committed(&self) -> u64 {
         self.commit.max(self.index.unwrap_or_default())
     }
 
     /// The term in which these were committed, or a later one.
     pub(super) fn committed_by(&self) -> u64 {
-        if self.committed() > self.commit { self.term } else { self.commit_term }
+        if self.committed() > self.commit {
+            self.term
+        } else {
+            self.commit_term
+        }
     }
 }
 
-/// The members that have a vote: their number, and a digest of their ids, because a tag has no room for all ids.
+/// The members that have a vote: their number, and a digest of their ids, because a tag has no room
+/// for all ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Voters {
     /// How many.
@@ -72,8 +78,13 @@ impl Voters {
     pub fn of(ids: impl IntoIterator<Item = u64>) -> Self {
         let ids: BTreeSet<u64> = ids.into_iter().collect();
         let bytes = ids.iter().flat_map(|id| id.to_be_bytes());
-        let digest = bytes.fold(0x811c_9dc5_u32, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193));
-        Self { count: ids.len(), digest }
+        let digest = bytes.fold(0x811c_9dc5_u32, |hash, byte| {
+            (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
+        });
+        Self {
+            count: ids.len(),
+            digest,
+        }
     }
 }
 
@@ -89,7 +100,10 @@ impl FromStr for LogEnd {
     fn from_str(text: &str) -> Result<Self, InvalidPosition> {
         let (term, index) = text.split_once('.').ok_or(InvalidPosition)?;
         let number = |digits: &str| digits.parse().map_err(|_| InvalidPosition);
-        Ok(Self { term: number(term)?, index: number(index)? })
+        Ok(Self {
+            term: number(term)?,
+            index: number(index)?,
+        })
     }
 }
 

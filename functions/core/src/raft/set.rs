@@ -1,8 +1,8 @@
-//! A set is the members' snapshots that a restore would use together. This module says whether they can start, and in
-//! which order.
+//! A set is the members' snapshots that a restore would use together. This module says whether they
+//! can start, and in which order.
 //!
-//! [`crate::raft`] judges known positions. This module adds what the operator is told if a position is unknown, and the
-//! form of the result in answers.
+//! [`crate::raft`] judges known positions. This module adds what the operator is told if a position
+//! is unknown, and the form of the result in answers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -39,13 +39,18 @@ pub struct Contradiction {
 
 impl fmt::Display for Contradiction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { why, agreement: Agreement { best, quorum } } = self;
+        let Self {
+            why,
+            agreement: Agreement { best, quorum },
+        } = self;
         f.write_str(&why.join("; "))?;
         if !quorum.is_empty() {
             let names: Vec<&str> = quorum.iter().map(Member::as_str).collect();
             write!(f, "; {} agree with each other", names.join(" and "))?;
         }
-        best.as_ref().map_or(Ok(()), |best| write!(f, "; the best single member is {best}"))
+        best.as_ref().map_or(Ok(()), |best| {
+            write!(f, "; the best single member is {best}")
+        })
     }
 }
 
@@ -67,16 +72,22 @@ pub enum PositionUnknown {
 }
 
 impl Set {
-    /// Judges members, each with its position or with the reason why it is unknown. `expected` is the number of members
-    /// of the etcd cluster. The only member of an etcd cluster needs no position, because it waits for nobody.
+    /// Judges members, each with its position or with the reason why it is unknown. `expected` is
+    /// the number of members of the etcd cluster. The only member of an etcd cluster needs no
+    /// position, because it waits for nobody.
     pub fn of<'a>(
         expected: usize,
         members: impl IntoIterator<Item = (&'a Member, Result<Position, PositionUnknown>)>,
     ) -> Self {
-        let members: BTreeMap<&Member, Result<Position, PositionUnknown>> = members.into_iter().collect();
+        let members: BTreeMap<&Member, Result<Position, PositionUnknown>> =
+            members.into_iter().collect();
         if let (1, 1, Some(only)) = (expected, members.len(), members.keys().next()) {
             let why = format!("{only} is the only member");
-            return Self::Ordered(Order { stages: vec![vec![(*only).clone()]], any_order: true, why });
+            return Self::Ordered(Order {
+                stages: vec![vec![(*only).clone()]],
+                any_order: true,
+                why,
+            });
         }
         let mut known = BTreeMap::new();
         let (mut unknown, mut unread) = (Vec::new(), false);
@@ -91,13 +102,19 @@ impl Set {
         }
         match judge(expected, &known) {
             // A contradiction between some members does not depend on the others.
-            Judgement::Contradicts(why) => {
-                Self::Contradicts(Contradiction { why, agreement: agreement(expected, &known) })
-            }
-            _ if !unknown.is_empty() => Self::Unknown { why: unknown.join("; "), unread },
+            Judgement::Contradicts(why) => Self::Contradicts(Contradiction {
+                why,
+                agreement: agreement(expected, &known),
+            }),
+            _ if !unknown.is_empty() => Self::Unknown {
+                why: unknown.join("; "),
+                unread,
+            },
             Judgement::Ordered(order) => Self::Ordered(order),
             Judgement::TooFew { members, quorum } => {
-                let why = format!("only {members} of {expected} members can be used, and a quorum needs {quorum}");
+                let why = format!(
+                    "only {members} of {expected} members can be used, and a quorum needs {quorum}"
+                );
                 Self::Unknown { why, unread: false }
             }
         }
@@ -125,10 +142,20 @@ impl Set {
 /// The set as answers show it.
 impl From<&Set> for SetReport {
     fn from(set: &Set) -> Self {
-        let ordered = |set: SetOrder| Self { set: Some(set), set_reason: None };
+        let ordered = |set: SetOrder| Self {
+            set: Some(set),
+            set_reason: None,
+        };
         match set {
-            Set::Ordered(Order { stages, any_order, why }) => ordered(SetOrder {
-                order: stages.iter().map(|stage| stage.iter().map(ToString::to_string).collect()).collect(),
+            Set::Ordered(Order {
+                stages,
+                any_order,
+                why,
+            }) => ordered(SetOrder {
+                order: stages
+                    .iter()
+                    .map(|stage| stage.iter().map(ToString::to_string).collect())
+                    .collect(),
                 any_order: *any_order,
                 contradicts: false,
                 why: why.clone(),
@@ -139,7 +166,10 @@ impl From<&Set> for SetReport {
                 contradicts: true,
                 why: contradiction.to_string(),
             }),
-            Set::Unknown { why, .. } => Self { set: None, set_reason: Some(why.clone()) },
+            Set::Unknown { why, .. } => Self {
+                set: None,
+                set_reason: Some(why.clone()),
+            },
         }
     }
 }

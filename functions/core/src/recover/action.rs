@@ -61,7 +61,8 @@ pub enum Action {
     Adopt(RestoreId),
     /// Stop, for this reason, after these probes are deleted.
     Stop(Text, Vec<SnapshotId>),
-    /// Refuse an undo that has changed nothing yet, after these probes are deleted. Only they could show the reason.
+    /// Refuse an undo that has changed nothing yet, after these probes are deleted. Only they could
+    /// show the reason.
     Refuse(Vec<Refusal>, Vec<SnapshotId>),
     /// Nothing is left to do.
     Done,
@@ -93,16 +94,24 @@ pub enum Call {
     Terminate(InstanceId),
 }
 
-/// `Err` is what has to be done before a recovery may go on, so that `?` leaves at the first step that is due.
+/// `Err` is what has to be done before a recovery may go on, so that `?` leaves at the first step
+/// that is due.
 pub(super) type Due<T = ()> = Result<T, Action>;
 
 impl Action {
     pub(super) fn call(call: Call) -> Self {
-        Self::Call { asked: Vec::new(), optional: Vec::new(), needed: vec![call] }
+        Self::Call {
+            asked: Vec::new(),
+            optional: Vec::new(),
+            needed: vec![call],
+        }
     }
 
     pub(super) fn wait(why: impl Into<Text>) -> Self {
-        Self::Wait { why: why.into(), help: None }
+        Self::Wait {
+            why: why.into(),
+            help: None,
+        }
     }
 
     pub(super) fn stop(why: impl Into<Text>) -> Self {
@@ -113,13 +122,29 @@ impl Action {
 /// These calls are due, if there are any.
 pub(super) fn call_all(calls: impl IntoIterator<Item = Call>) -> Due {
     let needed: Vec<Call> = calls.into_iter().collect();
-    if needed.is_empty() { Ok(()) } else { Err(Action::Call { asked: Vec::new(), optional: Vec::new(), needed }) }
+    if needed.is_empty() {
+        Ok(())
+    } else {
+        Err(Action::Call {
+            asked: Vec::new(),
+            optional: Vec::new(),
+            needed,
+        })
+    }
 }
 
 /// The same for calls that may fail.
 pub(super) fn try_all(calls: impl IntoIterator<Item = Call>) -> Due {
     let optional: Vec<Call> = calls.into_iter().collect();
-    if optional.is_empty() { Ok(()) } else { Err(Action::Call { asked: Vec::new(), optional, needed: Vec::new() }) }
+    if optional.is_empty() {
+        Ok(())
+    } else {
+        Err(Action::Call {
+            asked: Vec::new(),
+            optional,
+            needed: Vec::new(),
+        })
+    }
 }
 
 /// The recovery stops, if there is a reason.

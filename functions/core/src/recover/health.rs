@@ -22,7 +22,8 @@ use crate::text;
 const BETWEEN_PROBES: SignedDuration = SignedDuration::from_secs(15);
 /// The time between two probes grows to this part of the time that the member has been waited for.
 const PART_OF_THE_WAIT: i32 = 5;
-/// A sound member has a leader within this time after its volume was attached. An earlier probe that shows none says little.
+/// A sound member has a leader within this time after its volume was attached. An earlier probe
+/// that shows none says little.
 const LEADER_WITHIN: SignedDuration = SignedDuration::from_mins(5);
 
 /// The etcd clusters of a recovery whose nodes have started.
@@ -53,7 +54,8 @@ struct WatchedMember<'a> {
     volume: Option<&'a Volume>,
     /// The oldest first, each with what was read in it.
     probes: Vec<(&'a Snapshot, Option<Position>)>,
-    /// Whether it is known not to join, or no probe could show that. Once the others are a quorum, nobody waits for it.
+    /// Whether it is known not to join, or no probe could show that. Once the others are a quorum,
+    /// nobody waits for it.
     is_hopeless: bool,
 }
 
@@ -68,88 +70,165 @@ enum Obstacle {
 
 impl<'a> Health<'a> {
     fn probes(self, taken: Taken) -> Probes<'a> {
-        Probes { observed: self.observed, record: self.record, way: self.record.way(), taken }
+        Probes {
+            observed: self.observed,
+            record: self.record,
+            way: self.record.way(),
+            taken,
+        }
     }
 
-    /// The live volumes whose logs nobody has read: all but those that come from the recovery point.
+    /// The live volumes whose logs nobody has read: all but those that come from the recovery
+    /// point.
     fn unread(self, name: &EtcdCluster) -> Vec<&'a Volume> {
-        let is_from_point = self.record.way() == Way::Forward && self.record.intent.etcd.contains_key(name);
-        self.observed.live(name).map(|(volume, _)| volume).filter(|_| !is_from_point).collect()
+        let is_from_point =
+            self.record.way() == Way::Forward && self.record.intent.etcd.contains_key(name);
+        self.observed
+            .live(name)
+            .map(|(volume, _)| volume)
+            .filter(|_| !is_from_point)
+            .collect()
     }
 
     /// The probes that must be taken before the nodes start. Nobody waits for them until then.
     pub(super) fn to_take_before(self) -> Vec<Call> {
-        let Self { observed, record, settings, .. } = self;
+        let Self {
+            observed,
+            record,
+            settings,
+            ..
+        } = self;
         let before = self.probes(Taken::Before);
         let is_due = |volume: &&Volume| {
-            before.of(&volume.id, record.id.planned()).is_empty() && !observed.not_snapshotted.contains(&volume.id)
+            before.of(&volume.id, record.id.planned()).is_empty()
+                && !observed.not_snapshotted.contains(&volume.id)
         };
-        let volumes = observed.with_volumes().into_iter().flat_map(|name| self.unread(&name));
-        volumes.filter(is_due).map(|volume| Call::Snapshot(before.new_one(&volume.id, settings))).collect()
+        let volumes = observed
+            .with_volumes()
+            .into_iter()
+            .flat_map(|name| self.unread(&name));
+        volumes
+            .filter(is_due)
+            .map(|volume| Call::Snapshot(before.new_one(&volume.id, settings)))
+            .collect()
     }
 
     /// Reads what is new, and judges each etcd cluster.
     pub(super) fn watch(self) -> Due<Vec<Watched<'a>>> {
-        let names: BTreeSet<EtcdCluster> =
-            self.observed.with_volumes().into_iter().chain(self.record.intent.etcd.keys().cloned()).collect();
+        let names: BTreeSet<EtcdCluster> = self
+            .observed
+            .with_volumes()
+            .into_iter()
+            .chain(self.record.intent.etcd.keys().cloned())
+            .collect();
         names.into_iter().map(|name| self.watch_one(name)).collect()
     }
 
     fn watch_one(self, name: EtcdCluster) -> Due<Watched<'a>> {
-        let Self { observed, record, .. } = self;
+        let Self {
+            observed, record, ..
+        } = self;
         let entries = record.entries_of(&name);
         let mut before: Vec<(&VolumeId, &Snapshot)> = Vec::new();
         if record.way() == Way::Forward {
-            before.extend(entries.iter().filter_map(|entry| Some((entry.new?, observed.snapshot(entry.snapshot)?))));
+            before.extend(
+                entries
+                    .iter()
+                    .filter_map(|entry| Some((entry.new?, observed.snapshot(entry.snapshot)?))),
+            );
         }
         for volume in self.unread(&name) {
             before.extend(
-                self.probes(Taken::Before).of(&volume.id, record.id.planned()).pop().map(|probe| (&volume.id, probe)),
+                self.probes(Taken::Before)
+                    .of(&volume.id, record.id.planned())
+                    .pop()
+                    .map(|probe| (&volume.id, probe)),
             );
         }
         probe::read(observed, before.iter().map(|(_, snapshot)| *snapshot))?;
         let positions: BTreeMap<VolumeId, Position> = before
             .iter()
-            .filter_map(|(volume, snapshot)| Some(((*volume).clone(), observed.position(&snapshot.id)?)))
+            .filter_map(|(volume, snapshot)| {
+                Some(((*volume).clone(), observed.position(&snapshot.id)?))
+            })
             .collect();
         let started = record.when(record.way(), Mark::Started).unwrap_or(self.now);
         let member = |member: Member| {
-            let own = observed.live(&name).filter(|(_, of)| *of == member.as_str()).map(|(volume, _)| volume);
+            let own = observed
+                .live(&name)
+                .filter(|(_, of)| *of == member.as_str())
+                .map(|(volume, _)| volume);
             let volume = own.max_by_key(|volume| volume.is_attached());
-            let probes = volume.map(|volume| self.probes(Taken::After).of(&volume.id, started)).unwrap_or_default();
-            let probes = probes.into_iter().map(|probe| (probe, observed.position(&probe.id))).collect();
-            let is_hopeless = volume.is_some_and(|volume| self.is_hopeless(volume, positions.get(&volume.id)));
-            WatchedMember { name: member, volume, probes, is_hopeless }
+            let probes = volume
+                .map(|volume| self.probes(Taken::After).of(&volume.id, started))
+                .unwrap_or_default();
+            let probes = probes
+                .into_iter()
+                .map(|probe| (probe, observed.position(&probe.id)))
+                .collect();
+            let is_hopeless =
+                volume.is_some_and(|volume| self.is_hopeless(volume, positions.get(&volume.id)));
+            WatchedMember {
+                name: member,
+                volume,
+                probes,
+                is_hopeless,
+            }
         };
         let names = if entries.is_empty() {
             observed.members(&name)
         } else {
-            entries.iter().map(|entry| entry.lineage.member.clone()).collect()
+            entries
+                .iter()
+                .map(|entry| entry.lineage.member.clone())
+                .collect()
         };
         let members: Vec<WatchedMember<'a>> = names.into_iter().map(member).collect();
-        probe::read(observed, members.iter().flat_map(|member| &member.probes).map(|(probe, _)| *probe))?;
-        // A quorum of logs is enough for a baseline, so a probe that never completes holds nothing up.
+        probe::read(
+            observed,
+            members
+                .iter()
+                .flat_map(|member| &member.probes)
+                .map(|(probe, _)| *probe),
+        )?;
+        // A quorum of logs is enough for a baseline, so a probe that never completes holds nothing
+        // up.
         let baseline = Baseline::of(members.len(), &positions);
-        let pending = before.iter().map(|(_, snapshot)| *snapshot).find(|one| one.state == SnapshotState::Pending);
+        let pending = before
+            .iter()
+            .map(|(_, snapshot)| *snapshot)
+            .find(|one| one.state == SnapshotState::Pending);
         let unready = if baseline.is_none() { pending } else { None };
         let read = members
             .iter()
             .flat_map(|member| &member.probes)
             .filter_map(|(probe, position)| Some((&probe.volume, position.as_ref()?)));
         let quorum = baseline.as_ref().and_then(|baseline| baseline.quorum(read));
-        Ok(Watched { name, is_restored: !entries.is_empty(), baseline, unready, members, quorum })
+        Ok(Watched {
+            name,
+            is_restored: !entries.is_empty(),
+            baseline,
+            unready,
+            members,
+            quorum,
+        })
     }
 
     /// `before` is what was read of the volume before the nodes started.
     fn is_hopeless(self, volume: &Volume, before: Option<&Position>) -> bool {
-        let Self { observed, record, .. } = self;
+        let Self {
+            observed, record, ..
+        } = self;
         if before.is_some_and(|position| !position.can_start) {
             return true;
         }
         // An undo must not wait for the very thing that made the recovery stop.
-        let has_no_node = !volume.is_attached() && Nodes { observed, record }.failed_launch(&volume.zone).is_some();
-        let has_no_probe =
-            observed.status_checks.volumes.contains_key(&volume.id) || observed.not_snapshotted.contains(&volume.id);
+        let has_no_node = !volume.is_attached()
+            && Nodes { observed, record }
+                .failed_launch(&volume.zone)
+                .is_some();
+        let has_no_probe = observed.status_checks.volumes.contains_key(&volume.id)
+            || observed.not_snapshotted.contains(&volume.id);
         record.way() == Way::Back && (has_no_node || has_no_probe)
     }
 
@@ -157,15 +236,29 @@ impl<'a> Health<'a> {
     pub(super) fn probe(self, all: &[Watched<'a>]) -> Due {
         let (mut new, mut useless) = (Vec::new(), Vec::new());
         for watched in all {
-            let Some(baseline) = &watched.baseline else { continue };
+            let Some(baseline) = &watched.baseline else {
+                continue;
+            };
             for member in &watched.members {
-                let Some(volume) = member.volume else { continue };
-                if watched.lags(member) && watched.waits_for(member) && self.is_probe_due(member, volume) {
-                    new.push(Call::Snapshot(self.probes(Taken::After).new_one(&volume.id, self.settings)));
+                let Some(volume) = member.volume else {
+                    continue;
+                };
+                if watched.lags(member)
+                    && watched.waits_for(member)
+                    && self.is_probe_due(member, volume)
+                {
+                    new.push(Call::Snapshot(
+                        self.probes(Taken::After).new_one(&volume.id, self.settings),
+                    ));
                 }
-                // The last finished probe stays, because the next one may take minutes, and it says why the member is waited for.
+                // The last finished probe stays, because the next one may take minutes, and it says
+                // why the member is waited for.
                 for (probe, read) in member.finished_probes().rev().skip(1) {
-                    if read.as_ref().and_then(|position| baseline.advanced(&volume.id, position)).is_none() {
+                    if read
+                        .as_ref()
+                        .and_then(|position| baseline.advanced(&volume.id, position))
+                        .is_none()
+                    {
                         useless.push(Call::Delete(probe.id.clone()));
                     }
                 }
@@ -182,11 +275,15 @@ impl<'a> Health<'a> {
 
     /// The longer a member is waited for, the less often it is probed.
     fn is_probe_due(self, member: &WatchedMember<'_>, volume: &Volume) -> bool {
-        let Some(attached) = volume.attached_since else { return false };
+        let Some(attached) = volume.attached_since else {
+            return false;
+        };
         if self.record.way() == Way::Back && self.observed.not_snapshotted.contains(&volume.id) {
             return false;
         }
-        let Some((last, _)) = member.probes.last() else { return true };
+        let Some((last, _)) = member.probes.last() else {
+            return true;
+        };
         let waited = self.now.duration_since(attached.max(self.waits_since));
         let pause = BETWEEN_PROBES.max(waited / PART_OF_THE_WAIT);
         last.state != SnapshotState::Pending && self.now.duration_since(last.started) >= pause
@@ -202,8 +299,16 @@ impl<'a> Health<'a> {
             if let Some(probe) = watched.unready {
                 waits.push((Obstacle::ProbePending, copying(probe)));
             }
-            for member in watched.members.iter().filter(|member| watched.waits_for(member)) {
-                waits.extend(member.volume.map(|volume| self.obstacle(watched, member, volume)));
+            for member in watched
+                .members
+                .iter()
+                .filter(|member| watched.waits_for(member))
+            {
+                waits.extend(
+                    member
+                        .volume
+                        .map(|volume| self.obstacle(watched, member, volume)),
+                );
             }
         }
         match waits.into_iter().min_by_key(|(obstacle, _)| *obstacle) {
@@ -212,15 +317,32 @@ impl<'a> Health<'a> {
         }
     }
 
-    fn obstacle(self, watched: &Watched<'_>, member: &WatchedMember<'_>, volume: &Volume) -> (Obstacle, Action) {
+    fn obstacle(
+        self,
+        watched: &Watched<'_>,
+        member: &WatchedMember<'_>,
+        volume: &Volume,
+    ) -> (Obstacle, Action) {
         if volume.attached_since.is_none() {
-            return (Obstacle::NoNode, Nodes { observed: self.observed, record: self.record }.not_attached(volume));
+            return (
+                Obstacle::NoNode,
+                Nodes {
+                    observed: self.observed,
+                    record: self.record,
+                }
+                .not_attached(volume),
+            );
         }
-        let pending = member.probes.iter().map(|(probe, _)| *probe).find(|probe| probe.state == SnapshotState::Pending);
+        let pending = member
+            .probes
+            .iter()
+            .map(|(probe, _)| *probe)
+            .find(|probe| probe.state == SnapshotState::Pending);
         match (member.finished_probes().next_back(), pending) {
-            (Some(_), _) if !watched.lags(member) => {
-                (Obstacle::OtherMembers, Action::wait(format!("{} has no quorum yet", watched.name)))
-            }
+            (Some(_), _) if !watched.lags(member) => (
+                Obstacle::OtherMembers,
+                Action::wait(format!("{} has no quorum yet", watched.name)),
+            ),
             (Some(last), None) => (Obstacle::NoLeader, self.behind(watched, member, last)),
             (Some(last), Some(_)) if member.had_time_for_a_leader() => {
                 (Obstacle::NoLeader, self.behind(watched, member, last))
@@ -230,13 +352,19 @@ impl<'a> Health<'a> {
         }
     }
 
-    /// Whether probes show that a restored etcd cluster gets no leader, although its members have had their volumes for long
-    /// enough. Only then may other data help.
+    /// Whether probes show that a restored etcd cluster gets no leader, although its members have
+    /// had their volumes for long enough. Only then may other data help.
     pub(super) fn finds_no_leader(self) -> bool {
         let has_no_leader = |watched: &Watched<'_>| {
-            let mut with_volumes = watched.members.iter().filter(|member| member.volume.is_some());
-            let is_waiting = watched.is_restored && watched.baseline.is_some() && watched.quorum.is_none();
-            is_waiting && with_volumes.all(|member| !watched.lags(member) || member.had_time_for_a_leader())
+            let mut with_volumes = watched
+                .members
+                .iter()
+                .filter(|member| member.volume.is_some());
+            let is_waiting =
+                watched.is_restored && watched.baseline.is_some() && watched.quorum.is_none();
+            is_waiting
+                && with_volumes
+                    .all(|member| !watched.lags(member) || member.had_time_for_a_leader())
         };
         self.watch().is_ok_and(|all| all.iter().any(has_no_leader))
     }
@@ -249,14 +377,24 @@ impl<'a> Health<'a> {
     ) -> Action {
         let who = format!("member {} of {}", member.name, watched.name);
         let why = match read {
-            Some(position) if watched.baseline.as_ref().is_some_and(|it| it.is_foreign(position)) => {
+            Some(position)
+                if watched
+                    .baseline
+                    .as_ref()
+                    .is_some_and(|it| it.is_foreign(position)) =>
+            {
                 format!("{who} has another etcd on its volume")
             }
             Some(position) if !position.can_start => {
                 let help = text!["Read docs/restore.md#etcd-manager-does-not-start-etcd"];
-                let why =
-                    text!["etcd-manager cannot start {who}, because its `state` or its keys are empty or damaged"];
-                return Action::Wait { why, help: Some(help) };
+                let why = text![
+                    "etcd-manager cannot start {who}, because its `state` or its keys are empty \
+                     or damaged"
+                ];
+                return Action::Wait {
+                    why,
+                    help: Some(help),
+                };
             }
             Some(_) if watched.quorum.is_some() => format!("{who} has not joined the others"),
             Some(_) => format!("{who} has seen no leader"),
@@ -275,26 +413,43 @@ impl<'a> Health<'a> {
         };
         Action::Wait {
             why: why.into(),
-            help: Some(text!["Read its node's log of etcd (docs/restore.md#if-the-members-do-not-become-healthy)"]),
+            help: Some(text![
+                "Read its node's log of etcd \
+                 (docs/restore.md#if-the-members-do-not-become-healthy)"
+            ]),
         }
     }
 }
 
 fn copying(probe: &Snapshot) -> Action {
-    let help = text!["AWS promises no time for that, and etcd may be running already: try `kubectl get nodes`"];
-    Action::Wait { why: format!("EBS copies the probe {}", probe.id).into(), help: Some(help) }
+    let help = text![
+        "AWS promises no time for that, and etcd may be running already: try `kubectl get nodes`"
+    ];
+    Action::Wait {
+        why: format!("EBS copies the probe {}", probe.id).into(),
+        help: Some(help),
+    }
 }
 
 impl<'a> WatchedMember<'a> {
     /// The probes that have completed or failed, the oldest first.
-    fn finished_probes(&self) -> impl DoubleEndedIterator<Item = &(&'a Snapshot, Option<Position>)> {
-        self.probes.iter().filter(|(probe, _)| probe.state != SnapshotState::Pending)
+    fn finished_probes(
+        &self,
+    ) -> impl DoubleEndedIterator<Item = &(&'a Snapshot, Option<Position>)> {
+        self.probes
+            .iter()
+            .filter(|(probe, _)| probe.state != SnapshotState::Pending)
     }
 
-    /// Whether its last completed probe was taken so late that a sound member would have had a leader.
+    /// Whether its last completed probe was taken so late that a sound member would have had a
+    /// leader.
     fn had_time_for_a_leader(&self) -> bool {
-        let Some(attached) = self.volume.and_then(|volume| volume.attached_since) else { return false };
-        let last = self.finished_probes().rfind(|(probe, _)| probe.state == SnapshotState::Completed);
+        let Some(attached) = self.volume.and_then(|volume| volume.attached_since) else {
+            return false;
+        };
+        let last = self
+            .finished_probes()
+            .rfind(|(probe, _)| probe.state == SnapshotState::Completed);
         last.is_some_and(|(probe, _)| probe.started.duration_since(attached) >= LEADER_WITHIN)
     }
 }
@@ -308,7 +463,11 @@ impl Watched<'_> {
     /// How far a new leader has written to the member's log.
     fn end_of(&self, member: &WatchedMember<'_>) -> Option<LogEnd> {
         let baseline = self.baseline.as_ref()?;
-        member.probes.iter().filter_map(|(probe, read)| baseline.advanced(&probe.volume, read.as_ref()?)).max()
+        member
+            .probes
+            .iter()
+            .filter_map(|(probe, read)| baseline.advanced(&probe.volume, read.as_ref()?))
+            .max()
     }
 
     fn has_joined(&self, member: &WatchedMember<'_>) -> bool {
@@ -329,9 +488,15 @@ impl Watched<'_> {
         let (end, baseline) = self.quorum.zip(self.baseline.as_ref())?;
         let first = |member: &WatchedMember<'_>| {
             let shows = |(probe, read): &&(&Snapshot, Option<Position>)| {
-                read.as_ref().and_then(|it| baseline.advanced(&probe.volume, it)) >= Some(end)
+                read.as_ref()
+                    .and_then(|it| baseline.advanced(&probe.volume, it))
+                    >= Some(end)
             };
-            member.probes.iter().find(shows).map(|(probe, _)| probe.started)
+            member
+                .probes
+                .iter()
+                .find(shows)
+                .map(|(probe, _)| probe.started)
         };
         let mut times: Vec<Timestamp> = self.members.iter().filter_map(first).collect();
         times.sort_unstable();

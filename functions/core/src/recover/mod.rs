@@ -1,8 +1,10 @@
-//! Decides a recovery: all etcd clusters of a cluster come back, and its control-plane nodes are replaced.
+//! Decides a recovery: all etcd clusters of a cluster come back, and its control-plane nodes are
+//! replaced.
 //!
-//! [`propose()`] checks everything, and says what would happen. From then on, [`next`] makes the next action from what is
-//! observed and the [`Record`]. It remembers nothing, so any machine can go on after any call. If a run has to stop,
-//! [`after_giving_up`] makes the actions that let the nodes run again.
+//! [`propose()`] checks everything, and says what would happen. From then on, [`next`] makes the
+//! next action from what is observed and the [`Record`]. It remembers nothing, so any machine can
+//! go on after any call. If a run has to stop, [`after_giving_up`] makes the actions that let the
+//! nodes run again.
 
 // What is known.
 mod history;
@@ -37,7 +39,9 @@ mod report;
 mod tests;
 mod undo_limits;
 
-pub use crate::contract::recover::{Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way};
+pub use crate::contract::recover::{
+    Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way,
+};
 pub use action::{Action, Call, Next, Phase};
 pub use course::{HELP_AFTER, Job, next};
 pub use giving_up::after_giving_up;
@@ -45,7 +49,8 @@ pub use history::{LAG, Unfinished};
 pub(crate) use history::{kept, unfinished};
 pub use nodes::group_names;
 pub use observed::{
-    FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle, Observed, Settings, Store,
+    FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle, Observed,
+    Settings, Store,
 };
 pub use probe::NewSnapshot;
 pub use propose::{Proposal, Proposed, Request, by_hand, propose};

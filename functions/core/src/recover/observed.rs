@@ -6,7 +6,9 @@ use jiff::Timestamp;
 
 use super::record::{Record, Size};
 use crate::contract::findings::Findings;
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, InstanceId, Member, SnapshotId, VolumeId, Zone};
+use crate::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, InstanceId, Member, SnapshotId, VolumeId, Zone,
+};
 use crate::ec2::status_checks::StatusChecks;
 use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::Volume;
@@ -30,7 +32,8 @@ pub struct Settings {
 pub struct Observed {
     /// The cluster.
     pub cluster: Cluster,
-    /// Volumes with an etcd tag or a mark of a restore, and those that [snapshots and records name](Self::named_volumes).
+    /// Volumes with an etcd tag or a mark of a restore, and those that [snapshots and records
+    /// name](Self::named_volumes).
     pub volumes: Vec<Volume>,
     /// This account's snapshots of the cluster: recovery points and probes.
     pub snapshots: Vec<Snapshot>,
@@ -46,13 +49,16 @@ pub struct Observed {
     pub status_checks: StatusChecks,
     /// What each group of the control plane would launch.
     pub launches: BTreeMap<String, Launch>,
-    /// The store of each etcd cluster, or why it cannot be read. Empty if the stores are not checked.
+    /// The store of each etcd cluster, or why it cannot be read. Empty if the stores are not
+    /// checked.
     pub stores: BTreeMap<EtcdCluster, Result<Store, String>>,
     /// What was read in snapshots.
     pub found: BTreeMap<SnapshotId, Findings>,
-    /// The volumes that EC2 has named in its responses to this run, by their snapshots. Tags could be forged.
+    /// The volumes that EC2 has named in its responses to this run, by their snapshots. Tags could
+    /// be forged.
     pub created: BTreeMap<SnapshotId, VolumeId>,
-    /// Volumes of which EC2 took no snapshot, although this run has asked. The recovery can do without these.
+    /// Volumes of which EC2 took no snapshot, although this run has asked. The recovery can do
+    /// without these.
     pub not_snapshotted: BTreeSet<VolumeId>,
 }
 
@@ -106,8 +112,8 @@ pub enum Lifecycle {
     Staying,
     /// The group terminates it. A lifecycle hook keeps it listed for minutes after its end.
     Leaving,
-    /// The group leaves it alone, and does not check its health. So it stays listed after its end, also when EC2 has
-    /// forgotten it.
+    /// The group leaves it alone, and does not check its health. So it stays listed after its end,
+    /// also when EC2 has forgotten it.
     Standby,
 }
 
@@ -196,36 +202,68 @@ impl Observed {
     /// The volumes that may matter although they have lost their tags.
     #[must_use]
     pub fn named_volumes(&self) -> BTreeSet<VolumeId> {
-        let of_snapshots = self.snapshots.iter().map(|snapshot| snapshot.volume.clone());
-        of_snapshots.chain(self.records().iter().flat_map(Record::volumes).cloned()).collect()
+        let of_snapshots = self
+            .snapshots
+            .iter()
+            .map(|snapshot| snapshot.volume.clone());
+        of_snapshots
+            .chain(self.records().iter().flat_map(Record::volumes).cloned())
+            .collect()
     }
 
     /// The etcd clusters that have volumes or recovery points.
     #[must_use]
     pub fn etcd_clusters(&self) -> BTreeSet<EtcdCluster> {
-        let of_points = self.snapshots.iter().filter_map(Snapshot::ours).map(|ours| ours.lineage.etcd_cluster.clone());
-        of_points.filter(|one| one.cluster == self.cluster).map(|one| one.name).chain(self.with_volumes()).collect()
+        let of_points = self
+            .snapshots
+            .iter()
+            .filter_map(Snapshot::ours)
+            .map(|ours| ours.lineage.etcd_cluster.clone());
+        of_points
+            .filter(|one| one.cluster == self.cluster)
+            .map(|one| one.name)
+            .chain(self.with_volumes())
+            .collect()
     }
 
     /// The etcd clusters for which a control-plane node would find a volume.
     pub(super) fn with_volumes(&self) -> BTreeSet<EtcdCluster> {
-        let named = self.volumes.iter().flat_map(|volume| tags::etcd_tags(&volume.tags));
-        let named: BTreeSet<EtcdCluster> = named.filter_map(|(name, _)| EtcdCluster::parse(name).ok()).collect();
-        named.into_iter().filter(|name| self.live(name).next().is_some()).collect()
+        let named = self
+            .volumes
+            .iter()
+            .flat_map(|volume| tags::etcd_tags(&volume.tags));
+        let named: BTreeSet<EtcdCluster> = named
+            .filter_map(|(name, _)| EtcdCluster::parse(name).ok())
+            .collect();
+        named
+            .into_iter()
+            .filter(|name| self.live(name).next().is_some())
+            .collect()
     }
 
-    /// The volumes that a control-plane node would use for the etcd cluster, each with its member's name.
-    pub(super) fn live(&self, name: &EtcdCluster) -> impl Iterator<Item = (&Volume, &str)> + use<'_> {
-        live(&self.volumes, &self.id_of(name)).collect::<Vec<_>>().into_iter()
+    /// The volumes that a control-plane node would use for the etcd cluster, each with its member's
+    /// name.
+    pub(super) fn live(
+        &self,
+        name: &EtcdCluster,
+    ) -> impl Iterator<Item = (&Volume, &str)> + use<'_> {
+        live(&self.volumes, &self.id_of(name))
+            .collect::<Vec<_>>()
+            .into_iter()
     }
 
     pub(super) fn id_of(&self, name: &EtcdCluster) -> EtcdClusterId {
-        EtcdClusterId { cluster: self.cluster.clone(), name: name.clone() }
+        EtcdClusterId {
+            cluster: self.cluster.clone(),
+            name: name.clone(),
+        }
     }
 
     /// The volume, unless it is gone or going.
     pub(super) fn volume(&self, id: &VolumeId) -> Option<&Volume> {
-        self.volumes.iter().find(|volume| volume.id == *id && !volume.is_leaving())
+        self.volumes
+            .iter()
+            .find(|volume| volume.id == *id && !volume.is_leaving())
     }
 
     pub(super) fn snapshot(&self, id: &SnapshotId) -> Option<&Snapshot> {
@@ -235,7 +273,11 @@ impl Observed {
     /// The records of the cluster's recoveries.
     #[must_use]
     pub fn records(&self) -> Vec<Record> {
-        self.snapshots.iter().flat_map(Record::on).filter(|record| record.cluster == self.cluster).collect()
+        self.snapshots
+            .iter()
+            .flat_map(Record::on)
+            .filter(|record| record.cluster == self.cluster)
+            .collect()
     }
 
     /// Where the member of a snapshot stood, if it was read and has a restorable etcd.
@@ -245,18 +287,33 @@ impl Observed {
 
     /// The members of an etcd cluster, as its live volumes list them.
     pub(super) fn members(&self, name: &EtcdCluster) -> BTreeSet<Member> {
-        self.live(name).filter_map(|(volume, _)| listed(&volume.tags, &self.id_of(name))).flatten().collect()
+        self.live(name)
+            .filter_map(|(volume, _)| listed(&volume.tags, &self.id_of(name)))
+            .flatten()
+            .collect()
     }
 
     /// Whether the live volumes that pass this test are a quorum of the etcd cluster.
     pub(super) fn has_quorum(&self, name: &EtcdCluster, counts: impl Fn(&Volume) -> bool) -> bool {
-        let counted: BTreeSet<&str> =
-            self.live(name).filter(|(volume, _)| counts(volume)).map(|(_, member)| member).collect();
+        let counted: BTreeSet<&str> = self
+            .live(name)
+            .filter(|(volume, _)| counts(volume))
+            .map(|(_, member)| member)
+            .collect();
         counted.len() >= quorum(self.members(name).len())
     }
 
     /// The same for a restore.
-    pub(super) fn for_restore(&self, volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> restore::Observed {
-        restore::Observed { volumes, snapshots, encryption: self.encryption.clone(), ..restore::Observed::default() }
+    pub(super) fn for_restore(
+        &self,
+        volumes: Vec<Volume>,
+        snapshots: Vec<Snapshot>,
+    ) -> restore::Observed {
+        restore::Observed {
+            volumes,
+            snapshots,
+            encryption: self.encryption.clone(),
+            ..restore::Observed::default()
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! Probes: snapshots that only show where a member's log ends, or which etcd wrote it. They have no mark of a recovery point, so no version of
-//! this tool counts them, doubts them or prunes them.
+//! Probes: snapshots that only show where a member's log ends, or which etcd wrote it. They have no
+//! mark of a recovery point, so no version of this tool counts them, doubts them or prunes them.
 
 use std::collections::BTreeSet;
 
@@ -55,18 +55,28 @@ impl<'a> Probes<'a> {
             Taken::After => "after",
             Taken::ForVersion => "version",
         };
-        format!("etcd-volume-backup probe={} {taken}={}", self.record.id, self.way)
+        format!(
+            "etcd-volume-backup probe={} {taken}={}",
+            self.record.id, self.way
+        )
     }
 
     pub(super) fn new_one(&self, volume: &VolumeId, settings: &Settings) -> NewSnapshot {
         let mut tags = settings.backup.required_tags.clone();
         tags.insert(tags::PROBE.to_owned(), self.record.id.to_string());
-        tags.insert(tags::SNAPSHOT_CLUSTER.to_owned(), self.record.cluster.to_string());
-        NewSnapshot { volume: volume.clone(), description: self.description(), tags }
+        tags.insert(
+            tags::SNAPSHOT_CLUSTER.to_owned(),
+            self.record.cluster.to_string(),
+        );
+        NewSnapshot {
+            volume: volume.clone(),
+            description: self.description(),
+            tags,
+        }
     }
 
-    /// Those of a volume that were taken since then, the oldest first. Only EC2 writes a snapshot's owner, volume and
-    /// time. A control-plane node cannot take one without a tag of kops.
+    /// Those of a volume that were taken since then, the oldest first. Only EC2 writes a snapshot's
+    /// owner, volume and time. A control-plane node cannot take one without a tag of kops.
     pub(super) fn of(&self, volume: &VolumeId, since: Timestamp) -> Vec<&'a Snapshot> {
         let description = self.description();
         let is_one = |one: &&Snapshot| {
@@ -96,22 +106,56 @@ pub(super) fn all(observed: &Observed) -> Vec<SnapshotId> {
 /// All probes of one recovery in one direction.
 pub(super) fn all_of(observed: &Observed, record: &Record, way: Way) -> Vec<SnapshotId> {
     let records = observed.records();
-    let live =
-        observed.with_volumes().into_iter().flat_map(|name| observed.live(&name).map(|(volume, _)| volume.id.clone()));
-    let of_points = observed.snapshots.iter().filter_map(Snapshot::ours).map(|ours| ours.volume.id.clone());
-    let volumes: BTreeSet<VolumeId> =
-        records.iter().flat_map(Record::volumes).cloned().chain(live).chain(of_points).collect();
+    let live = observed
+        .with_volumes()
+        .into_iter()
+        .flat_map(|name| observed.live(&name).map(|(volume, _)| volume.id.clone()));
+    let of_points = observed
+        .snapshots
+        .iter()
+        .filter_map(Snapshot::ours)
+        .map(|ours| ours.volume.id.clone());
+    let volumes: BTreeSet<VolumeId> = records
+        .iter()
+        .flat_map(Record::volumes)
+        .cloned()
+        .chain(live)
+        .chain(of_points)
+        .collect();
     let mut all = Vec::new();
     for taken in [Taken::Before, Taken::After, Taken::ForVersion] {
-        let probes = Probes { observed, record, way, taken };
-        all.extend(volumes.iter().flat_map(|volume| probes.of(volume, record.id.planned())).map(|one| one.id.clone()));
+        let probes = Probes {
+            observed,
+            record,
+            way,
+            taken,
+        };
+        all.extend(
+            volumes
+                .iter()
+                .flat_map(|volume| probes.of(volume, record.id.planned()))
+                .map(|one| one.id.clone()),
+        );
     }
     all
 }
 
 /// Those of these snapshots that are completed have to be read.
-pub(super) fn read<'s>(observed: &Observed, snapshots: impl IntoIterator<Item = &'s Snapshot>) -> Due {
-    let is_unread = |one: &&Snapshot| one.state == SnapshotState::Completed && !observed.found.contains_key(&one.id);
-    let unread: Vec<SnapshotId> = snapshots.into_iter().filter(is_unread).map(|one| one.id.clone()).collect();
-    if unread.is_empty() { Ok(()) } else { Err(Action::Read(unread)) }
+pub(super) fn read<'s>(
+    observed: &Observed,
+    snapshots: impl IntoIterator<Item = &'s Snapshot>,
+) -> Due {
+    let is_unread = |one: &&Snapshot| {
+        one.state == SnapshotState::Completed && !observed.found.contains_key(&one.id)
+    };
+    let unread: Vec<SnapshotId> = snapshots
+        .into_iter()
+        .filter(is_unread)
+        .map(|one| one.id.clone())
+        .collect();
+    if unread.is_empty() {
+        Ok(())
+    } else {
+        Err(Action::Read(unread))
+    }
 }

@@ -1,4 +1,5 @@
-//! Says what a recovery would do, after it has checked all that can be checked before the first change.
+//! Says what a recovery would do, after it has checked all that can be checked before the first
+//! change.
 
 use std::collections::BTreeSet;
 
@@ -21,12 +22,16 @@ use crate::restore::RestoreId;
 use crate::snapshot::Snapshot;
 use crate::text;
 
-/// For this long after its end, the same command only reports a recovery. It may have been killed before it could.
+/// For this long after its end, the same command only reports a recovery. It may have been killed
+/// before it could.
 pub(super) const REPORTED_FOR: SignedDuration = SignedDuration::from_hours(1);
 
 /// What the operator asks for.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a flag by its own name")]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a flag by its own name"
+)]
 pub struct Request {
     /// Only these etcd clusters. If there are none: those that are lost, or `main` for a roll-back.
     pub etcd_clusters: BTreeSet<EtcdCluster>,
@@ -84,9 +89,25 @@ pub struct Proposal {
 
 /// Decides what a request leads to. A new recovery gets this id, whose time is now.
 #[must_use]
-pub fn propose(observed: &Observed, request: &Request, settings: &Settings, id: &RestoreId) -> Proposed {
-    let proposing = Proposing { observed, request, settings, id, now: id.planned(), records: observed.records() };
-    let proposed = if request.undo { undo(&proposing) } else { proposing.recovery() };
+pub fn propose(
+    observed: &Observed,
+    request: &Request,
+    settings: &Settings,
+    id: &RestoreId,
+) -> Proposed {
+    let proposing = Proposing {
+        observed,
+        request,
+        settings,
+        id,
+        now: id.planned(),
+        records: observed.records(),
+    };
+    let proposed = if request.undo {
+        undo(&proposing)
+    } else {
+        proposing.recovery()
+    };
     proposed.unwrap_or_else(|halt| match halt {
         Halt::Read(snapshots) => Proposed::Read(snapshots),
         Halt::Refused(refusals) => Proposed::Refused(refusals),
@@ -97,7 +118,10 @@ pub fn propose(observed: &Observed, request: &Request, settings: &Settings, id: 
 #[must_use]
 pub fn by_hand(record: &Record) -> Text {
     let plan = |(name, restored): (&EtcdCluster, &Restored)| {
-        let etcd_cluster = EtcdClusterId { cluster: record.cluster.clone(), name: name.clone() };
+        let etcd_cluster = EtcdClusterId {
+            cluster: record.cluster.clone(),
+            name: name.clone(),
+        };
         by_hand_for(&etcd_cluster, Some(Slot::at(restored.point)))
     };
     // `main` matters most, so it ends the screen.
@@ -108,8 +132,15 @@ pub fn by_hand(record: &Record) -> Text {
 
 pub(super) fn by_hand_for(etcd_cluster: &EtcdClusterId, point: Option<Slot>) -> Text {
     let recovery_point = point.map(|point| point.to_string());
-    let plan = Event { recovery_point, replace: Some(true), ..etcd_cluster.event(Mode::Plan) };
-    text![format!("To restore {} by hand, ", etcd_cluster.name), Remedy::send(plan)]
+    let plan = Event {
+        recovery_point,
+        replace: Some(true),
+        ..etcd_cluster.event(Mode::Plan)
+    };
+    text![
+        format!("To restore {} by hand, ", etcd_cluster.name),
+        Remedy::send(plan)
+    ]
 }
 
 pub(super) const MAIN: &str = "main";
@@ -124,21 +155,33 @@ pub(super) struct Proposing<'a> {
 }
 
 impl Proposing<'_> {
-    /// The record is read before the loss is judged: once the first stage is tagged, nothing looks lost.
+    /// The record is read before the loss is judged: once the first stage is tagged, nothing looks
+    /// lost.
     fn recovery(&self) -> Result<Proposed, Halt> {
-        let Self { observed, request, .. } = self;
+        let Self {
+            observed, request, ..
+        } = self;
         let snapshots = as_read(observed, self.now);
         let last = history::last(&self.records);
-        let is_early = |record: &Record| record.is_newer_than(&observed.volumes, record.id.planned(), self.now);
-        let fits_the_volumes = |record: &Record| is_early(record) || record.contradiction(&observed.volumes).is_none();
+        let is_early = |record: &Record| {
+            record.is_newer_than(&observed.volumes, record.id.planned(), self.now)
+        };
+        let fits_the_volumes =
+            |record: &Record| is_early(record) || record.contradiction(&observed.volumes).is_none();
         let valid = last.filter(|record| !record.is_given_up() && fits_the_volumes(record));
         // Retired volumes look lost, but have the newest data.
         let needs_undo = |record: &&Record| {
-            record.stuck(&observed.volumes).is_some() && (!request.replace || record.has_retired(&observed.volumes))
+            record.stuck(&observed.volumes).is_some()
+                && (!request.replace || record.has_retired(&observed.volumes))
         };
-        if let Some(record) = last.filter(needs_undo).filter(|_| valid.is_none() && !request.again) {
-            let message =
-                text!["the last recovery is not finished. ", Unfinished::of(record, &observed.volumes).advice()];
+        if let Some(record) = last
+            .filter(needs_undo)
+            .filter(|_| valid.is_none() && !request.again)
+        {
+            let message = text![
+                "the last recovery is not finished. ",
+                Unfinished::of(record, &observed.volumes).advice()
+            ];
             return Err(Refusal::new(RefusalKind::RestoreInProgress, message).into());
         }
         // etcd may never start on its volumes. Then only another recovery helps.
@@ -156,12 +199,19 @@ impl Proposing<'_> {
     }
 
     pub(super) fn has_just_ended(&self, record: &Record) -> bool {
-        record.when(record.way(), Mark::Ended).is_some_and(|at| self.now.duration_since(at) < REPORTED_FOR)
+        record
+            .when(record.way(), Mark::Ended)
+            .is_some_and(|at| self.now.duration_since(at) < REPORTED_FOR)
     }
 
     /// Whether the request names no other etcd clusters and no other time than the record.
     fn fits(&self, record: &Record, snapshots: &[Snapshot]) -> bool {
-        let (Request { etcd_clusters, at, .. }, intent) = (self.request, &record.intent);
+        let (
+            Request {
+                etcd_clusters, at, ..
+            },
+            intent,
+        ) = (self.request, &record.intent);
         let leads_to = |(name, restored): (&EtcdCluster, &Restored)| {
             Points::of(self.observed, snapshots, name)
                 .up_to(*at)
@@ -174,11 +224,20 @@ impl Proposing<'_> {
 
     fn go_on(&self, record: &Record, snapshots: &[Snapshot]) -> Result<Proposed, Halt> {
         if record.way() == Way::Back || !self.fits(record, snapshots) {
-            let points = record.intent.etcd.iter().map(|(name, restored)| format!("{name} to {}", restored.point));
+            let points = record
+                .intent
+                .etcd
+                .iter()
+                .map(|(name, restored)| format!("{name} to {}", restored.point));
             let points = points.collect::<Vec<_>>().join(", ");
             let volumes = &self.observed.volumes;
-            let undo = (record.way() == Way::Forward && record.can_be_undone(volumes))
-                .then(|| text!["To take it back, ", Recover::going(&record.cluster, Way::Back), ". "]);
+            let undo = (record.way() == Way::Forward && record.can_be_undone(volumes)).then(|| {
+                text![
+                    "To take it back, ",
+                    Recover::going(&record.cluster, Way::Back),
+                    ". "
+                ]
+            });
             let message = text![
                 "this cluster has a recovery of {points}. ",
                 undo.unwrap_or_default(),
@@ -186,12 +245,17 @@ impl Proposing<'_> {
             ];
             return Err(Refusal::new(RefusalKind::RestoreInProgress, message).into());
         }
-        // Once it has come to the nodes, a run may find them stopped. It must be able to give their groups their sizes back.
+        // Once it has come to the nodes, a run may find them stopped. It must be able to give their
+        // groups their sizes back.
         if !record.has_come_to_the_nodes()
             && let Some(outage) = outage::described(self.observed)
         {
             let undo = Recover::going(&record.cluster, Way::Back);
-            let message = text![outage, ". If the zone is down, this recovery cannot go on. To take it back, ", undo];
+            let message = text![
+                outage,
+                ". If the zone is down, this recovery cannot go on. To take it back, ",
+                undo
+            ];
             return Err(Refusal::new(RefusalKind::ZoneImpaired, message).into());
         }
         self.ready(record.clone(), Vec::new(), Vec::new(), Vec::new())
@@ -206,7 +270,9 @@ impl Proposing<'_> {
         let report = || Ok(Proposed::Ended(Box::new(record.clone())));
         if !request.replace {
             return match self.begin(snapshots) {
-                Err(Halt::Refused(all)) if is_same && all.iter().all(|one| one.kind == RefusalKind::NothingLost) => {
+                Err(Halt::Refused(all))
+                    if is_same && all.iter().all(|one| one.kind == RefusalKind::NothingLost) =>
+                {
                     report()
                 }
                 proposed => proposed,
@@ -216,13 +282,20 @@ impl Proposing<'_> {
             return report();
         }
         let message = text![
-            "a recovery of this cluster has ended less than an hour ago. If etcd must go back in time once more, ",
-            Remedy::Again(Fields([("again".to_owned(), true.into())].into_iter().collect())),
+            "a recovery of this cluster has ended less than an hour ago. If etcd must go back in \
+             time once more, ",
+            Remedy::Again(Fields(
+                [("again".to_owned(), true.into())].into_iter().collect()
+            )),
         ];
         Err(Refusal::new(RefusalKind::AlreadyApplied, message).into())
     }
 }
 
 pub(super) fn refuse(refusals: Vec<Refusal>) -> Result<(), Halt> {
-    if refusals.is_empty() { Ok(()) } else { Err(Halt::Refused(refusals)) }
+    if refusals.is_empty() {
+        Ok(())
+    } else {
+        Err(Halt::Refused(refusals))
+    }
 }

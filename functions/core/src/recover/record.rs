@@ -1,8 +1,9 @@
-//! The little that a recovery cannot observe. It is kept in tags of one snapshot of its recovery point, because kops
-//! removes unknown tags from groups and volumes, and a cluster's control-plane nodes may not tag our snapshots.
+//! The little that a recovery cannot observe. It is kept in tags of one snapshot of its recovery
+//! point, because kops removes unknown tags from groups and volumes, and a cluster's control-plane
+//! nodes may not tag our snapshots.
 //!
-//! The keys begin with `etcd-backup/recovery/<id>/`. Each is written once, so that a slow second operator cannot turn a
-//! recovery back:
+//! The keys begin with `etcd-backup/recovery/<id>/`. Each is written once, so that a slow second
+//! operator cannot turn a recovery back:
 //! - `intent/1`, …: what it restores, and the groups' sizes, as JSON.
 //! - `volumes/1`, …: the volumes that it has made, in the order of the intent's members.
 //! - `undo/1`, …: that it is taken back.
@@ -48,7 +49,8 @@ pub(super) struct Intent {
     pub replace: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
-    /// How fast EBS loads the blocks of the new volumes, in MiB/s. A repeated `CreateVolume` must name the same.
+    /// How fast EBS loads the blocks of the new volumes, in MiB/s. A repeated `CreateVolume` must
+    /// name the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<u32>,
     pub etcd: BTreeMap<EtcdCluster, Restored>,
@@ -87,8 +89,8 @@ pub(super) struct Undo {
     pub at: Timestamp,
     /// Whether etcd can run on the old volumes. If not, the recovery is only withdrawn.
     pub returns: bool,
-    /// Whether a run began it because it had to give up. Nobody has confirmed it then, so it starts no group that was found
-    /// at 0.
+    /// Whether a run began it because it had to give up. Nobody has confirmed it then, so it starts
+    /// no group that was found at 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,
     pub sizes: Sizes,
@@ -130,7 +132,9 @@ impl Mark {
     ];
 
     fn keys() -> impl Iterator<Item = ((Way, Self), String)> {
-        Way::ALL.iter().flat_map(|way| Self::ALL.map(|(mark, name)| ((*way, mark), format!("{way}-{name}"))))
+        Way::ALL
+            .iter()
+            .flat_map(|way| Self::ALL.map(|(mark, name)| ((*way, mark), format!("{way}-{name}"))))
     }
 }
 
@@ -145,16 +149,29 @@ pub(super) struct Entry<'a> {
 }
 
 impl Record {
-    /// The records in a snapshot's tags. Only a snapshot that is ours can have one, and only one that restores it.
+    /// The records in a snapshot's tags. Only a snapshot that is ours can have one, and only one
+    /// that restores it.
     pub(crate) fn on(snapshot: &Snapshot) -> Vec<Self> {
-        let ids = snapshot.tags.keys().filter_map(|key| key.strip_prefix(tags::RECOVERY_PREFIX)?.split('/').next());
+        let ids = snapshot
+            .tags
+            .keys()
+            .filter_map(|key| key.strip_prefix(tags::RECOVERY_PREFIX)?.split('/').next());
         let ids: BTreeSet<&str> = ids.collect();
         let read = |id: &str| {
-            let (id, cluster) = (RestoreId::parse(id).ok()?, snapshot.ours()?.lineage.etcd_cluster.cluster.clone());
+            let (id, cluster) = (
+                RestoreId::parse(id).ok()?,
+                snapshot.ours()?.lineage.etcd_cluster.cluster.clone(),
+            );
             let (prefix, tags) = (prefix(&id), &snapshot.tags);
             let marked = |(mark, name)| {
                 let mut words = tags.get(&format!("{prefix}{name}"))?.split_whitespace();
-                Some((mark, Marked { at: words.next()?.parse().ok()?, but: words.map(str::to_owned).collect() }))
+                Some((
+                    mark,
+                    Marked {
+                        at: words.next()?.parse().ok()?,
+                        but: words.map(str::to_owned).collect(),
+                    },
+                ))
             };
             let record = Self {
                 intent: part(tags, &prefix, INTENT)?,
@@ -173,46 +190,67 @@ impl Record {
 
     /// The members of all restored etcd clusters.
     pub(super) fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
-        let members =
-            self.intent.etcd.iter().flat_map(|(name, one)| one.members.iter().map(move |member| (name, member)));
-        members.enumerate().map(|(nth, (name, (member, (snapshot, stage, old))))| Entry {
-            lineage: Lineage {
-                etcd_cluster: EtcdClusterId { cluster: self.cluster.clone(), name: name.clone() },
-                member: member.clone(),
-            },
-            snapshot,
-            stage: *stage,
-            old,
-            new: self.made.as_ref().and_then(|made| made.get(nth)),
-        })
+        let members = self
+            .intent
+            .etcd
+            .iter()
+            .flat_map(|(name, one)| one.members.iter().map(move |member| (name, member)));
+        members
+            .enumerate()
+            .map(|(nth, (name, (member, (snapshot, stage, old))))| Entry {
+                lineage: Lineage {
+                    etcd_cluster: EtcdClusterId {
+                        cluster: self.cluster.clone(),
+                        name: name.clone(),
+                    },
+                    member: member.clone(),
+                },
+                snapshot,
+                stage: *stage,
+                old,
+                new: self.made.as_ref().and_then(|made| made.get(nth)),
+            })
     }
 
     pub(super) fn entries_of(&self, name: &EtcdCluster) -> Vec<Entry<'_>> {
-        self.entries().filter(|entry| entry.lineage.etcd_cluster.name == *name).collect()
+        self.entries()
+            .filter(|entry| entry.lineage.etcd_cluster.name == *name)
+            .collect()
     }
 
     /// The old volumes and the new ones.
     pub(super) fn volumes(&self) -> impl Iterator<Item = &VolumeId> {
-        self.entries().flat_map(|entry| entry.old.iter().chain(entry.new))
+        self.entries()
+            .flat_map(|entry| entry.old.iter().chain(entry.new))
     }
 
     pub(super) fn way(&self) -> Way {
-        if self.undo.is_some() { Way::Back } else { Way::Forward }
+        if self.undo.is_some() {
+            Way::Back
+        } else {
+            Way::Forward
+        }
     }
 
     /// Whether this is an old volume that its undo has given back to its member.
     pub(crate) fn has_given_back(&self, volume: &VolumeId) -> bool {
-        self.undo.as_ref().is_some_and(|undo| undo.returns) && self.entries().any(|entry| entry.old.contains(volume))
+        self.undo.as_ref().is_some_and(|undo| undo.returns)
+            && self.entries().any(|entry| entry.old.contains(volume))
     }
 
     /// The record as it will be when this undo is written.
     pub(super) fn undone_by(&self, undo: Undo) -> Self {
-        Self { undo: Some(undo), ..self.clone() }
+        Self {
+            undo: Some(undo),
+            ..self.clone()
+        }
     }
 
     /// When it began in its present direction.
     pub(super) fn began(&self) -> Timestamp {
-        self.undo.as_ref().map_or_else(|| self.id.planned(), |undo| undo.at)
+        self.undo
+            .as_ref()
+            .map_or_else(|| self.id.planned(), |undo| undo.at)
     }
 
     pub(super) fn when(&self, way: Way, mark: Mark) -> Option<Timestamp> {
@@ -231,7 +269,9 @@ impl Record {
     /// Whether both restore the same etcd clusters to the same points.
     #[must_use]
     pub fn restores_the_same(&self, other: &Self) -> bool {
-        self.entries().map(|entry| entry.snapshot).eq(other.entries().map(|entry| entry.snapshot))
+        self.entries()
+            .map(|entry| entry.snapshot)
+            .eq(other.entries().map(|entry| entry.snapshot))
     }
 
     pub(super) fn write_intent(&self) -> Call {
@@ -255,13 +295,21 @@ impl Record {
             }
         }
         let key = Mark::keys().filter(|(it, _)| *it == (self.way(), mark));
-        self.write(key.map(|(_, name)| (prefix(&self.id) + &name, value.clone())).collect())
+        self.write(
+            key.map(|(_, name)| (prefix(&self.id) + &name, value.clone()))
+                .collect(),
+        )
     }
 
     /// How many tags it has when it is undone.
     pub(super) fn most_tags(&self) -> usize {
         let made = vec!["vol-00000000000000000"; self.entries().count()];
-        let undo = Undo { at: self.began(), returns: false, automatic: true, sizes: self.intent.sizes.clone() };
+        let undo = Undo {
+            at: self.began(),
+            returns: false,
+            automatic: true,
+            sizes: self.intent.sizes.clone(),
+        };
         self.cut(INTENT, &self.intent).len()
             + self.cut(VOLUMES, &made).len()
             + self.cut(UNDO, &undo).len()
@@ -289,5 +337,8 @@ fn prefix(id: &RestoreId) -> String {
 /// If two operators wrote a part at once, the end of the longer text can follow the shorter one.
 fn part<T: DeserializeOwned>(tags: &Tags, prefix: &str, name: &str) -> Option<T> {
     let text = tags::joined(tags, &format!("{prefix}{name}"))?;
-    serde_json::Deserializer::from_str(&text).into_iter().next()?.ok()
+    serde_json::Deserializer::from_str(&text)
+        .into_iter()
+        .next()?
+        .ok()
 }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 
 use super::request::{
-    Allow, Apply, Described, NamedSet, Overrides, Pins, Request, RestoreId, RestoreRequest, UndoRequest, WhichPoint,
-    WhichSnapshots,
+    Allow, Apply, Described, NamedSet, Overrides, Pins, Request, RestoreId, RestoreRequest,
+    UndoRequest, WhichPoint, WhichSnapshots,
 };
 use crate::contract::advice::{Text, about, field, valued};
 use crate::contract::restore::{Event, Mode};
@@ -49,26 +49,53 @@ const LAMBDAS_DIFFER: SignedDuration = SignedDuration::from_mins(5);
 pub fn accepts(mode: Mode, field: &str) -> bool {
     match mode {
         Mode::List => ["mode", "cluster", "etcd_cluster", "limit"].contains(&field),
-        Mode::Undo => ["mode", "cluster", "etcd_cluster", "volumes", "old_volumes"].contains(&field),
+        Mode::Undo => {
+            ["mode", "cluster", "etcd_cluster", "volumes", "old_volumes"].contains(&field)
+        }
         Mode::Plan if field != "snapshots" && OF_APPLY.contains(&field) => false,
         Mode::Plan | Mode::Apply => !["limit", "volumes", "old_volumes"].contains(&field),
     }
 }
 
 impl Request {
-    /// Checks an event. `fresh` is the id for a plan whose event names none. The error names the wrong field and what
-    /// is accepted.
+    /// Checks an event. `fresh` is the id for a plan whose event names none. The error names the
+    /// wrong field and what is accepted.
     pub fn accept(event: Event, clusters: &ClusterSet, fresh: RestoreId) -> Result<Self, Text> {
-        let mode = event.mode.unwrap_or(if event == Event::default() { Mode::List } else { Mode::Plan });
-        let fits = |field: &&str| accepts(mode, field) || (mode == Mode::Plan && OF_APPLY.contains(field));
+        let mode = event.mode.unwrap_or(if event == Event::default() {
+            Mode::List
+        } else {
+            Mode::Plan
+        });
+        let fits =
+            |field: &&str| accepts(mode, field) || (mode == Mode::Plan && OF_APPLY.contains(field));
         if let Some(wrong) = event.present().find(|field| !fits(field)) {
-            let implied = if event.mode.is_none() { ", which an event without `mode` has" } else { "" };
-            return Err(about(wrong, format!("cannot be combined with the mode `{}`{implied}", mode.name())));
+            let implied = if event.mode.is_none() {
+                ", which an event without `mode` has"
+            } else {
+                ""
+            };
+            return Err(about(
+                wrong,
+                format!(
+                    "cannot be combined with the mode `{}`{implied}",
+                    mode.name()
+                ),
+            ));
         }
         match mode {
             Mode::List => list(&event, clusters),
-            Mode::Plan => Ok(Self::Plan(restore(event, clusters, fresh.planned(), Some(fresh))?)),
-            Mode::Apply => Ok(Self::Apply(restore(event, clusters, fresh.planned(), None)?)),
+            Mode::Plan => Ok(Self::Plan(restore(
+                event,
+                clusters,
+                fresh.planned(),
+                Some(fresh),
+            )?)),
+            Mode::Apply => Ok(Self::Apply(restore(
+                event,
+                clusters,
+                fresh.planned(),
+                None,
+            )?)),
             Mode::Undo => undo(&event, clusters),
         }
     }
@@ -84,17 +111,29 @@ fn undo(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
     let named = event.volumes.iter().flatten();
     let volumes: BTreeMap<Member, VolumeId> = named
         .map(|(member, volume)| {
-            Ok((parsed("volumes", Member::parse(member))?, parsed("volumes", VolumeId::parse(volume))?))
+            Ok((
+                parsed("volumes", Member::parse(member))?,
+                parsed("volumes", VolumeId::parse(volume))?,
+            ))
         })
         .collect::<Result<_, Text>>()?;
     if volumes.is_empty() {
         return Err(about(
             "volumes",
-            "is missing; name the volumes that the restore made, or undo with what its apply returned",
+            "is missing; name the volumes that the restore made, or undo with what its apply \
+             returned",
         ));
     }
-    let old_volumes = event.old_volumes.as_deref().map(|ids| volume_ids("old_volumes", ids)).transpose()?;
-    Ok(Request::Undo(UndoRequest { etcd_cluster, volumes, old_volumes }))
+    let old_volumes = event
+        .old_volumes
+        .as_deref()
+        .map(|ids| volume_ids("old_volumes", ids))
+        .transpose()?;
+    Ok(Request::Undo(UndoRequest {
+        etcd_cluster,
+        volumes,
+        old_volumes,
+    }))
 }
 
 fn restore(
@@ -105,9 +144,13 @@ fn restore(
 ) -> Result<RestoreRequest, Text> {
     let id = match (&event.id, fresh) {
         (Some(id), _) => {
-            let id = RestoreId::parse(id).map_err(|error| about("id", format!("{error}; {PLAN_FIRST}")))?;
+            let id = RestoreId::parse(id)
+                .map_err(|error| about("id", format!("{error}; {PLAN_FIRST}")))?;
             if id.planned().duration_since(now) > LAMBDAS_DIFFER {
-                return Err(about("id", format!("`{id}` is of a plan made in the future; {PLAN_FIRST}")));
+                return Err(about(
+                    "id",
+                    format!("`{id}` is of a plan made in the future; {PLAN_FIRST}"),
+                ));
             }
             id
         }
@@ -135,30 +178,62 @@ fn restore(
             ],
         ));
     }
-    if is_apply && matches!(which, WhichSnapshots::Point { point: WhichPoint::Latest { .. }, .. }) {
-        return Err(about("recovery_point", format!("`latest` may have changed since the plan; {PLAN_FIRST}")));
+    if is_apply
+        && matches!(
+            which,
+            WhichSnapshots::Point {
+                point: WhichPoint::Latest { .. },
+                ..
+            }
+        )
+    {
+        return Err(about(
+            "recovery_point",
+            format!("`latest` may have changed since the plan; {PLAN_FIRST}"),
+        ));
     }
     let cut_over = event.cut_over.unwrap_or(true);
     let replace = event.replace.unwrap_or(false);
     let empty_others = empty_others(&event)?;
     let apply = is_apply.then(|| apply(&event)).transpose()?;
-    if let Some(wrong) =
-        event.present().find(|field| OF_APPLY.contains(field) && !is_apply && (*field != "snapshots" || !is_set))
+    if let Some(wrong) = event
+        .present()
+        .find(|field| OF_APPLY.contains(field) && !is_apply && (*field != "snapshots" || !is_set))
     {
-        return Err(about(wrong, "is accepted only in an apply, which gets it from its plan"));
-    }
-    if let Some(wrong) = event.present().find(|field| OF_STAGES.contains(field) && !cut_over) {
         return Err(about(
             wrong,
-            text!["cannot be combined with ", valued("cut_over", false), ", which tags nothing",],
+            "is accepted only in an apply, which gets it from its plan",
+        ));
+    }
+    if let Some(wrong) = event
+        .present()
+        .find(|field| OF_STAGES.contains(field) && !cut_over)
+    {
+        return Err(about(
+            wrong,
+            text![
+                "cannot be combined with ",
+                valued("cut_over", false),
+                ", which tags nothing"
+            ],
         ));
     }
     let is_later = apply.as_ref().is_some_and(Apply::is_later);
     for (wrong, present) in [("replace", replace), ("others", empty_others)] {
         if present && (!cut_over || is_later) {
-            let where_none_is =
-                if is_later { Text::from("the second stage") } else { valued("cut_over", false).into() };
-            return Err(about(wrong, text!["cannot be combined with ", where_none_is, ", which retires nothing",]));
+            let where_none_is = if is_later {
+                Text::from("the second stage")
+            } else {
+                valued("cut_over", false).into()
+            };
+            return Err(about(
+                wrong,
+                text![
+                    "cannot be combined with ",
+                    where_none_is,
+                    ", which retires nothing"
+                ],
+            ));
         }
     }
     let allowed = [
@@ -170,7 +245,11 @@ fn restore(
         (Allow::Unattached, event.allow_unattached),
         (Allow::Foreign, event.allow_foreign),
     ];
-    let zone = event.zone.as_deref().map(|zone| parsed("zone", Zone::parse(zone))).transpose()?;
+    let zone = event
+        .zone
+        .as_deref()
+        .map(|zone| parsed("zone", Zone::parse(zone)))
+        .transpose()?;
     Ok(RestoreRequest {
         id,
         which,
@@ -179,7 +258,11 @@ fn restore(
         cut_over,
         empty_others,
         apply,
-        allowed: allowed.into_iter().filter(|(_, given)| *given == Some(true)).map(|(allow, _)| allow).collect(),
+        allowed: allowed
+            .into_iter()
+            .filter(|(_, given)| *given == Some(true))
+            .map(|(allow, _)| allow)
+            .collect(),
         overrides: overrides(event)?,
     })
 }
@@ -188,13 +271,19 @@ fn empty_others(event: &Event) -> Result<bool, Text> {
     match event.others.as_deref() {
         None => Ok(false),
         Some("empty") if event.members.is_some() || event.snapshots.is_some() => Ok(true),
-        Some("empty") => {
-            Err(about("others", text!["needs ", field("members"), ", which names the members to restore",]))
-        }
+        Some("empty") => Err(about(
+            "others",
+            text![
+                "needs ",
+                field("members"),
+                ", which names the members to restore"
+            ],
+        )),
         Some(other) => Err(about(
             "others",
             text![
-                "`{other}` is not accepted. The only value is `empty`: it retires the volumes of the members that ",
+                "`{other}` is not accepted. The only value is `empty`: it retires the volumes of \
+                 the members that ",
                 field("members"),
                 " does not name",
             ],
@@ -204,49 +293,93 @@ fn empty_others(event: &Event) -> Result<bool, Text> {
 
 /// The stages that the event names, and the one to apply.
 fn apply(event: &Event) -> Result<Apply, Text> {
-    let stages = event.stages.iter().flatten().map(|stage| members("stages", stage));
+    let stages = event
+        .stages
+        .iter()
+        .flatten()
+        .map(|stage| members("stages", stage));
     let stages: Vec<BTreeSet<Member>> = stages.collect::<Result<_, _>>()?;
-    let (every, once) =
-        (stages.iter().map(BTreeSet::len).sum::<usize>(), stages.iter().flatten().collect::<BTreeSet<_>>());
+    let (every, once) = (
+        stages.iter().map(BTreeSet::len).sum::<usize>(),
+        stages.iter().flatten().collect::<BTreeSet<_>>(),
+    );
     if stages.len() > 2 || every != once.len() || stages.iter().any(BTreeSet::is_empty) {
-        return Err(about("stages", "give one or two lists of members, and each member in only one of them"));
+        return Err(about(
+            "stages",
+            "give one or two lists of members, and each member in only one of them",
+        ));
     }
     let stage = event.stage.map_or(1, |stage| stage as usize);
     if stage == 0 || stage > stages.len().max(1) {
-        return Err(about("stage", format!("{stage} does not exist; `stages` lists {}", stages.len().max(1))));
+        return Err(about(
+            "stage",
+            format!(
+                "{stage} does not exist; `stages` lists {}",
+                stages.len().max(1)
+            ),
+        ));
     }
-    Ok(Apply { stages, stage, pins: pins(event, stage)? })
+    Ok(Apply {
+        stages,
+        stage,
+        pins: pins(event, stage)?,
+    })
 }
 
 /// What the plan showed. Without it, an apply could do something else.
 fn pins(event: &Event, stage: usize) -> Result<Pins, Text> {
     let missing = |wrong: &str| match stage {
         1 => about(wrong, format!("is missing; {PLAN_FIRST}")),
-        _ => about(wrong, "is missing; use the `then` that the first stage returned"),
+        _ => about(
+            wrong,
+            "is missing; use the `then` that the first stage returned",
+        ),
     };
     if stage == 1 && event.snapshots.is_none() && event.retire.is_none() && event.plan.is_none() {
-        return Ok(Pins { are_missing: true, ..Pins::default() });
+        return Ok(Pins {
+            are_missing: true,
+            ..Pins::default()
+        });
     }
-    let named = event.snapshots.as_ref().ok_or_else(|| missing("snapshots"))?;
+    let named = event
+        .snapshots
+        .as_ref()
+        .ok_or_else(|| missing("snapshots"))?;
     let snapshots = snapshots(named)?;
-    let retire = volume_ids("retire", event.retire.as_ref().ok_or_else(|| missing("retire"))?)?;
+    let retire = volume_ids(
+        "retire",
+        event.retire.as_ref().ok_or_else(|| missing("retire"))?,
+    )?;
     let digest = match (stage, &event.plan) {
         (1, None) => return Err(missing("plan")),
         (1, digest) => digest.clone(),
         (_, None) => None,
         (_, Some(_)) => {
-            return Err(about("plan", "cannot be combined with `stage` 2, which makes and retires nothing"));
+            return Err(about(
+                "plan",
+                "cannot be combined with `stage` 2, which makes and retires nothing",
+            ));
         }
     };
-    Ok(Pins { snapshots, retire, digest, are_missing: false })
+    Ok(Pins {
+        snapshots,
+        retire,
+        digest,
+        are_missing: false,
+    })
 }
 
 fn volume_ids(field: &str, ids: &[String]) -> Result<BTreeSet<VolumeId>, Text> {
-    ids.iter().map(|id| parsed(field, VolumeId::parse(id))).collect()
+    ids.iter()
+        .map(|id| parsed(field, VolumeId::parse(id)))
+        .collect()
 }
 
 fn members(field: &str, names: &[String]) -> Result<BTreeSet<Member>, Text> {
-    names.iter().map(|name| parsed(field, Member::parse(name))).collect()
+    names
+        .iter()
+        .map(|name| parsed(field, Member::parse(name)))
+        .collect()
 }
 
 fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
@@ -266,23 +399,49 @@ fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
     let point = match recovery_point(event.recovery_point.as_deref())? {
         fields::WhichPoint::Latest => WhichPoint::Latest { verified },
         fields::WhichPoint::Slot(_) if verified => {
-            return Err(about("verified", "is accepted only with the recovery point `latest`"));
+            return Err(about(
+                "verified",
+                "is accepted only with the recovery point `latest`",
+            ));
         }
         fields::WhichPoint::Slot(slot) => WhichPoint::Slot(slot),
     };
     // A later stage is about the members whose volumes have been made.
-    let later = event.stages.iter().flatten().flatten().filter(|_| event.stage.is_some_and(|stage| stage > 1));
-    let later: Option<Vec<String>> = Some(later.cloned().collect()).filter(|members: &Vec<String>| !members.is_empty());
-    let members = event.members.clone().or(later).map(|names| match members("members", &names)? {
-        members if members.is_empty() => Err(about("members", "is empty; omit it to restore all members")),
-        members => Ok(members),
-    });
-    Ok(WhichSnapshots::Point { etcd_cluster, point, members: members.transpose()? })
+    let later = event
+        .stages
+        .iter()
+        .flatten()
+        .flatten()
+        .filter(|_| event.stage.is_some_and(|stage| stage > 1));
+    let later: Option<Vec<String>> =
+        Some(later.cloned().collect()).filter(|members: &Vec<String>| !members.is_empty());
+    let members = event
+        .members
+        .clone()
+        .or(later)
+        .map(|names| match members("members", &names)? {
+            members if members.is_empty() => {
+                Err(about("members", "is empty; omit it to restore all members"))
+            }
+            members => Ok(members),
+        });
+    Ok(WhichSnapshots::Point {
+        etcd_cluster,
+        point,
+        members: members.transpose()?,
+    })
 }
 
-/// Snapshots that are named without a recovery point, because they are copies or those of other tools.
-fn set(event: &Event, named: &BTreeMap<String, String>, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
-    if let Some(wrong) = event.present().find(|field| ["members", "verified", "zone", "allow_partial"].contains(field))
+/// Snapshots that are named without a recovery point, because they are copies or those of other
+/// tools.
+fn set(
+    event: &Event,
+    named: &BTreeMap<String, String>,
+    clusters: &ClusterSet,
+) -> Result<WhichSnapshots, Text> {
+    if let Some(wrong) = event
+        .present()
+        .find(|field| ["members", "verified", "zone", "allow_partial"].contains(field))
     {
         return Err(about(
             wrong,
@@ -295,12 +454,18 @@ fn set(event: &Event, named: &BTreeMap<String, String>, clusters: &ClusterSet) -
         ));
     }
     if named.is_empty() {
-        return Err(about("snapshots", "is empty; name a snapshot for each member"));
+        return Err(about(
+            "snapshots",
+            "is empty; name a snapshot for each member",
+        ));
     }
     let zones = event.zones.iter().flatten().map(|(member, zone)| {
         let member = parsed("zones", Member::parse(member))?;
         if !named.contains_key(member.as_str()) {
-            return Err(about("zones", text![field("snapshots"), " has no member `{member}`",]));
+            return Err(about(
+                "zones",
+                text![field("snapshots"), " has no member `{member}`"],
+            ));
         }
         Ok((member, parsed("zones", Zone::parse(zone))?))
     });
@@ -313,37 +478,81 @@ fn set(event: &Event, named: &BTreeMap<String, String>, clusters: &ClusterSet) -
 
 fn snapshots(named: &BTreeMap<String, String>) -> Result<BTreeMap<Member, SnapshotId>, Text> {
     let parsed = |(member, snapshot): (&String, &String)| {
-        Ok((parsed("snapshots", Member::parse(member))?, parsed("snapshots", SnapshotId::parse(snapshot))?))
+        Ok((
+            parsed("snapshots", Member::parse(member))?,
+            parsed("snapshots", SnapshotId::parse(snapshot))?,
+        ))
     };
     named.iter().map(parsed).collect()
 }
 
 fn snapshot(event: &Event, id: &str, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
     if let Some(wrong) = event.present().find(|field| OF_POINT.contains(field)) {
-        return Err(about(wrong, text!["cannot be combined with ", field("snapshot"), ", which restores one member",]));
+        return Err(about(
+            wrong,
+            text![
+                "cannot be combined with ",
+                field("snapshot"),
+                ", which restores one member"
+            ],
+        ));
     }
     let snapshot = parsed("snapshot", SnapshotId::parse(id))?;
-    let cluster = event.cluster.as_deref().map(|name| clusters.named(name)).transpose()?;
-    let etcd_cluster = event.etcd_cluster.as_deref().map(|name| parsed("etcd_cluster", EtcdCluster::parse(name)));
-    let membership = event.member.as_deref().map(|value| parsed("member", Membership::parse(value))).transpose()?;
-    Ok(WhichSnapshots::Snapshot(snapshot, Described { cluster, etcd_cluster: etcd_cluster.transpose()?, membership }))
+    let cluster = event
+        .cluster
+        .as_deref()
+        .map(|name| clusters.named(name))
+        .transpose()?;
+    let etcd_cluster = event
+        .etcd_cluster
+        .as_deref()
+        .map(|name| parsed("etcd_cluster", EtcdCluster::parse(name)));
+    let membership = event
+        .member
+        .as_deref()
+        .map(|value| parsed("member", Membership::parse(value)))
+        .transpose()?;
+    Ok(WhichSnapshots::Snapshot(
+        snapshot,
+        Described {
+            cluster,
+            etcd_cluster: etcd_cluster.transpose()?,
+            membership,
+        },
+    ))
 }
 
 fn overrides(event: Event) -> Result<Overrides, Text> {
-    if let Some(kind) = event.volume_type.as_deref().filter(|kind| !VOLUME_TYPES.contains(kind)) {
-        return Err(about("volume_type", format!("`{kind}` is not one of {}", VOLUME_TYPES.join(", "))));
+    if let Some(kind) = event
+        .volume_type
+        .as_deref()
+        .filter(|kind| !VOLUME_TYPES.contains(kind))
+    {
+        return Err(about(
+            "volume_type",
+            format!("`{kind}` is not one of {}", VOLUME_TYPES.join(", ")),
+        ));
     }
     for (wrong, value) in [("iops", event.iops), ("throughput", event.throughput)] {
         if value.is_some_and(|value| i32::try_from(value).is_err() || value == 0) {
             return Err(about(wrong, "is not a whole number from 1"));
         }
     }
-    if event.initialization_rate.is_some_and(|rate| !INITIALIZATION_RATES.contains(&rate)) {
+    if event
+        .initialization_rate
+        .is_some_and(|rate| !INITIALIZATION_RATES.contains(&rate))
+    {
         let (least, most) = INITIALIZATION_RATES.into_inner();
-        return Err(about("initialization_rate", format!("is not a whole number of MiB/s from {least} to {most}")));
+        return Err(about(
+            "initialization_rate",
+            format!("is not a whole number of MiB/s from {least} to {most}"),
+        ));
     }
     if event.kms_key.as_deref() == Some("") {
-        return Err(about("kms_key", "is empty; omit it to use the snapshot's own key"));
+        return Err(about(
+            "kms_key",
+            "is empty; omit it to use the snapshot's own key",
+        ));
     }
     Ok(Overrides {
         volume_type: event.volume_type,
@@ -357,5 +566,9 @@ fn overrides(event: Event) -> Result<Overrides, Text> {
 
 fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, Text> {
     let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
-    fields::etcd_cluster(named, clusters, "name the kops cluster and the etcd cluster, e.g. `main`")
+    fields::etcd_cluster(
+        named,
+        clusters,
+        "name the kops cluster and the etcd cluster, e.g. `main`",
+    )
 }

@@ -1,5 +1,5 @@
-//! What an apply names of its plan, so that it does exactly what the plan showed, or nothing: the snapshots, the
-//! volumes to retire, and a digest of everything else.
+//! What an apply names of its plan, so that it does exactly what the plan showed, or nothing: the
+//! snapshots, the volumes to retire, and a digest of everything else.
 
 use std::collections::BTreeSet;
 
@@ -13,50 +13,94 @@ use crate::ec2::tags::Tags;
 
 /// Takes from a plan what its apply has to name.
 pub(super) fn pins(plan: &RestorePlan) -> Pins {
-    let snapshots = plan.members.iter().map(|one| (one.lineage.member.clone(), one.new.snapshot.clone()));
+    let snapshots = plan
+        .members
+        .iter()
+        .map(|one| (one.lineage.member.clone(), one.new.snapshot.clone()));
     let digest = Some(digest(plan, &plan.retire));
-    Pins { snapshots: snapshots.collect(), retire: plan.retire.clone(), digest, are_missing: false }
+    Pins {
+        snapshots: snapshots.collect(),
+        retire: plan.retire.clone(),
+        digest,
+        are_missing: false,
+    }
 }
 
 /// All volumes that a plan retires or has retired.
 pub(super) fn retired(members: &[MemberPlan], emptied: &[EmptiedPlan]) -> BTreeSet<VolumeId> {
-    let of_members = members.iter().flat_map(|one| one.old.iter().chain(&one.retired));
-    let of_emptied = emptied.iter().flat_map(|one| one.old.iter().chain(&one.retired));
+    let of_members = members
+        .iter()
+        .flat_map(|one| one.old.iter().chain(&one.retired));
+    let of_emptied = emptied
+        .iter()
+        .flat_map(|one| one.old.iter().chain(&one.retired));
     of_members.chain(of_emptied).cloned().collect()
 }
 
-/// How a new plan differs from the one that the apply names, if it does. After the restore has begun, volumes that the
-/// plan named may be retired or deleted.
-pub(super) fn changed(plan: &RestorePlan, supplanted: Option<&String>, pinned: &Pins) -> Option<String> {
+/// How a new plan differs from the one that the apply names, if it does. After the restore has
+/// begun, volumes that the plan named may be retired or deleted.
+pub(super) fn changed(
+    plan: &RestorePlan,
+    supplanted: Option<&String>,
+    pinned: &Pins,
+) -> Option<String> {
     let planned = pinned.digest.as_ref()?;
     let has_begun = plan.members.iter().any(|one| one.state != MemberState::New);
     if let Some(supplanted) = supplanted.filter(|_| !has_begun) {
         return Some(supplanted.clone());
     }
     let now = pins(plan);
-    if let Some((member, snapshot)) =
-        now.snapshots.iter().find(|(member, id)| pinned.snapshots.get(*member) != Some(*id))
+    if let Some((member, snapshot)) = now
+        .snapshots
+        .iter()
+        .find(|(member, id)| pinned.snapshots.get(*member) != Some(*id))
     {
-        let was = pinned.snapshots.get(member).map_or("none", SnapshotId::as_str);
-        return Some(format!("member {member} would now be restored from {snapshot}, the plan showed {was}"));
+        let was = pinned
+            .snapshots
+            .get(member)
+            .map_or("none", SnapshotId::as_str);
+        return Some(format!(
+            "member {member} would now be restored from {snapshot}, the plan showed {was}"
+        ));
     }
-    // After the restore has begun, a volume that the plan did not show is ignored, even if it has the marks of a
-    // retired one.
-    let old = plan.members.iter().map(|one| &one.old).chain(plan.emptied.iter().map(|one| &one.old));
-    let old: BTreeSet<&VolumeId> = if has_begun { old.flatten().collect() } else { now.retire.iter().collect() };
-    let more: Vec<&VolumeId> = old.into_iter().filter(|volume| !pinned.retire.contains(*volume)).collect();
+    // After the restore has begun, a volume that the plan did not show is ignored, even if it has
+    // the marks of a retired one.
+    let old = plan
+        .members
+        .iter()
+        .map(|one| &one.old)
+        .chain(plan.emptied.iter().map(|one| &one.old));
+    let old: BTreeSet<&VolumeId> = if has_begun {
+        old.flatten().collect()
+    } else {
+        now.retire.iter().collect()
+    };
+    let more: Vec<&VolumeId> = old
+        .into_iter()
+        .filter(|volume| !pinned.retire.contains(*volume))
+        .collect();
     if !more.is_empty() {
-        return Some(format!("{} would be retired too, which the plan did not show", join(more)));
+        return Some(format!(
+            "{} would be retired too, which the plan did not show",
+            join(more)
+        ));
     }
-    let fewer: Vec<&VolumeId> = pinned.retire.difference(&now.retire).filter(|_| !has_begun).collect();
+    let fewer: Vec<&VolumeId> = pinned
+        .retire
+        .difference(&now.retire)
+        .filter(|_| !has_begun)
+        .collect();
     if !fewer.is_empty() {
         return Some(format!("{} would no longer be retired", join(fewer)));
     }
     let is_same = digest(plan, &pinned.retire) == *planned;
-    (!is_same).then(|| "settings, tags, zones or members are no longer those that the plan showed".to_owned())
+    (!is_same).then(|| {
+        "settings, tags, zones or members are no longer those that the plan showed".to_owned()
+    })
 }
 
-/// A digest of everything that a plan would do. It does not cover the plan's id, nor the progress of an earlier try.
+/// A digest of everything that a plan would do. It does not cover the plan's id, nor the progress
+/// of an earlier try.
 fn digest(plan: &RestorePlan, retire: &BTreeSet<VolumeId>) -> String {
     let mut hash = Digest::new();
     hash.text(&EDITION);
@@ -89,7 +133,15 @@ fn digest(plan: &RestorePlan, retire: &BTreeSet<VolumeId>) -> String {
 const EDITION: u8 = 2;
 
 fn settings(digest: &mut Digest, settings: &VolumeSettings) {
-    let VolumeSettings { volume_type, size_gib, iops, throughput, encrypted, kms_key, initialization_rate } = settings;
+    let VolumeSettings {
+        volume_type,
+        size_gib,
+        iops,
+        throughput,
+        encrypted,
+        kms_key,
+        initialization_rate,
+    } = settings;
     digest.text(volume_type);
     digest.text(size_gib);
     for number in [iops, throughput, initialization_rate] {

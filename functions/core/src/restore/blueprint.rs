@@ -38,13 +38,24 @@ pub(super) struct Drawing<'a> {
 
 impl Drawing<'_> {
     pub(super) fn of(&self, source: &Source<'_>, lineage: &Lineage) -> Result<Blueprint, Refusal> {
-        let (etcd_cluster, mark) = (&lineage.etcd_cluster, Mark::new(self.stages, &lineage.member));
-        let (asked, default) = ((self.request, self.settings), self.observed.encryption.as_ref());
-        let mut new = NewVolume::of(source, etcd_cluster, asked, mark, default).map_err(Refusal::invalid)?;
+        let (etcd_cluster, mark) = (
+            &lineage.etcd_cluster,
+            Mark::new(self.stages, &lineage.member),
+        );
+        let (asked, default) = (
+            (self.request, self.settings),
+            self.observed.encryption.as_ref(),
+        );
+        let mut new =
+            NewVolume::of(source, etcd_cluster, asked, mark, default).map_err(Refusal::invalid)?;
         let mut full = full_tags(source, etcd_cluster);
         full.extend(self.generation.tags(etcd_cluster));
         let left_out = new.leave_out_labels(&mut full, self.request.cut_over, self.now);
-        Ok(Blueprint { new, full, left_out })
+        Ok(Blueprint {
+            new,
+            full,
+            left_out,
+        })
     }
 }
 
@@ -56,11 +67,24 @@ pub(crate) fn blueprints(
     settings: &Settings,
 ) -> Result<Vec<Blueprint>, Refusal> {
     let sources = sources(request, &observed.snapshots, settings)?;
-    let generation = Generation::known(&observed.volumes, &observed.snapshots, &sources.etcd_cluster.cluster);
-    let drawing =
-        Drawing { observed, request, settings, stages: &Stages(stages), generation, now: request.id.planned() };
+    let generation = Generation::known(
+        &observed.volumes,
+        &observed.snapshots,
+        &sources.etcd_cluster.cluster,
+    );
+    let drawing = Drawing {
+        observed,
+        request,
+        settings,
+        stages: &Stages(stages),
+        generation,
+        now: request.id.planned(),
+    };
     let one = |source: &Source<'_>| {
-        let lineage = Lineage { etcd_cluster: sources.etcd_cluster.clone(), member: source.membership.member.clone() };
+        let lineage = Lineage {
+            etcd_cluster: sources.etcd_cluster.clone(),
+            member: source.membership.member.clone(),
+        };
         drawing.of(source, &lineage)
     };
     sources.members.iter().map(one).collect()
@@ -70,15 +94,31 @@ impl Blueprint {
     /// Gives the volume kops' tags, and takes the restore's marks away.
     pub(crate) fn tagging(&self, volume: &Volume) -> TagChange {
         let write = tags::those(&self.full, tags::is_kops);
-        let write = if tags::has(&volume.tags, &write) { Tags::new() } else { write };
-        TagChange { volume: volume.id.clone(), write, take: tags::those(&volume.tags, |key| PRIVATE.contains(&key)) }
+        let write = if tags::has(&volume.tags, &write) {
+            Tags::new()
+        } else {
+            write
+        };
+        TagChange {
+            volume: volume.id.clone(),
+            write,
+            take: tags::those(&volume.tags, |key| PRIVATE.contains(&key)),
+        }
     }
 
-    /// Writes the labels that the create call has left out, and removes the tags that only policies required there. No
-    /// program looks for either.
+    /// Writes the labels that the create call has left out, and removes the tags that only policies
+    /// required there. No program looks for either.
     pub(crate) fn labelling(&self, volume: &Volume) -> TagChange {
-        let write = tags::those(&self.full, |key| !tags::is_kops(key) && volume.tags.get(key) != self.full.get(key));
-        let take = tags::those(&self.new.required, |key| !self.full.contains_key(key) && volume.tags.contains_key(key));
-        TagChange { volume: volume.id.clone(), write, take }
+        let write = tags::those(&self.full, |key| {
+            !tags::is_kops(key) && volume.tags.get(key) != self.full.get(key)
+        });
+        let take = tags::those(&self.new.required, |key| {
+            !self.full.contains_key(key) && volume.tags.contains_key(key)
+        });
+        TagChange {
+            volume: volume.id.clone(),
+            write,
+            take,
+        }
     }
 }

@@ -1,4 +1,5 @@
-//! The tag changes of the cut-over: the old volumes lose kops' tags, and then the new ones get them.
+//! The tag changes of the cut-over: the old volumes lose kops' tags, and then the new ones get
+//! them.
 
 use std::iter;
 
@@ -13,7 +14,8 @@ use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::{Volume, VolumeState};
 
 impl RestorePlan {
-    /// The tag changes that retire the old volumes, each with its member. An error if one cannot be retired now.
+    /// The tag changes that retire the old volumes, each with its member. An error if one cannot be
+    /// retired now.
     pub fn retirements(
         &self,
         made: &NewVolumes,
@@ -22,9 +24,18 @@ impl RestorePlan {
     ) -> Result<Vec<(Member, TagChange)>, String> {
         // Nothing is retired if the new volume cannot take its place.
         self.taggings(made, volumes)?;
-        let replaced =
-            self.members.iter().map(|plan| (&plan.lineage, &plan.old, made.get(&plan.lineage.member), false));
-        let emptied = self.emptied.iter().map(|plan| (&plan.lineage, &plan.old, self.heir(made), true));
+        let replaced = self.members.iter().map(|plan| {
+            (
+                &plan.lineage,
+                &plan.old,
+                made.get(&plan.lineage.member),
+                false,
+            )
+        });
+        let emptied = self
+            .emptied
+            .iter()
+            .map(|plan| (&plan.lineage, &plan.old, self.heir(made), true));
         let mut retirements = Vec::new();
         for (lineage, old, new, joins_empty) in replaced.chain(emptied) {
             // The client token may have led to a volume that is already live.
@@ -34,7 +45,10 @@ impl RestorePlan {
                 if discovery(&volume.tags).is_empty() || !(begun || claims(&volume.tags, lineage)) {
                     continue;
                 }
-                retirements.push((lineage.member.clone(), self.retirement(volume, (new, joins_empty), now)?));
+                retirements.push((
+                    lineage.member.clone(),
+                    self.retirement(volume, (new, joins_empty), now)?,
+                ));
             }
         }
         Ok(retirements)
@@ -48,7 +62,8 @@ impl RestorePlan {
     ) -> Result<TagChange, String> {
         if volume.is_attached() && !self.allow_attached {
             return Err(format!(
-                "{} has been attached since the plan: detach it, or make a new plan that allows attached volumes",
+                "{} has been attached since the plan: detach it, or make a new plan that allows \
+                 attached volumes",
                 volume.id
             ));
         }
@@ -60,50 +75,87 @@ impl RestorePlan {
         retirement.map_err(|unfit| format!("{}: {unfit}", volume.id))
     }
 
-    /// The tag changes that withdraw this restore's volumes, so that they belong to no member. If a volume has no room
-    /// to park its tags, they are removed without parking: the snapshot has them too. Volumes for inspection never
-    /// belonged to a member.
+    /// The tag changes that withdraw this restore's volumes, so that they belong to no member. If a
+    /// volume has no room to park its tags, they are removed without parking: the snapshot has them
+    /// too. Volumes for inspection never belonged to a member.
     #[must_use]
-    pub fn withdrawals(&self, made: &NewVolumes, volumes: &[Volume], now: Timestamp) -> Vec<TagChange> {
+    pub fn withdrawals(
+        &self,
+        made: &NewVolumes,
+        volumes: &[Volume],
+        now: Timestamp,
+    ) -> Vec<TagChange> {
         if !self.cut_over {
             return Vec::new();
         }
-        let own = made.iter().filter(|(member, _)| self.is_about(member)).map(|(_, id)| id);
+        let own = made
+            .iter()
+            .filter(|(member, _)| self.is_about(member))
+            .map(|(_, id)| id);
         let own = own.filter_map(|id| volumes.iter().find(|volume| volume.id == *id));
         let withdrawal = |volume: &Volume| {
-            let without_parking =
-                |_| TagChange { volume: volume.id.clone(), write: Tags::new(), take: discovery(&volume.tags) };
+            let without_parking = |_| TagChange {
+                volume: volume.id.clone(),
+                write: Tags::new(),
+                take: discovery(&volume.tags),
+            };
             parking::retire(volume, None, None, now).unwrap_or_else(without_parking)
         };
-        own.map(withdrawal).filter(|change| !change.take.is_empty()).collect()
+        own.map(withdrawal)
+            .filter(|change| !change.take.is_empty())
+            .collect()
     }
 
-    /// The tags that the new volumes get, and those that they lose afterwards. An error if one of them can no longer be
-    /// used.
-    pub fn taggings(&self, made: &NewVolumes, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, String> {
+    /// The tags that the new volumes get, and those that they lose afterwards. An error if one of
+    /// them can no longer be used.
+    pub fn taggings(
+        &self,
+        made: &NewVolumes,
+        volumes: &[Volume],
+    ) -> Result<Vec<(Member, TagChange)>, String> {
         let mut taggings = Vec::new();
-        for plan in self.tagged_by_now().filter(|plan| plan.state != MemberState::Live) {
+        for plan in self
+            .tagged_by_now()
+            .filter(|plan| plan.state != MemberState::Live)
+        {
             let id = made.get(&plan.lineage.member);
-            let Some(volume) = volumes.iter().find(|volume| Some(&volume.id) == id) else { continue };
+            let Some(volume) = volumes.iter().find(|volume| Some(&volume.id) == id) else {
+                continue;
+            };
             let kops = plan.kops_tags();
             let write = if tags::has(&volume.tags, &kops) {
                 Tags::new()
             } else {
                 kops.into_iter().chain(restored_volumes(made)).collect()
             };
-            // A volume that is not `available` must not be found, because protokube would try to attach it anyway.
-            if !write.is_empty() && (volume.state != VolumeState::Available || volume.is_attached()) {
-                return Err(format!("{} is `{}`, not `available`: detach it", volume.id, volume.state));
+            // A volume that is not `available` must not be found, because protokube would try to
+            // attach it anyway.
+            if !write.is_empty() && (volume.state != VolumeState::Available || volume.is_attached())
+            {
+                return Err(format!(
+                    "{} is `{}`, not `available`: detach it",
+                    volume.id, volume.state
+                ));
             }
             let value = |key: &str| write.get(key).or_else(|| volume.tags.get(key)).cloned();
-            let take = PRIVATE.into_iter().filter_map(|key| Some((key.to_owned(), value(key)?))).collect();
-            taggings.push((plan.lineage.member.clone(), TagChange { volume: volume.id.clone(), write, take }));
+            let take = PRIVATE
+                .into_iter()
+                .filter_map(|key| Some((key.to_owned(), value(key)?)))
+                .collect();
+            taggings.push((
+                plan.lineage.member.clone(),
+                TagChange {
+                    volume: volume.id.clone(),
+                    write,
+                    take,
+                },
+            ));
         }
         Ok(taggings)
     }
 
-    /// The marks for the volumes that wait for a later stage. They are the last ones to name the restore's other
-    /// volumes.
+    /// The marks for the volumes that wait for a later stage. They are the last ones to name the
+    /// restore's other volumes.
     #[must_use]
     pub fn waiting_marks(&self, made: &NewVolumes) -> Vec<TagChange> {
         let waiting = self.members.iter().filter(|plan| plan.stage > self.stage);
@@ -117,27 +169,37 @@ impl RestorePlan {
     }
 }
 
-/// The mark by which `list` finds all volumes of an unfinished restore, also those that members already have. Its value
-/// has room for 11 volumes, and no etcd cluster has that many members.
+/// The mark by which `list` finds all volumes of an unfinished restore, also those that members
+/// already have. Its value has room for 11 volumes, and no etcd cluster has that many members.
 fn restored_volumes(made: &NewVolumes) -> impl Iterator<Item = (String, String)> {
     let volumes: Vec<&str> = made.values().map(VolumeId::as_str).collect();
     iter::once((tags::RESTORED_VOLUMES.to_owned(), volumes.join(",")))
 }
 
 impl TagChange {
-    /// Whether EC2 shows the written tags. The same apply may run twice at once, and each run writes its own time.
+    /// Whether EC2 shows the written tags. The same apply may run twice at once, and each run
+    /// writes its own time.
     #[must_use]
     pub fn is_written(&self, volumes: &[Volume]) -> bool {
         let shows = |volume: &Volume, (key, value): (&String, &String)| {
-            volume.tags.get(key).is_some_and(|shown| shown == value || key == tags::RETIRED_AT)
+            volume
+                .tags
+                .get(key)
+                .is_some_and(|shown| shown == value || key == tags::RETIRED_AT)
         };
-        volumes.iter().any(|volume| volume.id == self.volume && self.write.iter().all(|tag| shows(volume, tag)))
+        volumes.iter().any(|volume| {
+            volume.id == self.volume && self.write.iter().all(|tag| shows(volume, tag))
+        })
     }
 
     /// Whether EC2 no longer shows the removed tags.
     #[must_use]
     pub fn is_taken(&self, volumes: &[Volume]) -> bool {
         let mut shown = volumes.iter().filter(|volume| volume.id == self.volume);
-        shown.all(|volume| self.take.iter().all(|(key, value)| volume.tags.get(key) != Some(value)))
+        shown.all(|volume| {
+            self.take
+                .iter()
+                .all(|(key, value)| volume.tags.get(key) != Some(value))
+        })
     }
 }

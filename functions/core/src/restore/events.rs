@@ -8,9 +8,13 @@ use super::source::Sources;
 use crate::contract::restore::{Event, Mode};
 use crate::ec2::ids::{EtcdClusterId, Member, VolumeId};
 
-/// The event that asks for this restore: with an id, with the time that `latest` stood for, and with the stages if
-/// there are several members. What the plan showed is [pinned](pin) to it.
-pub(super) fn apply_event(request: &RestoreRequest, sources: &Sources<'_>, stages: &[Vec<Member>]) -> Event {
+/// The event that asks for this restore: with an id, with the time that `latest` stood for, and
+/// with the stages if there are several members. What the plan showed is [pinned](pin) to it.
+pub(super) fn apply_event(
+    request: &RestoreRequest,
+    sources: &Sources<'_>,
+    stages: &[Vec<Member>],
+) -> Event {
     let allowed = |allow| request.allows(allow).then_some(true);
     let overrides = request.overrides.clone();
     let mut event = Event {
@@ -36,21 +40,39 @@ pub(super) fn apply_event(request: &RestoreRequest, sources: &Sources<'_>, stage
         ..Event::default()
     };
     match &request.which {
-        WhichSnapshots::Point { etcd_cluster, members, .. } => {
+        WhichSnapshots::Point {
+            etcd_cluster,
+            members,
+            ..
+        } => {
             event.cluster = Some(etcd_cluster.cluster.to_string());
             event.etcd_cluster = Some(etcd_cluster.name.to_string());
             event.recovery_point = sources.slot.map(|slot| slot.to_string());
-            // For a partial point it names the members that had snapshots. When the event is applied there may be more.
-            let planned = || sources.members.iter().map(|source| source.membership.member.to_string()).collect();
+            // For a partial point it names the members that had snapshots. When the event is
+            // applied there may be more.
+            let planned = || {
+                sources
+                    .members
+                    .iter()
+                    .map(|source| source.membership.member.to_string())
+                    .collect()
+            };
             let is_whole = sources.members.len() == sources.expected.len();
             event.members = (members.is_some() || !is_whole).then(planned);
         }
         // The snapshots are pinned to every apply.
-        WhichSnapshots::Set(NamedSet { etcd_cluster, zones, .. }) => {
+        WhichSnapshots::Set(NamedSet {
+            etcd_cluster,
+            zones,
+            ..
+        }) => {
             event.cluster = Some(etcd_cluster.cluster.to_string());
             event.etcd_cluster = Some(etcd_cluster.name.to_string());
-            let zones = zones.iter().map(|(member, zone)| (member.to_string(), zone.to_string()));
-            event.zones = Some(zones.collect()).filter(|zones: &BTreeMap<String, String>| !zones.is_empty());
+            let zones = zones
+                .iter()
+                .map(|(member, zone)| (member.to_string(), zone.to_string()));
+            event.zones =
+                Some(zones.collect()).filter(|zones: &BTreeMap<String, String>| !zones.is_empty());
         }
         WhichSnapshots::Snapshot(snapshot, described) => {
             event.snapshot = Some(snapshot.to_string());
@@ -62,11 +84,22 @@ pub(super) fn apply_event(request: &RestoreRequest, sources: &Sources<'_>, stage
     event
 }
 
-/// The event of the next stage, to be sent when the members tagged so far are healthy. It makes and retires nothing, so
-/// it contains no settings. But the tags of copies can name the zones of another region.
+/// The event of the next stage, to be sent when the members tagged so far are healthy. It makes and
+/// retires nothing, so it contains no settings. But the tags of copies can name the zones of
+/// another region.
 pub(super) fn then_event(plan: &RestorePlan, shown: &Pins) -> Option<Event> {
-    let RestorePlan { id, etcd_cluster, slot, stages, stage, apply, .. } = plan;
-    let next = u32::try_from(stage + 1).ok().filter(|_| *stage < stages.len())?;
+    let RestorePlan {
+        id,
+        etcd_cluster,
+        slot,
+        stages,
+        stage,
+        apply,
+        ..
+    } = plan;
+    let next = u32::try_from(stage + 1)
+        .ok()
+        .filter(|_| *stage < stages.len())?;
     let event = Event {
         mode: Some(Mode::Apply),
         cluster: Some(etcd_cluster.cluster.to_string()),
@@ -78,12 +111,18 @@ pub(super) fn then_event(plan: &RestorePlan, shown: &Pins) -> Option<Event> {
         id: Some(id.to_string()),
         ..Event::default()
     };
-    Some(Event { plan: None, ..pin(event, shown) })
+    Some(Event {
+        plan: None,
+        ..pin(event, shown)
+    })
 }
 
 /// Adds what the plan showed to the event.
 pub(super) fn pin(event: Event, shown: &Pins) -> Event {
-    let snapshots = shown.snapshots.iter().map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
+    let snapshots = shown
+        .snapshots
+        .iter()
+        .map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
     Event {
         snapshots: Some(snapshots.collect()),
         retire: Some(volume_names(&shown.retire)),
@@ -92,8 +131,13 @@ pub(super) fn pin(event: Event, shown: &Pins) -> Event {
     }
 }
 
-/// The event that undoes a restore: `made` has the new volume of each member, and `old` the volumes that were retired.
-pub(super) fn undo_of(etcd_cluster: &EtcdClusterId, made: BTreeMap<String, String>, old: &BTreeSet<VolumeId>) -> Event {
+/// The event that undoes a restore: `made` has the new volume of each member, and `old` the volumes
+/// that were retired.
+pub(super) fn undo_of(
+    etcd_cluster: &EtcdClusterId,
+    made: BTreeMap<String, String>,
+    old: &BTreeSet<VolumeId>,
+) -> Event {
     Event {
         mode: Some(Mode::Undo),
         cluster: Some(etcd_cluster.cluster.to_string()),
@@ -109,5 +153,8 @@ pub(super) fn volume_names(ids: &BTreeSet<VolumeId>) -> Vec<String> {
 }
 
 pub(super) fn names(stages: &[Vec<Member>]) -> Vec<Vec<String>> {
-    stages.iter().map(|stage| stage.iter().map(ToString::to_string).collect()).collect()
+    stages
+        .iter()
+        .map(|stage| stage.iter().map(ToString::to_string).collect())
+        .collect()
 }

@@ -1,4 +1,5 @@
-//! The dangers of a restore under raft's rules: members that kept running can meet members that went back in time.
+//! The dangers of a restore under raft's rules: members that kept running can meet members that
+//! went back in time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,25 +21,42 @@ use crate::point::lost::{Lost, has_data, is_blank};
 use crate::text;
 
 /// The reason why the restored members must not meet the others, if there is one.
-pub(super) fn rollback(volumes: &[Volume], request: &RestoreRequest, sources: &Sources<'_>) -> Option<Refusal> {
+pub(super) fn rollback(
+    volumes: &[Volume],
+    request: &RestoreRequest,
+    sources: &Sources<'_>,
+) -> Option<Refusal> {
     if request.allows(Allow::Rollback) {
         return None;
     }
     rollback_hazard(volumes, sources).map(|why| {
-        let message = text![why, ". If you are sure that this is safe, set ", field("allow_rollback"),];
+        let message = text![
+            why,
+            ". If you are sure that this is safe, set ",
+            field("allow_rollback")
+        ];
         Refusal::new(RefusalKind::MemberRollback, message)
     })
 }
 
 fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
-    let Sources { etcd_cluster, expected, members, .. } = sources;
-    let restored: BTreeSet<&Member> = members.iter().map(|source| &source.membership.member).collect();
+    let Sources {
+        etcd_cluster,
+        expected,
+        members,
+        ..
+    } = sources;
+    let restored: BTreeSet<&Member> = members
+        .iter()
+        .map(|source| &source.membership.member)
+        .collect();
     if !sources.is_whole() {
         return Some(text![
             format!(
-                "{etcd_cluster} has the members {}, and only {} would go back in time. A member that forgets what it \
-                 acknowledged can break the etcd cluster. If the others are alive, restore nothing: \
-                 docs/restore.md#one-of-three-members-is-lost. If the restored members are a quorum, ",
+                "{etcd_cluster} has the members {}, and only {} would go back in time. A member \
+                 that forgets what it acknowledged can break the etcd cluster. If the others are \
+                 alive, restore nothing: docs/restore.md#one-of-three-members-is-lost. If the \
+                 restored members are a quorum, ",
                 join(expected),
                 join(restored)
             ),
@@ -47,12 +65,18 @@ fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
         ]);
     }
     let lists = lists(volumes, etcd_cluster);
-    let living: BTreeSet<Member> = lists.iter().flat_map(|(_, members)| members.iter().cloned()).collect();
-    let other = lists.iter().find(|(_, members)| living != *expected && members != expected);
+    let living: BTreeSet<Member> = lists
+        .iter()
+        .flat_map(|(_, members)| members.iter().cloned())
+        .collect();
+    let other = lists
+        .iter()
+        .find(|(_, members)| living != *expected && members != expected);
     other.map(|(volume, _)| {
         Text::from(format!(
-            "{etcd_cluster} had the members {} at this point, but the tags of its live volumes (for example {}) list \
-             {}. The restore would bring the former members back, and retire the volumes of all others",
+            "{etcd_cluster} had the members {} at this point, but the tags of its live volumes \
+             (for example {}) list {}. The restore would bring the former members back, and \
+             retire the volumes of all others",
             join(expected),
             volume.id,
             join(&living)
@@ -60,20 +84,40 @@ fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
     })
 }
 
-/// The volumes that are live now, each with the members that its tag lists. Acceptance deals with unreadable tags.
-fn lists<'v>(volumes: &'v [Volume], etcd_cluster: &EtcdClusterId) -> Vec<(&'v Volume, BTreeSet<Member>)> {
-    live(volumes, etcd_cluster).filter_map(|(volume, _)| Some((volume, listed(&volume.tags, etcd_cluster)?))).collect()
+/// The volumes that are live now, each with the members that its tag lists. Acceptance deals with
+/// unreadable tags.
+fn lists<'v>(
+    volumes: &'v [Volume],
+    etcd_cluster: &EtcdClusterId,
+) -> Vec<(&'v Volume, BTreeSet<Member>)> {
+    live(volumes, etcd_cluster)
+        .filter_map(|(volume, _)| Some((volume, listed(&volume.tags, etcd_cluster)?)))
+        .collect()
 }
 
-/// The members that have lost their data, of those that the live volumes list. If a restore has begun, only that
-/// restore matters.
-pub(super) fn lost(volumes: &[Volume], request: &RestoreRequest, sources: &Sources<'_>) -> Option<Lost> {
-    let Sources { etcd_cluster, with_data, .. } = sources;
+/// The members that have lost their data, of those that the live volumes list. If a restore has
+/// begun, only that restore matters.
+pub(super) fn lost(
+    volumes: &[Volume],
+    request: &RestoreRequest,
+    sources: &Sources<'_>,
+) -> Option<Lost> {
+    let Sources {
+        etcd_cluster,
+        with_data,
+        ..
+    } = sources;
     let has_data = |member: &Member| {
-        let lineage = Lineage { etcd_cluster: etcd_cluster.clone(), member: member.clone() };
+        let lineage = Lineage {
+            etcd_cluster: etcd_cluster.clone(),
+            member: member.clone(),
+        };
         claimants(volumes, &lineage).any(|volume| has_data(volume, with_data.get(member)))
     };
-    let has_begun = request.apply.is_some() || under_way(volumes).iter().any(|one| one.etcd_cluster == *etcd_cluster);
+    let has_begun = request.apply.is_some()
+        || under_way(volumes)
+            .iter()
+            .any(|one| one.etcd_cluster == *etcd_cluster);
     let lists = lists(volumes, etcd_cluster);
     let listed = lists.iter().flat_map(|(_, members)| members);
     if !request.cut_over || has_begun {
@@ -94,22 +138,25 @@ pub(super) fn attached(
     let left_behind = LeftBehind::of(volumes, request, members, emptied);
     let of_members = members.iter().map(|member| (&member.lineage, &member.old));
     let old = of_members.chain(emptied.iter().map(|member| (&member.lineage, &member.old)));
-    let whose: BTreeMap<&VolumeId, &Lineage> =
-        old.flat_map(|(lineage, old)| old.iter().map(move |volume| (volume, lineage))).collect();
+    let whose: BTreeMap<&VolumeId, &Lineage> = old
+        .flat_map(|(lineage, old)| old.iter().map(move |volume| (volume, lineage)))
+        .collect();
     let attached = volumes.iter().filter(|volume| volume.is_attached());
     let told = |volume: &Volume| {
         let lineage = whose.get(&volume.id)?;
         let what_to_do = if left_behind.has(volume) {
-            "If its zone is down, nobody can stop it, and it may come back with newer data. Follow the steps, which keep it \
-             away from the restored members"
+            "If its zone is down, nobody can stop it, and it may come back with newer data. \
+             Follow the steps, which keep it away from the restored members"
         } else {
-            "Stop it before a restored member starts; otherwise a member with newer data meets one that went back in time"
+            "Stop it before a restored member starts; otherwise a member with newer data meets \
+             one that went back in time"
         };
         let message = text![
             "allowed by ",
             field("allow_attached"),
             format!(
-                ": {} is `{}` ({}). An etcd that runs on it keeps running when its tags are removed. {what_to_do}",
+                ": {} is `{}` ({}). An etcd that runs on it keeps running when its tags are \
+                 removed. {what_to_do}",
                 volume.id,
                 volume.state,
                 join(&volume.attached_to)
@@ -121,22 +168,35 @@ pub(super) fn attached(
 }
 
 /// Dangers that do not lead to a refusal.
-pub(super) fn warnings(volumes: &[Volume], request: &RestoreRequest, sources: &Sources<'_>) -> Vec<Warning> {
+pub(super) fn warnings(
+    volumes: &[Volume],
+    request: &RestoreRequest,
+    sources: &Sources<'_>,
+) -> Vec<Warning> {
     let mut warnings = Vec::new();
     if request.allows(Allow::Rollback) {
-        let message =
-            rollback_hazard(volumes, sources).map(|why| text!["allowed by ", field("allow_rollback"), ": ", why,]);
-        warnings.extend(message.map(|message| sources.etcd_cluster.warning(WarningType::RefusalOverridden, message)));
+        let message = rollback_hazard(volumes, sources)
+            .map(|why| text!["allowed by ", field("allow_rollback"), ": ", why]);
+        warnings.extend(message.map(|message| {
+            sources
+                .etcd_cluster
+                .warning(WarningType::RefusalOverridden, message)
+        }));
     }
     // In a living etcd cluster, a member on a blank volume has joined the others.
     let others_live = sources.lost.as_ref().is_some_and(Lost::leaves_quorum);
     for source in sources.members.iter().filter(|_| !others_live) {
-        let lineage = Lineage { etcd_cluster: sources.etcd_cluster.clone(), member: source.membership.member.clone() };
-        let blank = claimants(volumes, &lineage).filter(|volume| is_blank(volume, source.snapshot.started));
+        let lineage = Lineage {
+            etcd_cluster: sources.etcd_cluster.clone(),
+            member: source.membership.member.clone(),
+        };
+        let blank =
+            claimants(volumes, &lineage).filter(|volume| is_blank(volume, source.snapshot.started));
         warnings.extend(blank.map(|volume| {
             let message = format!(
-                "{} was made blank after this snapshot, as kops does when it finds no volume. An etcd that started on \
-                 it is a new etcd cluster. Stop all of its members before the restored {lineage} starts",
+                "{} was made blank after this snapshot, as kops does when it finds no volume. An \
+                 etcd that started on it is a new etcd cluster. Stop all of its members before \
+                 the restored {lineage} starts",
                 volume.id
             );
             lineage.warning(WarningType::VolumeReplaced, message)
@@ -145,8 +205,8 @@ pub(super) fn warnings(volumes: &[Volume], request: &RestoreRequest, sources: &S
     warnings
 }
 
-/// How long the volumes of the first stage must have been attached before the next stage is tagged. etcd-manager mounts
-/// a volume and starts etcd within that time.
+/// How long the volumes of the first stage must have been attached before the next stage is tagged.
+/// etcd-manager mounts a volume and starts etcd within that time.
 const UP_FOR: SignedDuration = SignedDuration::from_secs(60);
 
 /// The reasons why a later stage must not be tagged yet.
@@ -156,11 +216,18 @@ pub(super) fn not_yet(
     volumes: &[Volume],
     now: Timestamp,
 ) -> Vec<Refusal> {
-    let Some(apply) = request.apply.as_ref().filter(|apply| apply.is_later()) else { return Vec::new() };
-    let (before, of_stage): (Vec<&MemberPlan>, Vec<&MemberPlan>) =
-        members.iter().filter(|member| member.stage <= apply.stage).partition(|member| member.stage < apply.stage);
+    let Some(apply) = request.apply.as_ref().filter(|apply| apply.is_later()) else {
+        return Vec::new();
+    };
+    let (before, of_stage): (Vec<&MemberPlan>, Vec<&MemberPlan>) = members
+        .iter()
+        .filter(|member| member.stage <= apply.stage)
+        .partition(|member| member.stage < apply.stage);
     let mut refusals = Vec::new();
-    for member in of_stage.iter().filter(|member| member.state < MemberState::Available) {
+    for member in of_stage
+        .iter()
+        .filter(|member| member.state < MemberState::Available)
+    {
         refusals.push(Refusal::invalid(about(
             "id",
             text![
@@ -174,25 +241,43 @@ pub(super) fn not_yet(
             ],
         )));
     }
-    if of_stage.iter().all(|member| member.state == MemberState::Live) {
+    if of_stage
+        .iter()
+        .all(|member| member.state == MemberState::Live)
+    {
         return refusals;
     }
     refusals.extend(gone_on(request, volumes));
     let why = |member: &&MemberPlan| {
         if member.state != MemberState::Live {
-            return Some(format!("{} has no volume of this restore yet: apply the first stage", member.lineage));
+            return Some(format!(
+                "{} has no volume of this restore yet: apply the first stage",
+                member.lineage
+            ));
         }
-        let volume = volumes.iter().find(|volume| Some(&volume.id) == member.made.as_ref())?;
-        let since = volume.attached_since.filter(|since| now.duration_since(*since) >= UP_FOR);
+        let volume = volumes
+            .iter()
+            .find(|volume| Some(&volume.id) == member.made.as_ref())?;
+        let since = volume
+            .attached_since
+            .filter(|since| now.duration_since(*since) >= UP_FOR);
         let waits = since.is_none() && !request.allows(Allow::Unattached);
-        waits.then(|| format!("{} of {} has not been attached for {} s", volume.id, member.lineage, UP_FOR.as_secs()))
+        waits.then(|| {
+            format!(
+                "{} of {} has not been attached for {} s",
+                volume.id,
+                member.lineage,
+                UP_FOR.as_secs()
+            )
+        })
     };
     let why: Vec<String> = before.iter().filter_map(why).collect();
     if !why.is_empty() {
         let message = text![
             format!(
-                "the members of the first stage must run and be healthy before the others may join: {}. Start their \
-                 control-plane nodes, wait until `etcdctl endpoint health --cluster` reports each as healthy, and ",
+                "the members of the first stage must run and be healthy before the others may \
+                 join: {}. Start their control-plane nodes, wait until `etcdctl endpoint health \
+                 --cluster` reports each as healthy, and ",
                 why.join("; ")
             ),
             Remedy::again(),
@@ -204,20 +289,24 @@ pub(super) fn not_yet(
     refusals
 }
 
-/// Old volumes that are still attached. An etcd that runs on one has newer data than the recovery point, and would meet
-/// the members that are tagged now. The old volume has lost its tags, so only this check finds it.
+/// Old volumes that are still attached. An etcd that runs on one has newer data than the recovery
+/// point, and would meet the members that are tagged now. The old volume has lost its tags, so only
+/// this check finds it.
 fn gone_on(request: &RestoreRequest, volumes: &[Volume]) -> Vec<Refusal> {
     if request.allows(Allow::Attached) {
         return Vec::new();
     }
     let of_this = |volume: &&Volume| volume.role().replaced_in(request.id.as_str()).is_some();
-    let attached = volumes.iter().filter(of_this).filter(|volume| volume.is_attached());
+    let attached = volumes
+        .iter()
+        .filter(of_this)
+        .filter(|volume| volume.is_attached());
     let refusal = |volume: &Volume| {
         let message = text![
             format!(
-                "this restore has retired {}, but it is still `{}` ({}). An etcd that runs on it has newer data than \
-                 the recovery point, and must not meet the restored members. Set its control-plane node's Auto Scaling \
-                 group to 0, or detach the volume, and ",
+                "this restore has retired {}, but it is still `{}` ({}). An etcd that runs on it \
+                 has newer data than the recovery point, and must not meet the restored members. \
+                 Set its control-plane node's Auto Scaling group to 0, or detach the volume, and ",
                 volume.id,
                 volume.state,
                 join(&volume.attached_to)

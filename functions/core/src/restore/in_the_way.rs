@@ -1,4 +1,5 @@
-//! Reasons against a member's restore: restores that are over or under way, and volumes that must not be retired.
+//! Reasons against a member's restore: restores that are over or under way, and volumes that must
+//! not be retired.
 
 use super::parking::{self, placeholder};
 use super::plan::{MemberPlan, MemberState};
@@ -17,30 +18,42 @@ impl Planner<'_> {
     pub(super) fn over(&self, lineage: &Lineage, why: &str) -> Refusal {
         Refusal::invalid(about(
             "id",
-            text![format!("the restore {} is over for {lineage}: {why}; ", self.request.id), Remedy::plan_again(),],
+            text![
+                format!(
+                    "the restore {} is over for {lineage}: {why}; ",
+                    self.request.id
+                ),
+                Remedy::plan_again()
+            ],
         ))
     }
 
-    /// A restore makes all volumes before the first member gets one. So if a member has its volume and another one's
-    /// does not exist, that volume is gone. Its member must not go back in time while the others keep running.
+    /// A restore makes all volumes before the first member gets one. So if a member has its volume
+    /// and another one's does not exist, that volume is gone. Its member must not go back in time
+    /// while the others keep running.
     ///
-    /// Or a later plan from the same recovery point was applied: the new volume of a member that had no old one does
-    /// not show which restore made it.
+    /// Or a later plan from the same recovery point was applied: the new volume of a member that
+    /// had no old one does not show which restore made it.
     pub(super) fn gone(members: &[MemberPlan]) -> Option<Refusal> {
-        let live = members.iter().find(|member| member.state == MemberState::Live)?;
-        let gone = members.iter().find(|member| member.state == MemberState::New && member.old.is_empty())?;
+        let live = members
+            .iter()
+            .find(|member| member.state == MemberState::Live)?;
+        let gone = members
+            .iter()
+            .find(|member| member.state == MemberState::New && member.old.is_empty())?;
         Some(Refusal::invalid(about(
             "id",
             text![
                 format!(
-                    "member {} has a volume from its snapshot, but {} has none. If another restore from this recovery \
-                     point was applied after this plan, ",
+                    "member {} has a volume from its snapshot, but {} has none. If another \
+                     restore from this recovery point was applied after this plan, ",
                     live.lineage.member, gone.lineage
                 ),
                 Remedy::plan_again(),
                 format!(
-                    ". If the volume of {} was lost, do not restore that member alone, because it would go back in \
-                     time: replace the member (docs/restore.md#one-of-three-members-is-lost), or undo the whole restore",
+                    ". If the volume of {} was lost, do not restore that member alone, because it \
+                     would go back in time: replace the member \
+                     (docs/restore.md#one-of-three-members-is-lost), or undo the whole restore",
                     gone.lineage.member
                 ),
             ],
@@ -52,8 +65,9 @@ impl Planner<'_> {
             "id",
             text![
                 format!(
-                    "{} and {} both have the marks of the restore {}, which makes only one volume for {lineage}. Find \
-                     in CloudTrail which of them its CreateVolume call made, delete the other, and ",
+                    "{} and {} both have the marks of the restore {}, which makes only one volume \
+                     for {lineage}. Find in CloudTrail which of them its CreateVolume call made, \
+                     delete the other, and ",
                     one.id, other.id, self.request.id
                 ),
                 Remedy::again(),
@@ -64,19 +78,35 @@ impl Planner<'_> {
     pub(super) fn in_progress(&self, lineage: &Lineage) -> Vec<Refusal> {
         let under_way = under_way(self.volumes());
         let of_rival = |(id, volume): (&str, &Volume)| {
-            let whole = under_way.iter().find(|one| one.id == id && one.etcd_cluster == lineage.etcd_cluster)?;
+            let whole = under_way
+                .iter()
+                .find(|one| one.id == id && one.etcd_cluster == lineage.etcd_cluster)?;
             let sorted: OwnAndDoubtful = self.observed.snapshots.iter().collect();
             let told = whole.how_to_finish(self.volumes(), &sorted.ours);
-            let message =
-                text![format!("restore {} is making {} for {lineage}: ", printable::value(id), volume.id), told,];
+            let message = text![
+                format!(
+                    "restore {} is making {} for {lineage}: ",
+                    printable::value(id),
+                    volume.id
+                ),
+                told
+            ];
             Some(Refusal::new(RefusalKind::RestoreInProgress, message))
         };
         self.rivals(lineage).filter_map(of_rival).collect()
     }
 
     /// Refusals because of a volume that claims the member.
-    pub(super) fn claimed(&self, volume: &Volume, lineage: &Lineage, made: Option<&VolumeId>) -> Vec<Refusal> {
-        let attached = volume.attached_to.iter().map(|instance| format!(", attached to {instance}"));
+    pub(super) fn claimed(
+        &self,
+        volume: &Volume,
+        lineage: &Lineage,
+        made: Option<&VolumeId>,
+    ) -> Vec<Refusal> {
+        let attached = volume
+            .attached_to
+            .iter()
+            .map(|instance| format!(", attached to {instance}"));
         let state = format!("`{}`{}", volume.state, attached.collect::<String>());
         let mut refusals = Vec::new();
         // If the retirement of a volume has begun, it is not checked again.
@@ -91,7 +121,12 @@ impl Planner<'_> {
                     ", and ",
                     Remedy::plan_again(),
                 ]
-            } else if self.sources.lost.as_ref().is_some_and(|lost| !lost.leaves_quorum()) {
+            } else if self
+                .sources
+                .lost
+                .as_ref()
+                .is_some_and(|lost| !lost.leaves_quorum())
+            {
                 text![
                     "Too few members for a quorum have their data. To restore them all, ",
                     Remedy::PlanAgain(switch("replace")),
@@ -99,21 +134,28 @@ impl Planner<'_> {
                 ]
             } else {
                 text![
-                    "Restore nothing, unless etcd must go back in time, or too few members for a quorum have their \
-                     data. Then ",
+                    "Restore nothing, unless etcd must go back in time, or too few members for a \
+                     quorum have their data. Then ",
                     Remedy::PlanAgain(switch("replace")),
                     ", which retires this volume",
                 ]
             };
-            let message = text![format!("{lineage} already has a volume, {} ({state}). ", volume.id), what_then,];
+            let message = text![
+                format!("{lineage} already has a volume, {} ({state}). ", volume.id),
+                what_then
+            ];
             refusals.push(Refusal::new(RefusalKind::MemberClaimed, message));
         }
-        if volume.tags.get(tags::CLUSTER).is_none_or(|cluster| cluster != lineage.etcd_cluster.cluster.as_str())
+        if volume
+            .tags
+            .get(tags::CLUSTER)
+            .is_none_or(|cluster| cluster != lineage.etcd_cluster.cluster.as_str())
             && !begun
         {
             let message = format!(
-                "etcd-manager would use {} for {lineage}, but the volume lacks the tag `{}`, without which the stack's \
-                 role may not change it. Add that tag, or remove the volume's etcd tag",
+                "etcd-manager would use {} for {lineage}, but the volume lacks the tag `{}`, \
+                 without which the stack's role may not change it. Add that tag, or remove the \
+                 volume's etcd tag",
                 volume.id,
                 tags::CLUSTER
             );
@@ -122,8 +164,9 @@ impl Planner<'_> {
         if volume.is_attached() && !self.request.allows(Allow::Attached) {
             let message = text![
                 format!(
-                    "{} has the tags of {lineage} and is {state}: etcd may be running on it. Set its control-plane \
-                     node's Auto Scaling group to 0 and wait until the volume is `available`, or set ",
+                    "{} has the tags of {lineage} and is {state}: etcd may be running on it. Set \
+                     its control-plane node's Auto Scaling group to 0 and wait until the volume \
+                     is `available`, or set ",
                     volume.id
                 ),
                 field("allow_attached"),
@@ -133,9 +176,19 @@ impl Planner<'_> {
         refusals
     }
 
-    pub(super) fn cannot_be_retired(&self, volume: &Volume, made: Option<&VolumeId>) -> Option<Refusal> {
+    pub(super) fn cannot_be_retired(
+        &self,
+        volume: &Volume,
+        made: Option<&VolumeId>,
+    ) -> Option<Refusal> {
         let placeholder = placeholder();
-        let unfit = parking::retire(volume, Some(&self.request.id), made.or(placeholder.as_ref()), self.now).err()?;
+        let unfit = parking::retire(
+            volume,
+            Some(&self.request.id),
+            made.or(placeholder.as_ref()),
+            self.now,
+        )
+        .err()?;
         Some(unfit.refusal(format!("the old volume {}", volume.id)))
     }
 }

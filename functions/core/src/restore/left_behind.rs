@@ -1,7 +1,9 @@
-//! The steps of a restore that leaves a zone behind: with `allow_attached`, it retires a volume in a zone that gets no new one.
+//! The steps of a restore that leaves a zone behind: with `allow_attached`, it retires a volume in
+//! a zone that gets no new one.
 //!
-//! If that zone is down, EC2 detaches no volume and ends no node there. Taking tags away does not stop a running etcd-manager,
-//! so the old member may come back at any time, with newer data than the restored ones.
+//! If that zone is down, EC2 detaches no volume and ends no node there. Taking tags away does not
+//! stop a running etcd-manager, so the old member may come back at any time, with newer data than
+//! the restored ones.
 
 use std::collections::BTreeSet;
 
@@ -34,15 +36,24 @@ impl<'a> LeftBehind<'a> {
         if !request.allows(Allow::Attached) {
             return left;
         }
-        let is_elsewhere = |volume: &&Volume| members.iter().all(|member| member.new.zone != volume.zone);
-        for volume in volumes.iter().filter(|volume| volume.is_attached()).filter(is_elsewhere) {
+        let is_elsewhere =
+            |volume: &&Volume| members.iter().all(|member| member.new.zone != volume.zone);
+        for volume in volumes
+            .iter()
+            .filter(|volume| volume.is_attached())
+            .filter(is_elsewhere)
+        {
             let id = &volume.id;
-            if let Some(member) =
-                emptied.iter().find(|one| one.joins && (one.old.contains(id) || one.retired.contains(id)))
+            if let Some(member) = emptied
+                .iter()
+                .find(|one| one.joins && (one.old.contains(id) || one.retired.contains(id)))
             {
                 left.emptied.insert(&member.lineage.member);
                 left.volumes.push(volume);
-            } else if let Some(member) = members.iter().find(|one| one.old.contains(id) || one.retired.contains(id)) {
+            } else if let Some(member) = members
+                .iter()
+                .find(|one| one.old.contains(id) || one.retired.contains(id))
+            {
                 left.moves_to.insert(&member.new.zone);
                 left.volumes.push(volume);
             }
@@ -59,29 +70,39 @@ impl<'a> LeftBehind<'a> {
     }
 
     fn nodes(&self) -> String {
-        join(self.volumes.iter().flat_map(|volume| &volume.attached_to).collect::<BTreeSet<&InstanceId>>())
+        join(
+            self.volumes
+                .iter()
+                .flat_map(|volume| &volume.attached_to)
+                .collect::<BTreeSet<&InstanceId>>(),
+        )
     }
 
     /// The step beside the wait for the other old volumes.
     pub(super) fn not_waited_for(&self) -> Option<Step> {
-        let (volumes, zones) = (join(self.volumes.iter().map(|volume| &volume.id)), join(self.zones()));
+        let (volumes, zones) = (
+            join(self.volumes.iter().map(|volume| &volume.id)),
+            join(self.zones()),
+        );
         (!self.volumes.is_empty()).then(|| {
             Step::new(format!(
-                "If {zones} is down, do not wait for {volumes}: EC2 cannot detach it. Otherwise wait until {} is terminated",
+                "If {zones} is down, do not wait for {volumes}: EC2 cannot detach it. Otherwise \
+                 wait until {} is terminated",
                 self.nodes()
             ))
         })
     }
 
-    /// The step that starts a member in its new zone. kops does not let a member change its instance group
-    /// (`pkg/apis/kops/validation/cluster.go`), so that group gets another subnet.
+    /// The step that starts a member in its new zone. kops does not let a member change its
+    /// instance group (`pkg/apis/kops/validation/cluster.go`), so that group gets another subnet.
     pub(super) fn start_in_the_new_zone(&self, cluster: &Cluster) -> Option<Step> {
         (!self.moves_to.is_empty()).then(|| {
             Step::new(text![
                 format!(
-                    "First restore each other etcd cluster of this cluster to {zone} too. Then give the member's instance group \
-                     a subnet in {zone} instead of its own (docs/restore.md#the-only-member-was-in-that-zone), and let kops \
-                     start its node: ",
+                    "First restore each other etcd cluster of this cluster to {zone} too. Then \
+                     give the member's instance group a subnet in {zone} instead of its own \
+                     (docs/restore.md#the-only-member-was-in-that-zone), and let kops start its \
+                     node: ",
                     zone = join(self.moves_to.iter().copied())
                 ),
                 Shell::kops("update", cluster, &["--yes"]),
@@ -89,16 +110,20 @@ impl<'a> LeftBehind<'a> {
         })
     }
 
-    /// The step right after the start. An old member that the restored ones still know can win an election against them, and
-    /// then the members hold different keys. One whose id they have removed is rejected.
+    /// The step right after the start. An old member that the restored ones still know can win an
+    /// election against them, and then the members hold different keys. One whose id they have
+    /// removed is rejected.
     pub(super) fn fence(&self) -> Option<Step> {
         (!self.emptied.is_empty()).then(|| {
             Step::new(format!(
-                "As soon as the restored members answer, remove {} from etcd: run `etcdctl member list`, and `etcdctl member \
-                 remove <id>` (docs/restore.md#etcdctl-on-a-master)",
+                "As soon as the restored members answer, remove {} from etcd: run `etcdctl member \
+                 list`, and `etcdctl member remove <id>` (docs/restore.md#etcdctl-on-a-master)",
                 join(self.emptied.iter().copied())
             ))
-            .with("Otherwise its old etcd joins them when its zone comes back, and the members can end up with different data")
+            .with(
+                "Otherwise its old etcd joins them when its zone comes back, and the members can \
+                 end up with different data",
+            )
         })
     }
 

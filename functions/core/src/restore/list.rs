@@ -18,8 +18,8 @@ use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::snapshot::uncounted::Existing;
 use crate::snapshot::{OurSnapshot, SnapshotState};
 
-/// Lists a scope's recovery points: the newest `limit` of each etcd cluster, also of clusters without volumes.
-/// `volumes` only serve to find unfinished restores.
+/// Lists a scope's recovery points: the newest `limit` of each etcd cluster, also of clusters
+/// without volumes. `volumes` only serve to find unfinished restores.
 #[must_use]
 pub fn list(
     (snapshots, volumes, mut warnings): (OwnAndDoubtful, &[Volume], Vec<Warning>),
@@ -31,8 +31,15 @@ pub fn list(
     let existing = Existing::of(&snapshots);
     let recoveries = recover::unfinished(&snapshots.recoveries, volumes);
     let (ours, of_doubtful) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
-    for restore in under_way(volumes).into_iter().filter(|restore| scope.contains(&restore.etcd_cluster)) {
-        warnings.extend(restore.is_by_hand(&recoveries).then(|| restore.warning(volumes, &ours)));
+    for restore in under_way(volumes)
+        .into_iter()
+        .filter(|restore| scope.contains(&restore.etcd_cluster))
+    {
+        warnings.extend(
+            restore
+                .is_by_hand(&recoveries)
+                .then(|| restore.warning(volumes, &ours)),
+        );
     }
     let points: BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> = group(ours);
     warnings.extend(existing.warnings(scope, &points.keys().collect()));
@@ -43,9 +50,17 @@ pub fn list(
     // There may be thousands.
     warnings.extend(of_doubtful);
     let listed = points.iter().flat_map(|(etcd_cluster, points)| {
-        points.iter().take(limit).map(|point| listed(etcd_cluster, point, max_skew, now))
+        points
+            .iter()
+            .take(limit)
+            .map(|point| listed(etcd_cluster, point, max_skew, now))
     });
-    ListResult { outcome: ListOutcome::Listed, recovery_points: listed.collect(), etcd_clusters: Vec::new(), warnings }
+    ListResult {
+        outcome: ListOutcome::Listed,
+        recovery_points: listed.collect(),
+        etcd_clusters: Vec::new(),
+        warnings,
+    }
 }
 
 fn listed(
@@ -57,9 +72,18 @@ fn listed(
     let skew = point.skew();
     let chosen = point.chosen();
     let member = |member: &Member| {
-        let of_member = || point.snapshots.iter().filter(|one| one.lineage.member == *member);
+        let of_member = || {
+            point
+                .snapshots
+                .iter()
+                .filter(|one| one.lineage.member == *member)
+        };
         let pending = || of_member().find(|one| one.state == SnapshotState::Pending);
-        let shown = chosen.get(member).copied().or_else(pending).or_else(|| of_member().next());
+        let shown = chosen
+            .get(member)
+            .copied()
+            .or_else(pending)
+            .or_else(|| of_member().next());
         listed_member(member, shown)
     };
     ListedPoint {

@@ -1,5 +1,6 @@
-//! Decides a restore. It makes a plan from what was observed, the request and `now`. Between the steps it says whether
-//! the next one may be taken. In the end it makes the answer. Undo works the same way in reverse.
+//! Decides a restore. It makes a plan from what was observed, the request and `now`. Between the
+//! steps it says whether the next one may be taken. In the end it makes the answer. Undo works the
+//! same way in reverse.
 
 // The event, as a request.
 mod accept;
@@ -56,8 +57,8 @@ mod tests;
 
 pub use crate::contract::error::{Refusal, RefusalKind};
 pub use crate::contract::restore::{
-    Acceptance, Event, ListOutcome, ListResult, ListedMember, ListedPoint, ListedState, MemberReport, Mode, Outcome,
-    RestoreResult, StepName, StepReport, StepState, VolumeSettings,
+    Acceptance, Event, ListOutcome, ListResult, ListedMember, ListedPoint, ListedState,
+    MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings,
 };
 
 pub use accept::accepts;
@@ -73,8 +74,8 @@ pub use plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes, RestorePlan};
 pub use planner::plan;
 pub use report::{report_applied, report_interrupted, report_plan, report_undo};
 pub use request::{
-    Allow, Apply, Described, ForeignSnapshots, InvalidRestoreId, NamedSet, Overrides, Pins, Request, RestoreId,
-    RestoreRequest, Settings, UndoRequest, WhichPoint, WhichSnapshots,
+    Allow, Apply, Described, ForeignSnapshots, InvalidRestoreId, NamedSet, Overrides, Pins,
+    Request, RestoreId, RestoreRequest, Settings, UndoRequest, WhichPoint, WhichSnapshots,
 };
 pub use snapshots::subject;
 pub(crate) use source::{join, verify_event, ways_out};

@@ -11,8 +11,8 @@ use crate::snapshot::Snapshot;
 /// What EC2 listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Observed {
-    /// The etcd cluster's volumes: those that have its etcd tag, a `Name` that kops would give them, or a tag of this
-    /// tool.
+    /// The etcd cluster's volumes: those that have its etcd tag, a `Name` that kops would give
+    /// them, or a tag of this tool.
     pub volumes: Vec<Volume>,
     /// The cluster's marked snapshots, or the one that the event names.
     pub snapshots: Vec<Snapshot>,
@@ -42,7 +42,8 @@ pub struct Master {
 pub struct DefaultEncryption {
     /// Whether EBS encrypts every new volume.
     pub is_on: bool,
-    /// The KMS key for these volumes, and for volumes made from another account's encrypted snapshot.
+    /// The KMS key for these volumes, and for volumes made from another account's encrypted
+    /// snapshot.
     pub key: Option<String>,
 }
 
@@ -55,15 +56,15 @@ pub struct OldEncryption {
     pub key: Option<String>,
 }
 
-/// The key, if it can be compared with that of a volume. EC2 names a volume's key by its ARN, but its default key by an
-/// alias (`alias/aws/ebs`), and an event may do so too.
+/// The key, if it can be compared with that of a volume. EC2 names a volume's key by its ARN, but
+/// its default key by an alias (`alias/aws/ebs`), and an event may do so too.
 pub(super) fn comparable(key: Option<&String>) -> Option<&String> {
     key.filter(|key| !key.contains("alias/"))
 }
 
-/// Whether a volume made from this snapshot is encrypted, and with which key: the key that the event names; otherwise
-/// the snapshot's own, if this account owns the snapshot; otherwise the account's default key (EBS user guide,
-/// `Encryption outcomes`).
+/// Whether a volume made from this snapshot is encrypted, and with which key: the key that the
+/// event names; otherwise the snapshot's own, if this account owns the snapshot; otherwise the
+/// account's default key (EBS user guide, `Encryption outcomes`).
 pub(super) fn of_new_volume(
     snapshot: &Snapshot,
     named: Option<&String>,
@@ -79,9 +80,10 @@ pub(super) fn of_new_volume(
     }
 }
 
-/// How the member's volume is encrypted, or was. kops compares a volume with the cluster's spec, which may have changed
-/// since the snapshot. So the member's present volumes show it best, then the other members' (kops treats all alike),
-/// and last what was recorded with the snapshot. `of_member`: the volumes that this restore replaces.
+/// How the member's volume is encrypted, or was. kops compares a volume with the cluster's spec,
+/// which may have changed since the snapshot. So the member's present volumes show it best, then
+/// the other members' (kops treats all alike), and last what was recorded with the snapshot.
+/// `of_member`: the volumes that this restore replaces.
 pub(super) fn of_old_volume<'v>(
     mut of_member: impl Iterator<Item = &'v Volume>,
     volumes: &'v [Volume],
@@ -89,11 +91,26 @@ pub(super) fn of_old_volume<'v>(
     recorded: Option<&RecordedVolume>,
 ) -> Option<OldEncryption> {
     // Volumes of this restore say nothing about the spec.
-    let is_new = |volume: &Volume| sources.members.iter().any(|one| volume.snapshot.as_ref() == Some(&one.snapshot.id));
-    let is_of_cluster =
-        |volume: &&Volume| members(&volume.tags, &sources.etcd_cluster).next().is_some() && !is_new(volume);
-    let present = of_member.next().or_else(|| volumes.iter().find(is_of_cluster));
+    let is_new = |volume: &Volume| {
+        sources
+            .members
+            .iter()
+            .any(|one| volume.snapshot.as_ref() == Some(&one.snapshot.id))
+    };
+    let is_of_cluster = |volume: &&Volume| {
+        members(&volume.tags, &sources.etcd_cluster)
+            .next()
+            .is_some()
+            && !is_new(volume)
+    };
+    let present = of_member
+        .next()
+        .or_else(|| volumes.iter().find(is_of_cluster));
     let present = present.map(|volume| (volume.encrypted, &volume.kms_key));
-    let (is_encrypted, key) = present.or(recorded.map(|recorded| (recorded.encrypted, &recorded.kms_key)))?;
-    Some(OldEncryption { is_encrypted, key: key.clone() })
+    let (is_encrypted, key) =
+        present.or(recorded.map(|recorded| (recorded.encrypted, &recorded.kms_key)))?;
+    Some(OldEncryption {
+        is_encrypted,
+        key: key.clone(),
+    })
 }

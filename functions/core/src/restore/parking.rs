@@ -1,8 +1,9 @@
 //! Removes a volume's discovery tags and its `Name`, and can give them back exactly.
 //!
-//! The removed tags are parked: packed into numbered tags of the volume itself. The text starts with their number and
-//! `;`. Each tag follows as `<length of the key>:<length of the value>:<key><value>`, with lengths in characters. The
-//! text is cut into values of 256 characters. Because of the lengths, no character needs escaping.
+//! The removed tags are parked: packed into numbered tags of the volume itself. The text starts
+//! with their number and `;`. Each tag follows as `<length of the key>:<length of the
+//! value>:<key><value>`, with lengths in characters. The text is cut into values of 256 characters.
+//! Because of the lengths, no character needs escaping.
 
 use jiff::Timestamp;
 
@@ -16,8 +17,8 @@ use crate::ec2::tags::{self, Tags};
 use crate::ec2::volume::Volume;
 use crate::text;
 
-/// A change of one volume's tags: write tags, see them written, and only then remove others. In this order nothing is
-/// ever lost.
+/// A change of one volume's tags: write tags, see them written, and only then remove others. In
+/// this order nothing is ever lost.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TagChange {
     /// The volume.
@@ -33,14 +34,18 @@ pub struct TagChange {
 pub(crate) enum TagsError {
     /// At some step there would be this many tags too many.
     #[error(
-        "for a while it would need {needed} tags, and EC2 allows {most}. First remove {over} of its custom tags",
+        "for a while it would need {needed} tags, and EC2 allows {most}. First remove {over} of \
+         its custom tags",
         needed = tags::MOST + .0,
         most = tags::MOST,
         over = .0
     )]
     TooManyTags(usize),
     /// Somebody has changed the tags that an interrupted retirement parked.
-    #[error("its tags `{}<n>` cannot be read: were they changed? Write kops' tags by hand", tags::WAS_PREFIX)]
+    #[error(
+        "its tags `{}<n>` cannot be read: were they changed? Write kops' tags by hand",
+        tags::WAS_PREFIX
+    )]
     Unreadable,
 }
 
@@ -63,8 +68,8 @@ pub(super) fn fits<'a>(keys: impl IntoIterator<Item = &'a String>) -> Result<(),
     }
 }
 
-/// Retires a volume, in favour of another one if there is one. If the same restore has already begun to retire it, this
-/// continues, and keeps what was parked then.
+/// Retires a volume, in favour of another one if there is one. If the same restore has already
+/// begun to retire it, this continues, and keeps what was parked then.
 pub(crate) fn retire(
     volume: &Volume,
     restore: Option<&RestoreId>,
@@ -72,10 +77,15 @@ pub(crate) fn retire(
     now: Timestamp,
 ) -> Result<TagChange, TagsError> {
     let (write, take) = retired(&volume.tags, restore, replaced_by, now)?;
-    Ok(TagChange { volume: volume.id.clone(), write, take })
+    Ok(TagChange {
+        volume: volume.id.clone(),
+        write,
+        take,
+    })
 }
 
-/// Retires the volume of a member that is to join empty. The retired volume names the volume of a restored member.
+/// Retires the volume of a member that is to join empty. The retired volume names the volume of a
+/// restored member.
 pub(super) fn retire_emptied(
     volume: &Volume,
     restore: &RestoreId,
@@ -84,9 +94,18 @@ pub(super) fn retire_emptied(
 ) -> Result<TagChange, TagsError> {
     let mut change = retire(volume, Some(restore), restored, now)?;
     if !change.write.is_empty() {
-        change.write.insert(tags::JOINS_EMPTY.to_owned(), "true".to_owned());
+        change
+            .write
+            .insert(tags::JOINS_EMPTY.to_owned(), "true".to_owned());
     }
-    fits(volume.tags.keys().chain(change.write.keys().filter(|key| !volume.tags.contains_key(*key))))?;
+    fits(
+        volume.tags.keys().chain(
+            change
+                .write
+                .keys()
+                .filter(|key| !volume.tags.contains_key(*key)),
+        ),
+    )?;
     Ok(change)
 }
 
@@ -109,8 +128,8 @@ fn retired(
 ) -> Result<(Tags, Tags), TagsError> {
     let mut take = discovery(tags);
     let interrupted = is_retired_for(tags, restore, replaced_by);
-    // If another restore retired the volume, and its undo was interrupted, the volume has only some of its tags. The
-    // others stay parked.
+    // If another restore retired the volume, and its undo was interrupted, the volume has only some
+    // of its tags. The others stay parked.
     let before = match originals(tags).filter(|_| Role::of(tags).is_retired()) {
         None if interrupted => return Err(TagsError::Unreadable),
         before => before.unwrap_or_default(),
@@ -124,8 +143,8 @@ fn retired(
     park.insert(tags::RETIRED_AT.to_owned(), Slot::at(now).to_string());
     park.extend(restore.map(|id| (tags::RESTORE.to_owned(), id.to_string())));
     park.extend(replaced_by.map(|id| (tags::REPLACED_BY.to_owned(), id.to_string())));
-    // Parked tags of an earlier retirement would be read as part of the new ones. So the same call empties them, and
-    // then they are removed.
+    // Parked tags of an earlier retirement would be read as part of the new ones. So the same call
+    // empties them, and then they are removed.
     let stale: Tags = tags
         .keys()
         .filter(|key| key.starts_with(tags::WAS_PREFIX) && !park.contains_key(*key))
@@ -133,19 +152,27 @@ fn retired(
         .collect();
     park.extend(stale.clone());
     take.extend(stale);
-    fits(tags.keys().chain(park.keys().filter(|key| !tags.contains_key(*key))))?;
+    fits(
+        tags.keys()
+            .chain(park.keys().filter(|key| !tags.contains_key(*key))),
+    )?;
     Ok((park, take))
 }
 
 /// Whether these are the tags of a volume that this restore has retired, or has begun to retire.
-pub(super) fn is_retired_for(tags: &Tags, restore: Option<&RestoreId>, replaced_by: Option<&VolumeId>) -> bool {
+pub(super) fn is_retired_for(
+    tags: &Tags,
+    restore: Option<&RestoreId>,
+    replaced_by: Option<&VolumeId>,
+) -> bool {
     match Role::of(tags) {
         Role::Replaced(replaced) => {
             replaced_by.is_some_and(|new| new.as_str() == replaced.by)
                 && restore.is_none_or(|id| replaced.restore == Some(id.as_str()))
         }
         Role::Withdrawn(made) => {
-            replaced_by.is_none() && restore.is_none_or(|id| made.is_some_and(|made| made.restore == id.as_str()))
+            replaced_by.is_none()
+                && restore.is_none_or(|id| made.is_some_and(|made| made.restore == id.as_str()))
         }
         Role::Live | Role::New(_) => false,
     }
@@ -159,26 +186,44 @@ pub(crate) fn discovery(tags: &Tags) -> Tags {
 /// Gives a retired volume its tags back. `None` if the parked tags cannot be read.
 pub(crate) fn give_back(volume: &Volume) -> Option<TagChange> {
     let bookkeeping = |key: &str| {
-        [tags::RETIRED_AT, tags::REPLACED_BY, tags::RESTORE, tags::JOINS_EMPTY].contains(&key)
+        [
+            tags::RETIRED_AT,
+            tags::REPLACED_BY,
+            tags::RESTORE,
+            tags::JOINS_EMPTY,
+        ]
+        .contains(&key)
             || key.starts_with(tags::WAS_PREFIX)
     };
     let take = volume.tags.iter().filter(|(key, _)| bookkeeping(key));
     Some(TagChange {
         volume: volume.id.clone(),
         write: originals(&volume.tags)?,
-        take: take.map(|(key, value)| (key.clone(), value.clone())).collect(),
+        take: take
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect(),
     })
 }
 
 fn pack(originals: &Tags) -> Tags {
     let each = |(key, value): (&String, &String)| {
-        [key.chars().count().to_string(), value.chars().count().to_string(), key.clone() + value].join(":")
+        [
+            key.chars().count().to_string(),
+            value.chars().count().to_string(),
+            key.clone() + value,
+        ]
+        .join(":")
     };
-    let whole = format!("{};{}", originals.len(), originals.iter().map(each).collect::<String>());
+    let whole = format!(
+        "{};{}",
+        originals.len(),
+        originals.iter().map(each).collect::<String>()
+    );
     tags::cut(&whole, tags::WAS_PREFIX)
 }
 
-/// The tags that were removed from a retired volume. `None` if somebody has changed the parked tags.
+/// The tags that were removed from a retired volume. `None` if somebody has changed the parked
+/// tags.
 pub(crate) fn originals(tags: &Tags) -> Option<Tags> {
     let whole = tags::joined(tags, tags::WAS_PREFIX)?;
     let (count, mut rest) = whole.split_once(';')?;

@@ -125,7 +125,10 @@ impl RestorePlan {
     /// The volumes that earlier tries made.
     #[must_use]
     pub fn made(&self) -> BTreeMap<Member, VolumeId> {
-        self.members.iter().filter_map(|one| Some((one.lineage.member.clone(), one.made.clone()?))).collect()
+        self.members
+            .iter()
+            .filter_map(|one| Some((one.lineage.member.clone(), one.made.clone()?)))
+            .collect()
     }
 
     /// Whether an earlier try has retired a volume.
@@ -135,8 +138,8 @@ impl RestorePlan {
             || self.emptied.iter().any(|member| !member.retired.is_empty())
     }
 
-    /// Whether an earlier try has finished this stage: its members are live, the volumes of later stages exist, and no
-    /// other volume has to be retired.
+    /// Whether an earlier try has finished this stage: its members are live, the volumes of later
+    /// stages exist, and no other volume has to be retired.
     #[must_use]
     pub fn is_done(&self) -> bool {
         let is_far_enough = |member: &MemberPlan| match member.state {
@@ -144,24 +147,31 @@ impl RestorePlan {
             MemberState::Available => !self.cut_over || member.stage > self.stage,
             MemberState::New | MemberState::Creating => false,
         };
-        self.members.iter().all(|member| is_far_enough(member) && member.old.is_empty())
+        self.members
+            .iter()
+            .all(|member| is_far_enough(member) && member.old.is_empty())
             && self.emptied.iter().all(|member| member.old.is_empty())
     }
 
     /// The members that have their new volumes when this stage is tagged.
     pub(super) fn tagged_by_now(&self) -> impl Iterator<Item = &MemberPlan> {
-        self.members.iter().filter(|member| member.stage <= self.stage)
+        self.members
+            .iter()
+            .filter(|member| member.stage <= self.stage)
     }
 
-    /// The volume that replaces those of the members that join empty. Every retired volume names a replacement, by
-    /// which undo finds it.
+    /// The volume that replaces those of the members that join empty. Every retired volume names a
+    /// replacement, by which undo finds it.
     pub(super) fn heir<'m>(&self, made: &'m BTreeMap<Member, VolumeId>) -> Option<&'m VolumeId> {
         made.get(&self.members.first()?.lineage.member)
     }
 
     /// The members whose new volumes could not be used yet when this was planned.
     pub fn waited_for(&self) -> impl Iterator<Item = &Member> {
-        self.members.iter().filter(|member| member.state < MemberState::Available).map(|member| &member.lineage.member)
+        self.members
+            .iter()
+            .filter(|member| member.state < MemberState::Available)
+            .map(|member| &member.lineage.member)
     }
 
     /// What the programs should find.

@@ -25,8 +25,8 @@ use crate::ec2::ids::{Lineage, Member, VolumeId};
 use crate::ec2::volume::{Volume, VolumeState};
 use crate::text;
 
-/// Decides a restore. The error is a refusal that leaves nothing to plan: the request is invalid, the recovery point
-/// does not exist, or the snapshot does not say what it belongs to.
+/// Decides a restore. The error is a refusal that leaves nothing to plan: the request is invalid,
+/// the recovery point does not exist, or the snapshot does not say what it belongs to.
 pub fn plan(
     observed: &Observed,
     request: &RestoreRequest,
@@ -34,17 +34,39 @@ pub fn plan(
     now: Timestamp,
 ) -> Result<RestorePlan, Refusal> {
     let unpinned = unpinned(request, &observed.volumes)?;
-    let mut sources = sources(request, &observed.snapshots, settings).map_err(|refusal| match &request.which {
-        WhichSnapshots::Point { etcd_cluster, .. } => half_done(refusal, &observed.volumes, request, etcd_cluster),
-        WhichSnapshots::Set(set) => half_done(refusal, &observed.volumes, request, &set.etcd_cluster),
-        WhichSnapshots::Snapshot(..) => refusal,
+    let mut sources = sources(request, &observed.snapshots, settings).map_err(|refusal| {
+        match &request.which {
+            WhichSnapshots::Point { etcd_cluster, .. } => {
+                half_done(refusal, &observed.volumes, request, etcd_cluster)
+            }
+            WhichSnapshots::Set(set) => {
+                half_done(refusal, &observed.volumes, request, &set.etcd_cluster)
+            }
+            WhichSnapshots::Snapshot(..) => refusal,
+        }
     })?;
     sources.lost = hazards::lost(&observed.volumes, request, &sources);
-    let stages::Decided { stages, refusals: of_stages, warnings: of_order } = stages::decide(request, &sources)?;
+    let stages::Decided {
+        stages,
+        refusals: of_stages,
+        warnings: of_order,
+    } = stages::decide(request, &sources)?;
     let (request, larger) = new_volume::propose(request, &sources, &observed.volumes);
     let request = &*request;
-    let generation = Generation::known(&observed.volumes, &observed.snapshots, &sources.etcd_cluster.cluster);
-    let planner = Planner { observed, request, settings, sources: &sources, stages: &stages, generation, now };
+    let generation = Generation::known(
+        &observed.volumes,
+        &observed.snapshots,
+        &sources.etcd_cluster.cluster,
+    );
+    let planner = Planner {
+        observed,
+        request,
+        settings,
+        sources: &sources,
+        stages: &stages,
+        generation,
+        now,
+    };
     let (mut members, mut refusals) = (Vec::new(), Vec::new());
     for source in &sources.members {
         let (member, in_the_way) = planner.member(source)?;
@@ -53,12 +75,21 @@ pub fn plan(
     }
     let path = Path::of(request, &members);
     planner.must_go_on(path, &members, unpinned)?;
-    if let Some(error) = refusals.iter().find(|refusal| refusal.kind == RefusalKind::NotOurs) {
+    if let Some(error) = refusals
+        .iter()
+        .find(|refusal| refusal.kind == RefusalKind::NotOurs)
+    {
         return Err(error.clone());
     }
     let (emptied, in_the_way) = planner.emptied(&members);
     refusals.extend(in_the_way);
-    let mut warnings = [observed.warnings.clone(), sources.warnings.clone(), Vec::from_iter(larger), of_order].concat();
+    let mut warnings = [
+        observed.warnings.clone(),
+        sources.warnings.clone(),
+        Vec::from_iter(larger),
+        of_order,
+    ]
+    .concat();
     let (against, about) = match path {
         Path::First => planner.first(&members, &emptied, of_stages),
         Path::Resumed => planner.resumed(&members, &emptied),
@@ -66,7 +97,12 @@ pub fn plan(
     };
     refusals.extend(against);
     warnings.extend(about);
-    let forecast = forecast(&observed.volumes, if request.cut_over { &members } else { &[] }, &emptied, now);
+    let forecast = forecast(
+        &observed.volumes,
+        if request.cut_over { &members } else { &[] },
+        &emptied,
+        now,
+    );
     warnings.extend(not_found(&sources.etcd_cluster, &forecast).filter(|_| request.cut_over));
     let (steps_before, steps_after) =
         next_steps::of_restore(observed, request, &sources, (&members, &emptied), &stages.0);
@@ -98,7 +134,12 @@ pub fn plan(
         steps_before,
         steps_after,
     };
-    hold_to_what_was_shown(&mut plan, request, sources.supplanted.as_ref(), &observed.volumes);
+    hold_to_what_was_shown(
+        &mut plan,
+        request,
+        sources.supplanted.as_ref(),
+        &observed.volumes,
+    );
     let shown = pins(&plan);
     plan.apply = pin(plan.apply, &shown);
     plan.then = then_event(&plan, &shown);
@@ -112,17 +153,29 @@ fn hold_to_what_was_shown(
     supplanted: Option<&String>,
     volumes: &[Volume],
 ) {
-    let changed = request.apply.as_ref().filter(|_| plan.refusals.is_empty()).and_then(|apply| {
-        let why = changed(plan, supplanted, &apply.pins);
-        if why.is_none() && apply.pins.digest.is_some() {
-            // An undo gives back what the plan showed, not what is listed now.
-            plan.retire.clone_from(&apply.pins.retire);
-        }
-        why
-    });
+    let changed = request
+        .apply
+        .as_ref()
+        .filter(|_| plan.refusals.is_empty())
+        .and_then(|apply| {
+            let why = changed(plan, supplanted, &apply.pins);
+            if why.is_none() && apply.pins.digest.is_some() {
+                // An undo gives back what the plan showed, not what is listed now.
+                plan.retire.clone_from(&apply.pins.retire);
+            }
+            why
+        });
     plan.refusals.extend(changed.map(|why| {
-        let message = text!["something has changed since the plan: {why}; ", Remedy::plan_again(),];
-        half_done(Refusal::new(RefusalKind::PlanChanged, message), volumes, request, &plan.etcd_cluster)
+        let message = text![
+            "something has changed since the plan: {why}; ",
+            Remedy::plan_again()
+        ];
+        half_done(
+            Refusal::new(RefusalKind::PlanChanged, message),
+            volumes,
+            request,
+            &plan.etcd_cluster,
+        )
     }));
 }
 
@@ -143,15 +196,45 @@ impl<'a> Planner<'a> {
 
     fn member(&self, source: &Source<'_>) -> Result<(MemberPlan, Vec<Refusal>), Refusal> {
         let etcd_cluster = &self.sources.etcd_cluster;
-        let lineage = Lineage { etcd_cluster: etcd_cluster.clone(), member: source.membership.member.clone() };
-        let Self { observed, request, settings, stages, generation, now, .. } = *self;
-        let drawing = Drawing { observed, request, settings, stages, generation, now };
-        let Blueprint { new, full, left_out } = drawing.of(source, &lineage)?;
+        let lineage = Lineage {
+            etcd_cluster: etcd_cluster.clone(),
+            member: source.membership.member.clone(),
+        };
+        let Self {
+            observed,
+            request,
+            settings,
+            stages,
+            generation,
+            now,
+            ..
+        } = *self;
+        let drawing = Drawing {
+            observed,
+            request,
+            settings,
+            stages,
+            generation,
+            now,
+        };
+        let Blueprint {
+            new,
+            full,
+            left_out,
+        } = drawing.of(source, &lineage)?;
         let is_later = self.request.is_later_stage();
         let shown = self.request.apply.as_ref().map(|apply| &apply.pins.retire);
-        let (made, state) = match progress(self.volumes(), &self.request.id, &lineage, (&new, !is_later), shown) {
+        let (made, state) = match progress(
+            self.volumes(),
+            &self.request.id,
+            &lineage,
+            (&new, !is_later),
+            shown,
+        ) {
             Progress::None => (None, MemberState::New),
-            Progress::Created(volume) if volume.state == VolumeState::Creating => (Some(volume), MemberState::Creating),
+            Progress::Created(volume) if volume.state == VolumeState::Creating => {
+                (Some(volume), MemberState::Creating)
+            }
             Progress::Created(volume) => (Some(volume), MemberState::Available),
             Progress::Live(volume) => (Some(volume), MemberState::Live),
             Progress::Over(why) => return Err(self.over(&lineage, &why)),
@@ -163,14 +246,29 @@ impl<'a> Planner<'a> {
         if self.request.cut_over {
             (old, retired) = self.old_volumes(&lineage, made.as_ref());
             refusals.extend(self.in_progress(&lineage));
-            refusals.extend(old.iter().flat_map(|volume| self.claimed(volume, &lineage, made.as_ref())));
-            refusals.extend(old.iter().filter_map(|volume| self.cannot_be_retired(volume, made.as_ref())));
+            refusals.extend(
+                old.iter()
+                    .flat_map(|volume| self.claimed(volume, &lineage, made.as_ref())),
+            );
+            refusals.extend(
+                old.iter()
+                    .filter_map(|volume| self.cannot_be_retired(volume, made.as_ref())),
+            );
         }
         if state != MemberState::Live {
-            refusals.extend(new.cannot_be_tagged(&lineage, (&full, self.request.cut_over), self.now));
+            refusals.extend(new.cannot_be_tagged(
+                &lineage,
+                (&full, self.request.cut_over),
+                self.now,
+            ));
         }
         let replaced = old.iter().chain(&retired).copied();
-        let encryption = observed::of_old_volume(replaced, self.volumes(), self.sources, source.recorded.as_ref());
+        let encryption = observed::of_old_volume(
+            replaced,
+            self.volumes(),
+            self.sources,
+            source.recorded.as_ref(),
+        );
         let (old, retired) = (ids(old), ids(retired));
         let owner = source.snapshot.owner.clone();
         let plan = MemberPlan {
@@ -189,18 +287,25 @@ impl<'a> Planner<'a> {
         Ok((plan, refusals))
     }
 
-    /// The members that are to join empty, and those that the restored etcd does not know: their volumes are retired.
-    /// After the restore has begun, a blank volume that was made since the plan is the one that kops made for the member.
+    /// The members that are to join empty, and those that the restored etcd does not know: their
+    /// volumes are retired. After the restore has begun, a blank volume that was made since the
+    /// plan is the one that kops made for the member.
     fn emptied(&self, members: &[MemberPlan]) -> (Vec<EmptiedPlan>, Vec<Refusal>) {
         let heir = members.first().and_then(|member| member.made.as_ref());
         let mut refusals = Vec::new();
         let plan = |member: &Member| {
-            let lineage = Lineage { etcd_cluster: self.sources.etcd_cluster.clone(), member: member.clone() };
+            let lineage = Lineage {
+                etcd_cluster: self.sources.etcd_cluster.clone(),
+                member: member.clone(),
+            };
             let (mut old, retired) = self.old_volumes(&lineage, heir);
             let is_of_kops = |one: &Volume| one.snapshot.is_none() && self.is_younger(one);
             old.retain(|volume| heir.is_none() || !is_of_kops(volume));
             refusals.extend(self.in_progress(&lineage));
-            refusals.extend(old.iter().flat_map(|volume| self.claimed(volume, &lineage, heir)));
+            refusals.extend(
+                old.iter()
+                    .flat_map(|volume| self.claimed(volume, &lineage, heir)),
+            );
             let placeholder = placeholder();
             let unfit = |volume: &&Volume| {
                 let heir = heir.or(placeholder.as_ref());
@@ -210,33 +315,68 @@ impl<'a> Planner<'a> {
             };
             let unfit = old.iter().filter_map(unfit);
             refusals.extend(unfit.map(|(id, unfit)| unfit.refusal(format!("the old volume {id}"))));
-            EmptiedPlan { joins: self.sources.emptied.contains(member), lineage, old: ids(old), retired: ids(retired) }
+            EmptiedPlan {
+                joins: self.sources.emptied.contains(member),
+                lineage,
+                old: ids(old),
+                retired: ids(retired),
+            }
         };
-        let retires_all = self.request.cut_over && (self.sources.is_whole() || self.request.is_later_stage());
-        let unknown = retires_all.then(|| membership::unknown(self.volumes(), &self.request.id, self.sources));
-        (self.sources.emptied.iter().chain(unknown.iter().flatten()).map(plan).collect(), refusals)
+        let retires_all =
+            self.request.cut_over && (self.sources.is_whole() || self.request.is_later_stage());
+        let unknown = retires_all
+            .then(|| membership::unknown(self.volumes(), &self.request.id, self.sources));
+        (
+            self.sources
+                .emptied
+                .iter()
+                .chain(unknown.iter().flatten())
+                .map(plan)
+                .collect(),
+            refusals,
+        )
     }
 
     /// The volumes to retire, and those that an earlier try has retired.
-    fn old_volumes(&self, lineage: &Lineage, made: Option<&VolumeId>) -> (Vec<&Volume>, Vec<&Volume>) {
-        let is_rival = |volume: &&Volume| self.rivals(lineage).any(|(_, rival)| rival.id == volume.id);
-        let claimants = claimants(self.volumes(), lineage).filter(|one| made != Some(&one.id) && !is_rival(one));
+    fn old_volumes(
+        &self,
+        lineage: &Lineage,
+        made: Option<&VolumeId>,
+    ) -> (Vec<&Volume>, Vec<&Volume>) {
+        let is_rival =
+            |volume: &&Volume| self.rivals(lineage).any(|(_, rival)| rival.id == volume.id);
+        let claimants = claimants(self.volumes(), lineage)
+            .filter(|one| made != Some(&one.id) && !is_rival(one));
         let mut old: Vec<&Volume> = claimants.collect();
-        let was_of = |volume: &&Volume| originals(&volume.tags).is_none_or(|tags| claims(&tags, lineage));
-        let retired = self.volumes().iter().filter(|one| self.has_begun(one, made)).filter(was_of);
-        // A volume that has lost some of its tags claims no member any more, but it is not retired yet.
-        let (whole, half): (Vec<&Volume>, Vec<&Volume>) = retired.partition(|one| discovery(&one.tags).is_empty());
-        let more: Vec<&Volume> = half.into_iter().filter(|one| old.iter().all(|other| other.id != one.id)).collect();
+        let was_of =
+            |volume: &&Volume| originals(&volume.tags).is_none_or(|tags| claims(&tags, lineage));
+        let retired = self
+            .volumes()
+            .iter()
+            .filter(|one| self.has_begun(one, made))
+            .filter(was_of);
+        // A volume that has lost some of its tags claims no member any more, but it is not retired
+        // yet.
+        let (whole, half): (Vec<&Volume>, Vec<&Volume>) =
+            retired.partition(|one| discovery(&one.tags).is_empty());
+        let more: Vec<&Volume> = half
+            .into_iter()
+            .filter(|one| old.iter().all(|other| other.id != one.id))
+            .collect();
         old.extend(more);
         (old, whole)
     }
 
-    /// Whether the volume was made after the plan. EC2's clock may be behind, so a slightly older volume counts too if
-    /// the plan did not show it.
+    /// Whether the volume was made after the plan. EC2's clock may be behind, so a slightly older
+    /// volume counts too if the plan did not show it.
     fn is_younger(&self, volume: &Volume) -> bool {
         let id = &self.request.id;
         let is_shown = |apply: &Apply| apply.pins.retire.contains(&volume.id);
-        let was_not_shown = self.request.apply.as_ref().is_some_and(|apply| !is_shown(apply));
+        let was_not_shown = self
+            .request
+            .apply
+            .as_ref()
+            .is_some_and(|apply| !is_shown(apply));
         volume.created >= id.planned() || (volume.created >= id.earliest() && was_not_shown)
     }
 
@@ -251,5 +391,8 @@ impl<'a> Planner<'a> {
 }
 
 fn ids(volumes: Vec<&Volume>) -> Vec<VolumeId> {
-    volumes.into_iter().map(|volume| volume.id.clone()).collect()
+    volumes
+        .into_iter()
+        .map(|volume| volume.id.clone())
+        .collect()
 }

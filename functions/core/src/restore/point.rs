@@ -29,18 +29,28 @@ pub(super) fn of_point<'a>(
     (etcd_cluster, which, named): (&EtcdClusterId, WhichPoint, Option<&BTreeSet<Member>>),
 ) -> Result<Sources<'a>, Refusal> {
     let ours = snapshots.iter().filter_map(Snapshot::ours);
-    let points = group(ours.filter(|snapshot| snapshot.lineage.etcd_cluster == *etcd_cluster).collect())
-        .remove(etcd_cluster)
-        .unwrap_or_default();
+    let points = group(
+        ours.filter(|snapshot| snapshot.lineage.etcd_cluster == *etcd_cluster)
+            .collect(),
+    )
+    .remove(etcd_cluster)
+    .unwrap_or_default();
     let sorted: OwnAndDoubtful = snapshots.iter().collect();
     let mut warnings = waiting(&sorted.doubtful, |one| one == etcd_cluster);
     let point = match which {
-        WhichPoint::Slot(slot) => {
-            points.iter().find(|point| point.slot == slot).ok_or_else(|| no_such_point(etcd_cluster, slot, &points))?
-        }
-        WhichPoint::Latest { verified } => {
-            latest(etcd_cluster, &points, Needs { verified, order: request.cut_over }, &mut warnings)?
-        }
+        WhichPoint::Slot(slot) => points
+            .iter()
+            .find(|point| point.slot == slot)
+            .ok_or_else(|| no_such_point(etcd_cluster, slot, &points))?,
+        WhichPoint::Latest { verified } => latest(
+            etcd_cluster,
+            &points,
+            Needs {
+                verified,
+                order: request.cut_over,
+            },
+            &mut warnings,
+        )?,
     };
     warnings.extend(replaced_data::warning(etcd_cluster, &points, point));
     let unread = if matches!(which, WhichPoint::Latest { .. }) {
@@ -52,31 +62,62 @@ pub(super) fn of_point<'a>(
     let expected: BTreeSet<Member> = point.expected().into_iter().cloned().collect();
     let wanted = wanted(request, named, &expected)?;
     let chosen = point.chosen();
-    let mut refusals: Vec<Refusal> =
-        wanted.iter().filter_map(|member| missing(request, point, member, named.is_some())).collect();
+    let mut refusals: Vec<Refusal> = wanted
+        .iter()
+        .filter_map(|member| missing(request, point, member, named.is_some()))
+        .collect();
     refusals.extend(
-        wanted.iter().filter(|member| point.contested().contains(*member)).map(|member| contested(point, member)),
+        wanted
+            .iter()
+            .filter(|member| point.contested().contains(*member))
+            .map(|member| contested(point, member)),
     );
-    let best = wanted.iter().filter_map(|member| chosen.get(member).copied());
-    let with_pinned: Vec<(&OurSnapshot, &OurSnapshot)> =
-        best.map(|best| (best, pinned(request, point, best).unwrap_or(best))).collect();
-    let supplanted = with_pinned.iter().find(|(best, chosen)| best.id != chosen.id).map(|(best, chosen)| {
-        format!("member {} would now be restored from {}, the plan showed {}", best.lineage.member, best.id, chosen.id)
-    });
+    let best = wanted
+        .iter()
+        .filter_map(|member| chosen.get(member).copied());
+    let with_pinned: Vec<(&OurSnapshot, &OurSnapshot)> = best
+        .map(|best| (best, pinned(request, point, best).unwrap_or(best)))
+        .collect();
+    let supplanted = with_pinned
+        .iter()
+        .find(|(best, chosen)| best.id != chosen.id)
+        .map(|(best, chosen)| {
+            format!(
+                "member {} would now be restored from {}, the plan showed {}",
+                best.lineage.member, best.id, chosen.id
+            )
+        });
     let chosen: Vec<&OurSnapshot> = with_pinned.into_iter().map(|(_, chosen)| chosen).collect();
     if chosen.is_empty() && refusals.is_empty() {
         refusals.push(Refusal::new(
             RefusalKind::IncompleteRecoveryPoint,
-            format!("{}: no member has a completed snapshot. Take another point", point.slot),
+            format!(
+                "{}: no member has a completed snapshot. Take another point",
+                point.slot
+            ),
         ));
     }
     if request.zone.is_some() && chosen.len() != 1 && wanted.len() != 1 {
-        let message = about("zone", text!["is accepted for one member only; name that member in ", field("members"),]);
+        let message = about(
+            "zone",
+            text![
+                "is accepted for one member only; name that member in ",
+                field("members")
+            ],
+        );
         return Err(Refusal::invalid(message));
     }
-    let emptied = if request.empty_others { &expected - wanted } else { BTreeSet::new() };
-    let members = chosen.iter().filter_map(|ours| source(ours, snapshots, request));
-    let with_data = with_data(&points).map(RecoveryPoint::chosen).unwrap_or_default();
+    let emptied = if request.empty_others {
+        &expected - wanted
+    } else {
+        BTreeSet::new()
+    };
+    let members = chosen
+        .iter()
+        .filter_map(|ours| source(ours, snapshots, request));
+    let with_data = with_data(&points)
+        .map(RecoveryPoint::chosen)
+        .unwrap_or_default();
     Ok(Sources {
         etcd_cluster: etcd_cluster.clone(),
         slot: Some(point.slot),
@@ -85,7 +126,10 @@ pub(super) fn of_point<'a>(
         members: members.collect(),
         set: set(&chosen, expected.len()),
         roll_back: roll_back(&chosen, &points, point.slot),
-        with_data: with_data.into_iter().map(|(member, snapshot)| (member.clone(), snapshot.clone())).collect(),
+        with_data: with_data
+            .into_iter()
+            .map(|(member, snapshot)| (member.clone(), snapshot.clone()))
+            .collect(),
         lost: None,
         unread,
         full: chosen.iter().find_map(|one| found_full(one, &points)),
@@ -97,10 +141,19 @@ pub(super) fn of_point<'a>(
 }
 
 /// The warning that there are newer snapshots than those of `latest`, which do not count.
-fn newer_uncounted(etcd_cluster: &EtcdClusterId, sorted: &OwnAndDoubtful, latest: &RecoveryPoint) -> Option<Warning> {
+fn newer_uncounted(
+    etcd_cluster: &EtcdClusterId,
+    sorted: &OwnAndDoubtful,
+    latest: &RecoveryPoint,
+) -> Option<Warning> {
     let Uncounted { told, newest } = Existing::of(sorted).uncounted.remove(etcd_cluster)?;
     let is_newer = newest > latest.snapshots.iter().map(|one| one.started).max();
-    let message = || text![format!("`latest` is {}, but newer snapshots exist. ", latest.slot), told,];
+    let message = || {
+        text![
+            format!("`latest` is {}, but newer snapshots exist. ", latest.slot),
+            told
+        ]
+    };
     is_newer.then(|| etcd_cluster.warning(WarningType::NewerPointPassedOver, message()))
 }
 
@@ -110,17 +163,28 @@ fn wanted<'m>(
     named: Option<&'m BTreeSet<Member>>,
     expected: &'m BTreeSet<Member>,
 ) -> Result<&'m BTreeSet<Member>, Refusal> {
-    let Some(named) = named else { return Ok(expected) };
+    let Some(named) = named else {
+        return Ok(expected);
+    };
     if let Some(stranger) = named.iter().find(|member| !expected.contains(member)) {
-        let message =
-            about("members", format!("the recovery point has no member `{stranger}`; it has {}", join(expected)));
+        let message = about(
+            "members",
+            format!(
+                "the recovery point has no member `{stranger}`; it has {}",
+                join(expected)
+            ),
+        );
         return Err(Refusal::invalid(message));
     }
     let quorum = quorum(expected.len());
     if request.empty_others && named.len() < quorum {
         let message = about(
             "others",
-            text!["`empty` needs at least a quorum in ", field("members"), format!(", {quorum} of {}", join(expected)),],
+            text![
+                "`empty` needs at least a quorum in ",
+                field("members"),
+                format!(", {quorum} of {}", join(expected))
+            ],
         );
         return Err(Refusal::invalid(message));
     }
@@ -128,55 +192,93 @@ fn wanted<'m>(
 }
 
 /// The member's snapshot that the plan showed. A restore that has begun continues with it.
-fn pinned<'a>(request: &RestoreRequest, point: &'a RecoveryPoint, best: &OurSnapshot) -> Option<&'a OurSnapshot> {
-    let id = request.apply.as_ref()?.pins.snapshots.get(&best.lineage.member)?;
+fn pinned<'a>(
+    request: &RestoreRequest,
+    point: &'a RecoveryPoint,
+    best: &OurSnapshot,
+) -> Option<&'a OurSnapshot> {
+    let id = request
+        .apply
+        .as_ref()?
+        .pins
+        .snapshots
+        .get(&best.lineage.member)?;
     let is_it = |one: &&OurSnapshot| one.id == *id && one.lineage == best.lineage;
-    point.snapshots.iter().filter(is_it).find(|one| one.state == SnapshotState::Completed)
+    point
+        .snapshots
+        .iter()
+        .filter(is_it)
+        .find(|one| one.state == SnapshotState::Completed)
 }
 
-/// How the members can start together. Fewer members than a quorum cannot start on their own, and it is not known which
-/// members they would meet.
+/// How the members can start together. Fewer members than a quorum cannot start on their own, and
+/// it is not known which members they would meet.
 fn set(chosen: &[&OurSnapshot], expected: usize) -> Option<Set> {
-    let members = chosen.iter().map(|one| (&one.lineage.member, position(Some(one))));
+    let members = chosen
+        .iter()
+        .map(|one| (&one.lineage.member, position(Some(one))));
     (chosen.len() >= quorum(expected)).then(|| Set::of(expected, members))
 }
 
-/// How many revisions the newest point that `verify` has read is ahead. It must be of the same etcd.
+/// How many revisions the newest point that `verify` has read is ahead. It must be of the same
+/// etcd.
 fn roll_back(chosen: &[&OurSnapshot], points: &[RecoveryPoint], slot: Slot) -> Option<RollBack> {
     let greatest = |snapshots: &mut dyn Iterator<Item = &OurSnapshot>| {
         let positions = snapshots.filter_map(OurSnapshot::position);
-        positions.filter_map(|position| Some((position.revision?, position.cluster))).max()
+        positions
+            .filter_map(|position| Some((position.revision?, position.cluster)))
+            .max()
     };
     let (to, cluster) = greatest(&mut chosen.iter().copied())?;
     let newer = points.iter().take_while(|point| point.slot > slot);
-    let mut read = newer.filter_map(|point| Some((point.slot, greatest(&mut point.snapshots.iter())?)));
+    let mut read =
+        newer.filter_map(|point| Some((point.slot, greatest(&mut point.snapshots.iter())?)));
     let (newest, (from, _)) = read.find(|(_, (revision, of))| *of == cluster && *revision > to)?;
     Some(RollBack { to, newest, from })
 }
 
-/// Another snapshot of the same volume that `verify` found full, if nobody has read this one. The newest one that was
-/// read counts.
+/// Another snapshot of the same volume that `verify` found full, if nobody has read this one. The
+/// newest one that was read counts.
 fn found_full(unread: &OurSnapshot, points: &[RecoveryPoint]) -> Option<SnapshotId> {
     let found = |one: &OurSnapshot| Verified::parse(one.verified.as_ref()?);
-    let is_of_volume = |one: &&OurSnapshot| found(unread).is_none() && one.volume.id == unread.volume.id;
-    let mut others = points.iter().flat_map(|point| &point.snapshots).filter(is_of_volume);
-    others.find_map(|one| Some((one, found(one)?))).filter(|(_, found)| found.full).map(|(one, _)| one.id.clone())
+    let is_of_volume =
+        |one: &&OurSnapshot| found(unread).is_none() && one.volume.id == unread.volume.id;
+    let mut others = points
+        .iter()
+        .flat_map(|point| &point.snapshots)
+        .filter(is_of_volume);
+    others
+        .find_map(|one| Some((one, found(one)?)))
+        .filter(|(_, found)| found.full)
+        .map(|(one, _)| one.id.clone())
 }
 
-fn source<'a>(ours: &OurSnapshot, snapshots: &'a [Snapshot], request: &RestoreRequest) -> Option<Source<'a>> {
+fn source<'a>(
+    ours: &OurSnapshot,
+    snapshots: &'a [Snapshot],
+    request: &RestoreRequest,
+) -> Option<Source<'a>> {
     let snapshot = snapshots.iter().find(|snapshot| snapshot.id == ours.id)?;
     Some(Source {
-        membership: Membership { member: ours.lineage.member.clone(), members: (*ours.members).clone() },
+        membership: Membership {
+            member: ours.lineage.member.clone(),
+            members: (*ours.members).clone(),
+        },
         etcd_value: snapshot.tags.get(tags::SNAPSHOT_MEMBER)?.clone(),
         snapshot,
-        zone: request.zone.clone().unwrap_or_else(|| ours.volume.zone.clone()),
+        zone: request
+            .zone
+            .clone()
+            .unwrap_or_else(|| ours.volume.zone.clone()),
         recorded: Some((*ours.volume).clone()),
     })
 }
 
 fn no_such_point(etcd_cluster: &EtcdClusterId, slot: Slot, points: &[RecoveryPoint]) -> Refusal {
     let there = match (points.first(), points.last()) {
-        (Some(newest), Some(oldest)) => format!("there are points from {} to {}", oldest.slot, newest.slot),
+        (Some(newest), Some(oldest)) => {
+            format!("there are points from {} to {}", oldest.slot, newest.slot)
+        }
         _ => "there are none in this account and region".to_owned(),
     };
     let message = text![
@@ -188,12 +290,17 @@ fn no_such_point(etcd_cluster: &EtcdClusterId, slot: Slot, points: &[RecoveryPoi
 
 /// The member's snapshots are of several volumes, and this tool does not choose between them.
 fn contested(point: &RecoveryPoint, member: &Member) -> Refusal {
-    let of_member = point.snapshots.iter().filter(|one| one.lineage.member == *member && one.state.is_good());
-    let each: Vec<String> = of_member.map(|one| format!("{} of {}", one.id, one.volume.id)).collect();
+    let of_member = point
+        .snapshots
+        .iter()
+        .filter(|one| one.lineage.member == *member && one.state.is_good());
+    let each: Vec<String> = of_member
+        .map(|one| format!("{} of {}", one.id, one.volume.id))
+        .collect();
     let message = text![
         format!(
-            "{}: member {member} has snapshots of several volumes ({}): take another point, or restore the right one \
-             by its ",
+            "{}: member {member} has snapshots of several volumes ({}): take another point, or \
+             restore the right one by its ",
             point.slot,
             each.join(", ")
         ),
@@ -203,15 +310,31 @@ fn contested(point: &RecoveryPoint, member: &Member) -> Refusal {
 }
 
 /// Why a member cannot be restored from the point, if there is a reason.
-fn missing(request: &RestoreRequest, point: &RecoveryPoint, member: &Member, is_named: bool) -> Option<Refusal> {
-    let has = |state| point.snapshots.iter().any(|one| one.lineage.member == *member && one.state == state);
+fn missing(
+    request: &RestoreRequest,
+    point: &RecoveryPoint,
+    member: &Member,
+    is_named: bool,
+) -> Option<Refusal> {
+    let has = |state| {
+        point
+            .snapshots
+            .iter()
+            .any(|one| one.lineage.member == *member && one.state == state)
+    };
     if has(SnapshotState::Completed) || (request.allows(Allow::Partial) && !is_named) {
         return None;
     }
     let (kind, why) = if has(SnapshotState::Pending) {
-        (RefusalKind::SnapshotNotCompleted, text!["is still pending: wait, or take an older point",])
+        (
+            RefusalKind::SnapshotNotCompleted,
+            text!["is still pending: wait, or take an older point"],
+        )
     } else if is_named {
-        (RefusalKind::IncompleteRecoveryPoint, text!["is missing: take another point",])
+        (
+            RefusalKind::IncompleteRecoveryPoint,
+            text!["is missing: take another point"],
+        )
     } else {
         (
             RefusalKind::IncompleteRecoveryPoint,
@@ -225,7 +348,10 @@ fn missing(request: &RestoreRequest, point: &RecoveryPoint, member: &Member, is_
             ],
         )
     };
-    Some(Refusal::new(kind, text![format!("{}: member {member}'s snapshot ", point.slot), why,]))
+    Some(Refusal::new(
+        kind,
+        text![format!("{}: member {member}'s snapshot ", point.slot), why],
+    ))
 }
 
 /// How many of the skipped points are reported with their reasons.
@@ -256,16 +382,19 @@ pub(super) fn latest<'p>(
         match unfit(point, needs) {
             None => {
                 warnings.extend(first_few(&passed_over).map(|why| {
-                    let message = text![format!("`latest` is {}; newer points were skipped: ", point.slot), why,];
+                    let message = text![
+                        format!("`latest` is {}; newer points were skipped: ", point.slot),
+                        why
+                    ];
                     etcd_cluster.warning(WarningType::NewerPointPassedOver, message.and(to_read))
                 }));
                 return Ok(point);
             }
-            Some(why) => passed_over.push(text![format!("{} (", point.slot), why, ")",]),
+            Some(why) => passed_over.push(text![format!("{} (", point.slot), why, ")"]),
         }
     }
     let message = match first_few(&passed_over) {
-        None => text!["{etcd_cluster} has no recovery points in this account and region",],
+        None => text!["{etcd_cluster} has no recovery points in this account and region"],
         Some(why) => text![
             "no recovery point of {etcd_cluster} can be `latest`: ",
             why,
@@ -273,16 +402,24 @@ pub(super) fn latest<'p>(
             Remedy::send(etcd_cluster.event(Mode::List)),
         ],
     };
-    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message.and(to_read)))
+    Err(Refusal::new(
+        RefusalKind::NoSuchRecoveryPoint,
+        message.and(to_read),
+    ))
 }
 
 /// The newest point after this one that could be `latest`, if only `verify` had read it.
 pub(super) fn unread(points: &[RecoveryPoint], after: Slot) -> Option<Slot> {
-    points.iter().take_while(|point| point.slot > after).find(|point| is_unread(point)).map(|point| point.slot)
+    points
+        .iter()
+        .take_while(|point| point.slot > after)
+        .find(|point| is_unread(point))
+        .map(|point| point.slot)
 }
 
 fn is_unread(point: &RecoveryPoint) -> bool {
-    let is_whole = point.state() == PointState::Complete && point.flaw().is_none() && !point.is_corrupt();
+    let is_whole =
+        point.state() == PointState::Complete && point.flaw().is_none() && !point.is_corrupt();
     is_whole && matches!(point.set(), Set::Unknown { unread: true, .. })
 }
 
@@ -295,7 +432,7 @@ fn unfit(point: &RecoveryPoint, needs: Needs) -> Option<Text> {
         return Some(flaw.to_string().into());
     }
     if point.is_corrupt() {
-        return Some(text!["it was found corrupt",]);
+        return Some(text!["it was found corrupt"]);
     }
     if needs.order
         && let Some(member) = point.unstartable().first()
@@ -304,12 +441,14 @@ fn unfit(point: &RecoveryPoint, needs: Needs) -> Option<Text> {
     }
     let unordered = match point.set() {
         _ if !needs.order => None,
-        Set::Contradicts(contradiction) => Some(text!["its members contradict each other: {contradiction}",]),
+        Set::Contradicts(contradiction) => {
+            Some(text!["its members contradict each other: {contradiction}"])
+        }
         Set::Unknown { why, .. } => Some(why.into()),
         Set::Ordered(_) => None,
     };
     let is_ok = !needs.verified || point.verdict() == Some(Verdict::Ok);
-    unordered.or_else(|| (!is_ok).then(|| text!["not every member was found `ok`",]))
+    unordered.or_else(|| (!is_ok).then(|| text!["not every member was found `ok`"]))
 }
 
 fn first_few(passed_over: &[Text]) -> Option<Text> {

@@ -9,7 +9,9 @@ use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
 use super::undo_plan::{UndoMember, UndoPlan};
 use crate::contract::advice::Steps;
 use crate::contract::point::SetReport;
-use crate::contract::restore::{Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState};
+use crate::contract::restore::{
+    Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
+};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::ec2::slot::Slot;
@@ -19,18 +21,27 @@ use crate::point::recovery_point::millis;
 /// The answer to a plan.
 #[must_use]
 pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
-    let done = Done { made: plan.made(), ..Done::default() };
+    let done = Done {
+        made: plan.made(),
+        ..Done::default()
+    };
     let mut result = report(plan, &done, Outcome::Planned, plan.stages.len());
     for step in &mut result.steps {
-        let planned = plan.members.iter().find(|one| step.member.as_deref() == Some(one.lineage.member.as_str()));
+        let planned = plan
+            .members
+            .iter()
+            .find(|one| step.member.as_deref() == Some(one.lineage.member.as_str()));
         match (step.step, planned) {
             (StepName::Create, Some(member)) => {
                 step.settings = Some(member.new.settings.clone());
-                step.tags = Some(member.new.required.clone()).filter(|required| !required.is_empty());
+                step.tags =
+                    Some(member.new.required.clone()).filter(|required| !required.is_empty());
             }
             (StepName::Tag, Some(member)) => step.tags = Some(member.full.clone()),
             (StepName::Retire, _) => {
-                let volume = volumes.iter().find(|volume| step.volume.as_deref() == Some(volume.id.as_str()));
+                let volume = volumes
+                    .iter()
+                    .find(|volume| step.volume.as_deref() == Some(volume.id.as_str()));
                 step.tags = volume.map(|volume| discovery(&volume.tags));
             }
             _ => {}
@@ -40,7 +51,11 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     result.next_steps = plan.next_steps();
     result.refusals.clone_from(&plan.refusals);
     // If the first stage is already tagged, the restore continues with the second one.
-    let next = plan.then.as_ref().filter(|_| plan.is_done()).unwrap_or(&plan.apply);
+    let next = plan
+        .then
+        .as_ref()
+        .filter(|_| plan.is_done())
+        .unwrap_or(&plan.apply);
     result.apply = plan.refusals.is_empty().then(|| next.clone());
     result.stages = (plan.cut_over && plan.members.len() > 1).then(|| names(&plan.stages));
     result.undo = None;
@@ -52,15 +67,24 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
 pub fn report_applied(plan: &RestorePlan, done: &Done) -> RestoreResult {
     let mut result = report(plan, done, Outcome::Applied, plan.stage);
     result.next_steps = plan.steps_after(&done.made);
-    let is_last = plan.members.iter().all(|member| member.stage <= plan.stage || member.state == MemberState::Live);
+    let is_last = plan
+        .members
+        .iter()
+        .all(|member| member.stage <= plan.stage || member.state == MemberState::Live);
     result.then = plan.then.clone().filter(|_| !is_last);
     count_stages(plan, &mut result);
-    result.warnings.extend(not_accepted(&plan.etcd_cluster, done));
+    result
+        .warnings
+        .extend(not_accepted(&plan.etcd_cluster, done));
     result
 }
 
 pub(super) fn not_accepted(etcd_cluster: &EtcdClusterId, done: &Done) -> Option<Warning> {
-    let complaints = done.acceptance.as_ref().filter(|said| !said.is_ok()).map(complaints)?;
+    let complaints = done
+        .acceptance
+        .as_ref()
+        .filter(|said| !said.is_ok())
+        .map(complaints)?;
     let message = format!("kops' programs do not accept the volumes as they are: {complaints}");
     Some(etcd_cluster.warning(WarningType::VolumesNotAccepted, message))
 }
@@ -87,7 +111,11 @@ fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, up_to: usize) -> Re
         snapshot: Some(one.new.snapshot.to_string()),
         owner: Some(one.owner.clone()),
         zone: Some(one.new.zone.to_string()),
-        old_volume: one.old.first().or(one.retired.first()).map(ToString::to_string),
+        old_volume: one
+            .old
+            .first()
+            .or(one.retired.first())
+            .map(ToString::to_string),
         new_volume: done.made.get(&one.lineage.member).map(ToString::to_string),
         stage: plan.cut_over.then_some(one.stage),
     };
@@ -96,7 +124,11 @@ fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, up_to: usize) -> Re
         snapshot: None,
         owner: None,
         zone: None,
-        old_volume: one.old.first().or(one.retired.first()).map(ToString::to_string),
+        old_volume: one
+            .old
+            .first()
+            .or(one.retired.first())
+            .map(ToString::to_string),
         new_volume: None,
         stage: None,
     };
@@ -110,12 +142,22 @@ fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, up_to: usize) -> Re
         stages: None,
         stage: None,
         of_stages: None,
-        members: plan.members.iter().map(member).chain(plan.emptied.iter().map(emptied)).collect(),
+        members: plan
+            .members
+            .iter()
+            .map(member)
+            .chain(plan.emptied.iter().map(emptied))
+            .collect(),
         steps: steps(plan, done, up_to),
         acceptance: done.acceptance.clone(),
         refusals: Vec::new(),
         next_steps: Steps::default(),
-        warnings: plan.warnings.iter().chain(&done.warnings).cloned().collect(),
+        warnings: plan
+            .warnings
+            .iter()
+            .chain(&done.warnings)
+            .cloned()
+            .collect(),
         apply: None,
         then: None,
         undo: undo_event(plan, &done.made),
@@ -124,16 +166,23 @@ fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, up_to: usize) -> Re
 
 /// There is nothing to undo while no volume exists, or if no member gets the volumes.
 fn undo_event(plan: &RestorePlan, made: &NewVolumes) -> Option<Event> {
-    let volumes = made.iter().map(|(member, volume)| (member.to_string(), volume.to_string()));
-    (plan.cut_over && !made.is_empty()).then(|| undo_of(&plan.etcd_cluster, volumes.collect(), &plan.retire))
+    let volumes = made
+        .iter()
+        .map(|(member, volume)| (member.to_string(), volume.to_string()));
+    (plan.cut_over && !made.is_empty())
+        .then(|| undo_of(&plan.etcd_cluster, volumes.collect(), &plan.retire))
 }
 
-/// The answer to an undo. `interrupted`: it stopped before its end, and the same event continues it.
+/// The answer to an undo. `interrupted`: it stopped before its end, and the same event continues
+/// it.
 #[must_use]
 pub fn report_undo(plan: &UndoPlan, done: &Done, interrupted: bool) -> RestoreResult {
     let member = |one: &UndoMember| MemberReport {
         member: one.lineage.member.to_string(),
-        snapshot: one.made_from.as_ref().map(|(snapshot, _)| snapshot.to_string()),
+        snapshot: one
+            .made_from
+            .as_ref()
+            .map(|(snapshot, _)| snapshot.to_string()),
         owner: None,
         zone: one
             .old
@@ -149,18 +198,39 @@ pub fn report_undo(plan: &UndoPlan, done: &Done, interrupted: bool) -> RestoreRe
     for one in &plan.members {
         let member = &one.lineage.member;
         let state = done.state(StepName::Retire, Some(member), !one.retire);
-        steps.extend(one.new.iter().map(|new| step(StepName::Retire, Some(member), Some(new), state)));
+        steps.extend(
+            one.new
+                .iter()
+                .map(|new| step(StepName::Retire, Some(member), Some(new), state)),
+        );
     }
     for one in &plan.members {
         let member = &one.lineage.member;
         for (old, _) in &one.old {
-            steps.push(step(StepName::Tag, Some(member), Some(old), done.state(StepName::Tag, Some(member), false)));
+            steps.push(step(
+                StepName::Tag,
+                Some(member),
+                Some(old),
+                done.state(StepName::Tag, Some(member), false),
+            ));
         }
     }
-    steps.push(step(StepName::Accept, None, None, done.state(StepName::Accept, None, false)));
-    let volumes = plan.named.iter().map(|(member, volume)| (member.to_string(), volume.to_string()));
+    steps.push(step(
+        StepName::Accept,
+        None,
+        None,
+        done.state(StepName::Accept, None, false),
+    ));
+    let volumes = plan
+        .named
+        .iter()
+        .map(|(member, volume)| (member.to_string(), volume.to_string()));
     RestoreResult {
-        outcome: if interrupted { Outcome::Interrupted } else { Outcome::Undone },
+        outcome: if interrupted {
+            Outcome::Interrupted
+        } else {
+            Outcome::Undone
+        },
         cluster: plan.etcd_cluster.cluster.to_string(),
         etcd_cluster: plan.etcd_cluster.name.to_string(),
         recovery_point: None,
@@ -173,8 +243,17 @@ pub fn report_undo(plan: &UndoPlan, done: &Done, interrupted: bool) -> RestoreRe
         steps,
         acceptance: done.acceptance.clone(),
         refusals: Vec::new(),
-        next_steps: if interrupted { Steps::default() } else { plan.steps_after.clone() },
-        warnings: plan.warnings.iter().cloned().chain(not_accepted(&plan.etcd_cluster, done)).collect(),
+        next_steps: if interrupted {
+            Steps::default()
+        } else {
+            plan.steps_after.clone()
+        },
+        warnings: plan
+            .warnings
+            .iter()
+            .cloned()
+            .chain(not_accepted(&plan.etcd_cluster, done))
+            .collect(),
         apply: None,
         then: None,
         undo: interrupted.then(|| undo_of(&plan.etcd_cluster, volumes.collect(), &plan.named_old)),
@@ -184,7 +263,10 @@ pub fn report_undo(plan: &UndoPlan, done: &Done, interrupted: bool) -> RestoreRe
 /// The steps of all stages up to this one.
 pub(super) fn steps(plan: &RestorePlan, done: &Done, up_to: usize) -> Vec<StepReport> {
     let mut steps = Vec::new();
-    for (name, from) in [(StepName::Create, MemberState::Creating), (StepName::Wait, MemberState::Available)] {
+    for (name, from) in [
+        (StepName::Create, MemberState::Creating),
+        (StepName::Wait, MemberState::Available),
+    ] {
         for one in &plan.members {
             let member = &one.lineage.member;
             let state = done.state(name, Some(member), one.state >= from);
@@ -194,13 +276,21 @@ pub(super) fn steps(plan: &RestorePlan, done: &Done, up_to: usize) -> Vec<StepRe
     if !plan.cut_over {
         return steps;
     }
-    let replaced = plan.members.iter().map(|one| (&one.lineage.member, &one.old, &one.retired));
-    let emptied = plan.emptied.iter().map(|one| (&one.lineage.member, &one.old, &one.retired));
+    let replaced = plan
+        .members
+        .iter()
+        .map(|one| (&one.lineage.member, &one.old, &one.retired));
+    let emptied = plan
+        .emptied
+        .iter()
+        .map(|one| (&one.lineage.member, &one.old, &one.retired));
     for (member, old, retired) in replaced.chain(emptied) {
         let state = done.state(StepName::Retire, Some(member), false);
         let retired = retired.iter().map(|volume| (volume, StepState::Already));
         let all = retired.chain(old.iter().map(|volume| (volume, state)));
-        steps.extend(all.map(|(volume, state)| step(StepName::Retire, Some(member), Some(volume), state)));
+        steps.extend(
+            all.map(|(volume, state)| step(StepName::Retire, Some(member), Some(volume), state)),
+        );
     }
     for stage in 1..=up_to {
         steps.extend(of_stage(plan, done, stage));
@@ -219,11 +309,28 @@ fn of_stage(plan: &RestorePlan, done: &Done, stage: usize) -> Vec<StepReport> {
     for one in plan.members.iter().filter(|one| one.stage == stage) {
         let member = &one.lineage.member;
         let tagged = how_far(StepName::Tag, Some(member), one.state == MemberState::Live);
-        steps.push(step(StepName::Tag, Some(member), done.made.get(member), tagged));
+        steps.push(step(
+            StepName::Tag,
+            Some(member),
+            done.made.get(member),
+            tagged,
+        ));
     }
-    let is_live = plan.members.iter().all(|one| one.stage > stage || one.state == MemberState::Live);
-    let accepted = if stage == plan.stage { plan.is_done() } else { is_live };
-    steps.push(step(StepName::Accept, None, None, how_far(StepName::Accept, None, accepted)));
+    let is_live = plan
+        .members
+        .iter()
+        .all(|one| one.stage > stage || one.state == MemberState::Live);
+    let accepted = if stage == plan.stage {
+        plan.is_done()
+    } else {
+        is_live
+    };
+    steps.push(step(
+        StepName::Accept,
+        None,
+        None,
+        how_far(StepName::Accept, None, accepted),
+    ));
     if plan.stages.len() > 1 {
         for step in &mut steps {
             step.stage = Some(stage);
@@ -232,7 +339,12 @@ fn of_stage(plan: &RestorePlan, done: &Done, stage: usize) -> Vec<StepReport> {
     steps
 }
 
-pub(super) fn step(step: StepName, member: Option<&Member>, volume: Option<&VolumeId>, state: StepState) -> StepReport {
+pub(super) fn step(
+    step: StepName,
+    member: Option<&Member>,
+    volume: Option<&VolumeId>,
+    state: StepState,
+) -> StepReport {
     StepReport {
         step,
         member: member.map(ToString::to_string),

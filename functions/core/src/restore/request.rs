@@ -86,9 +86,11 @@ pub struct Pins {
     pub snapshots: BTreeMap<Member, SnapshotId>,
     /// All volumes that are retired.
     pub retire: BTreeSet<VolumeId>,
-    /// A digest of the plan. `None` after the first stage, because later stages make and retire nothing.
+    /// A digest of the plan. `None` after the first stage, because later stages make and retire
+    /// nothing.
     pub digest: Option<String>,
-    /// Whether the event names none of these, as those of version 0.1. It may only continue a restore.
+    /// Whether the event names none of these, as those of version 0.1. It may only continue a
+    /// restore.
     pub are_missing: bool,
 }
 
@@ -238,13 +240,17 @@ impl ForeignSnapshots {
 
     /// The advice to choose it.
     pub(crate) fn setting(self) -> Part {
-        Part::Setting { name: "FOREIGN_SNAPSHOTS".to_owned(), value: self.word().to_owned() }
+        Part::Setting {
+            name: "FOREIGN_SNAPSHOTS".to_owned(),
+            value: self.word().to_owned(),
+        }
     }
 }
 
 const FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
 
-/// `<time of planning>-<eight random hex digits>`, e.g. `20261123T021500.041Z-1a2b3c4d`. Ids sort by time of planning.
+/// `<time of planning>-<eight random hex digits>`, e.g. `20261123T021500.041Z-1a2b3c4d`. Ids sort
+/// by time of planning.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RestoreId(String);
 
@@ -263,31 +269,42 @@ impl RestoreId {
     /// Reads an id that [`Self::new`] made.
     pub fn parse(text: &str) -> Result<Self, InvalidRestoreId> {
         let is_hex = |c: char| c.is_ascii_digit() || matches!(c, 'a'..='f');
-        let read = text.split_once('-').filter(|(_, random)| random.len() == 8 && random.chars().all(is_hex));
+        let read = text
+            .split_once('-')
+            .filter(|(_, random)| random.len() == 8 && random.chars().all(is_hex));
         let time = read
             .and_then(|(time, _)| planned(time))
             .filter(|time| text.starts_with(&time.strftime(FORMAT).to_string()));
-        time.map(|_| Self(text.to_owned())).ok_or_else(|| InvalidRestoreId(text.to_owned()))
+        time.map(|_| Self(text.to_owned()))
+            .ok_or_else(|| InvalidRestoreId(text.to_owned()))
     }
 
     /// The time of planning, by the function's clock, truncated to milliseconds like EC2's times.
     #[must_use]
     pub fn planned(&self) -> Timestamp {
-        self.0.split_once('-').and_then(|(time, _)| planned(time)).unwrap_or(Timestamp::UNIX_EPOCH)
+        self.0
+            .split_once('-')
+            .and_then(|(time, _)| planned(time))
+            .unwrap_or(Timestamp::UNIX_EPOCH)
     }
 
-    /// The earliest creation time that EC2 can give to a volume of this restore. EC2's clock may be behind the
-    /// function's.
+    /// The earliest creation time that EC2 can give to a volume of this restore. EC2's clock may be
+    /// behind the function's.
     #[must_use]
     pub fn earliest(&self) -> Timestamp {
-        self.planned().checked_sub(CLOCKS_DIFFER).unwrap_or(Timestamp::UNIX_EPOCH)
+        self.planned()
+            .checked_sub(CLOCKS_DIFFER)
+            .unwrap_or(Timestamp::UNIX_EPOCH)
     }
 
-    /// The client token for a member's volume. EC2 accepts at most 64 ASCII characters, and a member's name may be
-    /// longer.
+    /// The client token for a member's volume. EC2 accepts at most 64 ASCII characters, and a
+    /// member's name may be longer.
     #[must_use]
     pub fn client_token(&self, etcd_cluster: &EtcdCluster, member: &Member) -> String {
-        format!("{self}-{:016x}", fnv1a(format!("{etcd_cluster}/{member}").as_bytes()))
+        format!(
+            "{self}-{:016x}",
+            fnv1a(format!("{etcd_cluster}/{member}").as_bytes())
+        )
     }
 
     /// The text itself.
@@ -304,13 +321,21 @@ impl fmt::Display for RestoreId {
 }
 
 fn planned(time: &str) -> Option<Timestamp> {
-    Some(DateTime::strptime(FORMAT, time).ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp())
+    Some(
+        DateTime::strptime(FORMAT, time)
+            .ok()?
+            .to_zoned(TimeZone::UTC)
+            .ok()?
+            .timestamp(),
+    )
 }
 
-/// FNV-1a. It gives the same result in every version of this project; the standard library's hasher does not promise
-/// that.
+/// FNV-1a. It gives the same result in every version of this project; the standard library's hasher
+/// does not promise that.
 fn fnv1a(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    })
 }
 
 #[cfg(test)]
@@ -345,10 +370,16 @@ mod tests {
     #[test]
     fn a_token_is_the_members_own_and_fits() {
         let id = RestoreId::parse("20261123T021500.041Z-1a2b3c4d").unwrap();
-        let token =
-            |etcd, member: &str| id.client_token(&EtcdCluster::parse(etcd).unwrap(), &Member::parse(member).unwrap());
+        let token = |etcd, member: &str| {
+            id.client_token(
+                &EtcdCluster::parse(etcd).unwrap(),
+                &Member::parse(member).unwrap(),
+            )
+        };
         assert_eq!(token("main", "a"), token("main", "a"));
-        assert!(token("main", "a") != token("main", "b") && token("main", "a") != token("events", "a"));
+        assert!(
+            token("main", "a") != token("main", "b") && token("main", "a") != token("events", "a")
+        );
         let long = token("main", &"a".repeat(127));
         assert!(long.is_ascii() && long.len() + "-b".len() <= 64, "{long}");
     }

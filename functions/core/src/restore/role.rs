@@ -14,8 +14,8 @@ pub(crate) enum Role<'a> {
     New(Made<'a>),
     /// A restore has retired it in favour of another volume, or has begun to.
     Replaced(Replaced<'a>),
-    /// It is retired without a replacement, because the restore that made it was undone or withdrew. If its member had it
-    /// by then, nothing says which restore that was.
+    /// It is retired without a replacement, because the restore that made it was undone or
+    /// withdrew. If its member had it by then, nothing says which restore that was.
     Withdrawn(Option<Made<'a>>),
 }
 
@@ -48,7 +48,13 @@ impl<'a> Role<'a> {
             let stage = mark(tags::STAGE).and_then(|mark| mark.split_once('/'));
             let is_of_last_stage = stage.is_some_and(|(stage, of)| stage == of);
             let (restore, all) = (mark(tags::RESTORE)?, mark(tags::RESTORED_VOLUMES));
-            Some(Made { restore, etcd_cluster, member, is_of_last_stage, all })
+            Some(Made {
+                restore,
+                etcd_cluster,
+                member,
+                is_of_last_stage,
+                all,
+            })
         };
         match (mark(tags::RETIRED_AT), mark(tags::REPLACED_BY)) {
             (Some(at), Some(by)) => Self::Replaced(Replaced {
@@ -75,21 +81,28 @@ impl<'a> Role<'a> {
     }
 
     pub(crate) fn replaced(self) -> Option<Replaced<'a>> {
-        if let Self::Replaced(replaced) = self { Some(replaced) } else { None }
+        if let Self::Replaced(replaced) = self {
+            Some(replaced)
+        } else {
+            None
+        }
     }
 
     /// Its marks, if this restore has replaced it.
     pub(crate) fn replaced_in(self, restore: &str) -> Option<Replaced<'a>> {
-        self.replaced().filter(|replaced| replaced.restore == Some(restore))
+        self.replaced()
+            .filter(|replaced| replaced.restore == Some(restore))
     }
 }
 
 impl<'a> Made<'a> {
     pub(crate) fn is_for(self, lineage: &Lineage) -> bool {
-        self.etcd_cluster == lineage.etcd_cluster.name.as_str() && self.member == lineage.member.as_str()
+        self.etcd_cluster == lineage.etcd_cluster.name.as_str()
+            && self.member == lineage.member.as_str()
     }
 
-    /// All volumes of its restore. They are named from the time when the first member gets its volume.
+    /// All volumes of its restore. They are named from the time when the first member gets its
+    /// volume.
     pub(crate) fn all(self) -> impl Iterator<Item = &'a str> {
         self.all.into_iter().flat_map(|all| all.split(','))
     }
@@ -106,22 +119,30 @@ impl Volume {
 
     /// The volume in whose favour this one was retired, unless this one is being deleted.
     pub(crate) fn replacement(&self) -> Option<&str> {
-        self.role().replaced().filter(|_| !self.is_leaving()).map(|replaced| replaced.by)
+        self.role()
+            .replaced()
+            .filter(|_| !self.is_leaving())
+            .map(|replaced| replaced.by)
     }
 
     pub(crate) fn is_replaced_by(&self, new: &VolumeId) -> bool {
         self.replacement() == Some(new.as_str())
     }
 
-    /// The member for which it waits, if a restore is making it. A volume for inspection names no cluster, and waits for
-    /// nobody.
+    /// The member for which it waits, if a restore is making it. A volume for inspection names no
+    /// cluster, and waits for nobody.
     pub(crate) fn waits_for(&self) -> Option<(Lineage, Made<'_>)> {
-        let Role::New(made) = self.role() else { return None };
+        let Role::New(made) = self.role() else {
+            return None;
+        };
         let etcd_cluster = EtcdClusterId {
             cluster: Cluster::parse(self.tags.get(tags::CLUSTER)?).ok()?,
             name: EtcdCluster::parse(made.etcd_cluster).ok()?,
         };
-        let lineage = Lineage { etcd_cluster, member: Member::parse(made.member).ok()? };
+        let lineage = Lineage {
+            etcd_cluster,
+            member: Member::parse(made.member).ok()?,
+        };
         (!self.is_leaving() && self.state != VolumeState::Error).then_some((lineage, made))
     }
 }

@@ -32,15 +32,21 @@ pub(super) struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// The tags that the volume had: those packed on the snapshot, or else those that another tool copied.
+    /// The tags that the volume had: those packed on the snapshot, or else those that another tool
+    /// copied.
     pub(super) fn volume_tags(&self) -> Tags {
         let tags = &self.snapshot.tags;
-        unpack(tags).filter(|originals| !originals.is_empty()).unwrap_or_else(|| tags.clone())
+        unpack(tags)
+            .filter(|originals| !originals.is_empty())
+            .unwrap_or_else(|| tags.clone())
     }
 
     /// The size that the volume had, in GiB.
     pub(super) fn size_gib(&self) -> u32 {
-        self.recorded.as_ref().map_or(0, |recorded| recorded.size_gib).max(self.snapshot.size_gib)
+        self.recorded
+            .as_ref()
+            .map_or(0, |recorded| recorded.size_gib)
+            .max(self.snapshot.size_gib)
     }
 }
 
@@ -57,16 +63,19 @@ pub(super) struct Sources<'a> {
     pub members: Vec<Source<'a>>,
     /// How the members can start together; `None` if the question does not arise.
     pub set: Option<Set>,
-    /// How many revisions the newest point that `verify` has read is ahead of this one. The etcd cluster goes back at
-    /// least that far.
+    /// How many revisions the newest point that `verify` has read is ahead of this one. The etcd
+    /// cluster goes back at least that far.
     pub roll_back: Option<RollBack>,
-    /// The members' snapshots in the newest point that [shows which volumes had data](crate::point::lost::with_data).
+    /// The members' snapshots in the newest point that [shows which volumes had
+    /// data](crate::point::lost::with_data).
     pub with_data: BTreeMap<Member, OurSnapshot>,
-    /// The members that have lost their data. The planner fills it in, because only it knows the volumes.
+    /// The members that have lost their data. The planner fills it in, because only it knows the
+    /// volumes.
     pub lost: Option<Lost>,
     /// If `latest` was requested: a newer point that only has to be read before it can be restored.
     pub unread: Option<Slot>,
-    /// If nobody has read a chosen snapshot: another one of the same volume, which `verify` found full.
+    /// If nobody has read a chosen snapshot: another one of the same volume, which `verify` found
+    /// full.
     pub full: Option<SnapshotId>,
     /// Why the restore would now use another snapshot than the plan showed, if so.
     pub supplanted: Option<String>,
@@ -93,12 +102,24 @@ pub(super) struct RollBack {
 }
 
 pub(crate) fn join<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>) -> String {
-    items.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+    items
+        .into_iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// The end of a message. `replace`: the operator allows that live volumes are retired.
-pub(crate) fn ways_out(etcd_cluster: &EtcdClusterId, slot: Slot, contradiction: &Contradiction, replace: bool) -> Text {
-    let Contradiction { agreement: Agreement { best, quorum }, .. } = contradiction;
+pub(crate) fn ways_out(
+    etcd_cluster: &EtcdClusterId,
+    slot: Slot,
+    contradiction: &Contradiction,
+    replace: bool,
+) -> Text {
+    let Contradiction {
+        agreement: Agreement { best, quorum },
+        ..
+    } = contradiction;
     let plan = |members: &[Member]| Event {
         recovery_point: Some(slot.to_string()),
         members: Some(members.iter().map(ToString::to_string).collect()),
@@ -106,17 +127,24 @@ pub(crate) fn ways_out(etcd_cluster: &EtcdClusterId, slot: Slot, contradiction: 
     };
     let mut ways = vec![Text::from("Take another point")];
     if !quorum.is_empty() {
-        let event = Event { others: Some("empty".to_owned()), replace: replace.then_some(true), ..plan(quorum) };
+        let event = Event {
+            others: Some("empty".to_owned()),
+            replace: replace.then_some(true),
+            ..plan(quorum)
+        };
         ways.push(text![
             "Or, to restore the members that agree and replace the others afterwards, ",
             Remedy::send(event),
         ]);
     }
     if let Some(best) = best {
-        let event = Event { cut_over: Some(false), ..plan(std::slice::from_ref(best)) };
+        let event = Event {
+            cut_over: Some(false),
+            ..plan(std::slice::from_ref(best))
+        };
         ways.push(text![
-            "Or make an etcd from {best}'s snapshot alone (docs/restore.md#make-an-etcd-from-one-member). For its \
-             volume, ",
+            "Or make an etcd from {best}'s snapshot alone \
+             (docs/restore.md#make-an-etcd-from-one-member). For its volume, ",
             Remedy::send(event),
         ]);
     }

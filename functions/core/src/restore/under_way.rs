@@ -34,8 +34,8 @@ pub struct UnderWay {
 /// The events that continue or undo an unfinished restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NextEvents {
-    /// The event of the second stage, if the first one is tagged. If not, the operator has to send the `apply` again,
-    /// which the volumes' tags do not contain.
+    /// The event of the second stage, if the first one is tagged. If not, the operator has to send
+    /// the `apply` again, which the volumes' tags do not contain.
     pub then: Option<Event>,
     /// The event that undoes it.
     pub undo: Event,
@@ -46,7 +46,10 @@ impl NextEvents {
     pub(crate) fn advice<'m>(self, waiting: impl Iterator<Item = &'m Member>) -> Text {
         let (waiting, undo) = (join(waiting), Remedy::send(self.undo));
         let Some(then) = self.then else {
-            return text!["if it was interrupted, apply its plan again. Or, to undo it, ", undo];
+            return text![
+                "if it was interrupted, apply its plan again. Or, to undo it, ",
+                undo
+            ];
         };
         text![
             "its first stage is tagged, and {waiting} waits for the second. To undo it, ",
@@ -57,21 +60,35 @@ impl NextEvents {
     }
 }
 
-/// The unfinished restores to which some of these volumes belong. Volumes for inspection do not count.
+/// The unfinished restores to which some of these volumes belong. Volumes for inspection do not
+/// count.
 #[must_use]
 pub fn under_way(volumes: &[Volume]) -> Vec<UnderWay> {
     let mut all: BTreeMap<(EtcdClusterId, String), UnderWay> = BTreeMap::new();
     for volume in volumes {
-        let Some((lineage, Made { restore: id, is_of_last_stage, .. })) = volume.waits_for() else { continue };
+        let Some((
+            lineage,
+            Made {
+                restore: id,
+                is_of_last_stage,
+                ..
+            },
+        )) = volume.waits_for()
+        else {
+            continue;
+        };
         let none = || UnderWay {
             etcd_cluster: lineage.etcd_cluster.clone(),
             id: id.to_owned(),
             waiting: BTreeMap::new(),
             is_between_stages: true,
         };
-        let one = all.entry((lineage.etcd_cluster.clone(), id.to_owned())).or_insert_with(none);
+        let one = all
+            .entry((lineage.etcd_cluster.clone(), id.to_owned()))
+            .or_insert_with(none);
         one.is_between_stages &= is_of_last_stage;
-        one.waiting.insert(lineage.member, (volume.id.clone(), volume.snapshot.clone()));
+        one.waiting
+            .insert(lineage.member, (volume.id.clone(), volume.snapshot.clone()));
     }
     all.into_values().collect()
 }
@@ -81,20 +98,30 @@ impl UnderWay {
     #[must_use]
     pub fn warning(&self, volumes: &[Volume], ours: &[OurSnapshot]) -> Warning {
         let message = text![
-            format!("{}: the restore {} is not finished: ", self.etcd_cluster, printable::value(&self.id)),
+            format!(
+                "{}: the restore {} is not finished: ",
+                self.etcd_cluster,
+                printable::value(&self.id)
+            ),
             self.how_to_finish(volumes, ours),
         ];
-        self.etcd_cluster.warning(WarningType::RestoreUnderWay, message)
+        self.etcd_cluster
+            .warning(WarningType::RestoreUnderWay, message)
     }
 
-    /// Whether it is no part of one of these recoveries. Those have their own advice: `apply` would start no node.
+    /// Whether it is no part of one of these recoveries. Those have their own advice: `apply` would
+    /// start no node.
     pub(crate) fn is_by_hand(&self, recoveries: &BTreeMap<EtcdClusterId, Unfinished>) -> bool {
-        recoveries.get(&self.etcd_cluster).is_none_or(|recovery| recovery.id != self.id)
+        recoveries
+            .get(&self.etcd_cluster)
+            .is_none_or(|recovery| recovery.id != self.id)
     }
 
     /// The snapshots that its waiting volumes were made from.
     pub fn made_from(&self) -> impl Iterator<Item = &SnapshotId> {
-        self.waiting.values().filter_map(|(_, snapshot)| snapshot.as_ref())
+        self.waiting
+            .values()
+            .filter_map(|(_, snapshot)| snapshot.as_ref())
     }
 
     /// How to continue or undo it, for messages.
@@ -106,26 +133,47 @@ impl UnderWay {
     #[must_use]
     pub fn next_events(&self, volumes: &[Volume], ours: &[OurSnapshot]) -> NextEvents {
         let made = volumes_of_restore(volumes, &self.etcd_cluster, &self.id);
-        NextEvents { then: self.then(&made, volumes, ours), undo: undo_event(&self.etcd_cluster, &made, volumes) }
+        NextEvents {
+            then: self.then(&made, volumes, ours),
+            undo: undo_event(&self.etcd_cluster, &made, volumes),
+        }
     }
 
     /// The event of the stage for which its volumes wait.
-    fn then(&self, made: &BTreeMap<String, String>, volumes: &[Volume], ours: &[OurSnapshot]) -> Option<Event> {
+    fn then(
+        &self,
+        made: &BTreeMap<String, String>,
+        volumes: &[Volume],
+        ours: &[OurSnapshot],
+    ) -> Option<Event> {
         if !self.is_between_stages {
             return None;
         }
-        let made_from = self.waiting.values().find_map(|(_, snapshot)| snapshot.as_ref())?;
+        let made_from = self
+            .waiting
+            .values()
+            .find_map(|(_, snapshot)| snapshot.as_ref())?;
         let ours = ours.iter().find(|snapshot| snapshot.id == *made_from)?;
-        let first: BTreeMap<&Member, &Volume> =
-            ours.members.iter().filter_map(|member| Some((member, self.live(member, made, volumes)?))).collect();
+        let first: BTreeMap<&Member, &Volume> = ours
+            .members
+            .iter()
+            .filter_map(|member| Some((member, self.live(member, made, volumes)?)))
+            .collect();
         let waiting: Vec<Member> = self.waiting.keys().cloned().collect();
         // If one of them is gone, the others are no quorum, and no member may join them.
         if first.len() < quorum(ours.members.len()) {
             return None;
         }
-        let of_first = first.iter().filter_map(|(member, volume)| Some((*member, volume.snapshot.as_ref()?)));
-        let of_waiting = self.waiting.iter().filter_map(|(member, (_, snapshot))| Some((member, snapshot.as_ref()?)));
-        let snapshots = of_first.chain(of_waiting).map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
+        let of_first = first
+            .iter()
+            .filter_map(|(member, volume)| Some((*member, volume.snapshot.as_ref()?)));
+        let of_waiting = self
+            .waiting
+            .iter()
+            .filter_map(|(member, (_, snapshot))| Some((member, snapshot.as_ref()?)));
+        let snapshots = of_first
+            .chain(of_waiting)
+            .map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
         Some(Event {
             mode: Some(Mode::Apply),
             cluster: Some(self.etcd_cluster.cluster.to_string()),
@@ -141,9 +189,19 @@ impl UnderWay {
     }
 
     /// The volume of this restore that the member already has.
-    fn live<'v>(&self, member: &Member, made: &BTreeMap<String, String>, volumes: &'v [Volume]) -> Option<&'v Volume> {
-        let made = made.get(member.as_str()).filter(|_| !self.waiting.contains_key(member))?;
-        let lineage = Lineage { etcd_cluster: self.etcd_cluster.clone(), member: member.clone() };
+    fn live<'v>(
+        &self,
+        member: &Member,
+        made: &BTreeMap<String, String>,
+        volumes: &'v [Volume],
+    ) -> Option<&'v Volume> {
+        let made = made
+            .get(member.as_str())
+            .filter(|_| !self.waiting.contains_key(member))?;
+        let lineage = Lineage {
+            etcd_cluster: self.etcd_cluster.clone(),
+            member: member.clone(),
+        };
         claimants(volumes, &lineage).find(|volume| volume.id.as_str() == made)
     }
 }

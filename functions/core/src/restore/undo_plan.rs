@@ -49,15 +49,17 @@ pub struct UndoMember {
 }
 
 impl UndoMember {
-    /// A volume that is attached to a master must not lose its tags, and the old one must not get its own back.
+    /// A volume that is attached to a master must not lose its tags, and the old one must not get
+    /// its own back.
     pub(super) fn attached(&self, volumes: &[Volume]) -> Option<Refusal> {
-        let is_taken = |volume: &&Volume| self.new.as_ref() == Some(&volume.id) && volume.is_attached();
+        let is_taken =
+            |volume: &&Volume| self.new.as_ref() == Some(&volume.id) && volume.is_attached();
         let volume = volumes.iter().find(is_taken)?;
         let instances = join(&volume.attached_to);
         let message = text![
             format!(
-                "{} is `{}` ({instances}): set its control-plane node's Auto Scaling group to 0, wait until it is \
-                 `available`, and ",
+                "{} is `{}` ({instances}): set its control-plane node's Auto Scaling group to 0, \
+                 wait until it is `available`, and ",
                 volume.id, volume.state
             ),
             Remedy::again(),
@@ -65,21 +67,29 @@ impl UndoMember {
         Some(Refusal::new(RefusalKind::VolumeAttached, message))
     }
 
-    /// Another volume or restore that is in the way of giving the old volume back. If the old volume still has its
-    /// tags, because the restore stopped before it removed them, there is nothing to give back and no conflict.
+    /// Another volume or restore that is in the way of giving the old volume back. If the old
+    /// volume still has its tags, because the restore stopped before it removed them, there is
+    /// nothing to give back and no conflict.
     pub(super) fn rival(&self, volumes: &[Volume]) -> Option<Refusal> {
         let lineage = &self.lineage;
-        let lacks_tags = |volume: &&Volume| self.is_old(&volume.id) && !claims(&volume.tags, lineage);
+        let lacks_tags =
+            |volume: &&Volume| self.is_old(&volume.id) && !claims(&volume.tags, lineage);
         volumes.iter().find(lacks_tags)?;
-        if let Some(volume) = claimants(volumes, lineage).find(|volume| !self.is_about(&volume.id)) {
+        if let Some(volume) = claimants(volumes, lineage).find(|volume| !self.is_about(&volume.id))
+        {
             let message = format!(
-                "{} now has the tags of {lineage}: undo the restore that made it, or remove its tags",
+                "{} now has the tags of {lineage}: undo the restore that made it, or remove its \
+                 tags",
                 volume.id
             );
             return Some(Refusal::new(RefusalKind::MemberClaimed, message));
         }
-        let (restore, volume) = rivals(volumes, lineage, None).find(|(_, rival)| !self.is_about(&rival.id))?;
-        let message = format!("restore {restore} is making {} for {lineage}: finish or undo that one first", volume.id);
+        let (restore, volume) =
+            rivals(volumes, lineage, None).find(|(_, rival)| !self.is_about(&rival.id))?;
+        let message = format!(
+            "restore {restore} is making {} for {lineage}: finish or undo that one first",
+            volume.id
+        );
         Some(Refusal::new(RefusalKind::RestoreInProgress, message))
     }
 
@@ -93,67 +103,109 @@ impl UndoMember {
     }
 
     pub(super) fn zones(&self) -> impl Iterator<Item = &Zone> {
-        self.old.iter().map(|(_, zone)| zone).chain(self.made_from.iter().map(|(_, zone)| zone))
+        self.old
+            .iter()
+            .map(|(_, zone)| zone)
+            .chain(self.made_from.iter().map(|(_, zone)| zone))
     }
 }
 
 impl UndoPlan {
-    /// The tag changes that retire the restored volumes, each with its member. All of them are retired before any old
-    /// volume gets its tags back. An error if one cannot be retired now.
-    pub fn retirements(&self, volumes: &[Volume], now: Timestamp) -> Result<Vec<(Member, TagChange)>, Text> {
+    /// The tag changes that retire the restored volumes, each with its member. All of them are
+    /// retired before any old volume gets its tags back. An error if one cannot be retired now.
+    pub fn retirements(
+        &self,
+        volumes: &[Volume],
+        now: Timestamp,
+    ) -> Result<Vec<(Member, TagChange)>, Text> {
         let retirement = |member: &UndoMember| {
-            let volume = volumes.iter().find(|volume| Some(&volume.id) == member.new.as_ref())?;
+            let volume = volumes
+                .iter()
+                .find(|volume| Some(&volume.id) == member.new.as_ref())?;
             let retirement = parking::retire(volume, None, None, now);
             let retirement = retirement.map_err(|unfit| format!("{}: {unfit}", volume.id).into());
             Some(retirement.map(|change| (member.lineage.member.clone(), change)))
         };
-        self.members.iter().filter(|member| member.retire).filter_map(retirement).collect()
+        self.members
+            .iter()
+            .filter(|member| member.retire)
+            .filter_map(retirement)
+            .collect()
     }
 
-    /// Why the restored volumes must keep their tags: a master has attached one since the undo was planned.
+    /// Why the restored volumes must keep their tags: a master has attached one since the undo was
+    /// planned.
     #[must_use]
     pub fn attached_meanwhile(&self, volumes: &[Volume]) -> Option<Text> {
-        self.members.iter().find_map(|member| member.attached(volumes)).map(|refusal| refusal.message)
+        self.members
+            .iter()
+            .find_map(|member| member.attached(volumes))
+            .map(|refusal| refusal.message)
     }
 
-    /// The tags that the old volumes get back first. With them, kops sees two volumes and stops, instead of making a
-    /// blank one while there is none. protokube and etcd-manager do not find a volume by these tags.
+    /// The tags that the old volumes get back first. With them, kops sees two volumes and stops,
+    /// instead of making a blank one while there is none. protokube and etcd-manager do not find a
+    /// volume by these tags.
     #[must_use]
     pub fn announcements(&self, volumes: &[Volume]) -> Vec<TagChange> {
-        let old = volumes.iter().filter(|volume| self.members.iter().any(|member| member.is_old(&volume.id)));
+        let old = volumes
+            .iter()
+            .filter(|volume| self.members.iter().any(|member| member.is_old(&volume.id)));
         let announcement = |volume: &Volume| {
             let mut write = originals(&volume.tags)?;
-            write
-                .retain(|key, _| [tags::NAME, tags::CLUSTER].contains(&key.as_str()) && !volume.tags.contains_key(key));
-            Some(TagChange { volume: volume.id.clone(), write, take: Tags::new() })
+            write.retain(|key, _| {
+                [tags::NAME, tags::CLUSTER].contains(&key.as_str())
+                    && !volume.tags.contains_key(key)
+            });
+            Some(TagChange {
+                volume: volume.id.clone(),
+                write,
+                take: Tags::new(),
+            })
         };
         old.filter_map(announcement).collect()
     }
 
-    /// What the undo will do to one of the old volumes. EC2 is asked about it before a restored volume is retired.
-    /// Policies treat the members alike.
+    /// What the undo will do to one of the old volumes. EC2 is asked about it before a restored
+    /// volume is retired. Policies treat the members alike.
     #[must_use]
     pub fn would_give_back(&self, volumes: &[Volume]) -> Option<TagChange> {
         let is_old = |volume: &&Volume| self.members.iter().any(|member| member.is_old(&volume.id));
-        volumes.iter().filter(is_old).filter(|volume| volume.is_retired()).find_map(parking::give_back)
+        volumes
+            .iter()
+            .filter(is_old)
+            .filter(|volume| volume.is_retired())
+            .find_map(parking::give_back)
     }
 
-    /// The tag changes that give the old volumes their tags back, each with its member. An error if another volume
-    /// belongs to the member by now.
+    /// The tag changes that give the old volumes their tags back, each with its member. An error if
+    /// another volume belongs to the member by now.
     pub fn give_backs(&self, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, Text> {
         let mut give_backs = Vec::new();
         for member in &self.members {
             let lineage = &member.lineage;
-            if let Some(new) = claimants(volumes, lineage).find(|volume| Some(&volume.id) == member.new.as_ref()) {
-                return Err(Text::from(format!("EC2 still shows tags of {} that were removed", new.id)));
+            if let Some(new) =
+                claimants(volumes, lineage).find(|volume| Some(&volume.id) == member.new.as_ref())
+            {
+                return Err(Text::from(format!(
+                    "EC2 still shows tags of {} that were removed",
+                    new.id
+                )));
             }
             if let Some(rival) = member.rival(volumes) {
                 return Err(rival.message);
             }
-            for volume in volumes.iter().filter(|volume| member.is_old(&volume.id) && volume.is_retired()) {
+            for volume in volumes
+                .iter()
+                .filter(|volume| member.is_old(&volume.id) && volume.is_retired())
+            {
                 let give_back = parking::give_back(volume);
-                let give_back =
-                    give_back.ok_or_else(|| format!("the old tags that were saved on {} cannot be read", volume.id))?;
+                let give_back = give_back.ok_or_else(|| {
+                    format!(
+                        "the old tags that were saved on {} cannot be read",
+                        volume.id
+                    )
+                })?;
                 give_backs.push((lineage.member.clone(), give_back));
             }
         }

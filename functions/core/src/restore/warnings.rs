@@ -31,7 +31,9 @@ pub(super) fn forecast(
     volumes.retain(|volume| !emptied.iter().any(|member| member.old.contains(&volume.id)));
     let mut expected = Vec::new();
     for member in members {
-        let Some(id) = member.made.clone().or_else(|| new_volume_of(member)) else { continue };
+        let Some(id) = member.made.clone().or_else(|| new_volume_of(member)) else {
+            continue;
+        };
         let leaves: BTreeSet<&VolumeId> = member.old.iter().chain([&id]).collect();
         volumes.retain(|volume| !leaves.contains(&volume.id));
         volumes.push(after(member, id.clone(), now));
@@ -42,33 +44,44 @@ pub(super) fn forecast(
 
 /// The warning that the masters or kops would not find the right volumes, if so.
 pub(super) fn not_found(etcd_cluster: &EtcdClusterId, forecast: &Acceptance) -> Option<Warning> {
-    let starts_etcd = [&forecast.protokube, &forecast.etcd_manager].iter().all(|said| *said == Acceptance::OK);
+    let starts_etcd = [&forecast.protokube, &forecast.etcd_manager]
+        .iter()
+        .all(|said| *said == Acceptance::OK);
     let why = complaints(forecast);
     let message = if starts_etcd {
         format!(
-            "after this restore, `kops update cluster` would stop with an error, or change the volumes. Correct \
-                 that before you run it: {why}"
+            "after this restore, `kops update cluster` would stop with an error, or change the \
+             volumes. Correct that before you run it: {why}"
         )
     } else {
         format!(
-            "after this restore, the control-plane nodes would not find the right volumes. Correct that before \
-                 they start: {why}"
+            "after this restore, the control-plane nodes would not find the right volumes. \
+             Correct that before they start: {why}"
         )
     };
     (!forecast.is_ok()).then(|| etcd_cluster.warning(WarningType::VolumesNotAccepted, message))
 }
 
 impl RestorePlan {
-    /// The tag changes of the old volumes, each with its member. They are used to ask EC2 whether it would allow them.
-    /// An undo writes the removed tags again, so these are among the written ones.
+    /// The tag changes of the old volumes, each with its member. They are used to ask EC2 whether
+    /// it would allow them. An undo writes the removed tags again, so these are among the written
+    /// ones.
     #[must_use]
     pub fn would_retire(&self, volumes: &[Volume], now: Timestamp) -> Vec<(Member, TagChange)> {
-        let members = self.members.iter().map(|one| (&one.lineage.member, &one.old));
-        let all = members.chain(self.emptied.iter().map(|one| (&one.lineage.member, &one.old)));
+        let members = self
+            .members
+            .iter()
+            .map(|one| (&one.lineage.member, &one.old));
+        let all = members.chain(
+            self.emptied
+                .iter()
+                .map(|one| (&one.lineage.member, &one.old)),
+        );
         let each = all.flat_map(|(member, old)| old.iter().map(move |id| (member, id)));
         let change = |(member, id): (&Member, &VolumeId)| {
             let volume = volumes.iter().find(|volume| volume.id == *id)?;
-            let mut change = parking::retire(volume, Some(&self.id), placeholder().as_ref(), now).ok()?;
+            let mut change =
+                parking::retire(volume, Some(&self.id), placeholder().as_ref(), now).ok()?;
             change.write.extend(change.take.clone());
             Some((member.clone(), change))
         };
@@ -101,60 +114,84 @@ fn after(member: &MemberPlan, id: VolumeId, now: Timestamp) -> Volume {
 }
 
 impl RestorePlan {
-    /// Warnings about new volumes whose KMS key is known only now: EC2 chose it, or the plan had only its alias.
+    /// Warnings about new volumes whose KMS key is known only now: EC2 chose it, or the plan had
+    /// only its alias.
     #[must_use]
     pub fn unforeseen_keys(&self, made: &NewVolumes, volumes: &[Volume]) -> Vec<Warning> {
         let warning = |plan: &MemberPlan| {
-            let id =
-                made.get(&plan.lineage.member).filter(|_| comparable(plan.new.settings.kms_key.as_ref()).is_none())?;
-            let key = volumes.iter().find(|volume| volume.id == *id)?.kms_key.as_ref()?;
+            let id = made
+                .get(&plan.lineage.member)
+                .filter(|_| comparable(plan.new.settings.kms_key.as_ref()).is_none())?;
+            let key = volumes
+                .iter()
+                .find(|volume| volume.id == *id)?
+                .kms_key
+                .as_ref()?;
             let before = plan.encryption.as_ref().and_then(|old| old.key.as_ref());
             let message = format!(
-                "member {}: EC2 has encrypted {id} with the key {key}, which is not that of the old volume. kops cannot \
-                 change a volume's key: if the cluster's spec has `kmsKeyId` for this member, set it to this key (`kops \
-                 edit cluster`)",
+                "member {}: EC2 has encrypted {id} with the key {key}, which is not that of the \
+                 old volume. kops cannot change a volume's key: if the cluster's spec has \
+                 `kmsKeyId` for this member, set it to this key (`kops edit cluster`)",
                 plan.lineage.member
             );
-            (before != Some(key)).then(|| plan.lineage.warning(WarningType::NewVolumeDiffers, message))
+            (before != Some(key))
+                .then(|| plan.lineage.warning(WarningType::NewVolumeDiffers, message))
         };
         self.tagged_by_now().filter_map(warning).collect()
     }
 }
 
 /// What the operator should know about the encryption of the new volumes.
-pub(super) fn of_encryption(members: &[MemberPlan], sources: &Sources<'_>, request: &RestoreRequest) -> Vec<Warning> {
+pub(super) fn of_encryption(
+    members: &[MemberPlan],
+    sources: &Sources<'_>,
+    request: &RestoreRequest,
+) -> Vec<Warning> {
     let mut warnings = Vec::new();
-    let mut warn = |message: Text| warnings.push(sources.etcd_cluster.warning(WarningType::NewVolumeDiffers, message));
+    let mut warn = |message: Text| {
+        warnings.push(
+            sources
+                .etcd_cluster
+                .warning(WarningType::NewVolumeDiffers, message),
+        )
+    };
     let names = |differs: &dyn Fn(&MemberPlan, &Source<'_>) -> bool| {
         let pairs = members.iter().filter_map(|member| {
-            let source = sources.members.iter().find(|source| source.membership.member == member.lineage.member)?;
+            let source = sources
+                .members
+                .iter()
+                .find(|source| source.membership.member == member.lineage.member)?;
             differs(member, source).then(|| member.lineage.member.to_string())
         });
         Some(pairs.collect::<Vec<_>>().join(", ")).filter(|names| !names.is_empty())
     };
-    let was_encrypted = |member: &MemberPlan| member.encryption.as_ref().map(|old| old.is_encrypted);
-    let is_new_to_kops =
-        |member: &MemberPlan, _: &Source<'_>| member.new.settings.encrypted && was_encrypted(member) == Some(false);
+    let was_encrypted =
+        |member: &MemberPlan| member.encryption.as_ref().map(|old| old.is_encrypted);
+    let is_new_to_kops = |member: &MemberPlan, _: &Source<'_>| {
+        member.new.settings.encrypted && was_encrypted(member) == Some(false)
+    };
     if let Some(names) = names(&is_new_to_kops) {
         let why = if request.overrides.kms_key.is_some() {
-            text!["as ", field("kms_key"), " asks",]
+            text!["as ", field("kms_key"), " asks"]
         } else {
             "as EBS does here by default".into()
         };
         warn(text![
             "the new volumes of {names} are encrypted, ",
             why,
-            ", but the old ones were not. `kops update cluster` would stop with `Field cannot be changed: Encrypted`, \
-             and Terraform would replace the restored volume by a blank one. Before the apply, set `encryptedVolume: \
-             true` for these members in the cluster's spec (`kops edit cluster`)",
+            ", but the old ones were not. `kops update cluster` would stop with `Field cannot be \
+             changed: Encrypted`, and Terraform would replace the restored volume by a blank one. \
+             Before the apply, set `encryptedVolume: true` for these members in the cluster's \
+             spec (`kops edit cluster`)",
         ]);
     }
-    let is_lost =
-        |member: &MemberPlan, _: &Source<'_>| !member.new.settings.encrypted && was_encrypted(member) == Some(true);
+    let is_lost = |member: &MemberPlan, _: &Source<'_>| {
+        !member.new.settings.encrypted && was_encrypted(member) == Some(true)
+    };
     if let Some(names) = names(&is_lost) {
         warn(text![
-            "the new volumes of {names} are not encrypted, but those of the etcd cluster are. `kops update cluster` \
-             would stop with `Field cannot be changed: Encrypted`. ",
+            "the new volumes of {names} are not encrypted, but those of the etcd cluster are. \
+             `kops update cluster` would stop with `Field cannot be changed: Encrypted`. ",
             Remedy::PlanAgain(valued("kms_key", "alias/aws/ebs")),
             ", or a key of yours",
         ]);
@@ -163,13 +200,15 @@ pub(super) fn of_encryption(members: &[MemberPlan], sources: &Sources<'_>, reque
         let before = member.encryption.as_ref().and_then(|old| old.key.as_ref());
         // A key may be named by its id alone, which is the end of its ARN.
         let now = comparable(member.new.settings.kms_key.as_ref());
-        before.zip(now).is_some_and(|(before, now)| !before.ends_with(now.as_str()))
+        before
+            .zip(now)
+            .is_some_and(|(before, now)| !before.ends_with(now.as_str()))
     };
     if let Some(names) = names(&has_new_key) {
         warn(text![
-            "the new volumes of {names} are encrypted with another key than the old ones. kops cannot change a \
-             volume's key: if the cluster's spec has `kmsKeyId` for these members, set it to the new key before the \
-             apply (`kops edit cluster`)",
+            "the new volumes of {names} are encrypted with another key than the old ones. kops \
+             cannot change a volume's key: if the cluster's spec has `kmsKeyId` for these \
+             members, set it to the new key before the apply (`kops edit cluster`)",
         ]);
     }
     let has_anothers_key = |member: &MemberPlan, source: &Source<'_>| {
@@ -177,8 +216,8 @@ pub(super) fn of_encryption(members: &[MemberPlan], sources: &Sources<'_>, reque
     };
     if let Some(names) = names(&has_anothers_key) {
         warn(text![
-            "the snapshots of {names} belong to another account and are encrypted with its key. EC2 encrypts the new \
-             volumes with this account's default key for EBS, unless ",
+            "the snapshots of {names} belong to another account and are encrypted with its key. \
+             EC2 encrypts the new volumes with this account's default key for EBS, unless ",
             field("kms_key"),
             " names another",
         ]);
@@ -186,112 +225,172 @@ pub(super) fn of_encryption(members: &[MemberPlan], sources: &Sources<'_>, reque
     warnings
 }
 
-/// What the operator should know about these differences. Those in the encryption are in [`of_encryption`].
+/// What the operator should know about these differences. Those in the encryption are in
+/// [`of_encryption`].
 pub(super) fn of_differences(request: &RestoreRequest, sources: &Sources<'_>) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for source in &sources.members {
-        let lineage = Lineage { etcd_cluster: sources.etcd_cluster.clone(), member: source.membership.member.clone() };
+        let lineage = Lineage {
+            etcd_cluster: sources.etcd_cluster.clone(),
+            member: source.membership.member.clone(),
+        };
         let name = sources.etcd_cluster.volume_name(lineage.member.as_str());
-        let other_name =
-            source.volume_tags().remove(tags::NAME).filter(|found| *found != name && source.recorded.is_some());
+        let other_name = source
+            .volume_tags()
+            .remove(tags::NAME)
+            .filter(|found| *found != name && source.recorded.is_some());
         warnings.extend(other_name.map(|found| {
             let message = format!(
-                "the volume of {} had the tag `Name` `{}`; the new volume gets `{name}`, by which kops finds it",
+                "the volume of {} had the tag `Name` `{}`; the new volume gets `{name}`, by which \
+                 kops finds it",
                 source.snapshot.id,
                 printable::value(&found)
             );
             lineage.warning(WarningType::NewVolumeDiffers, message)
         }));
-        let unreadable = source.snapshot.tags.get(tags::VOLUME).filter(|_| source.recorded.is_none());
+        let unreadable = source
+            .snapshot
+            .tags
+            .get(tags::VOLUME)
+            .filter(|_| source.recorded.is_none());
         warnings.extend(unreadable.map(|found| {
             let message = format!(
-                "the tag `{}` of {} cannot be read: `{}`. So the new volume gets the type, IOPS and throughput that \
-                 kops gives by default, unless you name others",
+                "the tag `{}` of {} cannot be read: `{}`. So the new volume gets the type, IOPS \
+                 and throughput that kops gives by default, unless you name others",
                 tags::VOLUME,
                 source.snapshot.id,
                 printable::value(found)
             );
             lineage.warning(WarningType::NewVolumeDiffers, message)
         }));
-        let moved = source.recorded.as_ref().filter(|recorded| recorded.zone != source.zone);
+        let moved = source
+            .recorded
+            .as_ref()
+            .filter(|recorded| recorded.zone != source.zone);
         warnings.extend(moved.map(|recorded| {
             let message = format!(
-                "{lineage} moves from {} to {}. Restore its other etcd clusters to that zone too, and give its instance group a \
-                 subnet there (docs/restore.md#the-only-member-was-in-that-zone)",
+                "{lineage} moves from {} to {}. Restore its other etcd clusters to that zone too, \
+                 and give its instance group a subnet there \
+                 (docs/restore.md#the-only-member-was-in-that-zone)",
                 recorded.zone, source.zone
             );
             lineage.warning(WarningType::NewVolumeDiffers, message)
         }));
     }
     if request.overrides.kms_key.is_some() {
-        let message = "kops cannot change a volume's KMS key: set the same key in the cluster's spec";
-        warnings.push(sources.etcd_cluster.warning(WarningType::NewVolumeDiffers, message));
+        let message =
+            "kops cannot change a volume's KMS key: set the same key in the cluster's spec";
+        warnings.push(
+            sources
+                .etcd_cluster
+                .warning(WarningType::NewVolumeDiffers, message),
+        );
     }
     warnings
 }
 
-/// Warnings about members whose volume has got other settings since the backup, and how to keep these.
-pub(super) fn since_the_backup(members: &[MemberPlan], volumes: &[Volume], request: &RestoreRequest) -> Vec<Warning> {
-    let Overrides { volume_type, size, iops, throughput, .. } = &request.overrides;
+/// Warnings about members whose volume has got other settings since the backup, and how to keep
+/// these.
+pub(super) fn since_the_backup(
+    members: &[MemberPlan],
+    volumes: &[Volume],
+    request: &RestoreRequest,
+) -> Vec<Warning> {
+    let Overrides {
+        volume_type,
+        size,
+        iops,
+        throughput,
+        ..
+    } = &request.overrides;
     let is_same_type = volume_type.is_none();
     let mut changed: BTreeMap<(String, String, Text), Vec<&MemberPlan>> = BTreeMap::new();
     for member in members {
-        let Some(old) = volumes.iter().find(|volume| member.old.contains(&volume.id)) else { continue };
+        let Some(old) = volumes
+            .iter()
+            .find(|volume| member.old.contains(&volume.id))
+        else {
+            continue;
+        };
         let (old, new) = (old.recorded(), &member.new.settings);
         let was = settings(&old.volume_type, old.size_gib, old.iops, old.throughput);
         let will_be = settings(&new.volume_type, new.size_gib, new.iops, new.throughput);
         let keeps = Event {
-            volume_type: (is_same_type && old.volume_type != new.volume_type).then_some(old.volume_type),
+            volume_type: (is_same_type && old.volume_type != new.volume_type)
+                .then_some(old.volume_type),
             size: Some(old.size_gib).filter(|old| size.is_none() && *old > new.size_gib),
-            iops: old.iops.filter(|_| is_same_type && iops.is_none() && old.iops != new.iops),
-            throughput: old
-                .throughput
-                .filter(|_| is_same_type && throughput.is_none() && old.throughput != new.throughput),
+            iops: old
+                .iops
+                .filter(|_| is_same_type && iops.is_none() && old.iops != new.iops),
+            throughput: old.throughput.filter(|_| {
+                is_same_type && throughput.is_none() && old.throughput != new.throughput
+            }),
             ..Event::default()
         };
         if keeps != Event::default() {
-            changed.entry((was, will_be, Remedy::PlanAgain(fields(&keeps)).into())).or_default().push(member);
+            changed
+                .entry((was, will_be, Remedy::PlanAgain(fields(&keeps)).into()))
+                .or_default()
+                .push(member);
         }
     }
     let warning = |((was, will_be, keeps), members): ((String, String, Text), Vec<&MemberPlan>)| {
-        let names: Vec<&Member> = members.iter().map(|member| &member.lineage.member).collect();
+        let names: Vec<&Member> = members
+            .iter()
+            .map(|member| &member.lineage.member)
+            .collect();
         let message = text![
             format!(
-                "the settings of the volumes have changed since the backup (members {}): they are {was}, and the new \
-                 volumes will be {will_be}, as then. To keep today's settings, ",
+                "the settings of the volumes have changed since the backup (members {}): they are \
+                 {was}, and the new volumes will be {will_be}, as then. To keep today's settings, ",
                 join(names)
             ),
             keeps,
         ];
-        Some(members.first()?.lineage.etcd_cluster.warning(WarningType::NewVolumeDiffers, message))
+        Some(
+            members
+                .first()?
+                .lineage
+                .etcd_cluster
+                .warning(WarningType::NewVolumeDiffers, message),
+        )
     };
     changed.into_iter().filter_map(warning).collect()
 }
 
 fn settings(volume_type: &str, size: u32, iops: Option<u32>, throughput: Option<u32>) -> String {
-    let iops = iops.map(|iops| format!(", {iops} IOPS")).unwrap_or_default();
-    let throughput = throughput.map(|throughput| format!(", {throughput} MiB/s")).unwrap_or_default();
+    let iops = iops
+        .map(|iops| format!(", {iops} IOPS"))
+        .unwrap_or_default();
+    let throughput = throughput
+        .map(|throughput| format!(", {throughput} MiB/s"))
+        .unwrap_or_default();
     format!("{volume_type}, {size} GiB{iops}{throughput}")
 }
 
 impl RestorePlan {
-    /// The labels that the new volumes still lack. No program looks for them, and a policy of the organisation may
-    /// refuse them.
+    /// The labels that the new volumes still lack. No program looks for them, and a policy of the
+    /// organisation may refuse them.
     #[must_use]
     pub fn labelings(&self, made: &NewVolumes, volumes: &[Volume]) -> Vec<(Member, TagChange)> {
         let labeling = |plan: &MemberPlan| {
             let volume = own(plan, made, volumes)?;
             let write = plan.labels();
-            let change = TagChange { volume: volume.id.clone(), write, take: Tags::new() };
+            let change = TagChange {
+                volume: volume.id.clone(),
+                write,
+                take: Tags::new(),
+            };
             (!tags::has(&volume.tags, &change.write)).then(|| (plan.lineage.member.clone(), change))
         };
         self.tagged_by_now().filter_map(labeling).collect()
     }
 
-    /// The tag changes that remove from the new volumes the tags that policies required only in the create call
-    /// (`VOLUME_TAGS`). `kops update cluster` removes all tags that are not in the cluster's spec
-    /// (`awstasks/ebsvolume.go`), and Terraform would show them as a change. They are removed while the volume still
-    /// has the restore's marks, so that the next run can do it if this one stops here.
+    /// The tag changes that remove from the new volumes the tags that policies required only in the
+    /// create call (`VOLUME_TAGS`). `kops update cluster` removes all tags that are not in the
+    /// cluster's spec (`awstasks/ebsvolume.go`), and Terraform would show them as a change. They
+    /// are removed while the volume still has the restore's marks, so that the next run can do it
+    /// if this one stops here.
     #[must_use]
     pub fn unrequired(&self, made: &NewVolumes, volumes: &[Volume]) -> Vec<(Member, TagChange)> {
         let unrequired = |plan: &MemberPlan| {
@@ -299,12 +398,24 @@ impl RestorePlan {
             let is_left = |(key, value): &(&String, &String)| {
                 !plan.full.contains_key(*key) && volume.tags.get(*key) == Some(*value)
             };
-            let take: Tags =
-                plan.new.required.iter().filter(is_left).map(|(key, value)| (key.clone(), value.clone())).collect();
-            let change = TagChange { volume: volume.id.clone(), write: Tags::new(), take };
+            let take: Tags = plan
+                .new
+                .required
+                .iter()
+                .filter(is_left)
+                .map(|(key, value)| (key.clone(), value.clone()))
+                .collect();
+            let change = TagChange {
+                volume: volume.id.clone(),
+                write: Tags::new(),
+                take,
+            };
             (!change.take.is_empty()).then(|| (plan.lineage.member.clone(), change))
         };
-        self.tagged_by_now().filter(|plan| plan.state != MemberState::Live).filter_map(unrequired).collect()
+        self.tagged_by_now()
+            .filter(|plan| plan.state != MemberState::Live)
+            .filter_map(unrequired)
+            .collect()
     }
 }
 
@@ -312,9 +423,9 @@ impl RestorePlan {
 pub(super) fn left_out(plan: &MemberPlan) -> Option<Warning> {
     let labels = Some(&plan.left_out).filter(|labels| !labels.is_empty())?;
     let message = format!(
-        "{}: there are too many tags. The new volume does not get these custom tags: {}. `kops update cluster` \
-         writes those that are in the cluster's spec. Write the others by hand when you no longer want to undo the \
-         restore: an undo needs some free tags",
+        "{}: there are too many tags. The new volume does not get these custom tags: {}. `kops \
+         update cluster` writes those that are in the cluster's spec. Write the others by hand \
+         when you no longer want to undo the restore: an undo needs some free tags",
         plan.lineage,
         printable::list(labels)
     );
@@ -330,6 +441,8 @@ impl MemberPlan {
     /// The tags that no program of kops looks for: labels, for costs and the like.
     fn labels(&self) -> Tags {
         let labels = self.full.iter().filter(|(key, _)| !tags::is_kops(key));
-        labels.map(|(key, value)| (key.clone(), value.clone())).collect()
+        labels
+            .map(|(key, value)| (key.clone(), value.clone()))
+            .collect()
     }
 }

@@ -29,8 +29,8 @@ pub enum SnapshotState {
     Completed,
     /// Failed.
     Error,
-    /// It is in the Recycle Bin or on its way out of it, or its state is unknown to this version. It is neither counted
-    /// nor deleted.
+    /// It is in the Recycle Bin or on its way out of it, or its state is unknown to this version.
+    /// It is neither counted nor deleted.
     Other,
 }
 
@@ -63,7 +63,8 @@ pub struct Snapshot {
     pub kms_key: Option<String>,
     /// Whether it is in the archive tier, from which EC2 cannot make a volume.
     pub archived: bool,
-    /// The description that was written with it. Nobody can change it, see [`crate::snapshot::marks::Description`].
+    /// The description that was written with it. Nobody can change it, see
+    /// [`crate::snapshot::marks::Description`].
     pub description: String,
     /// Whether this account owns it.
     pub is_of_account: bool,
@@ -76,28 +77,43 @@ pub struct Snapshot {
 impl Snapshot {
     /// Why a snapshot cannot be read now, if there is a reason.
     pub(crate) fn unready(&self) -> Option<Refusal> {
-        let Snapshot { id, state, archived, state_message, .. } = self;
+        let Snapshot {
+            id,
+            state,
+            archived,
+            state_message,
+            ..
+        } = self;
         if *state != SnapshotState::Completed {
             let message = match state {
-                SnapshotState::Pending => format!("{id} is still pending: wait until it is completed"),
+                SnapshotState::Pending => {
+                    format!("{id} is still pending: wait until it is completed")
+                }
                 SnapshotState::Error => {
                     let why = state_message.as_deref().unwrap_or("EC2 does not say why");
-                    format!("{id} failed ({}): take another snapshot", printable::sentence(why))
+                    format!(
+                        "{id} failed ({}): take another snapshot",
+                        printable::sentence(why)
+                    )
                 }
-                _ => format!("{id} is neither pending nor completed. Maybe it is in the Recycle Bin"),
+                _ => {
+                    format!("{id} is neither pending nor completed. Maybe it is in the Recycle Bin")
+                }
             };
             return Some(Refusal::new(RefusalKind::SnapshotNotCompleted, message));
         }
         archived.then(|| {
-            let message =
-                format!("{id} lies in the archive tier: restore it to the standard tier first (24 to 72 hours)");
+            let message = format!(
+                "{id} lies in the archive tier: restore it to the standard tier first (24 to 72 \
+                 hours)"
+            );
             Refusal::new(RefusalKind::SnapshotArchived, message)
         })
     }
 }
 
-/// A snapshot that is ours, see [`crate::snapshot::provenance`]. Values that several snapshots share are behind an [`Arc`], see
-/// [`crate::snapshot::own_and_doubtful`].
+/// A snapshot that is ours, see [`crate::snapshot::provenance`]. Values that several snapshots
+/// share are behind an [`Arc`], see [`crate::snapshot::own_and_doubtful`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OurSnapshot {
     /// Its id.
@@ -127,16 +143,21 @@ pub struct OurSnapshot {
 }
 
 impl OurSnapshot {
-    /// How `verify` judged it. `None` if there is no verdict yet, or one that does not [count](Verified::counts).
+    /// How `verify` judged it. `None` if there is no verdict yet, or one that does not
+    /// [count](Verified::counts).
     #[must_use]
     pub fn verdict(&self) -> Option<Verdict> {
-        self.found().filter(Verified::counts).map(|found| found.verdict)
+        self.found()
+            .filter(Verified::counts)
+            .map(|found| found.verdict)
     }
 
     /// The member's position, if `verify` found a restorable etcd in it.
     #[must_use]
     pub fn position(&self) -> Option<Position> {
-        self.found().filter(|found| found.verdict.is_restorable())?.position
+        self.found()
+            .filter(|found| found.verdict.is_restorable())?
+            .position
     }
 
     /// Whether `verify` found its volume full.

@@ -1,4 +1,5 @@
-//! Sorts the snapshots of a listing while they are read: ours, doubtful ones, and others of an etcd cluster.
+//! Sorts the snapshots of a listing while they are read: ours, doubtful ones, and others of an etcd
+//! cluster.
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
@@ -17,8 +18,9 @@ use crate::snapshot::marks::Named;
 use crate::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
 use crate::snapshot::{OurSnapshot, Snapshot};
 
-/// Our snapshots of a listing, and the doubtful ones. An account may have a hundred thousand snapshots. To save memory,
-/// this does not keep their tags, and stores values that are equal only once.
+/// Our snapshots of a listing, and the doubtful ones. An account may have a hundred thousand
+/// snapshots. To save memory, this does not keep their tags, and stores values that are equal only
+/// once.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OwnAndDoubtful {
     /// The snapshots that count.
@@ -52,18 +54,20 @@ pub struct Other {
 }
 
 impl OwnAndDoubtful {
-    /// Adds the result of another listing. A snapshot that is in both counts once. If somebody changed its marks
-    /// between the two listings, it is ours in one and doubtful in the other. Then nothing of its etcd cluster is
-    /// pruned.
+    /// Adds the result of another listing. A snapshot that is in both counts once. If somebody
+    /// changed its marks between the two listings, it is ours in one and doubtful in the other.
+    /// Then nothing of its etcd cluster is pruned.
     pub fn join(&mut self, other: Self) {
         self.ours.extend(other.ours);
         self.ours.sort_unstable_by(|a, b| a.id.cmp(&b.id));
         self.ours.dedup_by(|a, b| a.id == b.id);
         self.doubtful.extend(other.doubtful);
-        self.doubtful.sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
+        self.doubtful
+            .sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
         self.doubtful.dedup_by(|a, b| a.snapshot == b.snapshot);
         self.others.extend(other.others);
-        self.others.sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
+        self.others
+            .sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
         self.others.dedup_by(|a, b| a.snapshot == b.snapshot);
         self.recoveries.extend(other.recoveries);
         self.common.lineages.extend(other.common.lineages);
@@ -72,18 +76,36 @@ impl OwnAndDoubtful {
     /// All etcd clusters of which there is a snapshot, whether it counts or not.
     #[must_use]
     pub fn etcd_clusters(&self) -> BTreeSet<&EtcdClusterId> {
-        let ours = self.common.lineages.iter().map(|lineage| &lineage.etcd_cluster);
-        let doubtful = self.doubtful.iter().filter_map(|one| one.etcd_cluster.as_ref());
-        ours.chain(doubtful).chain(self.others.iter().map(|one| &*one.etcd_cluster)).collect()
+        let ours = self
+            .common
+            .lineages
+            .iter()
+            .map(|lineage| &lineage.etcd_cluster);
+        let doubtful = self
+            .doubtful
+            .iter()
+            .filter_map(|one| one.etcd_cluster.as_ref());
+        ours.chain(doubtful)
+            .chain(self.others.iter().map(|one| &*one.etcd_cluster))
+            .collect()
     }
 
-    /// Our snapshots of these etcd clusters, and warnings about the doubtful ones that may be of them. Those of version
-    /// 0.1 are told together.
-    pub(crate) fn within(self, is_meant: impl Fn(&EtcdClusterId) -> bool) -> (Vec<OurSnapshot>, Vec<Warning>) {
-        let Self { mut ours, mut doubtful, .. } = self;
+    /// Our snapshots of these etcd clusters, and warnings about the doubtful ones that may be of
+    /// them. Those of version 0.1 are told together.
+    pub(crate) fn within(
+        self,
+        is_meant: impl Fn(&EtcdClusterId) -> bool,
+    ) -> (Vec<OurSnapshot>, Vec<Warning>) {
+        let Self {
+            mut ours,
+            mut doubtful,
+            ..
+        } = self;
         ours.retain(|one| is_meant(&one.lineage.etcd_cluster));
         let mut warnings = waiting(&doubtful, &is_meant);
-        doubtful.retain(|one| one.doubt != Doubt::Former && one.etcd_cluster.as_ref().is_none_or(&is_meant));
+        doubtful.retain(|one| {
+            one.doubt != Doubt::Former && one.etcd_cluster.as_ref().is_none_or(&is_meant)
+        });
         warnings.extend(doubtful.iter().map(Doubtful::warning));
         (ours, warnings)
     }
@@ -106,27 +128,38 @@ impl OwnAndDoubtful {
             Provenance::Copy => true,
             Provenance::Foreign => false,
         };
-        self.others.extend(Named::by(&snapshot.tags).and_then(Named::etcd_cluster).map(|etcd_cluster| {
-            let mut etcd_cluster = Arc::new(etcd_cluster);
-            share(&mut self.common.etcd_clusters, &mut etcd_cluster);
-            let member = Named::by(&snapshot.tags).and_then(|named| Membership::parse(named.member?).ok());
-            let slot = snapshot.tags.get(tags::RECOVERY_POINT).and_then(|slot| Slot::parse(slot));
-            Other {
-                snapshot: snapshot.id.clone(),
-                started: snapshot.started,
-                etcd_cluster,
-                member: member.map(|membership| membership.member),
-                slot,
-                is_copy: snapshot.is_copy(),
-                is_marked,
-            }
-        }));
+        self.others
+            .extend(
+                Named::by(&snapshot.tags)
+                    .and_then(Named::etcd_cluster)
+                    .map(|etcd_cluster| {
+                        let mut etcd_cluster = Arc::new(etcd_cluster);
+                        share(&mut self.common.etcd_clusters, &mut etcd_cluster);
+                        let member = Named::by(&snapshot.tags)
+                            .and_then(|named| Membership::parse(named.member?).ok());
+                        let slot = snapshot
+                            .tags
+                            .get(tags::RECOVERY_POINT)
+                            .and_then(|slot| Slot::parse(slot));
+                        Other {
+                            snapshot: snapshot.id.clone(),
+                            started: snapshot.started,
+                            etcd_cluster,
+                            member: member.map(|membership| membership.member),
+                            slot,
+                            is_copy: snapshot.is_copy(),
+                            is_marked,
+                        }
+                    }),
+            );
     }
 }
 
 impl<S: Borrow<Snapshot>> Extend<S> for OwnAndDoubtful {
     fn extend<T: IntoIterator<Item = S>>(&mut self, snapshots: T) {
-        snapshots.into_iter().for_each(|snapshot| self.add(snapshot.borrow()));
+        snapshots
+            .into_iter()
+            .for_each(|snapshot| self.add(snapshot.borrow()));
     }
 }
 
@@ -177,7 +210,9 @@ mod tests {
     #[test]
     fn what_snapshots_have_in_common_is_kept_once() {
         let sorted: OwnAndDoubtful = [at(1), at(2)].into_iter().collect();
-        let [one, other] = &sorted.ours[..] else { panic!("{sorted:?}") };
+        let [one, other] = &sorted.ours[..] else {
+            panic!("{sorted:?}")
+        };
         assert_eq!(Some(one), at(1).ours().as_ref());
         assert!(Arc::ptr_eq(&one.lineage, &other.lineage));
         assert!(Arc::ptr_eq(&one.members, &other.members));
@@ -189,7 +224,10 @@ mod tests {
         let doubtful = at(3).tagged("etcd-backup/volume", "?");
         let mut sorted: OwnAndDoubtful = [&at(2), &doubtful, &at(1).copied()].into_iter().collect();
         sorted.join([at(1), at(2), doubtful, at(1).copied()].iter().collect());
-        assert_eq!(sorted.ours, [at(1), at(2)].map(|one| one.ours().expect("ours")));
+        assert_eq!(
+            sorted.ours,
+            [at(1), at(2)].map(|one| one.ours().expect("ours"))
+        );
         assert_eq!((sorted.doubtful.len(), sorted.others.len()), (1, 1));
     }
 }

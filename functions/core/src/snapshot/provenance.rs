@@ -1,8 +1,9 @@
-//! Decides whether a snapshot is ours, doubtful, a copy or foreign. Every decision about a snapshot starts here.
+//! Decides whether a snapshot is ours, doubtful, a copy or foreign. Every decision about a snapshot
+//! starts here.
 //!
-//! Anybody with the permission can write tags, so tags alone prove nothing. Only EC2 writes a snapshot's owner, volume,
-//! size, start and encryption, and nobody can change its description. A tag counts only if it does not contradict
-//! these.
+//! Anybody with the permission can write tags, so tags alone prove nothing. Only EC2 writes a
+//! snapshot's owner, volume, size, start and encryption, and nobody can change its description. A
+//! tag counts only if it does not contradict these.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -23,8 +24,8 @@ const OF_A_COPY: &str = "vol-ffffffff";
 const OLDEST_EVENT: SignedDuration = SignedDuration::from_hours(6);
 /// A run can take snapshots up to this long after its start: Lambda's limit.
 const LONGEST_RUN: SignedDuration = SignedDuration::from_mins(15);
-/// A run asks for a snapshot at least this long before the latest moment that `fits` accepts. The call takes up to 20
-/// s, and the clocks differ.
+/// A run asks for a snapshot at least this long before the latest moment that `fits` accepts. The
+/// call takes up to 20 s, and the clocks differ.
 const BEFORE_LATEST: SignedDuration = SignedDuration::from_secs(30);
 
 /// Whether a snapshot is ours.
@@ -34,7 +35,8 @@ pub enum Provenance {
     Ours(Box<OurSnapshot>),
     /// It has our marks, but something is wrong. It does not count, and is never deleted.
     Doubtful(Doubtful),
-    /// Some tool copied one of ours. The copy can be restored, but does not count and is never deleted.
+    /// Some tool copied one of ours. The copy can be restored, but does not count and is never
+    /// deleted.
     Copy,
     /// Somebody else took it.
     Foreign,
@@ -53,12 +55,12 @@ pub struct Doubtful {
     pub slot: Option<Slot>,
     /// What is wrong.
     pub doubt: Doubt,
-    /// The [digest](crate::snapshot::marks::etcd_cluster_digest) of the etcd cluster in its description. If there is one,
-    /// somebody may have changed a snapshot of ours, so nothing of that etcd cluster is pruned. If not, somebody else
-    /// made it.
+    /// The [digest](crate::snapshot::marks::etcd_cluster_digest) of the etcd cluster in its
+    /// description. If there is one, somebody may have changed a snapshot of ours, so nothing of
+    /// that etcd cluster is pruned. If not, somebody else made it.
     pub etcd_cluster_digest: Option<String>,
-    /// If only its tags of kops' keep it from being ours: the keys of these tags. Masters can forge such a snapshot,
-    /// but not without these tags, and they cannot remove them.
+    /// If only its tags of kops' keep it from being ours: the keys of these tags. Masters can forge
+    /// such a snapshot, but not without these tags, and they cannot remove them.
     pub only_kops_tags: Option<Arc<BTreeSet<String>>>,
 }
 
@@ -66,7 +68,10 @@ pub struct Doubtful {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Doubt {
     /// It has a tag that gives a cluster's masters rights over it.
-    #[error("it has one of kops' own tags, which lets the cluster's control-plane nodes change and delete it")]
+    #[error(
+        "it has one of kops' own tags, which lets the cluster's control-plane nodes change and \
+         delete it"
+    )]
     KopsTag,
     /// A mark is missing or cannot be read.
     #[error("{0}")]
@@ -79,8 +84,9 @@ pub enum Doubt {
     Former,
     /// The same, but somebody has removed a tag that says what it is of.
     #[error(
-        "version 0.1 took it, but somebody has removed its tag `{}` or `{}`. Write the tag again, as its volume or the \
-         other snapshots of the recovery point have it; then take it over: docs/upgrade.md#from-01",
+        "version 0.1 took it, but somebody has removed its tag `{}` or `{}`. Write the tag again, \
+         as its volume or the other snapshots of the recovery point have it; then take it over: \
+         docs/upgrade.md#from-01",
         tags::CLUSTER,
         tags::RECOVERY_POINT
     )]
@@ -90,13 +96,16 @@ pub enum Doubt {
     Changed,
     /// Its tags and EC2 disagree about its volume.
     #[error(
-        "its tag `{}` contradicts the volume that EC2 names. If the volume was resized while the snapshot was taken, \
-         delete the snapshot",
+        "its tag `{}` contradicts the volume that EC2 names. If the volume was resized while the \
+         snapshot was taken, delete the snapshot",
         tags::VOLUME
     )]
     OtherVolume,
     /// It was not taken when its slot was due.
-    #[error("its tag `{}` contradicts the time at which EC2 took it", tags::RECOVERY_POINT)]
+    #[error(
+        "its tag `{}` contradicts the time at which EC2 took it",
+        tags::RECOVERY_POINT
+    )]
     OtherTime,
 }
 
@@ -114,7 +123,11 @@ impl Doubtful {
 
 impl fmt::Display for Doubtful {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "snapshot {} is doubtful, so it does not count and is not deleted: {}", self.snapshot, self.doubt)
+        write!(
+            f,
+            "snapshot {} is doubtful, so it does not count and is not deleted: {}",
+            self.snapshot, self.doubt
+        )
     }
 }
 
@@ -130,24 +143,46 @@ pub fn provenance(snapshot: &Snapshot) -> Provenance {
     if snapshot.is_copy() {
         return Provenance::Copy;
     }
-    let kops_tags: BTreeSet<String> = snapshot.tags.keys().filter(|key| tags::gives_rights(key)).cloned().collect();
+    let kops_tags: BTreeSet<String> = snapshot
+        .tags
+        .keys()
+        .filter(|key| tags::gives_rights(key))
+        .cloned()
+        .collect();
     let (doubt, only_kops_tags) = match read_ours(snapshot, made.as_ref()) {
         Ok(ours) if kops_tags.is_empty() => return Provenance::Ours(Box::new(ours)),
-        // Its migration may have written the marks already, but not yet removed kops' tags. Or EC2 still shows the old
-        // marks.
+        // Its migration may have written the marks already, but not yet removed kops' tags. Or EC2
+        // still shows the old marks.
         _ if is_former && (made.is_none() || !kops_tags.is_empty()) => {
             let has = |key: &&str| snapshot.tags.contains_key(*key);
             let is_named = made.is_some() || [tags::CLUSTER, tags::RECOVERY_POINT].iter().all(has);
-            (if is_named { Doubt::Former } else { Doubt::FormerChanged }, None)
+            (
+                if is_named {
+                    Doubt::Former
+                } else {
+                    Doubt::FormerChanged
+                },
+                None,
+            )
         }
         Ok(_) => (Doubt::KopsTag, Some(Arc::new(kops_tags))),
-        Err(doubt) => (if kops_tags.is_empty() { doubt } else { Doubt::KopsTag }, None),
+        Err(doubt) => (
+            if kops_tags.is_empty() {
+                doubt
+            } else {
+                Doubt::KopsTag
+            },
+            None,
+        ),
     };
     Provenance::Doubtful(Doubtful {
         snapshot: snapshot.id.clone(),
         started: snapshot.started,
         etcd_cluster: Named::by(&snapshot.tags).and_then(Named::etcd_cluster),
-        slot: snapshot.tags.get(tags::RECOVERY_POINT).and_then(|slot| Slot::parse(slot)),
+        slot: snapshot
+            .tags
+            .get(tags::RECOVERY_POINT)
+            .and_then(|slot| Slot::parse(slot)),
         doubt,
         etcd_cluster_digest: made.map(|made| made.etcd_cluster),
         only_kops_tags,
@@ -164,12 +199,18 @@ pub fn fits(slot: Slot, by_hand: bool, started: Timestamp) -> bool {
 /// The latest moment, by EC2's clock, to ask for a snapshot of this slot.
 #[must_use]
 pub fn asked_until(slot: Slot, by_hand: bool) -> Timestamp {
-    slot.time().checked_add(latest(by_hand) - BEFORE_LATEST).unwrap_or(Timestamp::MAX)
+    slot.time()
+        .checked_add(latest(by_hand) - BEFORE_LATEST)
+        .unwrap_or(Timestamp::MAX)
 }
 
 /// How long after its slot a snapshot may be taken.
 fn latest(by_hand: bool) -> SignedDuration {
-    if by_hand { LONGEST_RUN } else { OLDEST_EVENT + LONGEST_RUN }
+    if by_hand {
+        LONGEST_RUN
+    } else {
+        OLDEST_EVENT + LONGEST_RUN
+    }
 }
 
 impl Snapshot {
@@ -188,7 +229,8 @@ impl Snapshot {
     }
 }
 
-/// Reads the marks of a snapshot, and compares them with what EC2 alone writes. It ignores kops' tags.
+/// Reads the marks of a snapshot, and compares them with what EC2 alone writes. It ignores kops'
+/// tags.
 fn read_ours(snapshot: &Snapshot, made: Option<&Description>) -> Result<OurSnapshot, Doubt> {
     let marks = Marks::read(&snapshot.tags)?;
     let recorded = &marks.volume;
@@ -214,7 +256,10 @@ fn read_ours(snapshot: &Snapshot, made: Option<&Description>) -> Result<OurSnaps
         state: snapshot.state,
         state_message: snapshot.state_message.clone(),
         started: snapshot.started,
-        pinned: snapshot.tags.get(tags::KEEP).is_some_and(|value| value != "false"),
+        pinned: snapshot
+            .tags
+            .get(tags::KEEP)
+            .is_some_and(|value| value != "false"),
         verified: snapshot.tags.get(tags::VERIFIED).cloned(),
         request: made.request.clone(),
         accepts_members: made.accepts_members,
@@ -234,10 +279,13 @@ mod tests {
         our_snapshot(SLOT, "a", Completed).observed()
     }
 
-    /// Checks that a snapshot is doubtful for this reason, and whether its description still says whose it was.
+    /// Checks that a snapshot is doubtful for this reason, and whether its description still says
+    /// whose it was.
     #[track_caller]
     fn assert_doubtful(snapshot: &Snapshot, why: &str, was_ours: bool) {
-        let Provenance::Doubtful(doubtful) = provenance(snapshot) else { panic!("{snapshot:?}") };
+        let Provenance::Doubtful(doubtful) = provenance(snapshot) else {
+            panic!("{snapshot:?}")
+        };
         assert!(doubtful.doubt.to_string().contains(why), "{doubtful}");
         assert_eq!(doubtful.etcd_cluster_digest.is_some(), was_ours);
     }
@@ -248,7 +296,11 @@ mod tests {
         // Labels, pins and verdicts are written later.
         for value in ["true", "", "2026", "False", "false"] {
             let pinned = ours().tagged("team", "x").tagged(tags::KEEP, value);
-            assert_eq!(pinned.ours().map(|ours| ours.pinned), Some(value != "false"), "{value:?}");
+            assert_eq!(
+                pinned.ours().map(|ours| ours.pinned),
+                Some(value != "false"),
+                "{value:?}"
+            );
         }
     }
 
@@ -261,22 +313,51 @@ mod tests {
                 assert_doubtful(&ours().tagged(key, &other.tags[key]), "", true);
             }
         }
-        for kops in
-            ["KubernetesCluster", "k8s.io/etcd/main", "kubernetes.io/cluster/x", "kubernetescluster", "K8S.io/x"]
-        {
-            assert_doubtful(&ours().tagged(kops, "x"), "it has one of kops' own tags", true);
+        for kops in [
+            "KubernetesCluster",
+            "k8s.io/etcd/main",
+            "kubernetes.io/cluster/x",
+            "kubernetescluster",
+            "K8S.io/x",
+        ] {
+            assert_doubtful(
+                &ours().tagged(kops, "x"),
+                "it has one of kops' own tags",
+                true,
+            );
         }
         let volume = VolumeId::parse("vol-b").expect("an id");
         // An honest snapshot may be doubtful too.
-        let resized = "contradicts the volume that EC2 names. If the volume was resized while the snapshot was taken, \
-                       delete the snapshot";
+        let resized = "contradicts the volume that EC2 names. If the volume was resized while the \
+                       snapshot was taken, delete the snapshot";
         for (changed, why) in [
-            (ours().tagged("etcd-backup/tags/2", ""), "its tags were changed after it was taken"),
-            (ours().without_tag(tags::RECOVERY_POINT), "`etcd-backup/recovery-point` is missing or cannot be read"),
+            (
+                ours().tagged("etcd-backup/tags/2", ""),
+                "its tags were changed after it was taken",
+            ),
+            (
+                ours().without_tag(tags::RECOVERY_POINT),
+                "`etcd-backup/recovery-point` is missing or cannot be read",
+            ),
             (Snapshot { volume, ..ours() }, resized),
-            (Snapshot { size_gib: 21, ..ours() }, resized),
-            (Snapshot { encrypted: false, ..ours() }, resized),
-            (ours().started_at("2026-11-22T02:00:00Z"), "contradicts the time at which EC2 took it"),
+            (
+                Snapshot {
+                    size_gib: 21,
+                    ..ours()
+                },
+                resized,
+            ),
+            (
+                Snapshot {
+                    encrypted: false,
+                    ..ours()
+                },
+                resized,
+            ),
+            (
+                ours().started_at("2026-11-22T02:00:00Z"),
+                "contradicts the time at which EC2 took it",
+            ),
         ] {
             assert_doubtful(&changed, why, true);
         }
@@ -284,10 +365,26 @@ mod tests {
 
     #[test]
     fn what_others_made_is_not_ours() {
-        let by_others = Snapshot { description: "mine".to_owned(), ..ours() };
-        assert_doubtful(&by_others, "its description is not one that this tool writes", false);
-        assert_eq!(provenance(&by_others.without_tag(tags::RECOVERY_POINT)), Provenance::Foreign);
-        assert_eq!(provenance(&Snapshot { is_of_account: false, ..ours() }), Provenance::Foreign);
+        let by_others = Snapshot {
+            description: "mine".to_owned(),
+            ..ours()
+        };
+        assert_doubtful(
+            &by_others,
+            "its description is not one that this tool writes",
+            false,
+        );
+        assert_eq!(
+            provenance(&by_others.without_tag(tags::RECOVERY_POINT)),
+            Provenance::Foreign
+        );
+        assert_eq!(
+            provenance(&Snapshot {
+                is_of_account: false,
+                ..ours()
+            }),
+            Provenance::Foreign
+        );
         assert_eq!(provenance(&ours().copied()), Provenance::Copy);
     }
 
@@ -309,9 +406,15 @@ mod tests {
                 "{started}"
             );
         }
-        for (by_hand, until) in [(false, "2026-11-23T08:14:30Z"), (true, "2026-11-23T02:14:30Z")] {
+        for (by_hand, until) in [
+            (false, "2026-11-23T08:14:30Z"),
+            (true, "2026-11-23T02:14:30Z"),
+        ] {
             assert_eq!(asked_until(slot, by_hand), at(until));
-            assert!(fits(slot, by_hand, at(until) + SignedDuration::from_secs(20)), "EC2 has as long to take it");
+            assert!(
+                fits(slot, by_hand, at(until) + SignedDuration::from_secs(20)),
+                "EC2 has as long to take it"
+            );
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Says what exists where recovery points are missing: snapshots that do not count, why, and what to do about them; or
-//! a name that is only written differently. Every function takes these sentences from here, so that none of them
-//! reports as absent what exists.
+//! Says what exists where recovery points are missing: snapshots that do not count, why, and what
+//! to do about them; or a name that is only written differently. Every function takes these
+//! sentences from here, so that none of them reports as absent what exists.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::{fmt, iter};
@@ -31,7 +31,8 @@ const MOST_NAMED: usize = 10;
 pub struct Uncounted {
     /// How many there are, why they do not count, and what to do about them.
     pub told: Text,
-    /// When the newest was taken of a volume in this region. A copy may be of a volume in another one.
+    /// When the newest was taken of a volume in this region. A copy may be of a volume in another
+    /// one.
     pub newest: Option<Timestamp>,
 }
 
@@ -81,32 +82,53 @@ impl Existing {
     #[must_use]
     pub fn of(snapshots: &OwnAndDoubtful) -> Self {
         let names = snapshots.etcd_clusters();
-        let by_digest: BTreeMap<String, &EtcdClusterId> =
-            names.iter().map(|one| (etcd_cluster_digest(one), *one)).collect();
+        let by_digest: BTreeMap<String, &EtcdClusterId> = names
+            .iter()
+            .map(|one| (etcd_cluster_digest(one), *one))
+            .collect();
         // Somebody may have changed the tags, so the description counts too.
         let taken_of = |one: &Doubtful| by_digest.get(one.etcd_cluster_digest.as_ref()?).copied();
-        let doubtful =
-            snapshots.doubtful.iter().map(|one| (taken_of(one).or(one.etcd_cluster.as_ref()), One::from(one)));
-        let others = snapshots.others.iter().map(|one| (Some(&*one.etcd_cluster), One::from(one)));
+        let doubtful = snapshots
+            .doubtful
+            .iter()
+            .map(|one| (taken_of(one).or(one.etcd_cluster.as_ref()), One::from(one)));
+        let others = snapshots
+            .others
+            .iter()
+            .map(|one| (Some(&*one.etcd_cluster), One::from(one)));
         let mut found: BTreeMap<&EtcdClusterId, BTreeMap<Reason, Group<'_>>> = BTreeMap::new();
         for (etcd_cluster, one) in doubtful.chain(others) {
-            let Some(etcd_cluster) = etcd_cluster else { continue };
+            let Some(etcd_cluster) = etcd_cluster else {
+                continue;
+            };
             let reasons = found.entry(etcd_cluster).or_default();
-            reasons.entry(one.reason).and_modify(|group| group.more.push(one)).or_insert_with(|| Group::from(one));
+            reasons
+                .entry(one.reason)
+                .and_modify(|group| group.more.push(one))
+                .or_insert_with(|| Group::from(one));
         }
-        let uncounted = found.into_iter().map(|(one, reasons)| (one.clone(), Uncounted::of(&reasons))).collect();
-        Self { uncounted, names: names.into_iter().cloned().collect() }
+        let uncounted = found
+            .into_iter()
+            .map(|(one, reasons)| (one.clone(), Uncounted::of(&reasons)))
+            .collect();
+        Self {
+            uncounted,
+            names: names.into_iter().cloned().collect(),
+        }
     }
 
     /// What there is of an etcd cluster that lacks the requested recovery point.
     #[must_use]
     pub fn instead(&self, etcd_cluster: &EtcdClusterId) -> Option<Text> {
-        let told = self.uncounted.get(etcd_cluster).map(|uncounted| uncounted.told.clone());
+        let told = self
+            .uncounted
+            .get(etcd_cluster)
+            .map(|uncounted| uncounted.told.clone());
         told.or_else(|| self.alike(&Scope::from(etcd_cluster)))
     }
 
-    /// Warnings about the etcd clusters of a scope that have no recovery points, and about names of which there is
-    /// nothing. `found` has the etcd clusters with recovery points.
+    /// Warnings about the etcd clusters of a scope that have no recovery points, and about names of
+    /// which there is nothing. `found` has the etcd clusters with recovery points.
     #[must_use]
     pub fn warnings(&self, scope: &Scope, found: &BTreeSet<&EtcdClusterId>) -> Vec<Warning> {
         let message = |what: &dyn fmt::Display, instead: Option<Text>| {
@@ -115,8 +137,11 @@ impl Existing {
         let uncounted = self.uncounted.keys().filter(|one| scope.contains(one));
         let missing = scope.missing(&uncounted.clone().chain(found.iter().copied()).collect());
         let uncounted = uncounted.filter(|one| !found.contains(one));
-        let uncounted = uncounted.map(|one| one.warning(WarningType::NotFound, message(one, self.instead(one))));
-        let missing = missing.iter().map(|one| one.warning(WarningType::NotFound, message(one, self.alike(one))));
+        let uncounted = uncounted
+            .map(|one| one.warning(WarningType::NotFound, message(one, self.instead(one))));
+        let missing = missing
+            .iter()
+            .map(|one| one.warning(WarningType::NotFound, message(one, self.alike(one))));
         uncounted.chain(missing).collect()
     }
 
@@ -127,7 +152,8 @@ impl Existing {
     }
 }
 
-/// What to do about a single snapshot that does not count. `None` if it does, or if its tags name no etcd cluster.
+/// What to do about a single snapshot that does not count. `None` if it does, or if its tags name
+/// no etcd cluster.
 #[must_use]
 pub fn remedy(snapshot: &Snapshot) -> Option<Text> {
     let snapshots: OwnAndDoubtful = [snapshot].into_iter().collect();
@@ -139,29 +165,53 @@ pub fn remedy(snapshot: &Snapshot) -> Option<Text> {
 impl<'a> From<&'a Doubtful> for One<'a> {
     fn from(one: &'a Doubtful) -> Self {
         // Others may have written the keys. Only those that no shell changes come into a command.
-        let is_plain = |key: &String| key.chars().all(|c| c.is_ascii_alphanumeric() || "./_-".contains(c));
-        let is_mended = one.only_kops_tags.as_ref().is_some_and(|keys| keys.iter().all(is_plain));
+        let is_plain = |key: &String| {
+            key.chars()
+                .all(|c| c.is_ascii_alphanumeric() || "./_-".contains(c))
+        };
+        let is_mended = one
+            .only_kops_tags
+            .as_ref()
+            .is_some_and(|keys| keys.iter().all(is_plain));
         let reason = match one.doubt {
             Doubt::Former => Reason::Former,
             _ if is_mended => Reason::KopsTags,
             _ => Reason::Doubtful,
         };
-        Self { reason, snapshot: &one.snapshot, started: one.started, doubtful: Some(one), other: None }
+        Self {
+            reason,
+            snapshot: &one.snapshot,
+            started: one.started,
+            doubtful: Some(one),
+            other: None,
+        }
     }
 }
 
 impl<'a> From<&'a Other> for One<'a> {
     fn from(one: &'a Other) -> Self {
-        let reason = if one.is_marked { Reason::Copy } else { Reason::Foreign };
-        Self { reason, snapshot: &one.snapshot, started: one.started, doubtful: None, other: Some(one) }
+        let reason = if one.is_marked {
+            Reason::Copy
+        } else {
+            Reason::Foreign
+        };
+        Self {
+            reason,
+            snapshot: &one.snapshot,
+            started: one.started,
+            doubtful: None,
+            other: Some(one),
+        }
     }
 }
 
 impl Uncounted {
     fn of(reasons: &BTreeMap<Reason, Group<'_>>) -> Self {
         let told = Text::join(reasons.values().map(Group::told), ". ");
-        let of_volumes =
-            reasons.values().flat_map(Group::all).filter(|one| !one.other.is_some_and(|other| other.is_copy));
+        let of_volumes = reasons
+            .values()
+            .flat_map(Group::all)
+            .filter(|one| !one.other.is_some_and(|other| other.is_copy));
         Self {
             told: text!["There are snapshots that do not count. ", told],
             newest: of_volumes.map(|one| one.started).max(),
@@ -183,16 +233,27 @@ impl Reason {
 
 impl<'a> From<One<'a>> for Group<'a> {
     fn from(first: One<'a>) -> Self {
-        Self { first, more: Vec::new() }
+        Self {
+            first,
+            more: Vec::new(),
+        }
     }
 }
 
 impl<'a> Group<'a> {
     /// How many there are, the newest, and what to do.
     fn told(&self) -> Text {
-        let One { reason, snapshot, started, .. } = self.newest();
+        let One {
+            reason,
+            snapshot,
+            started,
+            ..
+        } = self.newest();
         let (what, count) = (reason.what(), self.all().count());
-        text!["{what}: {count}, the newest is {snapshot} of {started}. ", self.remedy()]
+        text![
+            "{what}: {count}, the newest is {snapshot} of {started}. ",
+            self.remedy()
+        ]
     }
 
     fn all(&self) -> impl Iterator<Item = &One<'a>> {
@@ -200,27 +261,35 @@ impl<'a> Group<'a> {
     }
 
     fn newest(&self) -> &One<'a> {
-        self.all().max_by_key(|one| (one.started, one.snapshot)).unwrap_or(&self.first)
+        self.all()
+            .max_by_key(|one| (one.started, one.snapshot))
+            .unwrap_or(&self.first)
     }
 
     /// What to do about them.
     fn remedy(&self) -> Text {
-        let One { reason, snapshot, doubtful, .. } = self.newest();
+        let One {
+            reason,
+            snapshot,
+            doubtful,
+            ..
+        } = self.newest();
         let plan = Remedy::send(self.plan());
         let zones = valued("zones", BTreeMap::from([("a", "us-east-1a")]));
         match reason {
             Reason::Former => migration::take_them_over(),
             Reason::KopsTags => text![
-                "Perhaps a policy copies the volumes' tags to snapshots: stop it. But a cluster's control-plane nodes \
-                 can forge such snapshots, so look first who took them (docs/security.md#snapshots-with-kops-tags). If \
-                 `backup` did, this makes the newest count again (with the guard rails, use a role that `Trusted` \
-                 names): ",
+                "Perhaps a policy copies the volumes' tags to snapshots: stop it. But a cluster's \
+                 control-plane nodes can forge such snapshots, so look first who took them \
+                 (docs/security.md#snapshots-with-kops-tags). If `backup` did, this makes the \
+                 newest count again (with the guard rails, use a role that `Trusted` names): ",
                 self.without_kops_tags(),
             ],
             Reason::Doubtful => {
-                let why =
-                    doubtful.map(|doubtful| format!("About {snapshot}: {}. ", doubtful.doubt)).unwrap_or_default();
-                text!["{why}If you trust it all the same, ", plan,]
+                let why = doubtful
+                    .map(|doubtful| format!("About {snapshot}: {}. ", doubtful.doubt))
+                    .unwrap_or_default();
+                text!["{why}If you trust it all the same, ", plan]
             }
             Reason::Copy => text![
                 "Copies from another region need the zones of this one too, such as ",
@@ -239,18 +308,30 @@ impl<'a> Group<'a> {
         }
     }
 
-    /// The event that restores the newest snapshots: one of each member, all of the same recovery point or, if others
-    /// took them, of the same hour.
+    /// The event that restores the newest snapshots: one of each member, all of the same recovery
+    /// point or, if others took them, of the same hour.
     fn plan(&self) -> Event {
         let newest = self.newest();
-        let event = Event { mode: Some(Mode::Plan), allow_foreign: Some(true), ..Event::default() };
-        let alone = Event { snapshot: Some(newest.snapshot.to_string()), ..event.clone() };
-        let Some(of_newest) = newest.other else { return alone };
+        let event = Event {
+            mode: Some(Mode::Plan),
+            allow_foreign: Some(true),
+            ..Event::default()
+        };
+        let alone = Event {
+            snapshot: Some(newest.snapshot.to_string()),
+            ..event.clone()
+        };
+        let Some(of_newest) = newest.other else {
+            return alone;
+        };
         let is_beside = |one: &Other| match of_newest.slot {
             Some(slot) => one.slot == Some(slot),
             None => of_newest.started.duration_since(one.started) < SAME_MOMENT,
         };
-        let others = self.all().filter_map(|one| one.other).filter(|one| is_beside(one));
+        let others = self
+            .all()
+            .filter_map(|one| one.other)
+            .filter(|one| is_beside(one));
         let mut members: BTreeMap<&Member, &Other> = BTreeMap::new();
         for (member, one) in others.filter_map(|one| Some((one.member.as_ref()?, one))) {
             let newest = members.entry(member).or_insert(one);
@@ -261,7 +342,9 @@ impl<'a> Group<'a> {
         if members.len() < 2 {
             return alone;
         }
-        let snapshots = members.iter().map(|(member, one)| (member.to_string(), one.snapshot.to_string()));
+        let snapshots = members
+            .iter()
+            .map(|(member, one)| (member.to_string(), one.snapshot.to_string()));
         Event {
             cluster: Some(of_newest.etcd_cluster.cluster.to_string()),
             etcd_cluster: Some(of_newest.etcd_cluster.name.to_string()),
@@ -270,22 +353,38 @@ impl<'a> Group<'a> {
         }
     }
 
-    /// The command that removes kops' tags from the newest recovery point. It also removes the verdict, because masters
-    /// could have changed it without a trace. `verify` then reads the snapshots again.
+    /// The command that removes kops' tags from the newest recovery point. It also removes the
+    /// verdict, because masters could have changed it without a trace. `verify` then reads the
+    /// snapshots again.
     fn without_kops_tags(&self) -> Shell {
         let tagged = || {
             self.all().filter_map(|one| {
                 let doubtful = one.doubtful?;
-                Some((one.snapshot, doubtful.slot, doubtful.only_kops_tags.as_ref()?))
+                Some((
+                    one.snapshot,
+                    doubtful.slot,
+                    doubtful.only_kops_tags.as_ref()?,
+                ))
             })
         };
         let newest = tagged().map(|(_, slot, _)| slot).max().flatten();
-        let of_newest = tagged().filter(|(_, slot, _)| *slot == newest).take(MOST_NAMED);
-        let (ids, keys): (Vec<&str>, Vec<&BTreeSet<String>>) =
-            of_newest.map(|(id, _, keys)| (id.as_str(), &**keys)).unzip();
-        let keys: BTreeSet<&str> = keys.into_iter().flatten().map(String::as_str).chain([tags::VERIFIED]).collect();
+        let of_newest = tagged()
+            .filter(|(_, slot, _)| *slot == newest)
+            .take(MOST_NAMED);
+        let (ids, keys): (Vec<&str>, Vec<&BTreeSet<String>>) = of_newest
+            .map(|(id, _, keys)| (id.as_str(), &**keys))
+            .unzip();
+        let keys: BTreeSet<&str> = keys
+            .into_iter()
+            .flatten()
+            .map(String::as_str)
+            .chain([tags::VERIFIED])
+            .collect();
         let keys: Vec<String> = keys.into_iter().map(|key| format!("Key={key}")).collect();
-        let call = ["ec2", "delete-tags", "--resources"].into_iter().chain(ids).chain(["--tags"]);
+        let call = ["ec2", "delete-tags", "--resources"]
+            .into_iter()
+            .chain(ids)
+            .chain(["--tags"]);
         Shell::new(Tool::Aws, call.chain(keys.iter().map(String::as_str)))
     }
 }

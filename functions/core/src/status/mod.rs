@@ -1,7 +1,8 @@
-//! Surveys each etcd cluster, for the dashboard and for `status`: what there is, and what has to be done.
+//! Surveys each etcd cluster, for the dashboard and for `status`: what there is, and what has to be
+//! done.
 //!
-//! This module judges nothing a second time. The plan of a backup says what is wrong with a member and why a point is
-//! kept. The list of `plan` says how a point can be restored.
+//! This module judges nothing a second time. The plan of a backup says what is wrong with a member
+//! and why a point is kept. The list of `plan` says how a point can be restored.
 
 mod need;
 mod report;
@@ -22,7 +23,8 @@ pub use report::of_list;
 pub use trouble::Trouble;
 
 use crate::backup::{
-    self, EtcdClusterPlan, MemberPlan, MemberProblem, Observed, PlannedPoint, Request, Settings, Trigger,
+    self, EtcdClusterPlan, MemberPlan, MemberProblem, Observed, PlannedPoint, Request, Settings,
+    Trigger,
 };
 use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::ec2::scope::Scope;
@@ -56,8 +58,8 @@ pub struct Surveyed {
     pub newest: Option<Slot>,
     /// The newest point that `verify` found sound, and that can be restored.
     pub verified: Option<Slot>,
-    /// What is wrong and what to do, if a warning says it: for [`Need::Migrate`], [`Need::Compare`] and
-    /// [`Need::Recount`].
+    /// What is wrong and what to do, if a warning says it: for [`Need::Migrate`], [`Need::Compare`]
+    /// and [`Need::Recount`].
     pub told: Option<Text>,
     /// The members that it should have.
     pub members: Vec<SurveyedMember>,
@@ -125,37 +127,76 @@ pub struct SurveyedRestore {
     pub next: NextEvents,
 }
 
-/// Surveys everything. Like the plans that it uses, it is pure and changes nothing. Finished restores can only be found
-/// among the volumes that they retired, so `observed` must contain those too.
+/// Surveys everything. Like the plans that it uses, it is pure and changes nothing. Finished
+/// restores can only be found among the volumes that they retired, so `observed` must contain those
+/// too.
 #[must_use]
 pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Timestamp) -> Survey {
     let planned = backup::plan(observed.clone(), &dry_run(scope), settings, now);
-    let Observed { snapshots, volumes, unreadable, .. } = observed;
-    // Without volumes, `list` reports no restores. Each restore is shown with its etcd cluster instead.
-    let listed = restore::list((snapshots.clone(), &[], unreadable.clone()), scope, usize::MAX, settings.max_skew, now);
+    let Observed {
+        snapshots,
+        volumes,
+        unreadable,
+        ..
+    } = observed;
+    // Without volumes, `list` reports no restores. Each restore is shown with its etcd cluster
+    // instead.
+    let listed = restore::list(
+        (snapshots.clone(), &[], unreadable.clone()),
+        scope,
+        usize::MAX,
+        settings.max_skew,
+        now,
+    );
     let mut points: BTreeMap<(String, String), Vec<ListedPoint>> = BTreeMap::new();
     for point in listed.recovery_points {
-        points.entry((point.cluster.clone(), point.etcd_cluster.clone())).or_default().push(point);
+        points
+            .entry((point.cluster.clone(), point.etcd_cluster.clone()))
+            .or_default()
+            .push(point);
     }
     let volumes = &believed(volumes, &snapshots.ours);
     let restores = under_way(volumes);
     let surveyed = |plan: EtcdClusterPlan| {
-        let is_by_hand = |restore: &&UnderWay| plan.recovery.as_ref().is_none_or(|recovery| recovery.id != restore.id);
-        let restores = restores.iter().filter(|restore| restore.etcd_cluster == plan.etcd_cluster).filter(is_by_hand);
-        let restores: Vec<SurveyedRestore> =
-            restores.map(|restore| unfinished(restore, volumes, &snapshots.ours)).collect();
-        let finished = if plan.recovery.is_some() { Vec::new() } else { finished(&plan.etcd_cluster, volumes) };
-        let is_under_way =
-            plan.recovery.is_some() || !restores.is_empty() || finished.iter().any(|restore| restore.is_undo_begun);
-        let names = (plan.etcd_cluster.cluster.to_string(), plan.etcd_cluster.name.to_string());
+        let is_by_hand = |restore: &&UnderWay| {
+            plan.recovery
+                .as_ref()
+                .is_none_or(|recovery| recovery.id != restore.id)
+        };
+        let restores = restores
+            .iter()
+            .filter(|restore| restore.etcd_cluster == plan.etcd_cluster)
+            .filter(is_by_hand);
+        let restores: Vec<SurveyedRestore> = restores
+            .map(|restore| unfinished(restore, volumes, &snapshots.ours))
+            .collect();
+        let finished = if plan.recovery.is_some() {
+            Vec::new()
+        } else {
+            finished(&plan.etcd_cluster, volumes)
+        };
+        let is_under_way = plan.recovery.is_some()
+            || !restores.is_empty()
+            || finished.iter().any(|restore| restore.is_undo_begun);
+        let names = (
+            plan.etcd_cluster.cluster.to_string(),
+            plan.etcd_cluster.name.to_string(),
+        );
         let warned = |kind: WarningType| {
             let is_it = |one: &&Warning| {
                 let of = (one.cluster.as_ref(), one.etcd_cluster.as_ref());
                 one.kind == kind && of == (Some(&names.0), Some(&names.1))
             };
-            listed.warnings.iter().find(is_it).map(|warning| warning.message.clone())
+            listed
+                .warnings
+                .iter()
+                .find(is_it)
+                .map(|warning| warning.message.clone())
         };
-        let (former, replaced) = (warned(WarningType::MigrationNeeded), warned(WarningType::DataReplaced));
+        let (former, replaced) = (
+            warned(WarningType::MigrationNeeded),
+            warned(WarningType::DataReplaced),
+        );
         let troubles = Trouble::all(&plan, observed);
         let signs = Signs {
             troubles: &troubles,
@@ -175,10 +216,17 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
                 Need::Recount => plan.only_uncounted,
                 _ => None,
             },
-            members: plan.members.iter().map(|one| member(one, plan.lost.as_ref(), &troubles)).collect(),
+            members: plan
+                .members
+                .iter()
+                .map(|one| member(one, plan.lost.as_ref(), &troubles))
+                .collect(),
             troubles,
             lost: plan.lost,
-            points: with_reasons(points.remove(&names).unwrap_or_default(), &plan.prune.points),
+            points: with_reasons(
+                points.remove(&names).unwrap_or_default(),
+                &plan.prune.points,
+            ),
             doubtful: doubtful_of(&snapshots.doubtful, &plan.etcd_cluster),
             finished,
             recovery: plan.recovery,
@@ -186,37 +234,65 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
             etcd_cluster: plan.etcd_cluster,
         }
     };
-    let mut etcd_clusters: Vec<Surveyed> = planned.etcd_clusters.into_iter().map(surveyed).collect();
+    let mut etcd_clusters: Vec<Surveyed> =
+        planned.etcd_clusters.into_iter().map(surveyed).collect();
     etcd_clusters.sort_by_key(|one| one.need);
-    let warnings =
-        listed.warnings.into_iter().chain(observed.locks_warning()).chain(observed.status_checks.warning()).collect();
-    Survey { etcd_clusters, warnings }
+    let warnings = listed
+        .warnings
+        .into_iter()
+        .chain(observed.locks_warning())
+        .chain(observed.status_checks.warning())
+        .collect();
+    Survey {
+        etcd_clusters,
+        warnings,
+    }
 }
 
 /// A backup by hand that would prune.
 fn dry_run(scope: &Scope) -> Request {
-    Request { prune: true, dry_run: true, ..Request::new("", Trigger::Manual, scope.clone()) }
+    Request {
+        prune: true,
+        dry_run: true,
+        ..Request::new("", Trigger::Manual, scope.clone())
+    }
 }
 
 fn member(plan: &MemberPlan, lost: Option<&Lost>, troubles: &[Trouble]) -> SurveyedMember {
-    let is_blank = || lost.zip(plan.member.as_ref()).is_some_and(|(lost, member)| lost.members.contains(member));
-    let trouble = troubles.iter().find(|trouble| plan.member.as_ref() == Some(&trouble.member));
-    let problem = plan.problem.as_ref().map(MemberProblem::message).or_else(|| Some(trouble?.seen().into()));
+    let is_blank = || {
+        lost.zip(plan.member.as_ref())
+            .is_some_and(|(lost, member)| lost.members.contains(member))
+    };
+    let trouble = troubles
+        .iter()
+        .find(|trouble| plan.member.as_ref() == Some(&trouble.member));
+    let problem = plan
+        .problem
+        .as_ref()
+        .map(MemberProblem::message)
+        .or_else(|| Some(trouble?.seen().into()));
     SurveyedMember {
         member: plan.member.clone(),
         volume: plan.volume.clone(),
         zone: plan.zone.clone(),
-        wrong: problem
-            .or_else(|| is_blank().then(|| "its volume was made blank, and `verify` has found no etcd on it".into())),
+        wrong: problem.or_else(|| {
+            is_blank()
+                .then(|| "its volume was made blank, and `verify` has found no etcd on it".into())
+        }),
     }
 }
 
 /// Both lists are about the same points.
 fn with_reasons(listed: Vec<ListedPoint>, planned: &[PlannedPoint]) -> Vec<SurveyedPoint> {
-    let reasons: BTreeMap<Timestamp, &BTreeSet<KeepReason>> =
-        planned.iter().map(|point| (point.slot.time(), &point.reasons)).collect();
+    let reasons: BTreeMap<Timestamp, &BTreeSet<KeepReason>> = planned
+        .iter()
+        .map(|point| (point.slot.time(), &point.reasons))
+        .collect();
     let with_reasons = |listed: ListedPoint| {
-        let kept = reasons.get(&listed.recovery_point).map(|reasons| (*reasons).clone()).unwrap_or_default();
+        let kept = reasons
+            .get(&listed.recovery_point)
+            .map(|reasons| (*reasons).clone())
+            .unwrap_or_default();
         SurveyedPoint { listed, kept }
     };
     listed.into_iter().map(with_reasons).collect()
@@ -225,7 +301,8 @@ fn with_reasons(listed: Vec<ListedPoint>, planned: &[PlannedPoint]) -> Vec<Surve
 fn doubtful_of(doubtful: &[Doubtful], etcd_cluster: &EtcdClusterId) -> Vec<DoubtfulSnapshot> {
     let digest = etcd_cluster_digest(etcd_cluster);
     let of_it = doubtful.iter().filter(|one| {
-        one.etcd_cluster.as_ref() == Some(etcd_cluster) || one.etcd_cluster_digest.as_ref() == Some(&digest)
+        one.etcd_cluster.as_ref() == Some(etcd_cluster)
+            || one.etcd_cluster_digest.as_ref() == Some(&digest)
     });
     let surveyed = |one: &Doubtful| DoubtfulSnapshot {
         snapshot: one.snapshot.clone(),
@@ -235,21 +312,28 @@ fn doubtful_of(doubtful: &[Doubtful], etcd_cluster: &EtcdClusterId) -> Vec<Doubt
     of_it.map(surveyed).collect()
 }
 
-/// The volumes without those that only look like a restore's old volumes because of their tags. Otherwise somebody who
-/// may write tags could make an undo give one of their own volumes to a member. The member's snapshots show which
-/// volumes it really had, because EC2 records them.
+/// The volumes without those that only look like a restore's old volumes because of their tags.
+/// Otherwise somebody who may write tags could make an undo give one of their own volumes to a
+/// member. The member's snapshots show which volumes it really had, because EC2 records them.
 fn believed(volumes: &[Volume], ours: &[OurSnapshot]) -> Vec<Volume> {
     let known: BTreeSet<&VolumeId> = ours.iter().map(|snapshot| &snapshot.volume.id).collect();
-    let is_believed = |volume: &&Volume| volume.role().replaced().is_none() || known.contains(&volume.id);
+    let is_believed =
+        |volume: &&Volume| volume.role().replaced().is_none() || known.contains(&volume.id);
     volumes.iter().filter(is_believed).cloned().collect()
 }
 
 fn unfinished(restore: &UnderWay, volumes: &[Volume], ours: &[OurSnapshot]) -> SurveyedRestore {
-    let of_point = ours.iter().find(|one| restore.made_from().any(|id| *id == one.id));
+    let of_point = ours
+        .iter()
+        .find(|one| restore.made_from().any(|id| *id == one.id));
     SurveyedRestore {
         id: restore.id.clone(),
         point: of_point.map(|one| one.slot),
-        waiting: restore.waiting.iter().map(|(member, (volume, _))| (member.clone(), volume.clone())).collect(),
+        waiting: restore
+            .waiting
+            .iter()
+            .map(|(member, (volume, _))| (member.clone(), volume.clone()))
+            .collect(),
         next: restore.next_events(volumes, ours),
     }
 }

@@ -7,8 +7,8 @@ use crate::backup::EtcdClusterPlan;
 use crate::contract::status::{Need, TroubleKind};
 use crate::ec2::slot::{Period, Slot};
 
-/// The newest verified point may be this much older than the newest point, in addition to three periods. `verify` may
-/// be set up to read one point a day.
+/// The newest verified point may be this much older than the newest point, in addition to three
+/// periods. `verify` may be set up to read one point a day.
 const READ_WITHIN: SignedDuration = SignedDuration::from_hours(24);
 
 /// What else says what has to be done.
@@ -22,11 +22,18 @@ pub(super) struct Signs<'a> {
 }
 
 impl Need {
-    pub(super) fn of(plan: &EtcdClusterPlan, signs: &Signs<'_>, period: Period, now: Timestamp) -> Self {
+    pub(super) fn of(
+        plan: &EtcdClusterPlan,
+        signs: &Signs<'_>,
+        period: Period,
+        now: Timestamp,
+    ) -> Self {
         let old = period.length() * 3;
         let is_old = |slot: Slot| now.duration_since(slot.time()) > old;
-        let is_unread =
-            |slot: Slot| plan.newest_verified.is_none_or(|verified| slot.since(verified) > old + READ_WITHIN);
+        let is_unread = |slot: Slot| {
+            plan.newest_verified
+                .is_none_or(|verified| slot.since(verified) > old + READ_WITHIN)
+        };
         let has = |kind| signs.troubles.iter().any(|trouble| trouble.kind() == kind);
         if signs.is_being_restored {
             Self::FinishRestore

@@ -1,5 +1,5 @@
-//! A batch of notifications. Most of them are about other people's snapshots, which only make one listing longer. Those
-//! about ours are grouped by recovery point.
+//! A batch of notifications. Most of them are about other people's snapshots, which only make one
+//! listing longer. Those about ours are grouped by recovery point.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,8 @@ use crate::ec2::scope::{ClusterSet, Scope};
 use crate::ec2::slot::Slot;
 use crate::snapshot::{OurSnapshot, SnapshotState};
 
-/// The messages that Lambda takes from the queue together, in any order. Several can be about one snapshot.
+/// The messages that Lambda takes from the queue together, in any order. Several can be about one
+/// snapshot.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Batch(pub Vec<Message>);
 
@@ -31,30 +32,48 @@ struct Completed<'a> {
 }
 
 impl Batch {
-    /// Why some messages cannot be read. These messages are dropped, because they would be the same the next time.
+    /// Why some messages cannot be read. These messages are dropped, because they would be the same
+    /// the next time.
     pub fn unreadable(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().filter_map(|message| message.notice.as_ref().err().map(String::as_str))
+        self.0
+            .iter()
+            .filter_map(|message| message.notice.as_ref().err().map(String::as_str))
     }
 
     /// What to observe first: which of the snapshots belong to this account.
     #[must_use]
     pub fn to_observe(&self, settings: &Settings) -> ToObserve {
-        let is_wanted = |notice: &Notice| settings.reads != Reads::Off || matches!(notice, Notice::Failed { .. });
-        let wanted = self.by_snapshot().into_iter().filter(|(_, (notice, _))| is_wanted(notice));
+        let is_wanted = |notice: &Notice| {
+            settings.reads != Reads::Off || matches!(notice, Notice::Failed { .. })
+        };
+        let wanted = self
+            .by_snapshot()
+            .into_iter()
+            .filter(|(_, (notice, _))| is_wanted(notice));
         let ids: BTreeSet<SnapshotId> = wanted.map(|(id, _)| id.clone()).collect();
-        if ids.is_empty() { ToObserve::Nothing } else { ToObserve::Snapshots(ids) }
+        if ids.is_empty() {
+            ToObserve::Nothing
+        } else {
+            ToObserve::Snapshots(ids)
+        }
     }
 
-    /// What to observe next, if some of them are ours: all snapshots of their clusters. Their recovery points are
-    /// compared with those before.
+    /// What to observe next, if some of them are ours: all snapshots of their clusters. Their
+    /// recovery points are compared with those before.
     #[must_use]
     pub fn to_observe_around(&self, observed: &Observed, settings: &Settings) -> ToObserve {
         let ours = ours(observed, settings);
         if ours.is_empty() {
             return ToObserve::Nothing;
         }
-        let clusters = ours.values().map(|one| one.lineage.etcd_cluster.cluster.clone()).collect();
-        let scope = Scope { clusters: ClusterSet::Named(clusters), etcd_cluster: None };
+        let clusters = ours
+            .values()
+            .map(|one| one.lineage.etcd_cluster.cluster.clone())
+            .collect();
+        let scope = Scope {
+            clusters: ClusterSet::Named(clusters),
+            etcd_cluster: None,
+        };
         ToObserve::Marked(scope)
     }
 
@@ -66,17 +85,27 @@ impl Batch {
         let mut plan = BatchPlan::default();
         let mut points: BTreeMap<(EtcdClusterId, Slot), Completed<'_>> = BTreeMap::new();
         for (id, (notice, messages)) in self.by_snapshot() {
-            let Some(ours) = seen.ours.get(id) else { continue };
+            let Some(ours) = seen.ours.get(id) else {
+                continue;
+            };
             match notice {
-                Notice::Failed { cause, .. } => plan.announce(seen.failed(ours, cause.as_deref()), messages),
+                Notice::Failed { cause, .. } => {
+                    plan.announce(seen.failed(ours, cause.as_deref()), messages)
+                }
                 Notice::Completed(_) => {
-                    let point = points.entry((ours.lineage.etcd_cluster.clone(), ours.slot)).or_default();
+                    let point = points
+                        .entry((ours.lineage.etcd_cluster.clone(), ours.slot))
+                        .or_default();
                     point.snapshots.push(ours);
                     point.messages.extend(messages);
                 }
             }
         }
-        for Completed { snapshots, messages } in points.into_values() {
+        for Completed {
+            snapshots,
+            messages,
+        } in points.into_values()
+        {
             plan.read(seen.completed(&snapshots), messages);
         }
         plan
@@ -87,18 +116,26 @@ impl Batch {
         let mut all: BTreeMap<&SnapshotId, (&Notice, Vec<String>)> = BTreeMap::new();
         for message in &self.0 {
             if let Ok(notice) = &message.notice {
-                all.entry(notice.snapshot()).or_insert((notice, Vec::new())).1.push(message.id.clone());
+                all.entry(notice.snapshot())
+                    .or_insert((notice, Vec::new()))
+                    .1
+                    .push(message.id.clone());
             }
         }
         all
     }
 
-    /// If EC2's listing lags behind and still says `pending`, the notifications are believed. All of them are applied
-    /// at once: otherwise two members that are complete now would wait for each other.
+    /// If EC2's listing lags behind and still says `pending`, the notifications are believed. All
+    /// of them are applied at once: otherwise two members that are complete now would wait for each
+    /// other.
     fn believed(&self, observed: &Observed) -> Observed {
         let notices = self.by_snapshot();
         let mut observed = observed.clone();
-        for snapshot in observed.snapshots.iter_mut().filter(|one| one.state == SnapshotState::Pending) {
+        for snapshot in observed
+            .snapshots
+            .iter_mut()
+            .filter(|one| one.state == SnapshotState::Pending)
+        {
             match notices.get(&snapshot.id) {
                 Some((Notice::Completed(_), _)) => snapshot.state = SnapshotState::Completed,
                 Some((Notice::Failed { .. }, _)) => snapshot.state = SnapshotState::Error,
@@ -157,44 +194,77 @@ impl BatchPlan {
         }
     }
 
-    pub(super) fn read(&mut self, point: Result<(Vec<Examination>, Vec<Warning>), String>, messages: Vec<String>) {
+    pub(super) fn read(
+        &mut self,
+        point: Result<(Vec<Examination>, Vec<Warning>), String>,
+        messages: Vec<String>,
+    ) {
         match point {
-            Ok((list, warnings)) => self.points.push(Reading { list, messages, warnings }),
+            Ok((list, warnings)) => self.points.push(Reading {
+                list,
+                messages,
+                warnings,
+            }),
             Err(why) => self.passed_over.push(why),
         }
     }
 
-    /// The snapshots to read, in the way of a sweep: the other points are read even if one snapshot takes too long, or
-    /// ends the function.
+    /// The snapshots to read, in the way of a sweep: the other points are read even if one snapshot
+    /// takes too long, or ends the function.
     #[must_use]
     pub fn examinations(&self) -> Examinations {
-        let list = self.points.iter().flat_map(|point| point.list.iter().cloned()).collect();
-        let warnings = self.points.iter().flat_map(|point| point.warnings.iter().cloned()).collect();
-        Examinations { list: in_order(list), is_sweep: true, warnings }
+        let list = self
+            .points
+            .iter()
+            .flat_map(|point| point.list.iter().cloned())
+            .collect();
+        let warnings = self
+            .points
+            .iter()
+            .flat_map(|point| point.warnings.iter().cloned())
+            .collect();
+        Examinations {
+            list: in_order(list),
+            is_sweep: true,
+            warnings,
+        }
     }
 
-    /// The result of the plan's [examinations](Self::examinations). If a point was not read completely, its messages
-    /// are delivered again. This does not happen if another try cannot help: because somebody has to change something
-    /// first, or because it has failed before. Then the hourly sweep tries the point, and fails if it cannot read it
-    /// either.
+    /// The result of the plan's [examinations](Self::examinations). If a point was not read
+    /// completely, its messages are delivered again. This does not happen if another try cannot
+    /// help: because somebody has to change something first, or because it has failed before. Then
+    /// the hourly sweep tries the point, and fails if it cannot read it either.
     #[must_use]
     pub fn unread(&self, list: &[Examination], outcomes: &[ExaminationOutcome]) -> Unread<'_> {
         let mut unread = Unread::default();
         for point in &self.points {
-            let is_of_it = |one: &Examination| point.list.iter().any(|it| it.snapshot == one.snapshot);
-            let of_point: Vec<_> = with_outcomes(list, outcomes).filter(|(one, _)| is_of_it(one)).collect();
-            let is_whole = of_point.iter().all(|(_, outcome)| matches!(outcome, ExaminationOutcome::Found { .. }));
+            let is_of_it =
+                |one: &Examination| point.list.iter().any(|it| it.snapshot == one.snapshot);
+            let of_point: Vec<_> = with_outcomes(list, outcomes)
+                .filter(|(one, _)| is_of_it(one))
+                .collect();
+            let is_whole = of_point
+                .iter()
+                .all(|(_, outcome)| matches!(outcome, ExaminationOutcome::Found { .. }));
             let is_hopeless = of_point.iter().any(|(one, outcome)| match outcome {
                 ExaminationOutcome::Refused(_) => true,
                 ExaminationOutcome::Failed(_) => one.again,
                 ExaminationOutcome::Found { .. } | ExaminationOutcome::Left => false,
             });
             let failed = |outcome: &ExaminationOutcome| {
-                matches!(outcome, ExaminationOutcome::Failed(_) | ExaminationOutcome::Refused(_))
+                matches!(
+                    outcome,
+                    ExaminationOutcome::Failed(_) | ExaminationOutcome::Refused(_)
+                )
             };
-            unread.failed += of_point.iter().filter(|(_, outcome)| failed(outcome)).count();
+            unread.failed += of_point
+                .iter()
+                .filter(|(_, outcome)| failed(outcome))
+                .count();
             if !is_whole && !is_hopeless {
-                unread.again.extend(point.messages.iter().map(String::as_str));
+                unread
+                    .again
+                    .extend(point.messages.iter().map(String::as_str));
             }
         }
         unread

@@ -11,14 +11,17 @@ use crate::raft::verdict::{self, Verdict, Verified};
 use crate::raft::{LogEnd, Position, Voters};
 
 /// The reason why a snapshot is not read again automatically. It can still be read by hand.
-const DIED: &str = "the function ran out of memory or time twice while reading it, so it is skipped now. To try once more, have \
-     `verify` read it by its id";
+const DIED: &str = "the function ran out of memory or time twice while reading it, so it is \
+                    skipped now. To try once more, have `verify` read it by its id";
 
 /// The member's position, if its etcd is restorable; otherwise what was found.
 pub(crate) fn position(found: &Findings) -> Result<Position, PositionUnknown> {
     let position = || {
         Some(Position {
-            last: LogEnd { term: found.wal_last_term?, index: found.wal_last_index? },
+            last: LogEnd {
+                term: found.wal_last_term?,
+                index: found.wal_last_index?,
+            },
             term: found.term?,
             commit: found.commit?,
             commit_term: found.commit_term?,
@@ -26,7 +29,10 @@ pub(crate) fn position(found: &Findings) -> Result<Position, PositionUnknown> {
             index: found.consistent_index,
             cluster: found.cluster_id.map(|id| id.0),
             member: found.member_id.map(|id| id.0),
-            voters: found.voters.as_ref().map(|ids| Voters::of(ids.iter().map(|id| id.0))),
+            voters: found
+                .voters
+                .as_ref()
+                .map(|ids| Voters::of(ids.iter().map(|id| id.0))),
             can_start: !found.unstartable,
         })
     };
@@ -37,7 +43,11 @@ pub(crate) fn position(found: &Findings) -> Result<Position, PositionUnknown> {
 impl Findings {
     /// As a snapshot's tag says it.
     pub(crate) fn verified(&self, now: Timestamp) -> Verified {
-        let verified = Verified { full: self.full, position: position(self).ok(), ..Verified::new(self.verdict, now) };
+        let verified = Verified {
+            full: self.full,
+            position: position(self).ok(),
+            ..Verified::new(self.verdict, now)
+        };
         let reason = self.reason.as_ref().filter(|_| self.verdict != Verdict::Ok);
         reason.map_or(verified.clone(), |reason| verified.because(reason))
     }
@@ -54,58 +64,76 @@ pub enum ExaminationOutcome {
         blocks_read: u64,
         /// How long it took.
         took: Duration,
-        /// Why the tag could not be written, if it could not. A sweep then examines the snapshot again.
+        /// Why the tag could not be written, if it could not. A sweep then examines the snapshot
+        /// again.
         unwritten: Option<String>,
     },
-    /// It could not be read, for this reason. This is no verdict, because the snapshot may be sound.
+    /// It could not be read, for this reason. This is no verdict, because the snapshot may be
+    /// sound.
     Failed(String),
-    /// It cannot be read until somebody changes something, for this reason. This is no verdict either.
+    /// It cannot be read until somebody changes something, for this reason. This is no verdict
+    /// either.
     Refused(String),
     /// It was not started, because the deadline was near.
     Left,
 }
 
 impl Examination {
-    /// The value of the snapshot's tag while it is read. It stays if the reading ends the function. `None` if the
-    /// snapshot keeps its verdict.
+    /// The value of the snapshot's tag while it is read. It stays if the reading ends the function.
+    /// `None` if the snapshot keeps its verdict.
     ///
-    /// After the first such end, the tag says that the snapshot was tried. It is read once more, because a function can
-    /// end for other reasons too. After the second one, the tag contains a verdict, and no sweep reads the snapshot
-    /// again.
+    /// After the first such end, the tag says that the snapshot was tried. It is read once more,
+    /// because a function can end for other reasons too. After the second one, the tag contains a
+    /// verdict, and no sweep reads the snapshot again.
     #[must_use]
     pub fn beforehand(&self, now: Timestamp) -> Option<String> {
-        let died = || Verified::new(Verdict::Unsupported, now).because(DIED).to_string();
-        self.was.is_none().then(|| if self.again { died() } else { verdict::begun(now) })
+        let died = || {
+            Verified::new(Verdict::Unsupported, now)
+                .because(DIED)
+                .to_string()
+        };
+        self.was.is_none().then(|| {
+            if self.again {
+                died()
+            } else {
+                verdict::begun(now)
+            }
+        })
     }
 
-    /// The value that replaces [this verdict](Self::beforehand) if the function survived and can say why it could not
-    /// read the snapshot.
+    /// The value that replaces [this verdict](Self::beforehand) if the function survived and can
+    /// say why it could not read the snapshot.
     #[must_use]
     pub fn afterwards(&self, now: Timestamp) -> Option<String> {
         (self.again && self.was == Some(Verdict::Unsupported)).then(|| verdict::begun(now))
     }
 
-    /// The value to write to the snapshot's tag. `None` if the tag stays as it is. A quick look does not replace
-    /// `corrupt`, because a deep look may have found damage in a place that a quick look does not read.
+    /// The value to write to the snapshot's tag. `None` if the tag stays as it is. A quick look
+    /// does not replace `corrupt`, because a deep look may have found damage in a place that a
+    /// quick look does not read.
     #[must_use]
     pub fn tag(&self, findings: &Findings, now: Timestamp) -> Option<Verified> {
         (!self.keeps_corrupt(findings)).then(|| findings.verified(now))
     }
 
-    /// Whether a `corrupt` in the snapshot's tag has priority over these findings. Another run may have written it
-    /// during the reading, so the tag is [read again](Self::see_again) before it is written.
+    /// Whether a `corrupt` in the snapshot's tag has priority over these findings. Another run may
+    /// have written it during the reading, so the tag is [read again](Self::see_again) before it is
+    /// written.
     #[must_use]
     pub fn gives_way(&self, findings: &Findings) -> bool {
         findings.verdict != Verdict::Corrupt && !self.deep
     }
 
-    /// Takes over the verdict that the snapshot has now. An error if it could not be read: then it must not be
-    /// overwritten.
+    /// Takes over the verdict that the snapshot has now. An error if it could not be read: then it
+    /// must not be overwritten.
     pub fn see_again(&mut self, now: &Observed) -> Result<(), String> {
         let id = &self.snapshot;
         let snapshot = now.snapshots.iter().find(|snapshot| snapshot.id == *id);
         let snapshot = snapshot.ok_or_else(|| format!("{id} is not there any more"))?;
-        self.was = snapshot.ours().ok_or_else(|| format!("{id} no longer counts as taken by `backup`"))?.verdict();
+        self.was = snapshot
+            .ours()
+            .ok_or_else(|| format!("{id} no longer counts as taken by `backup`"))?
+            .verdict();
         Ok(())
     }
 

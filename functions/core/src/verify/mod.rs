@@ -1,5 +1,5 @@
-//! Decides which snapshots are read. It makes a plan from an event and from what was observed: the snapshots to
-//! examine, in order. From the findings it makes tags, answers, events and metrics.
+//! Decides which snapshots are read. It makes a plan from an event and from what was observed: the
+//! snapshots to examine, in order. From the findings it makes tags, answers, events and metrics.
 //!
 //! `functions/etcd` decides how a snapshot is read, and what makes it corrupt.
 
@@ -17,8 +17,8 @@ mod tests;
 
 pub use crate::contract::findings::{EtcdId, Findings};
 pub use crate::contract::verify::{
-    Answer, Delivery, Event, MemberReport, Notification, NotificationDetail, Outcome, Record, Spread, SweepResult,
-    VerifyResult,
+    Answer, Delivery, Event, MemberReport, Notification, NotificationDetail, Outcome, Record,
+    Spread, SweepResult, VerifyResult,
 };
 
 pub use crate::ec2::fields::WhichPoint;

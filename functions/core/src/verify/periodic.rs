@@ -7,11 +7,12 @@ use crate::point::recovery_point::{PointState, RecoveryPoint};
 use crate::raft::quorum;
 use crate::snapshot::{OurSnapshot, SnapshotState};
 
-/// A snapshot that is pending for longer is not waited for. That of an etcd volume usually takes a few minutes.
+/// A snapshot that is pending for longer is not waited for. That of an etcd volume usually takes a
+/// few minutes.
 const COPIED_WITHIN: SignedDuration = SignedDuration::from_mins(30);
 
-/// Reads one recovery point per period: that of its last slot, or else the next complete one. So the last point of a
-/// day is read. Of all its points, retention keeps this one longest.
+/// Reads one recovery point per period: that of its last slot, or else the next complete one. So
+/// the last point of a day is read. Of all its points, retention keeps this one longest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Periodic {
     /// How often one is read.
@@ -21,31 +22,52 @@ pub struct Periodic {
 }
 
 impl Periodic {
-    /// The point that is read in the period of `at`, among points of one etcd cluster: the first complete one. A point with a
-    /// flaw does not count.
+    /// The point that is read in the period of `at`, among points of one etcd cluster: the first
+    /// complete one. A point with a flaw does not count.
     ///
-    /// While one member's snapshots hang or fail, no point is complete. Then it is the first point that has a quorum.
-    /// Otherwise nothing would be read or exported for as long as a zone is down.
+    /// While one member's snapshots hang or fail, no point is complete. Then it is the first point
+    /// that has a quorum. Otherwise nothing would be read or exported for as long as a zone is
+    /// down.
     ///
-    /// A sweep reads no point of an earlier period. Retention deletes these points one by one, so each time another one
-    /// would be the first, and would be read too.
-    pub(super) fn due(self, points: &[RecoveryPoint], at: Slot, now: Timestamp) -> Option<&RecoveryPoint> {
-        let of_period =
-            || points.iter().filter(|point| self.begin(point.slot) == self.begin(at) && point.flaw().is_none());
-        let complete = of_period().filter(|point| point.state() == PointState::Complete).min_by_key(|point| point.slot);
-        complete.or_else(|| of_period().filter(|point| has_only_a_quorum(point, now)).min_by_key(|point| point.slot))
+    /// A sweep reads no point of an earlier period. Retention deletes these points one by one, so
+    /// each time another one would be the first, and would be read too.
+    pub(super) fn due(
+        self,
+        points: &[RecoveryPoint],
+        at: Slot,
+        now: Timestamp,
+    ) -> Option<&RecoveryPoint> {
+        let of_period = || {
+            points
+                .iter()
+                .filter(|point| self.begin(point.slot) == self.begin(at) && point.flaw().is_none())
+        };
+        let complete = of_period()
+            .filter(|point| point.state() == PointState::Complete)
+            .min_by_key(|point| point.slot);
+        complete.or_else(|| {
+            of_period()
+                .filter(|point| has_only_a_quorum(point, now))
+                .min_by_key(|point| point.slot)
+        })
     }
 
-    /// The same value for all slots of a period. A period begins one slot earlier than in the calendar, and is at least
-    /// as long as a slot. Otherwise a point whose first examination failed would never be read.
+    /// The same value for all slots of a period. A period begins one slot earlier than in the
+    /// calendar, and is at least as long as a slot. Otherwise a point whose first examination
+    /// failed would never be read.
     pub(super) fn begin(self, at: Slot) -> Slot {
-        self.every.max(self.slot).slot(at.time() + self.slot.length())
+        self.every
+            .max(self.slot)
+            .slot(at.time() + self.slot.length())
     }
 }
 
-/// Whether a quorum of a point's snapshots is complete, and the others have failed, hang, or were never taken.
+/// Whether a quorum of a point's snapshots is complete, and the others have failed, hang, or were
+/// never taken.
 fn has_only_a_quorum(point: &RecoveryPoint, now: Timestamp) -> bool {
-    let is_being_copied =
-        |one: &OurSnapshot| one.state == SnapshotState::Pending && now.duration_since(one.started) < COPIED_WITHIN;
-    point.chosen().len() >= quorum(point.expected().len()) && !point.snapshots.iter().any(is_being_copied)
+    let is_being_copied = |one: &OurSnapshot| {
+        one.state == SnapshotState::Pending && now.duration_since(one.started) < COPIED_WITHIN
+    };
+    point.chosen().len() >= quorum(point.expected().len())
+        && !point.snapshots.iter().any(is_being_copied)
 }

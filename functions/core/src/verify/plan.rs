@@ -24,12 +24,22 @@ impl Observed {
         self.snapshots.iter().find(|snapshot| snapshot.id == *id)
     }
 
-    /// Adds the second look, which was about our snapshots. Each snapshot is kept once. Only the second look's
-    /// unreadable entries are kept, because the first look also covered other people's snapshots.
+    /// Adds the second look, which was about our snapshots. Each snapshot is kept once. Only the
+    /// second look's unreadable entries are kept, because the first look also covered other
+    /// people's snapshots.
     #[must_use]
     pub fn and(mut self, around: Self) -> Self {
-        let seen: BTreeSet<SnapshotId> = self.snapshots.iter().map(|snapshot| snapshot.id.clone()).collect();
-        self.snapshots.extend(around.snapshots.into_iter().filter(|snapshot| !seen.contains(&snapshot.id)));
+        let seen: BTreeSet<SnapshotId> = self
+            .snapshots
+            .iter()
+            .map(|snapshot| snapshot.id.clone())
+            .collect();
+        self.snapshots.extend(
+            around
+                .snapshots
+                .into_iter()
+                .filter(|snapshot| !seen.contains(&snapshot.id)),
+        );
         self.unreadable = around.unreadable;
         self
     }
@@ -47,11 +57,12 @@ pub enum VerifyPlan {
 /// Snapshots to examine.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Examinations {
-    /// The snapshots in the order of their examination. Those of one recovery point follow each other, except for
-    /// snapshots that are tried again.
+    /// The snapshots in the order of their examination. Those of one recovery point follow each
+    /// other, except for snapshots that are tried again.
     pub list: Vec<Examination>,
-    /// Whether the run may leave snapshots to the next one. A sweep may, and so may a batch of notifications, because
-    /// the remaining ones are delivered again. What was requested by hand must be examined completely.
+    /// Whether the run may leave snapshots to the next one. A sweep may, and so may a batch of
+    /// notifications, because the remaining ones are delivered again. What was requested by hand
+    /// must be examined completely.
     pub is_sweep: bool,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
@@ -73,13 +84,16 @@ pub struct Examination {
     pub deep: bool,
     /// The members that the etcd cluster had, each with its position if that was already known.
     pub members: BTreeMap<Member, Result<Position, PositionUnknown>>,
-    /// Whether its point has a better snapshot of the same member. Then this one is judged, but not compared.
+    /// Whether its point has a better snapshot of the same member. Then this one is judged, but not
+    /// compared.
     pub surplus: bool,
     /// Its earlier verdict, if one was seen.
     pub was: Option<Verdict>,
-    /// Whether an earlier examination began and came to no verdict. Reading this snapshot may end the function.
+    /// Whether an earlier examination began and came to no verdict. Reading this snapshot may end
+    /// the function.
     pub again: bool,
-    /// Whether its point is so old that a sweep only warns, instead of failing, if it cannot read the snapshot.
+    /// Whether its point is so old that a sweep only warns, instead of failing, if it cannot read
+    /// the snapshot.
     pub old: bool,
 }
 

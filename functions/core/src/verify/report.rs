@@ -11,7 +11,9 @@ use crate::contract::findings::Findings;
 use crate::contract::metric::Metric;
 use crate::contract::notification::DetailType;
 use crate::contract::point::SetReport;
-use crate::contract::verify::{Answer, MemberReport, Notification, Outcome, SweepResult, VerifyResult};
+use crate::contract::verify::{
+    Answer, MemberReport, Notification, Outcome, SweepResult, VerifyResult,
+};
 use crate::contract::warning::{Warning, WarningType};
 use crate::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::ec2::outcomes::with_outcomes;
@@ -25,8 +27,8 @@ use crate::text;
 pub struct VerifyReport {
     /// The answer. A corrupt member is a result, and not a failure.
     pub answer: Answer,
-    /// One sentence with the count and the first causes, if something could not be examined. Snapshots that a sweep
-    /// left to the next one are no failure.
+    /// One sentence with the count and the first causes, if something could not be examined.
+    /// Snapshots that a sweep left to the next one are no failure.
     pub failure: Option<String>,
     /// The figures of each etcd cluster that has a new verdict.
     pub metrics: Vec<VerifyMetrics>,
@@ -35,7 +37,12 @@ pub struct VerifyReport {
 /// The notification that announces a point. `None` if nothing was examined, or there is no verdict.
 #[must_use]
 pub fn detail_type(point: &VerifyResult) -> Option<DetailType> {
-    let any = |is_one: fn(Verdict) -> bool| point.members.iter().any(|member| is_one(member.found.verdict));
+    let any = |is_one: fn(Verdict) -> bool| {
+        point
+            .members
+            .iter()
+            .any(|member| is_one(member.found.verdict))
+    };
     if any(|verdict| verdict == Verdict::Corrupt) {
         Some(DetailType::SnapshotCorrupt)
     } else {
@@ -50,17 +57,32 @@ type Pair<'a> = (&'a Examination, &'a ExaminationOutcome);
 #[must_use]
 pub fn report(plan: &Examinations, outcomes: &[ExaminationOutcome]) -> VerifyReport {
     let pairs: Vec<Pair<'_>> = with_outcomes(&plan.list, outcomes).collect();
-    let unread =
-        |old| pairs.iter().filter(move |pair| pair.0.old == old).filter_map(|pair| missing(pair, plan.is_sweep));
+    let unread = |old| {
+        pairs
+            .iter()
+            .filter(move |pair| pair.0.old == old)
+            .filter_map(|pair| missing(pair, plan.is_sweep))
+    };
     let missing: Vec<Warning> = unread(false).collect();
     let of_one_point = |(a, _): &Pair<'_>, (b, _): &Pair<'_>| a.is_of_the_point_of(b);
-    let mut points: Vec<VerifyResult> =
-        pairs.chunk_by(of_one_point).filter_map(|pairs| point(pairs, plan.is_sweep)).collect();
-    let left = pairs.iter().filter(|(_, outcome)| **outcome == ExaminationOutcome::Left).count();
+    let mut points: Vec<VerifyResult> = pairs
+        .chunk_by(of_one_point)
+        .filter_map(|pairs| point(pairs, plan.is_sweep))
+        .collect();
+    let left = pairs
+        .iter()
+        .filter(|(_, outcome)| **outcome == ExaminationOutcome::Left)
+        .count();
     let metrics = VerifyMetrics::of(pairs.iter().copied());
-    let is_refused = pairs.iter().any(|(one, outcome)| !one.old && matches!(outcome, ExaminationOutcome::Refused(_)));
+    let is_refused = pairs
+        .iter()
+        .any(|(one, outcome)| !one.old && matches!(outcome, ExaminationOutcome::Refused(_)));
     let failure = failure(&missing, pairs.len(), is_refused);
-    let outcome = if missing.is_empty() { Outcome::Verified } else { Outcome::Incomplete };
+    let outcome = if missing.is_empty() {
+        Outcome::Verified
+    } else {
+        Outcome::Incomplete
+    };
     let answer = match points.pop() {
         Some(mut point) if !plan.is_sweep => {
             point.warnings.extend(plan.warnings.iter().cloned());
@@ -68,11 +90,26 @@ pub fn report(plan: &Examinations, outcomes: &[ExaminationOutcome]) -> VerifyRep
         }
         last => {
             points.extend(last);
-            let warnings = plan.warnings.iter().cloned().chain(missing).chain(unread(true)).collect();
-            Answer::Sweep(SweepResult { outcome, recovery_points: points, left, warnings })
+            let warnings = plan
+                .warnings
+                .iter()
+                .cloned()
+                .chain(missing)
+                .chain(unread(true))
+                .collect();
+            Answer::Sweep(SweepResult {
+                outcome,
+                recovery_points: points,
+                left,
+                warnings,
+            })
         }
     };
-    VerifyReport { answer, failure, metrics }
+    VerifyReport {
+        answer,
+        failure,
+        metrics,
+    }
 }
 
 /// Why a snapshot was not examined although it should have been.
@@ -83,14 +120,21 @@ fn missing((examination, outcome): &Pair<'_>, is_sweep: bool) -> Option<Warning>
         ExaminationOutcome::Left => "not started before the deadline",
         ExaminationOutcome::Failed(why) | ExaminationOutcome::Refused(why) => why,
     };
-    let Examination { snapshot, lineage, slot, .. } = examination;
+    let Examination {
+        snapshot,
+        lineage,
+        slot,
+        ..
+    } = examination;
     let message = format!("{snapshot} ({lineage}, {slot}) was not examined: {why}");
     Some(lineage.warning(WarningType::NotExamined, message))
 }
 
 /// One line, even if the causes contain line breaks.
 fn failure(missing: &[Warning], of: usize, is_refused: bool) -> Option<String> {
-    let causes = missing.iter().map(|one| one.message.split_whitespace().collect::<Vec<_>>().join(" "));
+    let causes = missing
+        .iter()
+        .map(|one| one.message.split_whitespace().collect::<Vec<_>>().join(" "));
     let causes = printable::first_of(&causes.collect::<Vec<_>>(), 3, "; ");
     let then = if is_refused {
         "Correct that first: until then neither a sweep nor another try can read them"
@@ -98,10 +142,12 @@ fn failure(missing: &[Warning], of: usize, is_refused: bool) -> Option<String> {
         "Try again, or leave it to the next sweep"
     };
     let missing = missing.len();
-    (missing > 0).then(|| format!("{missing} of {of} snapshots were not examined: {causes}. {then}"))
+    (missing > 0)
+        .then(|| format!("{missing} of {of} snapshots were not examined: {causes}. {then}"))
 }
 
-/// The result of one point. `None` if a sweep did not get to it, or could read none of its snapshots.
+/// The result of one point. `None` if a sweep did not get to it, or could read none of its
+/// snapshots.
 fn point(pairs: &[Pair<'_>], is_sweep: bool) -> Option<VerifyResult> {
     let (first, _) = pairs.first()?;
     let found: Vec<(&Examination, &Findings)> = pairs.iter().filter_map(findings).collect();
@@ -109,13 +155,25 @@ fn point(pairs: &[Pair<'_>], is_sweep: bool) -> Option<VerifyResult> {
         return None;
     }
     let set = set(first, &found);
-    let Comparison { spread, best_member, mut warnings } = compare(first, &found, &set);
-    let missing: Vec<Warning> = pairs.iter().filter_map(|pair| missing(pair, false)).collect();
-    let outcome = if missing.is_empty() { Outcome::Verified } else { Outcome::Incomplete };
+    let Comparison {
+        spread,
+        best_member,
+        mut warnings,
+    } = compare(first, &found, &set);
+    let missing: Vec<Warning> = pairs
+        .iter()
+        .filter_map(|pair| missing(pair, false))
+        .collect();
+    let outcome = if missing.is_empty() {
+        Outcome::Verified
+    } else {
+        Outcome::Incomplete
+    };
     warnings.extend(pairs.iter().filter_map(tag_warning));
     warnings.extend(missing);
     // A single one of several members cannot be compared.
-    let compared = first.members.len() == 1 || found.iter().filter(|(one, _)| !one.surplus).count() > 1;
+    let compared =
+        first.members.len() == 1 || found.iter().filter(|(one, _)| !one.surplus).count() > 1;
     Some(VerifyResult {
         outcome,
         cluster: first.lineage.etcd_cluster.cluster.to_string(),
@@ -124,7 +182,9 @@ fn point(pairs: &[Pair<'_>], is_sweep: bool) -> Option<VerifyResult> {
         members: pairs.iter().filter_map(member).collect(),
         set: SetReport::from(&set),
         spread,
-        best_member: best_member.filter(|_| compared).map(|member| member.to_string()),
+        best_member: best_member
+            .filter(|_| compared)
+            .map(|member| member.to_string()),
         warnings,
     })
 }
@@ -135,20 +195,32 @@ fn set(examination: &Examination, found: &[(&Examination, &Findings)]) -> Set {
     for (one, findings) in found.iter().filter(|(one, _)| !one.surplus) {
         members.insert(one.lineage.member.clone(), position(findings));
     }
-    let members: Vec<_> = members.iter().map(|(member, position)| (member, position.clone())).collect();
+    let members: Vec<_> = members
+        .iter()
+        .map(|(member, position)| (member, position.clone()))
+        .collect();
     Set::of(examination.members.len(), members)
 }
 
 fn findings<'a>((examination, outcome): &Pair<'a>) -> Option<(&'a Examination, &'a Findings)> {
     match outcome {
         ExaminationOutcome::Found { findings, .. } => Some((examination, findings)),
-        ExaminationOutcome::Failed(_) | ExaminationOutcome::Refused(_) | ExaminationOutcome::Left => None,
+        ExaminationOutcome::Failed(_)
+        | ExaminationOutcome::Refused(_)
+        | ExaminationOutcome::Left => None,
     }
 }
 
 /// A warning if the snapshot's tag does not show the findings.
 fn tag_warning((examination, outcome): &Pair<'_>) -> Option<Warning> {
-    let ExaminationOutcome::Found { findings, unwritten, .. } = outcome else { return None };
+    let ExaminationOutcome::Found {
+        findings,
+        unwritten,
+        ..
+    } = outcome
+    else {
+        return None;
+    };
     let snapshot = &examination.snapshot;
     let message = if examination.keeps_corrupt(findings) {
         text![
@@ -157,13 +229,29 @@ fn tag_warning((examination, outcome): &Pair<'_>) -> Option<Warning> {
             " can change that",
         ]
     } else {
-        Text::from(format!("{snapshot} could not be marked `{}`: {}", findings.verdict, unwritten.as_ref()?))
+        Text::from(format!(
+            "{snapshot} could not be marked `{}`: {}",
+            findings.verdict,
+            unwritten.as_ref()?
+        ))
     };
-    Some(examination.lineage.warning(WarningType::VerdictNotWritten, message))
+    Some(
+        examination
+            .lineage
+            .warning(WarningType::VerdictNotWritten, message),
+    )
 }
 
 fn member((examination, outcome): &Pair<'_>) -> Option<MemberReport> {
-    let ExaminationOutcome::Found { findings, blocks_read, took, .. } = outcome else { return None };
+    let ExaminationOutcome::Found {
+        findings,
+        blocks_read,
+        took,
+        ..
+    } = outcome
+    else {
+        return None;
+    };
     Some(MemberReport {
         member: examination.lineage.member.to_string(),
         snapshot: examination.snapshot.to_string(),
@@ -201,17 +289,32 @@ impl Notice {
     pub fn read(notification: &Notification) -> Result<Self, String> {
         let detail = &notification.detail;
         let id = || {
-            let arn = detail.snapshot_id.as_deref().ok_or("detail.snapshot_id: is missing")?;
-            snapshot("detail.snapshot_id", arn.rsplit_once('/').map_or(arn, |(_, id)| id))
-                .map_err(|why| why.to_string())
+            let arn = detail
+                .snapshot_id
+                .as_deref()
+                .ok_or("detail.snapshot_id: is missing")?;
+            snapshot(
+                "detail.snapshot_id",
+                arn.rsplit_once('/').map_or(arn, |(_, id)| id),
+            )
+            .map_err(|why| why.to_string())
         };
         match (detail.event.as_str(), detail.result.as_str()) {
             ("createSnapshot", "succeeded") => Ok(Self::Completed(id()?)),
             ("createSnapshot", "failed") => {
-                let cause = detail.cause.as_deref().map(str::trim).filter(|cause| !cause.is_empty());
-                Ok(Self::Failed { id: id()?, cause: cause.map(str::to_owned) })
+                let cause = detail
+                    .cause
+                    .as_deref()
+                    .map(str::trim)
+                    .filter(|cause| !cause.is_empty());
+                Ok(Self::Failed {
+                    id: id()?,
+                    cause: cause.map(str::to_owned),
+                })
             }
-            (event, result) => Err(format!("detail: `{event}` with `{result}` is not the notification of a snapshot")),
+            (event, result) => Err(format!(
+                "detail: `{event}` with `{result}` is not the notification of a snapshot"
+            )),
         }
     }
 
@@ -224,7 +327,8 @@ impl Notice {
     }
 }
 
-/// The metrics of one etcd cluster after a run that examined some of its snapshots. All of them are counts.
+/// The metrics of one etcd cluster after a run that examined some of its snapshots. All of them are
+/// counts.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerifyMetrics {
     /// The etcd cluster.
@@ -249,12 +353,21 @@ impl VerifyMetrics {
     }
 
     /// The metrics of each etcd cluster that has a new verdict.
-    pub(super) fn of<'a>(examined: impl Iterator<Item = (&'a Examination, &'a ExaminationOutcome)>) -> Vec<Self> {
+    pub(super) fn of<'a>(
+        examined: impl Iterator<Item = (&'a Examination, &'a ExaminationOutcome)>,
+    ) -> Vec<Self> {
         let mut all: BTreeMap<&EtcdClusterId, Self> = BTreeMap::new();
         for (examination, outcome) in examined {
-            let ExaminationOutcome::Found { findings, .. } = outcome else { continue };
+            let ExaminationOutcome::Found { findings, .. } = outcome else {
+                continue;
+            };
             let etcd_cluster = &examination.lineage.etcd_cluster;
-            let none = || Self { etcd_cluster: etcd_cluster.clone(), verified: 0, corrupt: 0, unsupported: 0 };
+            let none = || Self {
+                etcd_cluster: etcd_cluster.clone(),
+                verified: 0,
+                corrupt: 0,
+                unsupported: 0,
+            };
             let metrics = all.entry(etcd_cluster).or_insert_with(none);
             metrics.verified += 1;
             metrics.corrupt += usize::from(findings.verdict == Verdict::Corrupt);

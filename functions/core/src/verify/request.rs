@@ -51,7 +51,10 @@ impl Request {
     pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
         let deep = event.deep.unwrap_or(false);
         if let Some(id) = &event.snapshot {
-            if let Some(wrong) = event.present().find(|field| !["snapshot", "deep"].contains(field)) {
+            if let Some(wrong) = event
+                .present()
+                .find(|field| !["snapshot", "deep"].contains(field))
+            {
                 return Err(about(
                     wrong,
                     text![
@@ -61,12 +64,23 @@ impl Request {
                     ],
                 ));
             }
-            return Ok(Self::Snapshot { id: snapshot("snapshot", id)?, deep });
+            return Ok(Self::Snapshot {
+                id: snapshot("snapshot", id)?,
+                deep,
+            });
         }
         let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
-        let etcd_cluster = etcd_cluster(named, clusters, "name a snapshot, or a cluster and an etcd cluster")?;
+        let etcd_cluster = etcd_cluster(
+            named,
+            clusters,
+            "name a snapshot, or a cluster and an etcd cluster",
+        )?;
         let point = recovery_point(event.recovery_point.as_deref())?;
-        Ok(Self::Point { etcd_cluster, point, deep })
+        Ok(Self::Point {
+            etcd_cluster,
+            point,
+            deep,
+        })
     }
 
     /// What to observe.
@@ -76,17 +90,24 @@ impl Request {
             Self::Snapshot { id, .. } => ToObserve::Snapshots([id.clone()].into()),
             Self::Sweep if settings.reads == Reads::Off => ToObserve::Nothing,
             Self::Point { etcd_cluster, .. } => ToObserve::Marked(Scope::from(etcd_cluster)),
-            Self::Sweep => ToObserve::Marked(Scope { clusters: settings.clusters.clone(), etcd_cluster: None }),
+            Self::Sweep => ToObserve::Marked(Scope {
+                clusters: settings.clusters.clone(),
+                etcd_cluster: None,
+            }),
         }
     }
 
-    /// What to observe next. A single snapshot shows only then to which etcd cluster it belongs. Its point is compared
-    /// with the others of that etcd cluster.
+    /// What to observe next. A single snapshot shows only then to which etcd cluster it belongs.
+    /// Its point is compared with the others of that etcd cluster.
     #[must_use]
     pub fn to_observe_around(&self, observed: &Observed) -> ToObserve {
-        let Self::Snapshot { id, .. } = self else { return ToObserve::Nothing };
+        let Self::Snapshot { id, .. } = self else {
+            return ToObserve::Nothing;
+        };
         let ours = observed.find(id).and_then(Snapshot::ours);
-        ours.map_or(ToObserve::Nothing, |ours| ToObserve::Marked(Scope::from(&ours.lineage.etcd_cluster)))
+        ours.map_or(ToObserve::Nothing, |ours| {
+            ToObserve::Marked(Scope::from(&ours.lineage.etcd_cluster))
+        })
     }
 }
 

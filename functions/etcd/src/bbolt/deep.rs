@@ -1,8 +1,9 @@
-//! Visits every page of a bucket, level by level, and the pages of each level in the order of the file.
+//! Visits every page of a bucket, level by level, and the pages of each level in the order of the
+//! file.
 //!
-//! In a database that was rewritten often, the order of the keys jumps back and forth in the file. Over a network, each
-//! block would be read many times. So the pages of a level are listed first and then read in the order of the file:
-//! each block is read once per level.
+//! In a database that was rewritten often, the order of the keys jumps back and forth in the file.
+//! Over a network, each block would be read many times. So the pages of a level are listed first
+//! and then read in the order of the file: each block is read once per level.
 
 use std::ops::Range;
 
@@ -11,17 +12,18 @@ use super::node::{Content, Node};
 use super::{Bucket, DEEPEST, Db};
 use crate::fault::{Fault, broken, index};
 
-/// Is called with each key of a bucket, its contents, and their offset for [`Bucket::read_at`]. The keys of a page come in
-/// their order, and the pages in the order of the file.
+/// Is called with each key of a bucket, its contents, and their offset for [`Bucket::read_at`]. The
+/// keys of a page come in their order, and the pages in the order of the file.
 pub(super) type Visit<'v> = &'v mut dyn FnMut(&[u8], Content<'_>, u64) -> Result<(), Fault>;
 
-/// Is called with a bucket's name (in a form that is safe to show), each of its keys, and the value.
+/// Is called with a bucket's name (in a form that is safe to show), each of its keys, and the
+/// value.
 pub(crate) type VisitKey<'v> = &'v mut dyn FnMut(&str, &[u8], &[u8]) -> Result<(), Fault>;
 
 /// The most top-level buckets. etcd has a dozen.
 const MOST_BUCKETS: usize = 64;
-/// The most memory, in bytes, for the lists of pages that are still to be visited. An entry takes some 40 bytes, so this is
-/// enough for two million pages, which is a database of 8 GB.
+/// The most memory, in bytes, for the lists of pages that are still to be visited. An entry takes
+/// some 40 bytes, so this is enough for two million pages, which is a database of 8 GB.
 const MOST_PENDING: usize = 96 << 20;
 /// When the lists reach this size in bytes, the listed pages are visited before more are listed.
 const ENOUGH: usize = 72 << 20;
@@ -50,8 +52,8 @@ impl Db<'_> {
         })
     }
 
-    /// Visits every key of every top-level bucket, by the bucket's name. A page that belongs to two trees, or twice to
-    /// one, is broken; bbolt's own `Check` reports it too.
+    /// Visits every key of every top-level bucket, by the bucket's name. A page that belongs to two
+    /// trees, or twice to one, is broken; bbolt's own `Check` reports it too.
     pub(crate) fn every_key(&self, visit: VisitKey<'_>) -> Result<(), Fault> {
         let mut seen = Seen::default();
         let mut buckets = Vec::new();
@@ -60,14 +62,18 @@ impl Db<'_> {
                 buckets.push((bucket_name(name), bucket));
             }
             if buckets.len() > MOST_BUCKETS {
-                return Err(Fault::Unsupported(format!("more than {MOST_BUCKETS} buckets")));
+                return Err(Fault::Unsupported(format!(
+                    "more than {MOST_BUCKETS} buckets"
+                )));
             }
             Ok(())
         })?;
         for (name, bucket) in buckets {
             let walked = self.walk_once(&bucket, &mut seen, &mut |key, content, _| match content {
                 Content::Value(value) => visit(name, key, value),
-                Content::Bucket(_) => Err(Fault::Unsupported("a bucket within a bucket: etcd has none".to_owned())),
+                Content::Bucket(_) => Err(Fault::Unsupported(
+                    "a bucket within a bucket: etcd has none".to_owned(),
+                )),
             });
             walked.map_err(|fault| fault.within(&format!("bucket {name}")))?;
         }
@@ -81,7 +87,8 @@ impl Db<'_> {
         }
     }
 
-    /// Visits the pages of a level, and everything below them. `held` is the memory that the levels above use.
+    /// Visits the pages of a level, and everything below them. `held` is the memory that the levels
+    /// above use.
     fn level(
         &self,
         mut level: Level,
@@ -102,7 +109,8 @@ impl Db<'_> {
             seen.mark(place.page)?;
             let node = self.page(place.page)?;
             // If pages could share their overflow, a small file could take hours.
-            (1..node.bytes() / self.meta.page_size).try_for_each(|overflow| seen.mark(place.page + overflow))?;
+            (1..node.bytes() / self.meta.page_size)
+                .try_for_each(|overflow| seen.mark(place.page + overflow))?;
             let within = |fault: Fault| fault.within(&format!("page {}", place.page));
             if !place.has(&node) {
                 return Err(within(broken("keys that belong elsewhere in the tree")));
@@ -114,20 +122,28 @@ impl Db<'_> {
             next.add(&node, place.below);
             let weight = held + next.weight();
             if weight > MOST_PENDING {
-                return Err(within(Fault::Unsupported("branches of more keys than are kept in memory".to_owned())));
+                return Err(within(Fault::Unsupported(
+                    "branches of more keys than are kept in memory".to_owned(),
+                )));
             }
             if weight > ENOUGH {
                 self.level(std::mem::take(&mut next), depth + 1, held, seen, visit)?;
             }
         }
-        if next.len() > 0 { self.level(next, depth + 1, held, seen, visit) } else { Ok(()) }
+        if next.len() > 0 {
+            self.level(next, depth + 1, held, seen, visit)
+        } else {
+            Ok(())
+        }
     }
 
     /// Hints at the next pages, as soon as half of those before are visited.
     fn hint(&self, level: &Level, at: usize, ahead: &mut Ahead) {
         let size = self.meta.page_size;
         let fetched = |at: usize| match at.checked_sub(1) {
-            Some(before) => (level.page(at) - level.page(before)).saturating_mul(size).min(BLOCK),
+            Some(before) => (level.page(at) - level.page(before))
+                .saturating_mul(size)
+                .min(BLOCK),
             None => BLOCK,
         };
         ahead.bytes = ahead.bytes.saturating_sub(fetched(at));
@@ -151,7 +167,8 @@ impl Db<'_> {
     }
 }
 
-/// How far the hints go: up to which page of a level, and how many bytes are fetched for those that are still to be visited.
+/// How far the hints go: up to which page of a level, and how many bytes are fetched for those that
+/// are still to be visited.
 #[derive(Default)]
 struct Ahead {
     hinted: usize,
@@ -159,11 +176,17 @@ struct Ahead {
 }
 
 fn leaf(leaf: &Node, offset: u64, visit: Visit<'_>) -> Result<(), Fault> {
-    (0..leaf.len()).try_for_each(|at| visit(leaf.key(at), leaf.content(at)?, offset + leaf.value_offset(at)))
+    (0..leaf.len()).try_for_each(|at| {
+        visit(
+            leaf.key(at),
+            leaf.content(at)?,
+            offset + leaf.value_offset(at),
+        )
+    })
 }
 
-/// A bucket's name that is safe to show: one of etcd's (`schema/bucket.go`). On a damaged page the name may be any data
-/// of the cluster, even the hash of a password.
+/// A bucket's name that is safe to show: one of etcd's (`schema/bucket.go`). On a damaged page the
+/// name may be any data of the cluster, even the hash of a password.
 fn bucket_name(name: &[u8]) -> &'static str {
     const OF_ETCD: [&str; 11] = [
         "alarm",
@@ -178,7 +201,10 @@ fn bucket_name(name: &[u8]) -> &'static str {
         "meta",
         "test",
     ];
-    OF_ETCD.into_iter().find(|known| known.as_bytes() == name).unwrap_or("that is not etcd's")
+    OF_ETCD
+        .into_iter()
+        .find(|known| known.as_bytes() == name)
+        .unwrap_or("that is not etcd's")
 }
 
 /// The pages that were met so far, with one bit for each.

@@ -2,8 +2,8 @@
 
 use super::node::Node;
 
-/// Pages that are still to be visited. There can be millions, so only a page's number is stored, and the bounds of all
-/// keys share one piece of memory.
+/// Pages that are still to be visited. There can be millions, so only a page's number is stored,
+/// and the bounds of all keys share one piece of memory.
 #[derive(Default)]
 pub(super) struct Level {
     pages: Vec<Page>,
@@ -31,7 +31,9 @@ pub(super) struct Place<'l> {
 impl Place<'_> {
     /// Whether the keys of a page belong to this place.
     pub(super) fn has(&self, node: &Node) -> bool {
-        let Some(last) = node.len().checked_sub(1) else { return true };
+        let Some(last) = node.len().checked_sub(1) else {
+            return true;
+        };
         node.key(0) >= self.from && self.below.is_none_or(|below| node.key(last) < below)
     }
 }
@@ -39,14 +41,22 @@ impl Place<'_> {
 impl Level {
     /// A level that only contains the root.
     pub(super) fn root(id: u64) -> Self {
-        Self { pages: vec![Page { id, bound: 0 }], bounds: Vec::new(), ends: vec![0], last: Some(0) }
+        Self {
+            pages: vec![Page { id, bound: 0 }],
+            bounds: Vec::new(),
+            ends: vec![0],
+            last: Some(0),
+        }
     }
 
     /// Adds a branch's children, whose keys must all be below `below`.
     pub(super) fn add(&mut self, branch: &Node, below: Option<&[u8]>) {
         for at in 0..branch.len() {
             let bound = self.bound(branch.key(at));
-            self.pages.push(Page { id: branch.child(at), bound });
+            self.pages.push(Page {
+                id: branch.child(at),
+                bound,
+            });
         }
         match below {
             Some(below) => drop(self.bound(below)),
@@ -58,7 +68,8 @@ impl Level {
     fn bound(&mut self, key: &[u8]) -> u32 {
         self.bounds.extend_from_slice(key);
         // The memory limit is reached long before these numbers are used up.
-        self.ends.push(u32::try_from(self.bounds.len()).unwrap_or(u32::MAX));
+        self.ends
+            .push(u32::try_from(self.bounds.len()).unwrap_or(u32::MAX));
         u32::try_from(self.ends.len() - 1).unwrap_or(u32::MAX)
     }
 
@@ -73,7 +84,9 @@ impl Level {
 
     /// The memory that it uses, in bytes.
     pub(super) fn weight(&self) -> usize {
-        self.pages.len() * size_of::<Page>() + self.bounds.len() + self.ends.len() * size_of::<u32>()
+        self.pages.len() * size_of::<Page>()
+            + self.bounds.len()
+            + self.ends.len() * size_of::<u32>()
     }
 
     pub(super) fn page(&self, at: usize) -> u64 {
@@ -83,7 +96,11 @@ impl Level {
     pub(super) fn place(&self, at: usize) -> Place<'_> {
         let Page { id, bound } = self.pages[at];
         let below = (self.last != Some(bound)).then(|| self.slice(bound + 1));
-        Place { page: id, from: self.slice(bound), below }
+        Place {
+            page: id,
+            from: self.slice(bound),
+            below,
+        }
     }
 
     fn slice(&self, bound: u32) -> &[u8] {

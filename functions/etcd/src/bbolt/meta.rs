@@ -11,7 +11,8 @@ const LENGTH: usize = 64;
 const SUMMED: usize = 56;
 const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
-/// The page sizes that operating systems have. bbolt itself looks for a second meta at 1 KiB to 16 MiB (`getPageSize`).
+/// The page sizes that operating systems have. bbolt itself looks for a second meta at 1 KiB to 16
+/// MiB (`getPageSize`).
 const PAGE_SIZES: std::ops::RangeInclusive<u64> = 1024..=65536;
 
 /// The page size on machines with x86 or ARM processors, on which etcd runs.
@@ -47,15 +48,21 @@ pub(crate) fn newest(file: &dyn File) -> Result<(Meta, Option<String>), Fault> {
     match (first, second) {
         // Its checksum is right, so a version of bbolt wrote it that this crate does not know.
         (Err(InvalidMeta::Version(version)), _) | (_, Err(InvalidMeta::Version(version))) => {
-            Err(Fault::Unsupported(format!("bbolt's version is {version}, but only {VERSION} is supported")))
+            Err(Fault::Unsupported(format!(
+                "bbolt's version is {version}, but only {VERSION} is supported"
+            )))
         }
         (Ok(first), Ok(second)) if second.txid > first.txid => Ok((second, None)),
         (Ok(first), Ok(_)) => Ok((first, None)),
-        (Ok(first), Err(InvalidMeta::Broken(why))) => Ok((first, Some(format!("meta page 1: {why}")))),
-        (Err(InvalidMeta::Broken(why)), Ok(second)) => Ok((second, Some(format!("meta page 0: {why}")))),
-        (Err(InvalidMeta::Broken(first)), Err(InvalidMeta::Broken(second))) => {
-            Err(broken(format!("both meta pages are bad (0: {first}; 1: {second})")))
+        (Ok(first), Err(InvalidMeta::Broken(why))) => {
+            Ok((first, Some(format!("meta page 1: {why}"))))
         }
+        (Err(InvalidMeta::Broken(why)), Ok(second)) => {
+            Ok((second, Some(format!("meta page 0: {why}"))))
+        }
+        (Err(InvalidMeta::Broken(first)), Err(InvalidMeta::Broken(second))) => Err(broken(
+            format!("both meta pages are bad (0: {first}; 1: {second})"),
+        )),
     }
 }
 
@@ -104,10 +111,17 @@ fn parse(bytes: &[u8; LENGTH]) -> Result<Meta, InvalidMeta> {
     if !page_size.is_power_of_two() || !PAGE_SIZES.contains(&page_size) {
         return Err(InvalidMeta::Broken("an impossible page size"));
     }
-    Ok(Meta { page_size, root: u64_at(bytes, 16), high_water: u64_at(bytes, 40), txid: u64_at(bytes, 48) })
+    Ok(Meta {
+        page_size,
+        root: u64_at(bytes, 16),
+        high_water: u64_at(bytes, 40),
+        txid: u64_at(bytes, 48),
+    })
 }
 
 /// FNV-64a.
 pub(super) fn fnv(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    })
 }

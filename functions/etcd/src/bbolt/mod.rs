@@ -1,8 +1,8 @@
 //! bbolt, etcd's store: a file of pages, with a B+tree for each bucket.
 //!
-//! The format is defined in bbolt's `internal/common` (before 1.4: `page.go`, `bucket.go`, `db.go`), and is
-//! little-endian. Only the two metas have a checksum, pages have none. So nobody can detect a changed byte inside a
-//! value.
+//! The format is defined in bbolt's `internal/common` (before 1.4: `page.go`, `bucket.go`,
+//! `db.go`), and is little-endian. Only the two metas have a checksum, pages have none. So nobody
+//! can detect a changed byte inside a value.
 
 mod deep;
 mod level;
@@ -20,9 +20,9 @@ use node::{Content, Node};
 
 /// The largest database that is read, in bytes. etcd itself suggests at most 8 GiB.
 const LARGEST: u64 = 256 << 30;
-/// The longest page with its overflow, in bytes. A value of etcd fits into one request, which is limited to 1.5 MiB by
-/// default (`--max-request-bytes`). etcd warns if the limit is above 10 MiB. The list of free pages may be longer, but
-/// it is not read.
+/// The longest page with its overflow, in bytes. A value of etcd fits into one request, which is
+/// limited to 1.5 MiB by default (`--max-request-bytes`). etcd warns if the limit is above 10 MiB.
+/// The list of free pages may be longer, but it is not read.
 const LONGEST_PAGE: u64 = 32 << 20;
 /// The deepest tree. Each level has dozens of times more pages than the one above it.
 const DEEPEST: usize = 32;
@@ -54,15 +54,25 @@ impl<'a> Db<'a> {
     /// Opens a database by its newest valid meta, as bbolt does (`db.meta`).
     pub(crate) fn open(file: &'a dyn File) -> Result<Self, Fault> {
         if file.size() > LARGEST {
-            return Err(Fault::Unsupported(format!("{} bytes, more than this tool reads", file.size())));
+            return Err(Fault::Unsupported(format!(
+                "{} bytes, more than this tool reads",
+                file.size()
+            )));
         }
         let (meta, weakness) = meta::newest(file)?;
         let needed = meta.high_water.checked_mul(meta.page_size);
         if needed.is_none_or(|needed| needed > file.size()) {
             let (pages, size) = (meta.high_water, file.size());
-            return Err(broken(format!("{size} bytes, shorter than its {pages} pages of {}", meta.page_size)));
+            return Err(broken(format!(
+                "{size} bytes, shorter than its {pages} pages of {}",
+                meta.page_size
+            )));
         }
-        Ok(Self { file, meta, weakness })
+        Ok(Self {
+            file,
+            meta,
+            weakness,
+        })
     }
 
     /// The length of its pages in bytes, up to the last page that was ever used.
@@ -70,7 +80,8 @@ impl<'a> Db<'a> {
         self.meta.high_water * self.meta.page_size
     }
 
-    /// Whether somebody has committed a transaction since it was opened. Then its pages may have been used again.
+    /// Whether somebody has committed a transaction since it was opened. Then its pages may have
+    /// been used again.
     pub(crate) fn has_changed(&self) -> bool {
         !meta::newest(self.file).is_ok_and(|(now, _)| now == self.meta)
     }
@@ -86,9 +97,9 @@ impl<'a> Db<'a> {
     /// A value by its key.
     pub(crate) fn get(&self, bucket: &Bucket, key: &str) -> Result<Option<Vec<u8>>, Fault> {
         self.find(bucket, key.as_bytes(), |found| match found {
-            Content::Value(value) if value.len() > LONGEST_VALUE => {
-                Err(Fault::Unsupported(format!("{key}: {} bytes, more than this tool reads", value.len())))
-            }
+            Content::Value(value) if value.len() > LONGEST_VALUE => Err(Fault::Unsupported(
+                format!("{key}: {} bytes, more than this tool reads", value.len()),
+            )),
             Content::Value(value) => Ok(value.to_vec()),
             Content::Bucket(_) => Err(broken(format!("{key} is a bucket, not a value"))),
         })
@@ -97,17 +108,24 @@ impl<'a> Db<'a> {
     /// The last key of a bucket.
     pub(crate) fn last_key(&self, bucket: &Bucket) -> Result<Option<Vec<u8>>, Fault> {
         let leaf = self.descend(bucket, |branch| branch.len() - 1)?;
-        Ok(leaf.len().checked_sub(1).map(|last| leaf.key(last).to_vec()))
+        Ok(leaf
+            .len()
+            .checked_sub(1)
+            .map(|last| leaf.key(last).to_vec()))
     }
 
     /// All keys and values of a small bucket.
     pub(crate) fn entries(&self, bucket: &Bucket) -> Result<Vec<Pair>, Fault> {
         let (mut entries, mut total) = (Vec::new(), 0);
         self.walk(bucket, &mut |key, content, _| {
-            let Content::Value(value) = content else { return Ok(()) };
+            let Content::Value(value) = content else {
+                return Ok(());
+            };
             total += size_of::<Pair>() + key.len() + value.len();
             if total > MOST_OF_A_BUCKET {
-                return Err(Fault::Unsupported(format!("a bucket of more than {MOST_OF_A_BUCKET} bytes")));
+                return Err(Fault::Unsupported(format!(
+                    "a bucket of more than {MOST_OF_A_BUCKET} bytes"
+                )));
             }
             entries.push((key.to_vec(), value.to_vec()));
             Ok(())
@@ -126,7 +144,9 @@ impl<'a> Db<'a> {
         take: impl Fn(Content<'_>) -> Result<T, Fault>,
     ) -> Result<Option<T>, Fault> {
         let leaf = self.descend(bucket, |branch| branch.child_for(key))?;
-        leaf.position(key).map(|at| take(leaf.content(at)?)).transpose()
+        leaf.position(key)
+            .map(|at| take(leaf.content(at)?))
+            .transpose()
     }
 
     /// Walks from a bucket's root to a leaf. `choose` selects the child of each branch.
@@ -145,7 +165,9 @@ impl<'a> Db<'a> {
     fn load(&self, bucket: &Bucket) -> Result<Node, Fault> {
         match bucket {
             Bucket::Paged(page) => self.page(*page),
-            Bucket::Inline(bytes) => Node::parse(bytes.clone()).map_err(|fault| fault.within("an inline bucket")),
+            Bucket::Inline(bytes) => {
+                Node::parse(bytes.clone()).map_err(|fault| fault.within("an inline bucket"))
+            }
         }
     }
 
@@ -161,15 +183,21 @@ impl<'a> Db<'a> {
         self.file.read_at(id * size, &mut bytes).map_err(place)?;
         let overflow = node::overflow(&bytes, id).map_err(place)?;
         if id + overflow >= pages {
-            return Err(place(broken(format!("it continues for {overflow} pages, past the end of the db"))));
+            return Err(place(broken(format!(
+                "it continues for {overflow} pages, past the end of the db"
+            ))));
         }
         let length = (1 + overflow) * size;
         if length > LONGEST_PAGE {
-            return Err(place(Fault::Unsupported(format!("{length} bytes long, more than this tool reads"))));
+            return Err(place(Fault::Unsupported(format!(
+                "{length} bytes long, more than this tool reads"
+            ))));
         }
         if overflow > 0 {
             bytes.resize(index(length)?, 0);
-            self.file.read_at((id + 1) * size, &mut bytes[index(size)?..]).map_err(place)?;
+            self.file
+                .read_at((id + 1) * size, &mut bytes[index(size)?..])
+                .map_err(place)?;
         }
         Node::parse(bytes).map_err(place)
     }
@@ -193,9 +221,17 @@ mod tests {
         file[PAGE + 40] ^= 1;
         let held = InMemory(file.clone());
         let db = Db::open(&held).expect("the other is used");
-        assert_eq!(db.weakness.as_deref(), Some("meta page 1: its checksum is wrong"));
+        assert_eq!(
+            db.weakness.as_deref(),
+            Some("meta page 1: its checksum is wrong")
+        );
         file[16] ^= 1;
-        assert_eq!(members(&file), Err(broken("both meta pages are bad (0: no magic; 1: not found)")));
+        assert_eq!(
+            members(&file),
+            Err(broken(
+                "both meta pages are bad (0: no magic; 1: not found)"
+            ))
+        );
     }
 
     #[test]
@@ -203,7 +239,10 @@ mod tests {
         let mut file = DbFile::etcd().bytes();
         file[PAGE + 20] = 3;
         let held = InMemory(file.clone());
-        assert!(Db::open(&held).is_ok_and(|db| db.weakness.is_some()), "with a wrong checksum it is a broken one");
+        assert!(
+            Db::open(&held).is_ok_and(|db| db.weakness.is_some()),
+            "with a wrong checksum it is a broken one"
+        );
         let checksum = meta::fnv(&file[PAGE + 16..PAGE + 72]);
         file[PAGE + 72..PAGE + 80].copy_from_slice(&checksum.to_le_bytes());
         let told = Fault::Unsupported("bbolt's version is 3, but only 2 is supported".to_owned());
@@ -213,14 +252,24 @@ mod tests {
     #[test]
     fn the_newest_meta_is_taken() {
         for (transaction, is_taken) in [(9, false), (11, true)] {
-            let file = DbFile { metas: [(2, 10), (92, transaction)], ..DbFile::etcd() };
-            assert_eq!(members(&file.bytes()).is_err(), is_taken, "its root is wrong");
+            let file = DbFile {
+                metas: [(2, 10), (92, transaction)],
+                ..DbFile::etcd()
+            };
+            assert_eq!(
+                members(&file.bytes()).is_err(),
+                is_taken,
+                "its root is wrong"
+            );
         }
     }
 
     #[test]
     fn a_page_that_is_not_itself_is_broken() {
-        for (change, words) in [(8, "neither a branch nor a leaf"), (12, "past the end of the db")] {
+        for (change, words) in [
+            (8, "neither a branch nor a leaf"),
+            (12, "past the end of the db"),
+        ] {
             let mut file = DbFile::etcd().bytes();
             file[2 * PAGE + change] ^= 0x40;
             let fault = members(&file).expect_err("broken").to_string();
@@ -230,7 +279,9 @@ mod tests {
 
     #[test]
     fn keys_out_of_order_are_broken() {
-        let leaf = |keys: [&[u8]; 2]| DbFile::new(&[Page::Leaf(keys.map(|key| value(key, b"")).into())], 2).bytes();
+        let leaf = |keys: [&[u8]; 2]| {
+            DbFile::new(&[Page::Leaf(keys.map(|key| value(key, b"")).into())], 2).bytes()
+        };
         let opened = |file: Vec<u8>| Db::open(&InMemory(file))?.bucket("none");
         assert_eq!(opened(leaf([b"a", b"b"])), Ok(None));
         for keys in [[&b"b"[..], b"a"], [b"a", b"a"]] {

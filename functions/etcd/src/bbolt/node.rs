@@ -9,15 +9,16 @@ use crate::files::{File, InMemory};
 pub(super) const HEADER: usize = 16;
 /// The length of an element's header in bytes. The keys and values follow after all headers.
 const ELEMENT: usize = 16;
-/// The length of a bucket in its parent's value, in bytes: root (8), sequence (8). The page of an inline bucket
-/// follows.
+/// The length of a bucket in its parent's value, in bytes: root (8), sequence (8). The page of an
+/// inline bucket follows.
 const BUCKET: usize = 16;
 const BRANCH: u16 = 1;
 const LEAF: u16 = 2;
 /// The flag of a leaf's element that is a bucket.
 const IS_BUCKET: u32 = 1;
 
-/// The longest inline bucket, in bytes: a quarter of the largest page (`inlineable` in `bucket.go`).
+/// The longest inline bucket, in bytes: a quarter of the largest page (`inlineable` in
+/// `bucket.go`).
 const LONGEST_INLINE: usize = 16 << 10;
 /// The longest key, in bytes: bbolt's `MaxKeySize`.
 const LONGEST_KEY: usize = 32 << 10;
@@ -33,7 +34,12 @@ pub(crate) enum Bucket {
 
 impl Bucket {
     /// Reads a value again, at the offset that a walk through this bucket has told.
-    pub(crate) fn read_at(&self, file: &dyn File, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
+    pub(crate) fn read_at(
+        &self,
+        file: &dyn File,
+        offset: u64,
+        into: &mut [u8],
+    ) -> Result<(), Fault> {
         match self {
             Self::Paged(_) => file.read_at(offset, into),
             Self::Inline(page) => InMemory(page).read_at(offset, into),
@@ -84,25 +90,38 @@ impl Node {
         let is_leaf = match u16::from_le_bytes([flags[0], flags[1]]) {
             LEAF => true,
             BRANCH => false,
-            other => return Err(broken(format!("neither a branch nor a leaf but {other:#x}"))),
+            other => {
+                return Err(broken(format!(
+                    "neither a branch nor a leaf but {other:#x}"
+                )));
+            }
         };
         let count = usize::from(u16::from_le_bytes([count[0], count[1]]));
         let elements = (0..count).map(|at| element(&bytes, is_leaf, at));
-        let elements: Vec<Element> =
-            elements.collect::<Option<_>>().ok_or_else(|| broken("an element past the end of the page"))?;
-        // bbolt writes the elements one after the other (`WriteInodeToPage`; before 1.4 `write` in `node.go`). If they
-        // could share bytes, a page could contain far more data than its length.
+        let elements: Vec<Element> = elements
+            .collect::<Option<_>>()
+            .ok_or_else(|| broken("an element past the end of the page"))?;
+        // bbolt writes the elements one after the other (`WriteInodeToPage`; before 1.4 `write` in
+        // `node.go`). If they could share bytes, a page could contain far more data than its
+        // length.
         let length = |element: &Element| ELEMENT + element.value.end - element.key.start;
         if HEADER + elements.iter().map(length).sum::<usize>() > bytes.len() {
             return Err(broken("elements that overlap"));
         }
-        if elements.iter().any(|element| element.key.len() > LONGEST_KEY) {
+        if elements
+            .iter()
+            .any(|element| element.key.len() > LONGEST_KEY)
+        {
             return Err(broken("a key longer than bbolt takes"));
         }
         if elements.is_empty() && !is_leaf {
             return Err(broken("a branch without children"));
         }
-        let node = Self { bytes, is_leaf, elements };
+        let node = Self {
+            bytes,
+            is_leaf,
+            elements,
+        };
         if (1..node.len()).any(|at| node.key(at - 1) >= node.key(at)) {
             return Err(broken("keys out of order"));
         }
@@ -131,14 +150,19 @@ impl Node {
         self.elements[at].child
     }
 
-    /// For a branch: the child that must contain the key, which is the last one that does not begin after it.
+    /// For a branch: the child that must contain the key, which is the last one that does not begin
+    /// after it.
     pub(super) fn child_for(&self, key: &[u8]) -> usize {
-        self.elements.partition_point(|element| &self.bytes[element.key.clone()] <= key).saturating_sub(1)
+        self.elements
+            .partition_point(|element| &self.bytes[element.key.clone()] <= key)
+            .saturating_sub(1)
     }
 
     /// For a leaf: the position of a key.
     pub(super) fn position(&self, key: &[u8]) -> Option<usize> {
-        self.elements.binary_search_by(|element| self.bytes[element.key.clone()].cmp(key)).ok()
+        self.elements
+            .binary_search_by(|element| self.bytes[element.key.clone()].cmp(key))
+            .ok()
     }
 
     /// For a leaf: the value at a position.
@@ -152,7 +176,9 @@ impl Node {
             return Err(broken("a bucket shorter than its header"));
         }
         if value.len() > BUCKET + LONGEST_INLINE {
-            return Err(Fault::Unsupported("an inline bucket longer than bbolt makes them".to_owned()));
+            return Err(Fault::Unsupported(
+                "an inline bucket longer than bbolt makes them".to_owned(),
+            ));
         }
         Ok(Content::Bucket(match u64_at(value, 0) {
             0 => Bucket::Inline(value[BUCKET..].to_vec()),
@@ -161,12 +187,17 @@ impl Node {
     }
 }
 
-/// An element, if it is completely inside the page. Its offsets count from the element's own header.
+/// An element, if it is completely inside the page. Its offsets count from the element's own
+/// header.
 fn element(bytes: &[u8], is_leaf: bool, at: usize) -> Option<Element> {
     let from = HEADER + at * ELEMENT;
     let element = bytes.get(from..from + ELEMENT)?;
     let field = |at| usize::try_from(u32_at(element, at)).ok();
-    let (position, key, value) = if is_leaf { (field(4)?, field(8)?, field(12)?) } else { (field(0)?, field(4)?, 0) };
+    let (position, key, value) = if is_leaf {
+        (field(4)?, field(8)?, field(12)?)
+    } else {
+        (field(0)?, field(4)?, 0)
+    };
     let key = from.checked_add(position)?..from.checked_add(position)?.checked_add(key)?;
     let value = key.end..key.end.checked_add(value)?;
     (value.end <= bytes.len()).then(|| Element {
@@ -179,7 +210,10 @@ fn element(bytes: &[u8], is_leaf: bool, at: usize) -> Option<Element> {
 
 /// The four bytes at this position. The caller must know that they exist.
 pub(super) fn u32_at(bytes: &[u8], at: usize) -> u32 {
-    bytes[at..at + 4].iter().rev().fold(0, |number, byte| number << 8 | u32::from(*byte))
+    bytes[at..at + 4]
+        .iter()
+        .rev()
+        .fold(0, |number, byte| number << 8 | u32::from(*byte))
 }
 
 /// The eight bytes at this position. The caller must know that they exist.
@@ -208,7 +242,11 @@ mod tests {
         page[HEADER + 12] += 1;
         assert_eq!(said(page.clone()), Some(broken("elements that overlap")));
         page.resize(PAGE, 0);
-        assert_eq!(said(page), None, "as far as the page is not full, nobody can tell");
+        assert_eq!(
+            said(page),
+            None,
+            "as far as the page is not full, nobody can tell"
+        );
         let branch = Page::Branch(vec![(b"ab".to_vec(), 4), (b"b".to_vec(), 5)]).bytes(3);
         assert_eq!(said(branch.clone()), None);
         // The second key now begins at the last byte of the first one.
@@ -228,10 +266,16 @@ mod tests {
     #[test]
     fn an_inline_bucket_is_as_long_as_bbolt_makes_it() {
         let bucket = |length: usize| {
-            let page = leaf(vec![inline("b", vec![value(b"k", &vec![7; length - HEADER - ELEMENT - 1])])]);
+            let page = leaf(vec![inline(
+                "b",
+                vec![value(b"k", &vec![7; length - HEADER - ELEMENT - 1])],
+            )]);
             Node::parse(page).expect("sound").content(0).map(|_| ())
         };
         assert_eq!(bucket(LONGEST_INLINE), Ok(()));
-        assert!(matches!(bucket(LONGEST_INLINE + 1), Err(Fault::Unsupported(_))));
+        assert!(matches!(
+            bucket(LONGEST_INLINE + 1),
+            Err(Fault::Unsupported(_))
+        ));
     }
 }

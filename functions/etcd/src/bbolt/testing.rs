@@ -22,7 +22,11 @@ pub(crate) fn value(key: &[u8], value: &[u8]) -> Element {
 }
 
 pub(crate) fn bucket(name: &str, root: u64) -> Element {
-    (1, name.as_bytes().to_vec(), [root.to_le_bytes(), [0; 8]].concat())
+    (
+        1,
+        name.as_bytes().to_vec(),
+        [root.to_le_bytes(), [0; 8]].concat(),
+    )
 }
 
 /// A bucket that is stored in its parent's value.
@@ -38,14 +42,24 @@ pub(crate) fn revision(main: u64, sub: u64) -> Vec<u8> {
 
 /// A key and its value, as `mvcc` writes them.
 fn key_value() -> Vec<u8> {
-    [bytes(1, b"k"), number(2, 1), number(3, 1), number(4, 1), bytes(5, b"v")].concat()
+    [
+        bytes(1, b"k"),
+        number(2, 1),
+        number(3, 1),
+        number(4, 1),
+        bytes(5, b"v"),
+    ]
+    .concat()
 }
 
 impl Page {
     pub(crate) fn bytes(&self, id: u64) -> Vec<u8> {
         let elements: Vec<Element> = match self {
             Self::Leaf(elements) => elements.clone(),
-            Self::Branch(children) => children.iter().map(|(key, _)| (0, key.clone(), Vec::new())).collect(),
+            Self::Branch(children) => children
+                .iter()
+                .map(|(key, _)| (0, key.clone(), Vec::new()))
+                .collect(),
         };
         let number = |n: usize| u32::try_from(n).expect("small").to_le_bytes();
         let (mut heads, mut data) = (Vec::new(), Vec::new());
@@ -53,7 +67,15 @@ impl Page {
             let position = number((elements.len() - at) * 16 + data.len());
             match self {
                 Self::Leaf(_) => {
-                    heads.extend([flags.to_le_bytes(), position, number(key.len()), number(value.len())].concat());
+                    heads.extend(
+                        [
+                            flags.to_le_bytes(),
+                            position,
+                            number(key.len()),
+                            number(value.len()),
+                        ]
+                        .concat(),
+                    );
                 }
                 Self::Branch(children) => {
                     heads.extend([position, number(key.len())].concat());
@@ -83,7 +105,10 @@ pub(crate) struct DbFile {
 impl DbFile {
     /// The pages begin at number 2. Meta 0 is the newer one.
     pub(crate) fn new(pages: &[Page], root: u64) -> Self {
-        Self { pages: pages.to_vec(), metas: [(root, 10), (root, 9)] }
+        Self {
+            pages: pages.to_vec(),
+            metas: [(root, 10), (root, 9)],
+        }
     }
 
     /// A database of etcd 3.4, with one member, revision 4 and index 9.
@@ -98,27 +123,46 @@ impl DbFile {
     /// A database of etcd 3.5, with these values in `meta`.
     pub(crate) fn etcd_3_5(consistent_index: u64, conf_state: &str, term: &[u8]) -> Self {
         let consistent_index = value(b"consistent_index", &consistent_index.to_be_bytes());
-        let meta = vec![value(b"confState", conf_state.as_bytes()), consistent_index, value(b"term", term)];
+        let meta = vec![
+            value(b"confState", conf_state.as_bytes()),
+            consistent_index,
+            value(b"term", term),
+        ];
         Self::etcd_of("3.5.0", 7, 0).with_bucket("meta", meta)
     }
 
     /// A database of this version of etcd. `main` is the revision of its last key.
     pub(crate) fn etcd_of(version: &str, main: u64, consistent_index: u64) -> Self {
-        let member = br#"{"id":10501334649042878790,"peerURLs":["http://localhost:2380"],"name":"a"}"#;
+        let member =
+            br#"{"id":10501334649042878790,"peerURLs":["http://localhost:2380"],"name":"a"}"#;
         let root = Page::Leaf(vec![
-            inline("cluster", vec![value(b"clusterVersion", version.as_bytes())]),
+            inline(
+                "cluster",
+                vec![value(b"clusterVersion", version.as_bytes())],
+            ),
             bucket("key", 3),
             inline("members", vec![value(b"91bc3c398fb3c146", member)]),
-            inline("meta", vec![value(b"consistent_index", &consistent_index.to_be_bytes())]),
+            inline(
+                "meta",
+                vec![value(b"consistent_index", &consistent_index.to_be_bytes())],
+            ),
         ]);
         let branch = Page::Branch(vec![(revision(1, 0), 4), (revision(3, 0), 5)]);
-        let leaf = |keys: [u64; 2]| Page::Leaf(keys.map(|main| value(&revision(main, 0), &key_value())).into());
+        let leaf = |keys: [u64; 2]| {
+            Page::Leaf(
+                keys.map(|main| value(&revision(main, 0), &key_value()))
+                    .into(),
+            )
+        };
         Self::new(&[root, branch, leaf([1, 2]), leaf([3, main])], 2)
     }
 
     /// A sound database whose bucket `members` has that many pages.
     pub(crate) fn of_many_members(pages: u8, consistent_index: u64) -> Self {
-        let meta = inline("meta", vec![value(b"consistent_index", &consistent_index.to_be_bytes())]);
+        let meta = inline(
+            "meta",
+            vec![value(b"consistent_index", &consistent_index.to_be_bytes())],
+        );
         let root = Page::Leaf(vec![bucket("key", 3), bucket("members", 4), meta]);
         let key = Page::Leaf(vec![value(&revision(7, 0), b"kv")]);
         let branch = Page::Branch((0..pages).map(|at| (vec![at], 5 + u64::from(at))).collect());
@@ -130,7 +174,9 @@ impl DbFile {
     /// Replaces the top-level bucket of that name.
     pub(crate) fn with_bucket(&self, name: &str, elements: Vec<Element>) -> Self {
         let mut other = self.clone();
-        let Page::Leaf(root) = &mut other.pages[0] else { panic!("the root is a leaf") };
+        let Page::Leaf(root) = &mut other.pages[0] else {
+            panic!("the root is a leaf")
+        };
         root.retain(|(_, key, _)| key != name.as_bytes());
         root.push(inline(name, elements));
         root.sort_by(|a, b| a.1.cmp(&b.1));
@@ -142,8 +188,16 @@ impl DbFile {
         let mut page = keys.bytes(3);
         let overflow = (page.len() - 1) / PAGE;
         page[12..16].copy_from_slice(&u32::try_from(overflow).expect("small").to_le_bytes());
-        let pages = [vec![self.pages[0].clone()], vec![Page::Leaf(Vec::new()); 1 + overflow]].concat();
-        let mut file = Self { pages, metas: self.metas }.bytes();
+        let pages = [
+            vec![self.pages[0].clone()],
+            vec![Page::Leaf(Vec::new()); 1 + overflow],
+        ]
+        .concat();
+        let mut file = Self {
+            pages,
+            metas: self.metas,
+        }
+        .bytes();
         file[3 * PAGE..3 * PAGE + page.len()].copy_from_slice(&page);
         file
     }
@@ -151,9 +205,16 @@ impl DbFile {
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let mut file = Vec::new();
         for (id, (root, txid)) in self.metas.into_iter().enumerate() {
-            let mut meta: Vec<u8> = [0xED0C_DAED_u32, 2, 4096, 0].into_iter().flat_map(u32::to_le_bytes).collect();
+            let mut meta: Vec<u8> = [0xED0C_DAED_u32, 2, 4096, 0]
+                .into_iter()
+                .flat_map(u32::to_le_bytes)
+                .collect();
             let high_water = 2 + self.pages.len() as u64;
-            meta.extend([root, 0, u64::MAX, high_water, txid].into_iter().flat_map(u64::to_le_bytes));
+            meta.extend(
+                [root, 0, u64::MAX, high_water, txid]
+                    .into_iter()
+                    .flat_map(u64::to_le_bytes),
+            );
             meta.extend(fnv(&meta).to_le_bytes());
             let header = [&(id as u64).to_le_bytes()[..], &[4, 0, 0, 0, 0, 0, 0, 0]].concat();
             file.extend([header, meta].concat());

@@ -6,17 +6,26 @@ use crate::files::InMemory;
 
 /// The revision, or what is wrong.
 fn checked(file: &[u8]) -> Result<i64, String> {
-    check_db(&InMemory(file)).map(|facts| facts.revision).map_err(|fault| fault.to_string())
+    check_db(&InMemory(file))
+        .map(|facts| facts.revision)
+        .map_err(|fault| fault.to_string())
 }
 
 fn of_keys(pages: Vec<Page>) -> DbFile {
-    let meta = inline("meta", vec![value(b"consistent_index", &9_u64.to_be_bytes())]);
+    let meta = inline(
+        "meta",
+        vec![value(b"consistent_index", &9_u64.to_be_bytes())],
+    );
     let root = Page::Leaf(vec![bucket("key", 3), meta]);
     DbFile::new(&[vec![root], pages].concat(), 2)
 }
 
 fn leaf(revisions: std::ops::Range<u64>) -> Page {
-    Page::Leaf(revisions.map(|main| value(&revision(main, 0), &[10, 1, 7])).collect())
+    Page::Leaf(
+        revisions
+            .map(|main| value(&revision(main, 0), &[10, 1, 7]))
+            .collect(),
+    )
 }
 
 /// A branch in page 3 with these two children, and the pages 4 and 5.
@@ -34,7 +43,11 @@ fn what_the_tree_does_not_reach_may_hold_anything() {
     file[4 * PAGE] = 77;
     file[5 * PAGE + OVERFLOW] = 77;
     assert_eq!(checked(&file), Ok(8));
-    assert!(checked(&file[..file.len() - 1]).unwrap_err().contains("shorter than its"));
+    assert!(
+        checked(&file[..file.len() - 1])
+            .unwrap_err()
+            .contains("shorter than its")
+    );
 }
 
 #[test]
@@ -52,8 +65,21 @@ fn a_page_in_the_wrong_place_is_found() {
         (two(4, 5, [leaf(1..31), leaf(30..60)]), "belong elsewhere"),
         (two(4, 99, sound()), "not one of the"),
         (two(u64::MAX, 5, sound()), "beyond the size of any db"),
-        (two(4, 5, [leaf(1..30), Page::Leaf(vec![value(&revision(40, 0), b"\xff")])]), "holds no key and value"),
-        (two(4, 5, [leaf(1..30), Page::Leaf(vec![value(b"zzz", b"")])]), "not a revision"),
+        (
+            two(
+                4,
+                5,
+                [
+                    leaf(1..30),
+                    Page::Leaf(vec![value(&revision(40, 0), b"\xff")]),
+                ],
+            ),
+            "holds no key and value",
+        ),
+        (
+            two(4, 5, [leaf(1..30), Page::Leaf(vec![value(b"zzz", b"")])]),
+            "not a revision",
+        ),
     ] {
         let fault = checked(&file).expect_err(words);
         assert!(fault.contains(words), "{fault}");

@@ -1,5 +1,5 @@
-//! A backup's data: a gzip of the file that `etcdctl snapshot save` writes, which is the pages of the database followed
-//! by their SHA-256.
+//! A backup's data: a gzip of the file that `etcdctl snapshot save` writes, which is the pages of
+//! the database followed by their SHA-256.
 
 use std::io::{self, Write};
 
@@ -10,13 +10,14 @@ use ring::digest::{Context, SHA256};
 
 /// The length of a SHA-256 in bytes.
 const HASH: usize = 32;
-/// The size of a database is a multiple of this. So a file with 32 more bytes has a SHA-256 at its end (etcd's
-/// `etcdutl`, `hasChecksum`).
+/// The size of a database is a multiple of this. So a file with 32 more bytes has a SHA-256 at its
+/// end (etcd's `etcdutl`, `hasChecksum`).
 const SECTOR: u64 = 512;
 /// How much is read at once, in bytes.
 const PIECE: usize = 256 << 10;
-/// From 1 to 9. Measured with 256 MB of made-up pages: level 1 compresses 268 MB/s by a factor of 3.4. Level 6 is half
-/// as fast, with a factor of 4.0. Level 9 has a fifth of the speed, and compresses no better than 6.
+/// From 1 to 9. Measured with 256 MB of made-up pages: level 1 compresses 268 MB/s by a factor of
+/// 3.4. Level 6 is half as fast, with a factor of 4.0. Level 9 has a fifth of the speed, and
+/// compresses no better than 6.
 const LEVEL: u32 = 1;
 
 /// Writes a backup's data. The same database always gives the same bytes.
@@ -43,7 +44,12 @@ impl<W: Write> Writer<W> {
     pub fn new(into: W) -> Self {
         // The file has no time and no name, because they would differ each time.
         let gzip = GzBuilder::new().write(into, Compression::new(LEVEL));
-        Self { gzip, held: Vec::with_capacity(PIECE), hash: Context::new(&SHA256), bytes: 0 }
+        Self {
+            gzip,
+            held: Vec::with_capacity(PIECE),
+            hash: Context::new(&SHA256),
+            bytes: 0,
+        }
     }
 
     /// Writes the next bytes of the database.
@@ -68,7 +74,13 @@ impl<W: Write> Writer<W> {
         let sha256 = ended(self.hash);
         self.held.extend_from_slice(&sha256);
         self.gzip.write_all(&self.held)?;
-        Ok((DbDigest { db_bytes: self.bytes, sha256 }, self.gzip.finish()?))
+        Ok((
+            DbDigest {
+                db_bytes: self.bytes,
+                sha256,
+            },
+            self.gzip.finish()?,
+        ))
     }
 }
 
@@ -93,7 +105,8 @@ pub enum ReadError<E> {
     /// It begins like a gzip file, but then it is damaged, or other data follow.
     #[error("it is not a complete gzip file: {0}")]
     Damaged(io::Error),
-    /// There is no SHA-256 after the database, without which etcd restores nothing. The value is the length in bytes.
+    /// There is no SHA-256 after the database, without which etcd restores nothing. The value is
+    /// the length in bytes.
     #[error("{0} bytes: not a complete db followed by its SHA-256")]
     NoHash(u64),
     /// The SHA-256 does not match the database.
@@ -112,16 +125,18 @@ impl<E> ReadError<E> {
     fn of(error: io::Error, has_begun: bool) -> Self {
         match error.kind() {
             io::ErrorKind::UnexpectedEof => Self::CutOff,
-            io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData if has_begun => Self::Damaged(error),
+            io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData if has_begun => {
+                Self::Damaged(error)
+            }
             io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData => Self::NotGzip,
             _ => Self::Unread(error),
         }
     }
 }
 
-/// Reads a backup's data, up to this size of a database, and passes the database on piece by piece. The pieces are only
-/// valid if the function succeeds. Like etcd-manager, it accepts a gzip file of several members, and nothing else after
-/// them.
+/// Reads a backup's data, up to this size of a database, and passes the database on piece by piece.
+/// The pieces are only valid if the function succeeds. Like etcd-manager, it accepts a gzip file of
+/// several members, and nothing else after them.
 pub fn read<E>(
     from: impl io::BufRead,
     most: u64,
@@ -136,7 +151,12 @@ pub fn read<E>(
         let got = match io::Read::read(&mut gzip, &mut piece) {
             Ok(got) => got,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-            Err(error) => return Err(ReadError::of(error, gzip.header().is_some() || length > 0 || !held.is_empty())),
+            Err(error) => {
+                return Err(ReadError::of(
+                    error,
+                    gzip.header().is_some() || length > 0 || !held.is_empty(),
+                ));
+            }
         };
         if got == 0 {
             break;
@@ -158,7 +178,10 @@ pub fn read<E>(
     if held != sha256 {
         return Err(ReadError::WrongHash);
     }
-    Ok(DbDigest { db_bytes: length, sha256 })
+    Ok(DbDigest {
+        db_bytes: length,
+        sha256,
+    })
 }
 
 #[cfg(test)]

@@ -27,7 +27,8 @@ impl Place {
         self.key(&format!("{name}/{DATA}"))
     }
 
-    /// The key of a backup's meta file. etcd-manager writes it last, and a folder without it is no backup.
+    /// The key of a backup's meta file. etcd-manager writes it last, and a folder without it is no
+    /// backup.
     #[must_use]
     pub fn meta(&self, name: &Name) -> String {
         self.key(&format!("{name}/{META}"))
@@ -39,8 +40,8 @@ impl Place {
         self.key(SPEC)
     }
 
-    /// The key of the marker that an etcd cluster was created from this store. Without it, etcd-manager creates a new
-    /// one.
+    /// The key of the marker that an etcd cluster was created from this store. Without it,
+    /// etcd-manager creates a new one.
     #[must_use]
     pub fn created(&self) -> String {
         self.key(CREATED)
@@ -52,8 +53,8 @@ impl Place {
         self.key(&format!("{CONTROL}/{}-000000/{COMMAND}", seconds(now)))
     }
 
-    /// The key of the mark that a plan was applied. It begins like an export, so the bucket's lifecycle rule for
-    /// exports deletes it too. For etcd-manager it is no backup.
+    /// The key of the mark that a plan was applied. It begins like an export, so the bucket's
+    /// lifecycle rule for exports deletes it too. For etcd-manager it is no backup.
     #[must_use]
     pub fn applied(&self, plan: &str) -> String {
         self.key(&format!("{OURS}applied/{plan}"))
@@ -81,7 +82,8 @@ impl Place {
 pub struct Listing {
     /// The folders of backups, by name.
     pub backups: Vec<BackupFolder>,
-    /// Whether the marker of a created etcd cluster exists. If it is empty, etcd-manager does nothing at all.
+    /// Whether the marker of a created etcd cluster exists. If it is empty, etcd-manager does
+    /// nothing at all.
     pub has_created: bool,
     /// The keys of pending commands. etcd-manager looks for them at any depth below `control`.
     pub commands: Vec<String>,
@@ -94,27 +96,34 @@ pub struct BackupFolder {
     pub name: Name,
     /// The size of its data in bytes.
     pub bytes: u64,
-    /// Whether its data and its meta file exist and are not empty. etcd-manager itself only looks for the meta file.
+    /// Whether its data and its meta file exist and are not empty. etcd-manager itself only looks
+    /// for the meta file.
     pub is_whole: bool,
 }
 
 impl Listing {
-    /// Reads a listing of all keys of a store, each with its object's size. Keys that are not etcd-manager's are
-    /// ignored.
+    /// Reads a listing of all keys of a store, each with its object's size. Keys that are not
+    /// etcd-manager's are ignored.
     #[must_use]
     pub fn of<'k>(place: &Place, objects: impl IntoIterator<Item = (&'k str, u64)>) -> Self {
         let mut listing = Self::default();
         let mut folders: BTreeMap<Name, (Option<u64>, bool)> = BTreeMap::new();
         for (key, bytes) in objects {
-            let Some(rest) = key.strip_prefix(&place.keys()) else { continue };
+            let Some(rest) = key.strip_prefix(&place.keys()) else {
+                continue;
+            };
             if rest == CREATED {
                 listing.has_created = bytes > 0;
             }
-            let Some((folder, file)) = rest.split_once('/') else { continue };
+            let Some((folder, file)) = rest.split_once('/') else {
+                continue;
+            };
             if folder == CONTROL && file.rsplit('/').next() == Some(COMMAND) {
                 listing.commands.push(key.to_owned());
             }
-            let Ok(name) = Name::parse(folder) else { continue };
+            let Ok(name) = Name::parse(folder) else {
+                continue;
+            };
             match file {
                 DATA => folders.entry(name).or_default().0 = Some(bytes),
                 META => folders.entry(name).or_default().1 = bytes > 0,
@@ -137,19 +146,39 @@ mod tests {
     use crate::etcd_manager::location::Template;
 
     fn place() -> Place {
-        Template::parse("s3://bucket/{cluster}/{etcd_cluster}").expect("a template").of("k8s.example.com", "main")
+        Template::parse("s3://bucket/{cluster}/{etcd_cluster}")
+            .expect("a template")
+            .of("k8s.example.com", "main")
     }
 
     #[test]
     fn keys_are_those_of_etcd_manager() {
         let name = Name::parse("2026-11-23T02:00:00Z-000001").expect("a name");
-        assert_eq!(place().data(&name), "k8s.example.com/main/2026-11-23T02:00:00Z-000001/etcd.backup.gz");
-        assert_eq!(place().meta(&name), "k8s.example.com/main/2026-11-23T02:00:00Z-000001/_etcd_backup.meta");
-        assert_eq!(place().spec(), "k8s.example.com/main/control/etcd-cluster-spec");
-        assert_eq!(place().created(), "k8s.example.com/main/control/etcd-cluster-created");
+        assert_eq!(
+            place().data(&name),
+            "k8s.example.com/main/2026-11-23T02:00:00Z-000001/etcd.backup.gz"
+        );
+        assert_eq!(
+            place().meta(&name),
+            "k8s.example.com/main/2026-11-23T02:00:00Z-000001/_etcd_backup.meta"
+        );
+        assert_eq!(
+            place().spec(),
+            "k8s.example.com/main/control/etcd-cluster-spec"
+        );
+        assert_eq!(
+            place().created(),
+            "k8s.example.com/main/control/etcd-cluster-created"
+        );
         let now = "2026-11-23T03:00:00.9Z".parse().expect("a time");
-        assert_eq!(place().command(now), "k8s.example.com/main/control/2026-11-23T03:00:00Z-000000/_command.json");
-        assert_eq!(place().applied("plan"), "k8s.example.com/main/etcd-volume-backup-applied/plan");
+        assert_eq!(
+            place().command(now),
+            "k8s.example.com/main/control/2026-11-23T03:00:00Z-000000/_command.json"
+        );
+        assert_eq!(
+            place().applied("plan"),
+            "k8s.example.com/main/etcd-volume-backup-applied/plan"
+        );
     }
 
     #[test]
@@ -179,14 +208,34 @@ mod tests {
         ];
         let keys = keys.map(|(key, bytes)| (format!("k8s.example.com/main/{key}"), bytes));
         let elsewhere = [("k8s.example.com/main-2/a/etcd.backup.gz", 5)];
-        let listing = Listing::of(&place(), keys.iter().map(|(key, bytes)| (key.as_str(), *bytes)).chain(elsewhere));
-        let found: Vec<_> = listing.backups.iter().map(|one| (one.name.as_str(), one.bytes, one.is_whole)).collect();
-        let not_whole =
-            [("empty-data", 0, false), ("empty-meta", 10, false), ("half", 10, false), ("no-data", 0, false)];
+        let listing = Listing::of(
+            &place(),
+            keys.iter()
+                .map(|(key, bytes)| (key.as_str(), *bytes))
+                .chain(elsewhere),
+        );
+        let found: Vec<_> = listing
+            .backups
+            .iter()
+            .map(|one| (one.name.as_str(), one.bytes, one.is_whole))
+            .collect();
+        let not_whole = [
+            ("empty-data", 0, false),
+            ("empty-meta", 10, false),
+            ("half", 10, false),
+            ("no-data", 0, false),
+        ];
         assert_eq!(found, [&[("a", 10, true)][..], &not_whole].concat());
         assert!(!listing.has_created, "it is empty");
         assert!(Listing::of(&place(), [(place().created().as_str(), 1)]).has_created);
-        let commands = ["2026-11-23T03:00:00Z-000000/_command.json", "_command.json", "a/b/_command.json"];
-        assert_eq!(listing.commands, commands.map(|file| format!("k8s.example.com/main/control/{file}")));
+        let commands = [
+            "2026-11-23T03:00:00Z-000000/_command.json",
+            "_command.json",
+            "a/b/_command.json",
+        ];
+        assert_eq!(
+            listing.commands,
+            commands.map(|file| format!("k8s.example.com/main/control/{file}"))
+        );
     }
 }

@@ -3,14 +3,15 @@
 use std::fmt;
 
 /// The form of a template, for messages.
-const FORM: &str = "s3://<bucket>/<prefix> with {cluster} and {etcd_cluster} in the prefix, such as \
-                    s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
+const FORM: &str = "s3://<bucket>/<prefix> with {cluster} and {etcd_cluster} in the prefix, such \
+                    as s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
 const SCHEME: &str = "s3://";
 const CLUSTER: &str = "{cluster}";
 const ETCD_CLUSTER: &str = "{etcd_cluster}";
 
-/// A template for the places of all stores, one for each etcd cluster. It needs its placeholders: otherwise two etcd
-/// clusters would share a store, and etcd-manager would restore one from the other's backups.
+/// A template for the places of all stores, one for each etcd cluster. It needs its placeholders:
+/// otherwise two etcd clusters would share a store, and etcd-manager would restore one from the
+/// other's backups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Template {
     bucket: String,
@@ -37,38 +38,62 @@ pub struct InvalidLocation {
 impl Template {
     /// Reads a template.
     pub fn parse(text: &str) -> Result<Self, InvalidLocation> {
-        let invalid = |why| InvalidLocation { text: text.to_owned(), why };
-        let path = text.strip_prefix(SCHEME).ok_or_else(|| invalid("does not begin with `s3://`"))?;
-        let (bucket, prefix) = path.split_once('/').ok_or_else(|| invalid("has no prefix"))?;
-        // The rules for a bucket's name are in the S3 user guide, "General purpose bucket naming rules".
+        let invalid = |why| InvalidLocation {
+            text: text.to_owned(),
+            why,
+        };
+        let path = text
+            .strip_prefix(SCHEME)
+            .ok_or_else(|| invalid("does not begin with `s3://`"))?;
+        let (bucket, prefix) = path
+            .split_once('/')
+            .ok_or_else(|| invalid("has no prefix"))?;
+        // The rules for a bucket's name are in the S3 user guide, "General purpose bucket naming
+        // rules".
         let is_letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-".contains(c);
         if !(3..=63).contains(&bucket.len()) || !bucket.chars().all(is_letter) {
             return Err(invalid("names no bucket"));
         }
         let prefix = prefix.trim_matches('/');
-        let Some((cluster, etcd_cluster)) = prefix.find(CLUSTER).zip(prefix.find(ETCD_CLUSTER)) else {
-            return Err(invalid("lacks a placeholder, so several etcd clusters would share a store"));
+        let Some((cluster, etcd_cluster)) = prefix.find(CLUSTER).zip(prefix.find(ETCD_CLUSTER))
+        else {
+            return Err(invalid(
+                "lacks a placeholder, so several etcd clusters would share a store",
+            ));
         };
         // Otherwise `a-b` and `c` would have the same store as `a` and `b-c`.
         if !prefix[cluster.min(etcd_cluster)..cluster.max(etcd_cluster)].contains('/') {
-            return Err(invalid("has no `/` between its placeholders, so several etcd clusters could share a store"));
+            return Err(invalid(
+                "has no `/` between its placeholders, so several etcd clusters could share a store",
+            ));
         }
         let rest = prefix.replace(CLUSTER, "").replace(ETCD_CLUSTER, "");
-        // etcd-manager reads the place of its store as a URL. So it would look elsewhere for `%41` or `?`, and for `.`,
-        // `..` and `//`.
+        // etcd-manager reads the place of its store as a URL. So it would look elsewhere for `%41`
+        // or `?`, and for `.`, `..` and `//`.
         let is_safe = |c: char| c.is_ascii_alphanumeric() || "/!-_.*'()".contains(c);
         let is_folder = |folder: &str| !matches!(folder, "" | "." | "..");
         if !rest.chars().all(is_safe) || !prefix.split('/').all(is_folder) {
-            return Err(invalid("has a prefix with folders or characters that etcd-manager cannot use"));
+            return Err(invalid(
+                "has a prefix with folders or characters that etcd-manager cannot use",
+            ));
         }
-        Ok(Self { bucket: bucket.to_owned(), prefix: prefix.to_owned() })
+        Ok(Self {
+            bucket: bucket.to_owned(),
+            prefix: prefix.to_owned(),
+        })
     }
 
     /// The store of an etcd cluster.
     #[must_use]
     pub fn of(&self, cluster: &str, etcd_cluster: &str) -> Place {
-        let prefix = self.prefix.replace(CLUSTER, cluster).replace(ETCD_CLUSTER, etcd_cluster);
-        Place { bucket: self.bucket.clone(), prefix }
+        let prefix = self
+            .prefix
+            .replace(CLUSTER, cluster)
+            .replace(ETCD_CLUSTER, etcd_cluster);
+        Place {
+            bucket: self.bucket.clone(),
+            prefix,
+        }
     }
 
     /// The bucket that all stores share.
@@ -93,12 +118,30 @@ mod tests {
     #[test]
     fn a_prefix_may_have_its_placeholders_in_either_order_and_slashes_around() {
         for (text, place) in [
-            ("s3://state-store/{cluster}/etcd/{etcd_cluster}/", "s3://state-store/k8s.example.com/etcd/main"),
-            ("s3://b.1/{cluster}/{etcd_cluster}", "s3://b.1/k8s.example.com/main"),
-            ("s3://bucket//x/etcd-{etcd_cluster}/of/{cluster}//", "s3://bucket/x/etcd-main/of/k8s.example.com"),
-            ("s3://bucket/{cluster}/{cluster}-{etcd_cluster}", "s3://bucket/k8s.example.com/k8s.example.com-main"),
+            (
+                "s3://state-store/{cluster}/etcd/{etcd_cluster}/",
+                "s3://state-store/k8s.example.com/etcd/main",
+            ),
+            (
+                "s3://b.1/{cluster}/{etcd_cluster}",
+                "s3://b.1/k8s.example.com/main",
+            ),
+            (
+                "s3://bucket//x/etcd-{etcd_cluster}/of/{cluster}//",
+                "s3://bucket/x/etcd-main/of/k8s.example.com",
+            ),
+            (
+                "s3://bucket/{cluster}/{cluster}-{etcd_cluster}",
+                "s3://bucket/k8s.example.com/k8s.example.com-main",
+            ),
         ] {
-            assert_eq!(Template::parse(text).expect(text).of("k8s.example.com", "main").to_string(), place);
+            assert_eq!(
+                Template::parse(text)
+                    .expect(text)
+                    .of("k8s.example.com", "main")
+                    .to_string(),
+                place
+            );
         }
     }
 
@@ -112,20 +155,50 @@ mod tests {
             ("s3://ab/{cluster}/{etcd_cluster}", "names no bucket"),
             ("s3://bucket/{cluster}/main", "lacks a placeholder"),
             ("s3://bucket/backups/{etcd_cluster}", "lacks a placeholder"),
-            ("s3://bucket/{cluster}/{etcd_cluster}/{member}", "that etcd-manager cannot use"),
-            ("s3://bucket/{cluster}//{etcd_cluster}", "that etcd-manager cannot use"),
-            ("s3://bucket/../{cluster}/{etcd_cluster}", "that etcd-manager cannot use"),
-            ("s3://bucket/{cluster}/%41/{etcd_cluster}", "that etcd-manager cannot use"),
-            ("s3://bucket/{cluster}/{etcd_cluster}?x", "that etcd-manager cannot use"),
-            ("s3://bucket/a b/{cluster}/{etcd_cluster}", "that etcd-manager cannot use"),
-            ("s3://bucket/{cluster}\n/{etcd_cluster}", "that etcd-manager cannot use"),
+            (
+                "s3://bucket/{cluster}/{etcd_cluster}/{member}",
+                "that etcd-manager cannot use",
+            ),
+            (
+                "s3://bucket/{cluster}//{etcd_cluster}",
+                "that etcd-manager cannot use",
+            ),
+            (
+                "s3://bucket/../{cluster}/{etcd_cluster}",
+                "that etcd-manager cannot use",
+            ),
+            (
+                "s3://bucket/{cluster}/%41/{etcd_cluster}",
+                "that etcd-manager cannot use",
+            ),
+            (
+                "s3://bucket/{cluster}/{etcd_cluster}?x",
+                "that etcd-manager cannot use",
+            ),
+            (
+                "s3://bucket/a b/{cluster}/{etcd_cluster}",
+                "that etcd-manager cannot use",
+            ),
+            (
+                "s3://bucket/{cluster}\n/{etcd_cluster}",
+                "that etcd-manager cannot use",
+            ),
             ("s3://bucket/", "lacks a placeholder"),
             ("s3://{cluster}/{etcd_cluster}", "names no bucket"),
-            ("s3://bucket/{cluster}-{etcd_cluster}", "between its placeholders"),
-            ("s3://bucket/a/{etcd_cluster}{cluster}/b", "between its placeholders"),
+            (
+                "s3://bucket/{cluster}-{etcd_cluster}",
+                "between its placeholders",
+            ),
+            (
+                "s3://bucket/a/{etcd_cluster}{cluster}/b",
+                "between its placeholders",
+            ),
         ] {
             let error = Template::parse(text).expect_err(text).to_string();
-            assert!(error.contains(why) && error.contains("such as s3://state-store/"), "{error}");
+            assert!(
+                error.contains(why) && error.contains("such as s3://state-store/"),
+                "{error}"
+            );
         }
     }
 

@@ -1,8 +1,8 @@
-//! etcd-manager's backup store, as far as another tool must know it: its place, the names of its folders and files,
-//! their contents, and the parts of a backup.
+//! etcd-manager's backup store, as far as another tool must know it: its place, the names of its
+//! folders and files, their contents, and the parts of a backup.
 //!
-//! Checked against etcd-manager v3.0.20260707: `pkg/backup` (layout, meta), `pkg/commands` (commands),
-//! `pkg/backupcontroller` (cleanup) and what the program did with each file.
+//! Checked against etcd-manager v3.0.20260707: `pkg/backup` (layout, meta), `pkg/commands`
+//! (commands), `pkg/backupcontroller` (cleanup) and what the program did with each file.
 //!
 //! Nothing else in this project knows these things.
 

@@ -6,8 +6,8 @@ use etcd_backup_core::contract::export::Maker;
 use jiff::Timestamp;
 use ring::digest::{SHA256, digest};
 
-/// The beginning of our backups' names. etcd-manager's cleanup only deletes names that it can read as a time.
-/// etcd-manager still lists and restores these.
+/// The beginning of our backups' names. etcd-manager's cleanup only deletes names that it can read
+/// as a time. etcd-manager still lists and restores these.
 pub(crate) const OURS: &str = "etcd-volume-backup-";
 /// The number of digits at the end.
 const DIGITS: usize = 6;
@@ -24,17 +24,23 @@ pub struct Name(String);
 
 /// Why a text is not the name of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("`{}` is not a backup's name: one has no `/` and only printable ASCII characters, at most {LONGEST}", .0.escape_default())]
+#[error("`{}` is not a backup's name: one has no `/` and only printable ASCII characters, at most \
+     {LONGEST}", .0.escape_default())]
 pub struct InvalidName(String);
 
 impl Name {
-    /// The name for a snapshot's backup. It is always the same, so that no snapshot is exported twice. The six digits
-    /// are the first 32 bits of the SHA-256 of the snapshot's id, as a number, modulo a million.
+    /// The name for a snapshot's backup. It is always the same, so that no snapshot is exported
+    /// twice. The six digits are the first 32 bits of the SHA-256 of the snapshot's id, as a
+    /// number, modulo a million.
     #[must_use]
     pub fn of_snapshot(id: &str, started: Timestamp) -> Self {
         let digest = digest(&SHA256, id.as_bytes());
-        let number =
-            digest.as_ref().iter().take(4).fold(0_u32, |number, byte| number << 8 | u32::from(*byte)) % 1_000_000;
+        let number = digest
+            .as_ref()
+            .iter()
+            .take(4)
+            .fold(0_u32, |number, byte| number << 8 | u32::from(*byte))
+            % 1_000_000;
         Self(format!("{OURS}{}-{number:0DIGITS$}", seconds(started)))
     }
 
@@ -43,7 +49,11 @@ impl Name {
         let is_letter = |c: char| c.is_ascii_graphic() && c != '/' && c != '\\';
         let is_folder = text != "control" && !text.trim_matches('.').is_empty();
         let is_name = text.len() <= LONGEST && text.chars().all(is_letter) && is_folder;
-        if is_name { Ok(Self(text.to_owned())) } else { Err(InvalidName(text.chars().take(LONGEST).collect())) }
+        if is_name {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(InvalidName(text.chars().take(LONGEST).collect()))
+        }
     }
 
     /// The name.
@@ -71,21 +81,29 @@ impl Name {
 
 /// `2026-11-23T02:00:00Z-000001`.
 fn is_time_and_digits(text: &str) -> bool {
-    let parts = text.split_at_checked(TIME).and_then(|(time, rest)| Some((time, rest.strip_prefix('-')?)));
+    let parts = text
+        .split_at_checked(TIME)
+        .and_then(|(time, rest)| Some((time, rest.strip_prefix('-')?)));
     parts.is_some_and(|(time, digits)| {
         let are_digits = digits.len() == DIGITS && digits.bytes().all(|byte| byte.is_ascii_digit());
         are_digits && time_of(time).is_some()
     })
 }
 
-/// The time at the beginning of a name, as etcd-manager's cleanup reads it (`pkg/backupcontroller/parse.go`): the text
-/// before the first `Z-`, or else the whole name, in the format of Go's `time.RFC3339`. Go also accepts an hour of one
-/// digit, which nobody writes.
+/// The time at the beginning of a name, as etcd-manager's cleanup reads it
+/// (`pkg/backupcontroller/parse.go`): the text before the first `Z-`, or else the whole name, in
+/// the format of Go's `time.RFC3339`. Go also accepts an hour of one digit, which nobody writes.
 fn time_of(name: &str) -> Option<Timestamp> {
     let text = name.find("Z-").map_or(name, |at| &name[..=at]);
     let (seconds, rest) = text.split_at_checked(SECONDS)?;
     let has_form = |form: &[u8], text: &str| {
-        let is_it = |(form, byte): (&u8, u8)| if *form == b'0' { byte.is_ascii_digit() } else { *form == byte };
+        let is_it = |(form, byte): (&u8, u8)| {
+            if *form == b'0' {
+                byte.is_ascii_digit()
+            } else {
+                *form == byte
+            }
+        };
         form.len() == text.len() && form.iter().zip(text.bytes()).all(is_it)
     };
     let zone = match rest.strip_prefix(['.', ',']) {
@@ -96,7 +114,9 @@ fn time_of(name: &str) -> Option<Timestamp> {
     // jiff reads more than that: other forms of ISO 8601, and leap seconds.
     let is_time = has_form(b"0000-00-00T00:00:00", seconds) && !seconds.ends_with("60");
     let is_zone = zone == "Z" || has_form(b"+00:00", zone) || has_form(b"-00:00", zone);
-    (is_time && is_zone).then(|| format!("{seconds}{zone}").parse().ok()).flatten()
+    (is_time && is_zone)
+        .then(|| format!("{seconds}{zone}").parse().ok())
+        .flatten()
 }
 
 impl fmt::Display for Name {
@@ -120,7 +140,10 @@ mod tests {
     fn a_snapshots_backup_has_one_name_and_two_snapshots_have_two() {
         let started = "2026-11-23T02:00:01.041Z".parse().expect("a time");
         let name = Name::of_snapshot("snap-0123456789abcdef0", started);
-        assert_eq!(name.as_str(), "etcd-volume-backup-2026-11-23T02:00:01Z-730737");
+        assert_eq!(
+            name.as_str(),
+            "etcd-volume-backup-2026-11-23T02:00:01Z-730737"
+        );
         assert_eq!(name, Name::of_snapshot("snap-0123456789abcdef0", started));
         assert_ne!(name, Name::of_snapshot("snap-0123456789abcdef1", started));
         assert_eq!(name.time(), "2026-11-23T02:00:01Z".parse().ok());
@@ -137,7 +160,11 @@ mod tests {
             ("2026-11-23T02:00:00.0123456789Z-000001", Other, true),
             ("2026-11-23T03:00:00+01:00", Other, true),
             ("2026-11-23T03:00:00+01:00-000001", Other, false),
-            ("etcd-volume-backup-2026-11-23T02:00:00Z-900001", EtcdVolumeBackup, true),
+            (
+                "etcd-volume-backup-2026-11-23T02:00:00Z-900001",
+                EtcdVolumeBackup,
+                true,
+            ),
             ("etcd-volume-backup-2026-11-23T02:00:00Z-90001", Other, true),
             ("etcd-volume-backup-yesterday", Other, false),
             ("before-2026-11-23T02:00:00Z-000001", Other, false),
@@ -151,20 +178,42 @@ mod tests {
             ("Z-", Other, false),
         ] {
             let name = Name::parse(text).expect(text);
-            assert_eq!((name.maker(), name.time().is_some()), (maker, has_time), "{text}");
+            assert_eq!(
+                (name.maker(), name.time().is_some()),
+                (maker, has_time),
+                "{text}"
+            );
         }
     }
 
     #[test]
     fn names_in_another_zone_are_of_their_moment() {
         let time = |text: &str| Name::parse(text).expect(text).time().expect(text);
-        assert_eq!(time("2026-11-23T03:00:00+01:00"), time("2026-11-23T02:00:00Z-000001"));
-        assert!(time("etcd-volume-backup-2026-11-23T02:00:01Z-000001") > time("2026-11-23T02:00:00Z-999999"));
+        assert_eq!(
+            time("2026-11-23T03:00:00+01:00"),
+            time("2026-11-23T02:00:00Z-000001")
+        );
+        assert!(
+            time("etcd-volume-backup-2026-11-23T02:00:01Z-000001")
+                > time("2026-11-23T02:00:00Z-999999")
+        );
     }
 
     #[test]
     fn what_could_lead_elsewhere_is_no_name() {
-        for text in ["", ".", "..", "a/b", "../x", "control", "a b", "ä", "a\nb", "a\\b", &"x".repeat(257)] {
+        for text in [
+            "",
+            ".",
+            "..",
+            "a/b",
+            "../x",
+            "control",
+            "a b",
+            "ä",
+            "a\nb",
+            "a\\b",
+            &"x".repeat(257),
+        ] {
             assert!(Name::parse(text).is_err(), "{text:?}");
         }
     }

@@ -11,9 +11,11 @@ use super::read_ahead::ReadAhead;
 use crate::blocks::{Blocks, Unreadable};
 use crate::fault::Fault;
 
-/// The blocks as the ext4 reader sees them: read-only, within the volume's size, and up to an allowed number of bytes.
+/// The blocks as the ext4 reader sees them: read-only, within the volume's size, and up to an
+/// allowed number of bytes.
 ///
-/// The reader is mounted without its own cache, so each of its loops reads through this device and must end.
+/// The reader is mounted without its own cache, so each of its loops reads through this device and
+/// must end.
 pub(super) struct Device {
     pub(super) blocks: Arc<dyn Blocks>,
     /// Only one step runs at a time, because the allowance and the failure belong to a step.
@@ -34,7 +36,14 @@ const EXHAUSTED: &str = "more reads than an honest file system needs";
 impl Device {
     pub(super) fn new(blocks: Arc<dyn Blocks>) -> Self {
         let (turn, failure, instead) = (Mutex::new(()), Mutex::new(None), Mutex::new(None));
-        Self { instead, blocks, turn, allowance: AtomicU64::new(0), failure, journal: OnceLock::new() }
+        Self {
+            instead,
+            blocks,
+            turn,
+            allowance: AtomicU64::new(0),
+            failure,
+            journal: OnceLock::new(),
+        }
     }
 
     /// Replaces the contents of a block that the reader sees from now on.
@@ -44,17 +53,29 @@ impl Device {
 
     /// Runs one step of the ext4 reader, which may read at most `allowance` bytes.
     ///
-    /// Catching panics is only the last protection. In some places the reader multiplies block numbers without a check.
-    pub(super) fn guard<T>(&self, allowance: u64, step: impl FnOnce() -> fs_ext4::Result<T>) -> Result<T, Fault> {
+    /// Catching panics is only the last protection. In some places the reader multiplies block
+    /// numbers without a check.
+    pub(super) fn guard<T>(
+        &self,
+        allowance: u64,
+        step: impl FnOnce() -> fs_ext4::Result<T>,
+    ) -> Result<T, Fault> {
         let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
         self.allowance.store(allowance, Relaxed);
         let result = catch_unwind(AssertUnwindSafe(step));
-        if let Some(failure) = self.failure.lock().unwrap_or_else(PoisonError::into_inner).take() {
+        if let Some(failure) = self
+            .failure
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .take()
+        {
             return Err(Fault::Unreadable(failure));
         }
         match result {
             Ok(result) => result.map_err(|error| fault(&error)),
-            Err(_) => Err(Fault::Unsupported("the ext4 reader failed on it".to_owned())),
+            Err(_) => Err(Fault::Unsupported(
+                "the ext4 reader failed on it".to_owned(),
+            )),
         }
     }
 }
@@ -62,18 +83,27 @@ impl Device {
 impl BlockDevice for Device {
     fn read_at(&self, offset: u64, buf: &mut [u8]) -> fs_ext4::Result<()> {
         let length = buf.len() as u64;
-        if offset.checked_add(length).is_none_or(|end| end > self.blocks.size()) {
+        if offset
+            .checked_add(length)
+            .is_none_or(|end| end > self.blocks.size())
+        {
             return Err(Error::OutOfBounds);
         }
         let spend = |left: u64| left.checked_sub(length);
-        if self.allowance.fetch_update(Relaxed, Relaxed, spend).is_err() {
+        if self
+            .allowance
+            .fetch_update(Relaxed, Relaxed, spend)
+            .is_err()
+        {
             return Err(Error::Unsupported(EXHAUSTED));
         }
         if let Some(journal) = self.journal.get() {
             journal.passes(offset, self.blocks.as_ref());
         }
         let instead = self.instead.lock().unwrap_or_else(PoisonError::into_inner);
-        let instead = instead.as_ref().filter(|(at, bytes)| *at == offset && bytes.len() == buf.len());
+        let instead = instead
+            .as_ref()
+            .filter(|(at, bytes)| *at == offset && bytes.len() == buf.len());
         let read = self.blocks.go_on().and_then(|()| match instead {
             Some((_, bytes)) => {
                 buf.copy_from_slice(bytes);
@@ -115,7 +145,11 @@ mod tests {
 
         fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Unreadable> {
             into.fill(0);
-            if offset < 4096 { Ok(()) } else { Err(Unreadable::for_now("throttled")) }
+            if offset < 4096 {
+                Ok(())
+            } else {
+                Err(Unreadable::for_now("throttled"))
+            }
         }
     }
 
@@ -124,9 +158,15 @@ mod tests {
         let device = Device::new(Arc::new(Failing));
         let read = |at| device.guard(1 << 20, || device.read_at(at, &mut [0; 512]));
         assert_eq!(read(0), Ok(()));
-        assert_eq!(read(8192), Err(Fault::Unreadable(Unreadable::for_now("throttled"))));
+        assert_eq!(
+            read(8192),
+            Err(Fault::Unreadable(Unreadable::for_now("throttled")))
+        );
         assert_eq!(read(0), Ok(()), "the failure belongs to one step");
-        assert!(matches!(read(1 << 20), Err(Fault::Broken(_))), "beyond the volume");
+        assert!(
+            matches!(read(1 << 20), Err(Fault::Broken(_))),
+            "beyond the volume"
+        );
     }
 
     #[test]
@@ -143,7 +183,9 @@ mod tests {
     #[test]
     fn a_panic_of_the_reader_is_not_the_disks_fault() {
         let device = Device::new(Arc::new(Failing));
-        let gone = device.guard(0, || -> fs_ext4::Result<()> { panic!("expected by this test") });
+        let gone = device.guard(0, || -> fs_ext4::Result<()> {
+            panic!("expected by this test")
+        });
         assert!(matches!(gone, Err(Fault::Unsupported(_))));
     }
 }

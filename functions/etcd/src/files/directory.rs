@@ -10,8 +10,8 @@ use super::extents::{self, Geometry};
 /// The root directory's inode.
 pub(super) const ROOT: u32 = 2;
 
-/// The largest directory that is read, in bytes: some hundred thousand names. Those of etcd and etcd-manager take one
-/// block.
+/// The largest directory that is read, in bytes: some hundred thousand names. Those of etcd and
+/// etcd-manager take one block.
 const LARGEST: u64 = 4 << 20;
 /// The flag of a directory that has an index (`EXT4_INDEX_FL`).
 const INDEXED: u32 = 0x1000;
@@ -25,9 +25,16 @@ pub(super) struct Link {
 }
 
 /// All names in a directory with extents, except `.` and `..`.
-pub(super) fn names(geometry: &Geometry<'_>, ino: u32, inode: &Inode, has_kinds: bool) -> Result<Vec<Link>> {
+pub(super) fn names(
+    geometry: &Geometry<'_>,
+    ino: u32,
+    inode: &Inode,
+    has_kinds: bool,
+) -> Result<Vec<Link>> {
     if inode.size > LARGEST {
-        return Err(Error::Unsupported("a directory larger than this tool reads"));
+        return Err(Error::Unsupported(
+            "a directory larger than this tool reads",
+        ));
     }
     let mut names = Vec::new();
     let mut block = vec![0; geometry.block_size as usize];
@@ -35,10 +42,18 @@ pub(super) fn names(geometry: &Geometry<'_>, ino: u32, inode: &Inode, has_kinds:
     for run in extents::runs(geometry, ino, inode)? {
         for logical in run.logical.start..run.logical.end.min(used) {
             let physical = run.physical + (logical - run.logical.start);
-            geometry.device.read_at(physical * u64::from(geometry.block_size), &mut block)?;
+            geometry
+                .device
+                .read_at(physical * u64::from(geometry.block_size), &mut block)?;
             let summed = has_csum_tail(&block) && !is_of_index(inode, logical, &block);
-            if summed && !geometry.checksums.verify_dir_entry_tail(ino, inode.generation, &block) {
-                return Err(Error::BadChecksum { what: "directory block" });
+            if summed
+                && !geometry
+                    .checksums
+                    .verify_dir_entry_tail(ino, inode.generation, &block)
+            {
+                return Err(Error::BadChecksum {
+                    what: "directory block",
+                });
             }
             for entry in DirBlockIter::new(&block, has_kinds) {
                 names.push(link(&entry?));
@@ -49,10 +64,12 @@ pub(super) fn names(geometry: &Geometry<'_>, ino: u32, inode: &Inode, has_kinds:
     Ok(names)
 }
 
-/// Whether a block can belong to the directory's index. The kernel decides it in the same way (`__ext4_read_dirblock`).
+/// Whether a block can belong to the directory's index. The kernel decides it in the same way
+/// (`__ext4_read_dirblock`).
 ///
-/// Such blocks contain no names: they look like `.` and `..`, or like one unused entry. They have another kind of
-/// checksum. The first one was a block of names before, and still ends like one, except for its last bytes.
+/// Such blocks contain no names: they look like `.` and `..`, or like one unused entry. They have
+/// another kind of checksum. The first one was a block of names before, and still ends like one,
+/// except for its last bytes.
 fn is_of_index(inode: &Inode, logical: u64, block: &[u8]) -> bool {
     let first_entry = usize::from(u16::from_le_bytes([block[4], block[5]]));
     inode.flags & INDEXED != 0 && (logical == 0 || first_entry == block.len())
@@ -65,5 +82,9 @@ pub(super) fn link(entry: &DirEntry) -> Link {
         DirEntryType::Directory => Some(Kind::Directory),
         _ => Some(Kind::Other),
     };
-    Link { name: String::from_utf8_lossy(&entry.name).into_owned(), ino: entry.inode, kind }
+    Link {
+        name: String::from_utf8_lossy(&entry.name).into_owned(),
+        ino: entry.inode,
+        kind,
+    }
 }

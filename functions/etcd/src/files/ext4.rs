@@ -20,8 +20,8 @@ use super::{Entry, File, Files, Free, Kind, journal, recognise};
 use crate::blocks::Blocks;
 use crate::fault::{Fault, broken, index};
 
-/// The most bytes that a replay reads. The largest journal that mkfs makes has 1 GiB. Its blocks are read once to check
-/// them and to find transactions, and some of them again for the replay.
+/// The most bytes that a replay reads. The largest journal that mkfs makes has 1 GiB. Its blocks
+/// are read once to check them and to find transactions, and some of them again for the replay.
 const REPLAY_READS: u64 = 3 << 30;
 /// The most bytes of group descriptors, inodes, extents and directory blocks that one step reads.
 const STEP_READS: u64 = 128 << 20;
@@ -48,7 +48,10 @@ impl Ext4 {
             device.guard(REPLAY_READS, || journal.replay(&mounted))?;
             reload(&device, &mut mounted)?;
         }
-        Ok(Self { device, mounted: Arc::new(mounted) })
+        Ok(Self {
+            device,
+            mounted: Arc::new(mounted),
+        })
     }
 
     fn geometry(&self) -> Geometry<'_> {
@@ -62,7 +65,8 @@ impl Ext4 {
     }
 
     fn inode(&self, ino: u32) -> Result<Inode, Fault> {
-        self.device.guard(STEP_READS, || Ok(self.mounted.read_inode_verified(ino)?.0))
+        self.device
+            .guard(STEP_READS, || Ok(self.mounted.read_inode_verified(ino)?.0))
     }
 
     fn names(&self, ino: u32, path: &str) -> Result<Vec<Link>, Fault> {
@@ -73,13 +77,17 @@ impl Ext4 {
         let names = || {
             if inode.has_inline_data() {
                 let entries = self.mounted.read_dir_ino(ino)?;
-                let named = entries.iter().filter(|entry| !matches!(&entry.name[..], b"." | b".."));
+                let named = entries
+                    .iter()
+                    .filter(|entry| !matches!(&entry.name[..], b"." | b".."));
                 return Ok(named.map(directory::link).collect());
             }
             let has_kinds = self.mounted.sb.feature_incompat & Incompat::FILETYPE.bits() != 0;
             directory::names(&self.geometry(), ino, &inode, has_kinds)
         };
-        self.device.guard(STEP_READS, names).map_err(|fault| fault.within(&format!("/{path}")))
+        self.device
+            .guard(STEP_READS, names)
+            .map_err(|fault| fault.within(&format!("/{path}")))
     }
 
     fn find(&self, path: &str) -> Result<u32, Fault> {
@@ -89,7 +97,11 @@ impl Ext4 {
             let names = self.names(ino, &walked)?;
             let found = names.iter().find(|name| name.name == part);
             ino = found.ok_or_else(|| Fault::Missing(format!("/{path}")))?.ino;
-            walked = if walked.is_empty() { part.to_owned() } else { format!("{walked}/{part}") };
+            walked = if walked.is_empty() {
+                part.to_owned()
+            } else {
+                format!("{walked}/{part}")
+            };
         }
         Ok(ino)
     }
@@ -110,7 +122,15 @@ impl Ext4 {
 impl Files for Ext4 {
     fn list(&self, path: &str) -> Result<Vec<Entry>, Fault> {
         let names = self.names(self.find(path)?, path)?;
-        names.into_iter().map(|name| Ok(Entry { kind: self.kind(&name)?, name: name.name })).collect()
+        names
+            .into_iter()
+            .map(|name| {
+                Ok(Entry {
+                    kind: self.kind(&name)?,
+                    name: name.name,
+                })
+            })
+            .collect()
     }
 
     fn open(&self, path: &str) -> Result<Box<dyn File>, Fault> {
@@ -120,30 +140,51 @@ impl Files for Ext4 {
         if !inode.is_file() || inode.links_count == 0 {
             return Err(broken(format!("/{path} is not a file")));
         }
-        self.device.guard(0, || refuse_encrypted(&inode)).map_err(place)?;
+        self.device
+            .guard(0, || refuse_encrypted(&inode))
+            .map_err(place)?;
         if inode.has_inline_data() {
             let bytes = self.inline(ino, &inode).map_err(place)?;
             return Ok(Box::new(InMemory(bytes)));
         }
         if !inode.has_extents() {
-            return Err(Fault::Unsupported(format!("/{path}: a file without extents, from an ext3")));
+            return Err(Fault::Unsupported(format!(
+                "/{path}: a file without extents, from an ext3"
+            )));
         }
-        let runs = self.device.guard(STEP_READS, || extents::runs(&self.geometry(), ino, &inode)).map_err(place)?;
+        let runs = self
+            .device
+            .guard(STEP_READS, || extents::runs(&self.geometry(), ino, &inode))
+            .map_err(place)?;
         let (device, mounted) = (self.device.clone(), self.mounted.clone());
-        Ok(Box::new(Mapped { device, mounted, path: format!("/{path}"), size: inode.size, runs }))
+        Ok(Box::new(Mapped {
+            device,
+            mounted,
+            path: format!("/{path}"),
+            size: inode.size,
+            runs,
+        }))
     }
 
-    /// Counted from the group descriptors, as the kernel does when it mounts (`ext4_count_free_clusters`): the totals in
-    /// the superblock are out of date after a crash. Root may also use the blocks that `mkfs` reserves for it, but not
-    /// those that the kernel keeps for itself (`ext4_has_free_clusters`, `ext4_calculate_resv_clusters`).
+    /// Counted from the group descriptors, as the kernel does when it mounts
+    /// (`ext4_count_free_clusters`): the totals in the superblock are out of date after a crash.
+    /// Root may also use the blocks that `mkfs` reserves for it, but not those that the kernel
+    /// keeps for itself (`ext4_has_free_clusters`, `ext4_calculate_resv_clusters`).
     fn free(&self) -> Free {
         let superblock = &self.mounted.sb;
-        let total =
-            |of: fn(&BlockGroupDescriptor) -> u32| self.mounted.groups.iter().map(|one| u64::from(of(one))).sum();
+        let total = |of: fn(&BlockGroupDescriptor) -> u32| {
+            self.mounted
+                .groups
+                .iter()
+                .map(|one| u64::from(of(one)))
+                .sum()
+        };
         let blocks: u64 = total(|group| group.free_blocks_count);
         let kept = (superblock.blocks_count / 50).min(MOST_KEPT);
         Free {
-            bytes: blocks.saturating_sub(kept).saturating_mul(superblock.block_size().into()),
+            bytes: blocks
+                .saturating_sub(kept)
+                .saturating_mul(superblock.block_size().into()),
             inodes: total(|group| group.free_inodes_count),
         }
     }
@@ -156,7 +197,9 @@ impl Ext4 {
             return Err(broken("larger than the inode that holds it"));
         }
         let mut bytes = vec![0; index(inode.size)?];
-        let read = self.device.guard(STEP_READS, || self.mounted.read_ino(ino, 0, &mut bytes))?;
+        let read = self
+            .device
+            .guard(STEP_READS, || self.mounted.read_ino(ino, 0, &mut bytes))?;
         bytes.truncate(read);
         Ok(bytes)
     }
@@ -172,11 +215,13 @@ struct Mapped {
 }
 
 impl Mapped {
-    /// The parts of this range of the file that are on the volume: their ranges in the file, and their places on the
-    /// volume.
+    /// The parts of this range of the file that are on the volume: their ranges in the file, and
+    /// their places on the volume.
     fn pieces(&self, wanted: Range<u64>) -> impl Iterator<Item = (Range<u64>, u64)> {
         let block = u64::from(self.mounted.sb.block_size());
-        let first = self.runs.partition_point(|run| run.logical.end * block <= wanted.start);
+        let first = self
+            .runs
+            .partition_point(|run| run.logical.end * block <= wanted.start);
         let within = self.runs[first..].iter().take_while({
             let end = wanted.end;
             move |run| run.logical.start * block < end
@@ -184,7 +229,10 @@ impl Mapped {
         within.filter(|run| !run.unwritten).map(move |run| {
             let from = wanted.start.max(run.logical.start * block);
             let to = wanted.end.min(run.logical.end * block);
-            (from..to, run.physical * block + (from - run.logical.start * block))
+            (
+                from..to,
+                run.physical * block + (from - run.logical.start * block),
+            )
         })
     }
 }
@@ -195,21 +243,28 @@ impl File for Mapped {
     }
 
     fn allocated(&self) -> u64 {
-        let blocks: u64 = self.runs.iter().map(|run| run.logical.end - run.logical.start).sum();
+        let blocks: u64 = self
+            .runs
+            .iter()
+            .map(|run| run.logical.end - run.logical.start)
+            .sum();
         blocks * u64::from(self.mounted.sb.block_size())
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
         let wanted = within(offset, into.len(), self.size)?;
-        // Holes are read without the device, and a file can be a hole of any size that ext4 can represent.
+        // Holes are read without the device, and a file can be a hole of any size that ext4 can
+        // represent.
         self.device.blocks.go_on()?;
         into.fill(0);
         for (piece, physical) in self.pieces(wanted) {
             let into = &mut into[index(piece.start - offset)?..index(piece.end - offset)?];
-            // The reader rounds a small read up to a block. The read goes through its device, because the journal may
-            // have newer bytes.
+            // The reader rounds a small read up to a block. The read goes through its device,
+            // because the journal may have newer bytes.
             let allowance = (into.len() as u64).max(self.mounted.sb.block_size().into());
-            let read = self.device.guard(allowance, || self.mounted.dev.read_at(physical, into));
+            let read = self
+                .device
+                .guard(allowance, || self.mounted.dev.read_at(physical, into));
             read.map_err(|fault| fault.within(&self.path))?;
         }
         Ok(())
@@ -217,28 +272,40 @@ impl File for Mapped {
 
     fn prefetch(&self, ranges: &[Range<u64>]) {
         let within = |range: &Range<u64>| range.start.min(self.size)..range.end.min(self.size);
-        let on_volume = |(piece, physical): (Range<u64>, u64)| physical..physical + (piece.end - piece.start);
-        let wanted: Vec<_> = ranges.iter().flat_map(|range| self.pieces(within(range)).map(on_volume)).collect();
+        let on_volume =
+            |(piece, physical): (Range<u64>, u64)| physical..physical + (piece.end - piece.start);
+        let wanted: Vec<_> = ranges
+            .iter()
+            .flat_map(|range| self.pieces(within(range)).map(on_volume))
+            .collect();
         if !wanted.is_empty() {
             self.device.blocks.prefetch(&wanted);
         }
     }
 }
 
-/// Whether the journal has to be replayed. If not, the kernel ignores its contents (`ext4_load_journal`:
-/// `jbd2_journal_wipe`), and does not look for a journal that the superblock does not announce.
+/// Whether the journal has to be replayed. If not, the kernel ignores its contents
+/// (`ext4_load_journal`: `jbd2_journal_wipe`), and does not look for a journal that the superblock
+/// does not announce.
 fn needs_recovery(superblock: &Superblock) -> bool {
     superblock.feature_compat & Compat::HAS_JOURNAL.bits() != 0
         && superblock.feature_incompat & Incompat::RECOVER.bits() != 0
 }
 
-/// Reads the superblock and the group descriptors again, because they were mounted before the replay.
+/// Reads the superblock and the group descriptors again, because they were mounted before the
+/// replay.
 fn reload(device: &Device, mounted: &mut Filesystem) -> Result<(), Fault> {
     let mut raw = vec![0; 1024];
-    device.guard(STEP_READS, || mounted.dev.read_at(SUPERBLOCK_OFFSET, &mut raw))?;
+    device.guard(STEP_READS, || {
+        mounted.dev.read_at(SUPERBLOCK_OFFSET, &mut raw)
+    })?;
     let superblock = recognise::checked(raw, device.blocks.size())?;
-    if superblock.block_size() != mounted.sb.block_size() || superblock.blocks_count < mounted.sb.blocks_count {
-        return Err(broken("ext4: the journal holds the superblock of another file system"));
+    if superblock.block_size() != mounted.sb.block_size()
+        || superblock.blocks_count < mounted.sb.blocks_count
+    {
+        return Err(broken(
+            "ext4: the journal holds the superblock of another file system",
+        ));
     }
     mounted.csum = Checksummer::from_superblock(&superblock);
     let groups = || bgd::read_all(mounted.dev.as_ref(), &superblock, &mounted.csum);

@@ -10,7 +10,8 @@ use fs_ext4::error::{Error, Result};
 use fs_ext4::extent::{EXT4_EXT_MAX_DEPTH, EXT4_EXT_NODE_SIZE, Extent, ExtentHeader, ExtentIdx};
 use fs_ext4::inode::Inode;
 
-/// The most extents of one file. Each takes 32 bytes of memory. A fragmented database of 8 GiB has some thousands.
+/// The most extents of one file. Each takes 32 bytes of memory. A fragmented database of 8 GiB has
+/// some thousands.
 const MOST_RUNS: usize = 1 << 18;
 /// The most nodes of one file's extent tree.
 const MOST_NODES: usize = 1 << 14;
@@ -32,7 +33,8 @@ pub(super) struct Run {
     pub(super) logical: Range<u64>,
     /// The first of these blocks on the volume.
     pub(super) physical: u64,
-    /// The blocks are only allocated. The volume has old data of another file there, and the file has zeros.
+    /// The blocks are only allocated. The volume has old data of another file there, and the file
+    /// has zeros.
     pub(super) unwritten: bool,
 }
 
@@ -42,13 +44,19 @@ pub(super) fn runs(geometry: &Geometry<'_>, ino: u32, inode: &Inode) -> Result<V
     if root.depth > EXT4_EXT_MAX_DEPTH {
         return Err(Error::CorruptExtentTree("deeper than ext4 allows"));
     }
-    let mut walk = Walk { blocks: geometry.blocks, runs: Vec::new(), pending: Vec::new() };
+    let mut walk = Walk {
+        blocks: geometry.blocks,
+        runs: Vec::new(),
+        pending: Vec::new(),
+    };
     walk.visit(&inode.block, root.depth)?;
     let mut nodes = 0;
     while let Some((block, depth)) = walk.pending.pop() {
         nodes += 1;
         if nodes > MOST_NODES {
-            return Err(Error::Unsupported("a file with more extent blocks than this tool reads"));
+            return Err(Error::Unsupported(
+                "a file with more extent blocks than this tool reads",
+            ));
         }
         let node = node(geometry, ino, inode, block)?;
         walk.visit(&node, depth)?;
@@ -59,10 +67,18 @@ pub(super) fn runs(geometry: &Geometry<'_>, ino: u32, inode: &Inode) -> Result<V
 fn node(geometry: &Geometry<'_>, ino: u32, inode: &Inode, block: u64) -> Result<Vec<u8>> {
     let size = geometry.block_size as usize;
     let mut node = vec![0; size];
-    geometry.device.read_at(block * u64::from(geometry.block_size), &mut node)?;
+    geometry
+        .device
+        .read_at(block * u64::from(geometry.block_size), &mut node)?;
     let summed = geometry.checksums.enabled;
-    if summed && !geometry.checksums.verify_extent_tail(ino, inode.generation, &node) {
-        return Err(Error::BadChecksum { what: "extent block" });
+    if summed
+        && !geometry
+            .checksums
+            .verify_extent_tail(ino, inode.generation, &node)
+    {
+        return Err(Error::BadChecksum {
+            what: "extent block",
+        });
     }
     Ok(node)
 }
@@ -71,7 +87,8 @@ struct Walk {
     /// The number of blocks in the whole file system.
     blocks: u64,
     runs: Vec<Run>,
-    /// The nodes that are still to be visited, with the depth that each must have. The next one is the last element.
+    /// The nodes that are still to be visited, with the depth that each must have. The next one is
+    /// the last element.
     pending: Vec<(u64, u16)>,
 }
 
@@ -79,7 +96,9 @@ impl Walk {
     fn visit(&mut self, node: &[u8], depth: u16) -> Result<()> {
         let header = ExtentHeader::parse(node)?;
         if header.depth != depth {
-            return Err(Error::CorruptExtentTree("a node of another depth than its place"));
+            return Err(Error::CorruptExtentTree(
+                "a node of another depth than its place",
+            ));
         }
         let entries = node.chunks_exact(EXT4_EXT_NODE_SIZE).skip(1);
         if usize::from(header.entries) > entries.len() {
@@ -87,12 +106,16 @@ impl Walk {
         }
         let entries = entries.take(header.entries.into());
         if depth == 0 {
-            return entries.into_iter().try_for_each(|entry| self.add(&Extent::parse(entry)?));
+            return entries
+                .into_iter()
+                .try_for_each(|entry| self.add(&Extent::parse(entry)?));
         }
         for entry in entries.rev() {
             let child = ExtentIdx::parse(entry)?.leaf_block;
             if child >= self.blocks {
-                return Err(Error::CorruptExtentTree("a node past the end of the file system"));
+                return Err(Error::CorruptExtentTree(
+                    "a node past the end of the file system",
+                ));
             }
             self.pending.push((child, depth - 1));
         }
@@ -102,17 +125,28 @@ impl Walk {
     fn add(&mut self, extent: &Extent) -> Result<()> {
         let first = u64::from(extent.logical_block);
         let logical = first..first + u64::from(extent.length);
-        let past_the_last = self.runs.last().is_none_or(|last| last.logical.end <= logical.start);
+        let past_the_last = self
+            .runs
+            .last()
+            .is_none_or(|last| last.logical.end <= logical.start);
         if logical.is_empty() || !past_the_last {
             return Err(Error::CorruptExtentTree("extents out of order"));
         }
         if extent.physical_block + u64::from(extent.length) > self.blocks {
-            return Err(Error::CorruptExtentTree("an extent past the end of the file system"));
+            return Err(Error::CorruptExtentTree(
+                "an extent past the end of the file system",
+            ));
         }
         if self.runs.len() == MOST_RUNS {
-            return Err(Error::Unsupported("a file in more pieces than this tool reads"));
+            return Err(Error::Unsupported(
+                "a file in more pieces than this tool reads",
+            ));
         }
-        self.runs.push(Run { logical, physical: extent.physical_block, unwritten: extent.uninitialized });
+        self.runs.push(Run {
+            logical,
+            physical: extent.physical_block,
+            unwritten: extent.uninitialized,
+        });
         Ok(())
     }
 }
@@ -140,7 +174,11 @@ mod tests {
     }
 
     fn walk(entries: &[[u8; 12]]) -> Result<Vec<Run>> {
-        let mut walk = Walk { blocks: 1000, runs: Vec::new(), pending: Vec::new() };
+        let mut walk = Walk {
+            blocks: 1000,
+            runs: Vec::new(),
+            pending: Vec::new(),
+        };
         walk.visit(&node(0, entries), 0)?;
         Ok(walk.runs)
     }
@@ -149,8 +187,16 @@ mod tests {
     fn an_unwritten_extent_is_told_apart() {
         let runs = walk(&[leaf(0, 2, 10), leaf(5, 0x8003, 20)]).expect("sound");
         let expected = [
-            Run { logical: 0..2, physical: 10, unwritten: false },
-            Run { logical: 5..8, physical: 20, unwritten: true },
+            Run {
+                logical: 0..2,
+                physical: 10,
+                unwritten: false,
+            },
+            Run {
+                logical: 5..8,
+                physical: 20,
+                unwritten: true,
+            },
         ];
         assert_eq!(runs, expected);
     }
@@ -165,8 +211,15 @@ mod tests {
         ] {
             assert!(walk(&entries).is_err(), "{entries:?}");
         }
-        let mut deeper = Walk { blocks: 1000, runs: Vec::new(), pending: Vec::new() };
-        assert!(deeper.visit(&node(1, &[leaf(0, 1, 1)]), 0).is_err(), "a node as its own child");
+        let mut deeper = Walk {
+            blocks: 1000,
+            runs: Vec::new(),
+            pending: Vec::new(),
+        };
+        assert!(
+            deeper.visit(&node(1, &[leaf(0, 1, 1)]), 0).is_err(),
+            "a node as its own child"
+        );
         assert!(deeper.visit(&node(0, &[])[..8], 0).is_err());
     }
 
@@ -177,8 +230,13 @@ mod tests {
             entry[4..8].copy_from_slice(&block.to_le_bytes());
             entry
         };
-        let mut walk = Walk { blocks: 1000, runs: Vec::new(), pending: Vec::new() };
-        walk.visit(&node(1, &[child(7), child(8)]), 1).expect("sound");
+        let mut walk = Walk {
+            blocks: 1000,
+            runs: Vec::new(),
+            pending: Vec::new(),
+        };
+        walk.visit(&node(1, &[child(7), child(8)]), 1)
+            .expect("sound");
         assert_eq!(walk.pending, [(8, 0), (7, 0)]);
         assert!(walk.visit(&node(1, &[child(1000)]), 1).is_err());
     }

@@ -26,6 +26,8 @@ impl<B: AsRef<[u8]> + Send + Sync> File for InMemory<B> {
 pub(super) fn within(offset: u64, length: usize, size: u64) -> Result<Range<u64>, Fault> {
     match offset.checked_add(length as u64) {
         Some(end) if end <= size => Ok(offset..end),
-        _ => Err(broken(format!("bytes {offset} and {length} on are past the end of the file, {size}"))),
+        _ => Err(broken(format!(
+            "bytes {offset} and {length} on are past the end of the file, {size}"
+        ))),
     }
 }

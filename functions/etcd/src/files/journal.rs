@@ -1,8 +1,8 @@
 //! Replays the journal in memory.
 //!
-//! The reader would keep the whole log in memory, with everything that it revokes. So the file system is mounted as if
-//! the journal were clean, and this module replays what [`transactions`] finds. It keeps only the last version of each
-//! block, within a limit.
+//! The reader would keep the whole log in memory, with everything that it revokes. So the file
+//! system is mounted as if the journal were clean, and this module replays what [`transactions`]
+//! finds. It keeps only the last version of each block, within a limit.
 
 use std::ops::Range;
 
@@ -20,8 +20,8 @@ use super::extents::{self, Geometry, Run};
 use super::read_ahead::ReadAhead;
 use super::transactions;
 
-/// The most bytes that a replay keeps in memory. The largest journal on a volume below 128 GiB has 128 MiB. Even if it
-/// is full, it contains the same few thousand blocks again and again.
+/// The most bytes that a replay keeps in memory. The largest journal on a volume below 128 GiB has
+/// 128 MiB. Even if it is full, it contains the same few thousand blocks again and again.
 const MOST_REPLAYED: u64 = 96 << 20;
 
 /// The positions of the start and of the checksum in the journal's superblock.
@@ -46,19 +46,38 @@ pub(super) fn find(device: &Device, superblock: &Superblock) -> Result<Option<Jo
     let checksums = Checksummer::from_superblock(superblock);
     let groups = bgd::read_all(device, superblock, &checksums)?;
     let block_size = superblock.block_size();
-    let geometry = Geometry { device, checksums: &checksums, block_size, blocks: superblock.blocks_count };
+    let geometry = Geometry {
+        device,
+        checksums: &checksums,
+        block_size,
+        blocks: superblock.blocks_count,
+    };
     let runs = runs(&geometry, superblock, &groups, superblock.journal_inode)?;
-    let first = runs.first().filter(|run| run.logical.start == 0 && !run.unwritten);
-    let head_at = first.ok_or(Error::Corrupt("a journal without a beginning"))?.physical * u64::from(block_size);
+    let first = runs
+        .first()
+        .filter(|run| run.logical.start == 0 && !run.unwritten);
+    let head_at = first
+        .ok_or(Error::Corrupt("a journal without a beginning"))?
+        .physical
+        * u64::from(block_size);
     hint_at_root(&geometry, superblock, &groups, device);
     let mut head = vec![0; block_size as usize];
     device.read_at(head_at, &mut head)?;
     let superblock = JournalSuperblock::parse(&head)?;
-    // The reader does not check this, but the kernel does. With a wrong start, the journal would look clean.
+    // The reader does not check this, but the kernel does. With a wrong start, the journal would
+    // look clean.
     if superblock.uses_csum_v2_or_v3() && superblock.checksum != checksum(&head) {
-        return Err(Error::BadChecksum { what: "journal superblock" });
+        return Err(Error::BadChecksum {
+            what: "journal superblock",
+        });
     }
-    let journal = Journal { superblock, head, head_at, runs, block_size: block_size.into() };
+    let journal = Journal {
+        superblock,
+        head,
+        head_at,
+        runs,
+        block_size: block_size.into(),
+    };
     Ok((!journal.superblock.is_clean()).then_some(journal))
 }
 
@@ -71,21 +90,35 @@ fn runs(
 ) -> Result<Vec<Run>> {
     let (block, offset) = bgd::locate_inode(superblock, groups, ino)?;
     let mut raw = vec![0; usize::from(superblock.inode_size)];
-    geometry.device.read_at(block * u64::from(geometry.block_size) + u64::from(offset), &mut raw)?;
+    geometry.device.read_at(
+        block * u64::from(geometry.block_size) + u64::from(offset),
+        &mut raw,
+    )?;
     let inode = Inode::parse(&raw)?;
     if !inode.has_extents() {
-        return Err(Error::Unsupported("a journal without extents, from an ext3"));
+        return Err(Error::Unsupported(
+            "a journal without extents, from an ext3",
+        ));
     }
     extents::runs(geometry, ino, &inode)
 }
 
-/// The root directory is read after the journal, but both can be fetched at the same time. Errors are reported when it
-/// is read.
-fn hint_at_root(geometry: &Geometry<'_>, superblock: &Superblock, groups: &[BlockGroupDescriptor], device: &Device) {
-    let Ok(runs) = runs(geometry, superblock, groups, ROOT) else { return };
+/// The root directory is read after the journal, but both can be fetched at the same time. Errors
+/// are reported when it is read.
+fn hint_at_root(
+    geometry: &Geometry<'_>,
+    superblock: &Superblock,
+    groups: &[BlockGroupDescriptor],
+    device: &Device,
+) {
+    let Ok(runs) = runs(geometry, superblock, groups, ROOT) else {
+        return;
+    };
     if let Some(first) = runs.first() {
         let at = first.physical * u64::from(geometry.block_size);
-        device.blocks.prefetch(std::slice::from_ref(&(at..at + u64::from(geometry.block_size))));
+        device.blocks.prefetch(std::slice::from_ref(
+            &(at..at + u64::from(geometry.block_size)),
+        ));
     }
 }
 
@@ -97,8 +130,8 @@ fn checksum(head: &[u8]) -> u32 {
 }
 
 impl Journal {
-    /// The place of its first block on the volume in bytes, and the contents that this block would have if the journal
-    /// were clean.
+    /// The place of its first block on the volume in bytes, and the contents that this block would
+    /// have if the journal were clean.
     pub(super) fn as_if_clean(&self) -> (u64, Vec<u8>) {
         let mut head = self.head.clone();
         head[START].fill(0);
@@ -109,8 +142,8 @@ impl Journal {
         (self.head_at, head)
     }
 
-    /// Hints for its replay. Only the replay shows how much of the journal is used, so they cover all of it, from its
-    /// start around to the start again.
+    /// Hints for its replay. Only the replay shows how much of the journal is used, so they cover
+    /// all of it, from its start around to the start again.
     pub(super) fn read_ahead(&self) -> ReadAhead {
         let start = u64::from(self.superblock.start);
         ReadAhead::new(self.bytes(start..u64::MAX).chain(self.bytes(0..start)))
@@ -118,13 +151,18 @@ impl Journal {
 
     /// The places of these journal blocks on the volume, in bytes.
     fn bytes(&self, blocks: Range<u64>) -> impl Iterator<Item = Range<u64>> {
-        let first = self.runs.partition_point(|run| run.logical.end <= blocks.start);
+        let first = self
+            .runs
+            .partition_point(|run| run.logical.end <= blocks.start);
         let within = self.runs[first..].iter().take_while({
             let end = blocks.end;
             move |run| run.logical.start < end
         });
         within.map(move |run| {
-            let (from, to) = (blocks.start.max(run.logical.start), blocks.end.min(run.logical.end));
+            let (from, to) = (
+                blocks.start.max(run.logical.start),
+                blocks.end.min(run.logical.end),
+            );
             let first = run.physical + (from - run.logical.start);
             first * self.block_size..(first + to - from) * self.block_size
         })
@@ -132,7 +170,10 @@ impl Journal {
 
     /// Reads a block of the journal.
     fn read(&self, device: &dyn BlockDevice, block: u64, into: &mut [u8]) -> Result<()> {
-        let place = self.bytes(block..block + 1).next().ok_or(Error::Corrupt("a journal with a hole"))?;
+        let place = self
+            .bytes(block..block + 1)
+            .next()
+            .ok_or(Error::Corrupt("a journal with a hole"))?;
         device.read_at(place.start, into)
     }
 
@@ -142,11 +183,15 @@ impl Journal {
         let read = |block, into: &mut [u8]| self.read(device, block, into);
         let last = transactions::committed(&self.superblock, size, read)?;
         if last.len() as u64 * self.block_size > MOST_REPLAYED {
-            return Err(Error::Unsupported("a journal that changes more blocks than this tool keeps in memory"));
+            return Err(Error::Unsupported(
+                "a journal that changes more blocks than this tool keeps in memory",
+            ));
         }
         for (block, logged) in last {
             if block >= mounted.sb.blocks_count {
-                return Err(Error::Corrupt("the journal names a block past the end of the file system"));
+                return Err(Error::Corrupt(
+                    "the journal names a block past the end of the file system",
+                ));
             }
             let mut bytes = vec![0; size as usize];
             read(logged.at, &mut bytes)?;

@@ -1,8 +1,9 @@
-//! The interface to the ext4 reader: only what the readers of etcd's formats need from a file system.
+//! The interface to the ext4 reader: only what the readers of etcd's formats need from a file
+//! system.
 //!
-//! The reader behind it, `rust-fs-ext4`, is large and young. This crate uses it for the parts that are hard to write:
-//! superblock, groups, inodes and checksums. It walks the journal, the extents and the directories itself, so that
-//! every loop has a limit.
+//! The reader behind it, `rust-fs-ext4`, is large and young. This crate uses it for the parts that
+//! are hard to write: superblock, groups, inodes and checksums. It walks the journal, the extents
+//! and the directories itself, so that every loop has a limit.
 
 mod device;
 mod directory;
@@ -24,8 +25,8 @@ pub use crate::fault::Fault;
 
 /// A mounted file system, read-only.
 pub trait Files: Send + Sync {
-    /// The contents of a directory, except `.` and `..`. Paths are relative to the volume's root, e.g.
-    /// `data/token/member`. The empty path is the root itself.
+    /// The contents of a directory, except `.` and `..`. Paths are relative to the volume's root,
+    /// e.g. `data/token/member`. The empty path is the root itself.
     fn list(&self, path: &str) -> Result<Vec<Entry>, Fault>;
 
     /// Opens a regular file.
@@ -54,8 +55,8 @@ pub trait File: Send + Sync {
         self.size()
     }
 
-    /// Fills `into` with the bytes from `offset` on. Reading beyond the end is [`Fault::Broken`]. Holes and unwritten
-    /// blocks are zeros, and need no read.
+    /// Fills `into` with the bytes from `offset` on. Reading beyond the end is [`Fault::Broken`].
+    /// Holes and unwritten blocks are zeros, and need no read.
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault>;
 
     /// A hint that these ranges of the file, in bytes, will be read next.
@@ -84,7 +85,8 @@ pub enum Kind {
 
 /// Mounts the file system on `blocks`, with its journal replayed in memory.
 ///
-/// An unknown file system, or an ext4 with a feature that the reader lacks, is [`Fault::Unsupported`].
+/// An unknown file system, or an ext4 with a feature that the reader lacks, is
+/// [`Fault::Unsupported`].
 pub fn mount(blocks: Arc<dyn Blocks>) -> Result<Box<dyn Files>, Fault> {
     Ok(Box::new(ext4::Ext4::mount(blocks)?))
 }

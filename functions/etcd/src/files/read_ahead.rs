@@ -20,14 +20,25 @@ impl ReadAhead {
         let cut = |range: Range<u64>| {
             let Range { start, end } = range;
             let windows = std::iter::successors(Some(start), |from| Some(from + WINDOW));
-            windows.take_while(move |from| *from < end).map(move |from| from..end.min(from + WINDOW))
+            windows
+                .take_while(move |from| *from < end)
+                .map(move |from| from..end.min(from + WINDOW))
         };
-        Self { windows: ranges.into_iter().flat_map(cut).collect(), hinted: AtomicUsize::new(0) }
+        Self {
+            windows: ranges.into_iter().flat_map(cut).collect(),
+            hinted: AtomicUsize::new(0),
+        }
     }
 
     /// Notes a read at `offset`. If this is in the journal, it hints at the next part.
     pub(super) fn passes(&self, offset: u64, blocks: &dyn Blocks) {
-        let Some(at) = self.windows.iter().position(|window| window.contains(&offset)) else { return };
+        let Some(at) = self
+            .windows
+            .iter()
+            .position(|window| window.contains(&offset))
+        else {
+            return;
+        };
         let wanted = self.windows.len().min(at + 3);
         let hinted = self.hinted.fetch_max(wanted, Relaxed);
         if hinted < wanted {
@@ -65,10 +76,22 @@ mod tests {
         let ahead = ReadAhead::new([100 * WINDOW..105 * WINDOW, 0..WINDOW / 2]);
         ahead.passes(7 * WINDOW, &hints);
         assert!(hints.0.lock().expect("hints").is_empty(), "not the journal");
-        for offset in [100 * WINDOW, 100 * WINDOW + 4096, 101 * WINDOW, 104 * WINDOW, 0] {
+        for offset in [
+            100 * WINDOW,
+            100 * WINDOW + 4096,
+            101 * WINDOW,
+            104 * WINDOW,
+            0,
+        ] {
             ahead.passes(offset, &hints);
         }
-        let starts: Vec<u64> = hints.0.lock().expect("hints").iter().map(|range| range.start / WINDOW).collect();
+        let starts: Vec<u64> = hints
+            .0
+            .lock()
+            .expect("hints")
+            .iter()
+            .map(|range| range.start / WINDOW)
+            .collect();
         assert_eq!(starts, [100, 101, 102, 103, 104, 0]);
     }
 }

@@ -9,7 +9,8 @@ use crate::fault::{Fault, broken};
 /// The beginning and the length of the superblock, in bytes.
 const SUPERBLOCK: (u64, usize) = (1024, 1024);
 
-/// The signatures of other formats, and their positions. kops only makes ext4, but people can make volumes by hand.
+/// The signatures of other formats, and their positions. kops only makes ext4, but people can make
+/// volumes by hand.
 const OTHERS: [(u64, &[u8], &str); 8] = [
     (0, b"XFSB", "XFS"),
     (0x1_0040, b"_BHRfS_M", "btrfs"),
@@ -18,18 +19,19 @@ const OTHERS: [(u64, &[u8], &str); 8] = [
     (512, b"EFI PART", "a partition table (GPT)"),
     (1024, &[0x10, 0x20, 0xf5, 0xf2], "F2FS"),
     (4086, b"SWAPSPACE2", "swap"),
-    // This is the last one, because the first sector of an ext4 can contain a boot loader, and then has the same
-    // signature.
+    // This is the last one, because the first sector of an ext4 can contain a boot loader, and then
+    // has the same signature.
     (510, &[0x55, 0xaa], "a partition table or a boot sector"),
 ];
 
-/// The most block groups that are read: those of the largest EBS volume, 64 TiB, in blocks of 4 KiB. The reader
-/// reserves memory for all groups that the superblock claims.
+/// The most block groups that are read: those of the largest EBS volume, 64 TiB, in blocks of 4
+/// KiB. The reader reserves memory for all groups that the superblock claims.
 const MOST_GROUPS: u64 = 1 << 19;
 
 /// Reads the superblock, if it is an ext4 that this crate can read.
 pub(super) fn superblock(blocks: &dyn Blocks) -> Result<Superblock, Fault> {
-    let raw = bytes(blocks, SUPERBLOCK.0, SUPERBLOCK.1)?.ok_or_else(|| broken("too small for a file system"))?;
+    let raw = bytes(blocks, SUPERBLOCK.0, SUPERBLOCK.1)?
+        .ok_or_else(|| broken("too small for a file system"))?;
     if raw[0x38..0x3a] != [0x53, 0xef] {
         return Err(stranger(blocks)?);
     }
@@ -39,18 +41,21 @@ pub(super) fn superblock(blocks: &dyn Blocks) -> Result<Superblock, Fault> {
 /// Checks the superblock of a volume of this size.
 pub(super) fn checked(raw: Vec<u8>, volume: u64) -> Result<Superblock, Fault> {
     let parsed = Superblock::parse(raw).map_err(|error| broken(format!("ext4: {error}")))?;
-    // This comes before the features, because a flipped bit in them would look like another feature.
+    // This comes before the features, because a flipped bit in them would look like another
+    // feature.
     let has_checksum = parsed.feature_ro_compat & RoCompat::METADATA_CSUM.bits() != 0;
     if has_checksum && !checksum_matches(&parsed.raw) {
         return Err(broken("ext4: the superblock's checksum is wrong"));
     }
     supported(&parsed)?;
-    parsed.check_fits_device(volume).map_err(|error| broken(format!("ext4: {error}")))?;
+    parsed
+        .check_fits_device(volume)
+        .map_err(|error| broken(format!("ext4: {error}")))?;
     Ok(parsed)
 }
 
-/// The kernel's checksum: a CRC32C that starts with all ones and has no final inversion. It covers everything except
-/// itself.
+/// The kernel's checksum: a CRC32C that starts with all ones and has no final inversion. It covers
+/// everything except itself.
 fn checksum_matches(raw: &[u8]) -> bool {
     let computed = !crc32c::crc32c(&raw[..0x3fc]);
     raw[0x3fc..0x400] == computed.to_le_bytes()
@@ -64,7 +69,8 @@ fn supported(superblock: &Superblock) -> Result<(), Fault> {
     if superblock.feature_incompat & Incompat::EXTENTS.bits() == 0 {
         return unsupported("ext2 or ext3: files without extents".to_owned());
     }
-    if superblock.feature_compat & Compat::HAS_JOURNAL.bits() != 0 && superblock.journal_inode == 0 {
+    if superblock.feature_compat & Compat::HAS_JOURNAL.bits() != 0 && superblock.journal_inode == 0
+    {
         return unsupported("ext4: its journal is on another device".to_owned());
     }
     if let Err(error) = check_mountable(superblock.feature_incompat, superblock.feature_ro_compat) {
@@ -76,15 +82,17 @@ fn supported(superblock: &Superblock) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Says what a volume without an ext4 superblock contains. If it has no signature at all, it counts as a damaged ext4,
-/// because kops' tags promise an ext4.
+/// Says what a volume without an ext4 superblock contains. If it has no signature at all, it counts
+/// as a damaged ext4, because kops' tags promise an ext4.
 fn stranger(blocks: &dyn Blocks) -> Result<Fault, Fault> {
     for (offset, signature, name) in OTHERS {
         if bytes(blocks, offset, signature.len())?.as_deref() == Some(signature) {
             return Ok(Fault::Unsupported(format!("not ext4 but {name}")));
         }
     }
-    Ok(broken("no ext4 superblock, nor the signature of another file system"))
+    Ok(broken(
+        "no ext4 superblock, nor the signature of another file system",
+    ))
 }
 
 /// This range of bytes, if the volume is large enough.
@@ -112,17 +120,25 @@ mod tests {
     fn other_file_systems_are_not_broken_ones() {
         for (offset, signature, name) in OTHERS {
             let at = usize::try_from(offset).expect("small");
-            let fault = judged(|volume| volume[at..at + signature.len()].copy_from_slice(signature));
+            let fault =
+                judged(|volume| volume[at..at + signature.len()].copy_from_slice(signature));
             assert_eq!(fault, Fault::Unsupported(format!("not ext4 but {name}")));
         }
         assert!(matches!(judged(|_| ()), Fault::Broken(_)), "blank");
-        assert!(matches!(judged(|volume| volume.truncate(1500)), Fault::Broken(_)), "cut");
-        assert!(matches!(judged(|volume| volume.truncate(4096)), Fault::Broken(_)), "blank and small");
+        assert!(
+            matches!(judged(|volume| volume.truncate(1500)), Fault::Broken(_)),
+            "cut"
+        );
+        assert!(
+            matches!(judged(|volume| volume.truncate(4096)), Fault::Broken(_)),
+            "blank and small"
+        );
     }
 
     #[test]
     fn an_ext4_magic_alone_is_a_broken_ext4() {
-        let fault = judged(|volume| volume[1024 + 0x38..1024 + 0x3a].copy_from_slice(&[0x53, 0xef]));
+        let fault =
+            judged(|volume| volume[1024 + 0x38..1024 + 0x3a].copy_from_slice(&[0x53, 0xef]));
         assert!(matches!(fault, Fault::Broken(_)), "{fault}");
     }
 }

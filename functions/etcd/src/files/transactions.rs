@@ -1,24 +1,25 @@
-//! Reads the journal's committed transactions in order, and finds the blocks that they leave behind.
+//! Reads the journal's committed transactions in order, and finds the blocks that they leave
+//! behind.
 //!
-//! The result is the same as with the kernel's `do_one_pass` (`fs/jbd2/recovery.c`), but it needs only one pass. A
-//! revoke record hides what its own transaction and earlier ones wrote, so it can be forgotten after its transaction.
-//! The memory has a limit during the pass, because a journal of 128 MiB can contain 33 million revoke records and
-//! nothing else.
+//! The result is the same as with the kernel's `do_one_pass` (`fs/jbd2/recovery.c`), but it needs
+//! only one pass. A revoke record hides what its own transaction and earlier ones wrote, so it can
+//! be forgotten after its transaction. The memory has a limit during the pass, because a journal of
+//! 128 MiB can contain 33 million revoke records and nothing else.
 
 use std::collections::{BTreeMap, HashSet};
 
 use fs_ext4::error::{Error, Result};
 use fs_ext4::jbd2::{
-    self, BLOCK_TAIL_BYTES, COMMIT_CHECKSUM_AT, JBD2_COMMIT_BLOCK, JBD2_DESCRIPTOR_BLOCK, JBD2_MAGIC_NUMBER,
-    JBD2_REVOKE_BLOCK, JournalSuperblock,
+    self, BLOCK_TAIL_BYTES, COMMIT_CHECKSUM_AT, JBD2_COMMIT_BLOCK, JBD2_DESCRIPTOR_BLOCK,
+    JBD2_MAGIC_NUMBER, JBD2_REVOKE_BLOCK, JournalSuperblock,
 };
 use fs_ext4::journal::{TAG_ESCAPED, TAG_LAST, TAG_SAME_UUID};
 
-/// The most blocks that are remembered, and the most that one open transaction may revoke. This is the number of blocks
-/// in the largest journal that mkfs makes.
+/// The most blocks that are remembered, and the most that one open transaction may revoke. This is
+/// the number of blocks in the largest journal that mkfs makes.
 const MOST_BLOCKS: usize = 1 << 18;
-/// The length of the header before a block's tags (magic, kind, sequence). The header before revoke records also has a
-/// length field.
+/// The length of the header before a block's tags (magic, kind, sequence). The header before revoke
+/// records also has a length field.
 const HEADER: usize = 12;
 const REVOKE_HEADER: usize = 16;
 /// The length of the UUID after a tag that does not share the previous tag's UUID.
@@ -29,7 +30,8 @@ const UUID: usize = 16;
 pub(super) struct Logged {
     /// The block of the journal that contains it.
     pub(super) at: u64,
-    /// Whether the original begins with the journal's magic number. The journal then has zeros in its place.
+    /// Whether the original begins with the journal's magic number. The journal then has zeros in
+    /// its place.
     pub(super) escaped: bool,
 }
 
@@ -45,7 +47,9 @@ pub(super) fn committed(
     check(superblock, block_size)?;
     let mut walk = Walk {
         superblock,
-        seed: superblock.uses_csum_v2_or_v3().then(|| superblock.csum_seed()),
+        seed: superblock
+            .uses_csum_v2_or_v3()
+            .then(|| superblock.csum_seed()),
         at: superblock.start.into(),
         replay: Replay::new(),
         open: Transaction::default(),
@@ -62,15 +66,25 @@ pub(super) fn committed(
         }
         match be32(&block, 4) {
             JBD2_DESCRIPTOR_BLOCK => {
-                let Some(tags) = walk.descriptor(&block)? else { break };
-                left = left.checked_sub(tags.len() as u64).ok_or(Error::Corrupt("journal transaction exceeds ring"))?;
+                let Some(tags) = walk.descriptor(&block)? else {
+                    break;
+                };
+                left = left
+                    .checked_sub(tags.len() as u64)
+                    .ok_or(Error::Corrupt("journal transaction exceeds ring"))?;
                 for tag in &tags {
                     walk.at = walk.after(walk.at);
                     if let Some(seed) = walk.seed {
                         read(walk.at, &mut block)?;
-                        walk.open.holds(tag.checksum == walk.checksum(seed, sequence, &block), "data block");
+                        walk.open.holds(
+                            tag.checksum == walk.checksum(seed, sequence, &block),
+                            "data block",
+                        );
                     }
-                    let logged = Logged { at: walk.at, escaped: tag.flags & TAG_ESCAPED != 0 };
+                    let logged = Logged {
+                        at: walk.at,
+                        escaped: tag.flags & TAG_ESCAPED != 0,
+                    };
                     walk.open.writes.insert(tag.block, logged);
                 }
             }
@@ -97,7 +111,12 @@ fn check(superblock: &JournalSuperblock, block_size: u32) -> Result<()> {
     if let Some(why) = superblock.checksum_declaration_error() {
         return Err(Error::Corrupt(why));
     }
-    let JournalSuperblock { first, start, max_len, .. } = *superblock;
+    let JournalSuperblock {
+        first,
+        start,
+        max_len,
+        ..
+    } = *superblock;
     if superblock.block_size != block_size || first == 0 || !(first..max_len).contains(&start) {
         return Err(Error::Corrupt("invalid journal geometry"));
     }
@@ -109,8 +128,8 @@ fn check(superblock: &JournalSuperblock, block_size: u32) -> Result<()> {
 struct Transaction {
     writes: Replay,
     revoked: HashSet<u64>,
-    /// A part with a wrong checksum. Without a commit block, this is just the end of the log. With one, the log is
-    /// damaged.
+    /// A part with a wrong checksum. Without a commit block, this is just the end of the log. With
+    /// one, the log is damaged.
     broken: Option<&'static str>,
 }
 
@@ -141,13 +160,23 @@ struct Walk<'a> {
 impl Walk<'_> {
     /// The next block of the journal. The first one follows the last one.
     fn after(&self, at: u64) -> u64 {
-        if at + 1 < u64::from(self.superblock.max_len) { at + 1 } else { self.superblock.first.into() }
+        if at + 1 < u64::from(self.superblock.max_len) {
+            at + 1
+        } else {
+            self.superblock.first.into()
+        }
     }
 
     fn bounded(&self) -> Result<()> {
-        let most = self.replay.len().max(self.open.writes.len()).max(self.open.revoked.len());
+        let most = self
+            .replay
+            .len()
+            .max(self.open.writes.len())
+            .max(self.open.revoked.len());
         if most > MOST_BLOCKS {
-            return Err(Error::Unsupported("a journal of more blocks than this tool keeps in memory"));
+            return Err(Error::Unsupported(
+                "a journal of more blocks than this tool keeps in memory",
+            ));
         }
         Ok(())
     }
@@ -168,16 +197,29 @@ impl Walk<'_> {
         let mut rest = &block[HEADER..block.len() - self.tail()];
         let mut tags = Vec::new();
         while let Some((tag, others)) = rest.split_at_checked(length) {
-            // Both have 32 bits in the newest layout. The older one has a checksum of 16 bits, followed by flags of 16
-            // bits.
-            let (flags, checksum) =
-                if is_v3 { (be32(tag, 4), be32(tag, 12)) } else { (be32(tag, 4) & 0xffff, be32(tag, 4) >> 16) };
-            let high = if self.superblock.uses_64bit() { be32(tag, 8) } else { 0 };
-            tags.push(Tag { block: u64::from(high) << 32 | u64::from(be32(tag, 0)), flags, checksum });
+            // Both have 32 bits in the newest layout. The older one has a checksum of 16 bits,
+            // followed by flags of 16 bits.
+            let (flags, checksum) = if is_v3 {
+                (be32(tag, 4), be32(tag, 12))
+            } else {
+                (be32(tag, 4) & 0xffff, be32(tag, 4) >> 16)
+            };
+            let high = if self.superblock.uses_64bit() {
+                be32(tag, 8)
+            } else {
+                0
+            };
+            tags.push(Tag {
+                block: u64::from(high) << 32 | u64::from(be32(tag, 0)),
+                flags,
+                checksum,
+            });
             if flags & TAG_LAST != 0 {
                 break;
             }
-            rest = others.get(if flags & TAG_SAME_UUID == 0 { UUID } else { 0 }..).unwrap_or_default();
+            rest = others
+                .get(if flags & TAG_SAME_UUID == 0 { UUID } else { 0 }..)
+                .unwrap_or_default();
         }
         (!tags.is_empty()).then_some(tags)
     }
@@ -187,25 +229,38 @@ impl Walk<'_> {
         self.open.holds(sound, "revoke block");
         let end = be32(block, 12) as usize;
         if end > block.len() - self.tail() {
-            return Err(Error::Corrupt("journal revoke block count exceeds the block"));
+            return Err(Error::Corrupt(
+                "journal revoke block count exceeds the block",
+            ));
         }
         let records = block.get(REVOKE_HEADER..end).unwrap_or_default();
         if self.superblock.uses_64bit() {
-            let block = |record: &[u8]| u64::from(be32(record, 0)) << 32 | u64::from(be32(record, 4));
+            let block =
+                |record: &[u8]| u64::from(be32(record, 0)) << 32 | u64::from(be32(record, 4));
             self.open.revoked.extend(records.chunks_exact(8).map(block));
         } else {
-            self.open.revoked.extend(records.chunks_exact(4).map(|record| u64::from(be32(record, 0))));
+            self.open.revoked.extend(
+                records
+                    .chunks_exact(4)
+                    .map(|record| u64::from(be32(record, 0))),
+            );
         }
         Ok(())
     }
 
-    /// Applies the open transaction. Returns `false` if its commit block was torn: then the log ends before it.
+    /// Applies the open transaction. Returns `false` if its commit block was torn: then the log
+    /// ends before it.
     fn commit(&mut self, block: &[u8]) -> Result<bool> {
-        let is_torn = |seed| jbd2::commit_block_checksum(seed, block) != be32(block, COMMIT_CHECKSUM_AT);
+        let is_torn =
+            |seed| jbd2::commit_block_checksum(seed, block) != be32(block, COMMIT_CHECKSUM_AT);
         if self.seed.is_some_and(is_torn) {
             return Ok(false);
         }
-        let Transaction { writes, revoked, broken } = std::mem::take(&mut self.open);
+        let Transaction {
+            writes,
+            revoked,
+            broken,
+        } = std::mem::take(&mut self.open);
         if let Some(what) = broken {
             return Err(Error::BadChecksum { what });
         }
@@ -218,23 +273,34 @@ impl Walk<'_> {
 
     fn checksum(&self, seed: u32, sequence: u32, data: &[u8]) -> u32 {
         let checksum = jbd2::tag_checksum(seed, sequence, data);
-        if self.superblock.uses_csum_v3() { checksum } else { checksum & 0xffff }
+        if self.superblock.uses_csum_v3() {
+            checksum
+        } else {
+            checksum & 0xffff
+        }
     }
 
     /// The length of the checksum at a block's end, in bytes.
     fn tail(&self) -> usize {
-        if self.seed.is_some() { BLOCK_TAIL_BYTES } else { 0 }
+        if self.seed.is_some() {
+            BLOCK_TAIL_BYTES
+        } else {
+            0
+        }
     }
 
     fn has_wrong_tail(&self, block: &[u8]) -> bool {
         let stored = be32(block, block.len() - BLOCK_TAIL_BYTES);
-        self.seed.is_some_and(|seed| jbd2::block_tail_checksum(seed, block) != stored)
+        self.seed
+            .is_some_and(|seed| jbd2::block_tail_checksum(seed, block) != stored)
     }
 }
 
 /// The four bytes at this position. jbd2's numbers are big-endian.
 fn be32(bytes: &[u8], at: usize) -> u32 {
-    bytes[at..at + 4].iter().fold(0, |number, byte| number << 8 | u32::from(*byte))
+    bytes[at..at + 4]
+        .iter()
+        .fold(0, |number, byte| number << 8 | u32::from(*byte))
 }
 
 #[cfg(test)]

@@ -18,8 +18,11 @@ impl Allocated {
     /// All that a Service has.
     pub(super) fn all(service: &Value) -> Vec<Self> {
         let ports = (0..items(&service["spec"]["ports"]).len()).map(Self::NodePort);
-        let all = [Self::ClusterIp, Self::HealthCheckPort].into_iter().chain(ports);
-        all.filter(|one| !(one.value(service).is_null() || one.value(service) == "None")).collect()
+        let all = [Self::ClusterIp, Self::HealthCheckPort]
+            .into_iter()
+            .chain(ports);
+        all.filter(|one| !(one.value(service).is_null() || one.value(service) == "None"))
+            .collect()
     }
 
     pub(super) fn value(self, service: &Value) -> &Value {
@@ -39,7 +42,10 @@ impl Allocated {
             Self::HealthCheckPort => is_set("f:healthCheckNodePort"),
             Self::NodePort(index) => {
                 let port = &stored["spec"]["ports"][index];
-                let key = format!(r#"k:{{"port":{},"protocol":{}}}"#, port["port"], port["protocol"]);
+                let key = format!(
+                    r#"k:{{"port":{},"protocol":{}}}"#,
+                    port["port"], port["protocol"]
+                );
                 is_set_by_client(stored, &["f:spec", "f:ports", &key, "f:nodePort"])
             }
         }
@@ -50,7 +56,9 @@ impl Allocated {
         match self {
             Self::ClusterIp => remove(service, "/spec", &["clusterIP", "clusterIPs"]),
             Self::HealthCheckPort => remove(service, "/spec", &["healthCheckNodePort"]),
-            Self::NodePort(index) => remove(service, &format!("/spec/ports/{index}"), &["nodePort"]),
+            Self::NodePort(index) => {
+                remove(service, &format!("/spec/ports/{index}"), &["nodePort"])
+            }
         }
     }
 }

@@ -13,7 +13,8 @@ use super::origin::{is_automatic, left_out};
 use super::rules::Rule;
 use crate::fault::Fault;
 
-/// The objects that people made in a database, each with a number for its content. Status is no part of that.
+/// The objects that people made in a database, each with a number for its content. Status is no
+/// part of that.
 pub struct Contents {
     groups: Vec<Group>,
     /// By their keys without the prefix, which a cluster may have changed.
@@ -23,7 +24,8 @@ pub struct Contents {
 struct Content {
     group: u32,
     fingerprint: u64,
-    /// Whether the cluster made it itself. It counts only if the other database has one that a person has changed.
+    /// Whether the cluster made it itself. It counts only if the other database has one that a
+    /// person has changed.
     is_automatic: bool,
 }
 
@@ -34,13 +36,21 @@ impl Index {
         let mut counts = BTreeMap::<(&Kind, &Option<String>), (u64, u64)>::new();
         for entry in self.entries.values() {
             let group = self.group(entry);
-            let (count, bytes) = counts.entry((&group.kind, &group.folder.namespace)).or_default();
+            let (count, bytes) = counts
+                .entry((&group.kind, &group.folder.namespace))
+                .or_default();
             *count += 1;
             *bytes += u64::from(entry.bytes);
         }
         let row = |((kind, namespace), (count, bytes)): ((&Kind, &Option<String>), _)| {
             let Kind { api_version, kind } = kind.clone();
-            Counted { api_version, kind, namespace: namespace.clone(), count, bytes }
+            Counted {
+                api_version,
+                kind,
+                namespace: namespace.clone(),
+                count,
+                bytes,
+            }
         };
         counts.into_iter().map(row).collect()
     }
@@ -49,16 +59,28 @@ impl Index {
     pub fn contents(self) -> Result<Contents, Fault> {
         let is_named = self.wanted.name.is_some();
         let mut objects = HashMap::new();
-        for (key, entry) in self.objects().filter(|(key, entry)| is_named || left_out(&self.head(key, entry)).is_none())
+        for (key, entry) in self
+            .objects()
+            .filter(|(key, entry)| is_named || left_out(&self.head(key, entry)).is_none())
         {
             let key = key.strip_prefix(self.prefix.as_bytes()).unwrap_or(key);
             let (kind, value) = (&self.group(entry).kind, self.value(entry)?);
             let is_automatic = !is_named
                 && kind.is(Rule::PartlyOfCluster)
                 && Stored::read(&value).is_ok_and(|stored| is_automatic(kind, &stored.object));
-            objects.insert(key.into(), Content { group: entry.group, fingerprint: fingerprint(&value), is_automatic });
+            objects.insert(
+                key.into(),
+                Content {
+                    group: entry.group,
+                    fingerprint: fingerprint(&value),
+                    is_automatic,
+                },
+            );
         }
-        Ok(Contents { groups: self.groups, objects })
+        Ok(Contents {
+            groups: self.groups,
+            objects,
+        })
     }
 }
 
@@ -76,16 +98,34 @@ pub fn diff(old: Contents, mut new: Contents, mut warnings: Vec<Warning>) -> Dif
         }
     }
     let added = new.objects.into_iter().filter(|(_, now)| !now.is_automatic);
-    let added = added.map(|(key, now)| new.groups[now.group as usize].identity(&key)).collect();
+    let added = added
+        .map(|(key, now)| new.groups[now.group as usize].identity(&key))
+        .collect();
     let named = |mut objects: Vec<Identity>| {
         objects.sort_unstable();
         objects.into_iter().map(Named::from).collect()
     };
-    Differences { added: named(added), removed: named(removed), changed: named(changed), warnings }
+    Differences {
+        added: named(added),
+        removed: named(removed),
+        changed: named(changed),
+        warnings,
+    }
 }
 
 impl From<Identity> for Named {
-    fn from(Identity { kind, namespace, name }: Identity) -> Self {
-        Self { api_version: kind.api_version, kind: kind.kind, namespace, name }
+    fn from(
+        Identity {
+            kind,
+            namespace,
+            name,
+        }: Identity,
+    ) -> Self {
+        Self {
+            api_version: kind.api_version,
+            kind: kind.kind,
+            namespace,
+            name,
+        }
     }
 }

@@ -10,8 +10,8 @@ use super::json::{self, NotRead};
 use super::names::{self, Field, Kind, Message, Shape};
 use crate::protobuf::{self, Malformed, fields};
 
-/// The deepest message in a message. Only the schemas of custom resources contain their like, and the API server stores
-/// those as JSON.
+/// The deepest message in a message. Only the schemas of custom resources contain their like, and
+/// the API server stores those as JSON.
 const DEEPEST: usize = 100;
 
 /// Reads messages, and notes the fields that have no name.
@@ -65,7 +65,10 @@ impl Decoder {
             }
             Shape::List => {
                 let value = self.value(field.kind, value)?;
-                if let Value::Array(list) = object.entry(field.name).or_insert_with(|| Value::Array(Vec::new())) {
+                if let Value::Array(list) = object
+                    .entry(field.name)
+                    .or_insert_with(|| Value::Array(Vec::new()))
+                {
                     list.push(value);
                 }
             }
@@ -78,7 +81,10 @@ impl Decoder {
                         _ => {}
                     }
                 }
-                if let Value::Object(map) = object.entry(field.name).or_insert_with(|| Value::Object(Map::new())) {
+                if let Value::Object(map) = object
+                    .entry(field.name)
+                    .or_insert_with(|| Value::Object(Map::new()))
+                {
                     map.insert(key, entry.unwrap_or_else(|| empty(field.kind)));
                 }
             }
@@ -97,11 +103,16 @@ impl Decoder {
                 .filter(|(number, _)| *number == 1)
                 .map(|(_, item)| text(item))
                 .collect::<Result<_, _>>()?,
-            Kind::Quantity => parts(value)?.next().map_or(Ok("0".to_owned()), |(_, amount)| text(amount))?.into(),
+            Kind::Quantity => parts(value)?
+                .next()
+                .map_or(Ok("0".to_owned()), |(_, amount)| text(amount))?
+                .into(),
             Kind::NumberOrText => number_or_text(value)?,
             Kind::Time => time(value, 0)?,
             Kind::MicroTime => time(value, 6)?,
-            Kind::Json => parts(value)?.next().map_or(Ok(Value::Null), |(_, raw)| self.json(raw))?,
+            Kind::Json => parts(value)?
+                .next()
+                .map_or(Ok(Value::Null), |(_, raw)| self.json(raw))?,
             Kind::SchemaOrSwitch => {
                 let (mut allows, mut schema) = (false, None);
                 for (number, part) in parts(value)? {
@@ -147,7 +158,8 @@ impl Decoder {
                 Err(Malformed)
             }
             Err(NotRead::Malformed) => {
-                self.unknown.insert("the form of an embedded object".to_owned());
+                self.unknown
+                    .insert("the form of an embedded object".to_owned());
                 Ok(Value::Null)
             }
         }
@@ -155,8 +167,12 @@ impl Decoder {
 }
 
 /// The fields of a message in a field, as far as they are sound.
-fn parts(value: protobuf::Value<'_>) -> Result<impl Iterator<Item = (u64, protobuf::Value<'_>)>, Malformed> {
-    Ok(fields(protobuf::bytes(value)?).collect::<Result<Vec<_>, _>>()?.into_iter())
+fn parts(
+    value: protobuf::Value<'_>,
+) -> Result<impl Iterator<Item = (u64, protobuf::Value<'_>)>, Malformed> {
+    Ok(fields(protobuf::bytes(value)?)
+        .collect::<Result<Vec<_>, _>>()?
+        .into_iter())
 }
 
 /// Go replaces what is no UTF-8 too, when it writes JSON.
@@ -165,7 +181,9 @@ fn text(value: protobuf::Value<'_>) -> Result<String, Malformed> {
 }
 
 fn float(value: protobuf::Value<'_>) -> Result<Value, Malformed> {
-    let protobuf::Value::Fixed(bytes) = value else { return Err(Malformed) };
+    let protobuf::Value::Fixed(bytes) = value else {
+        return Err(Malformed);
+    };
     let number = f64::from_le_bytes(bytes.try_into().map_err(|_| Malformed)?);
     // Go writes a whole number without a fraction.
     let whole = format!("{number}").parse::<i64>().map(Value::from);
@@ -196,7 +214,9 @@ fn time(value: protobuf::Value<'_>, digits: usize) -> Result<Value, Malformed> {
             _ => {}
         }
     }
-    let Some(seconds) = seconds else { return Ok(Value::Null) };
+    let Some(seconds) = seconds else {
+        return Ok(Value::Null);
+    };
     let nanos = if digits == 0 { 0 } else { nanos };
     let time = Timestamp::new(seconds, nanos).map_err(|_| Malformed)?;
     Ok(format!("{time:.digits$}").into())

@@ -1,4 +1,5 @@
-//! Decrypts what an API server has encrypted at rest (`k8s.io/apiserver/pkg/storage/value/encrypt`).
+//! Decrypts what an API server has encrypted at rest
+//! (`k8s.io/apiserver/pkg/storage/value/encrypt`).
 
 use std::borrow::Cow;
 use std::fmt;
@@ -47,33 +48,68 @@ impl Keys {
     /// Reads the API server's file. The error says where it is wrong, and quotes nothing of it.
     pub fn of(configuration: &Value) -> Result<Self, String> {
         let resources = items(&configuration["resources"]);
-        if resources.iter().all(|resource| items(&resource["providers"]).is_empty()) {
-            return Err("is no EncryptionConfiguration: it has no `resources` with `providers`".to_owned());
+        if resources
+            .iter()
+            .all(|resource| items(&resource["providers"]).is_empty())
+        {
+            return Err(
+                "is no EncryptionConfiguration: it has no `resources` with `providers`".to_owned(),
+            );
         }
         let mut keys = Vec::new();
         for (nth, resource) in resources.iter().enumerate() {
             for (provider, name, lengths) in PROVIDERS {
-                let listed = items(&resource["providers"]).iter().flat_map(|entry| items(&entry[name]["keys"]));
+                let listed = items(&resource["providers"])
+                    .iter()
+                    .flat_map(|entry| items(&entry[name]["keys"]));
                 for (key, number) in listed.zip(1..) {
-                    let wrong = |what: String| format!("key {number} of `{name}` in resources[{nth}] {what}");
-                    let text = key["secret"].as_str().unwrap_or_default().split_whitespace().collect::<String>();
-                    let secret = BASE64_STANDARD.decode(text).map_err(|_| wrong("is not in base64".to_owned()))?;
+                    let wrong = |what: String| {
+                        format!("key {number} of `{name}` in resources[{nth}] {what}")
+                    };
+                    let text = key["secret"]
+                        .as_str()
+                        .unwrap_or_default()
+                        .split_whitespace()
+                        .collect::<String>();
+                    let secret = BASE64_STANDARD
+                        .decode(text)
+                        .map_err(|_| wrong("is not in base64".to_owned()))?;
                     if !lengths.contains(&secret.len()) {
-                        return Err(wrong(format!("has {} bytes. Accepted are {lengths:?}", secret.len())));
+                        return Err(wrong(format!(
+                            "has {} bytes. Accepted are {lengths:?}",
+                            secret.len()
+                        )));
                     }
-                    let called = key["name"].as_str().ok_or_else(|| wrong("has no `name` that is text".to_owned()))?;
-                    keys.push(Key { provider, prefix: format!("{name}:v1:{called}:"), secret });
+                    let called = key["name"]
+                        .as_str()
+                        .ok_or_else(|| wrong("has no `name` that is text".to_owned()))?;
+                    keys.push(Key {
+                        provider,
+                        prefix: format!("{name}:v1:{called}:"),
+                        secret,
+                    });
                 }
             }
         }
         Ok(Self(keys))
     }
 
-    /// The value of this key of etcd in plain, or else as it is. The name of a key may have colons, and begin with that of
-    /// another, and each resource may have its own key of a name. So all that fit are tried.
+    /// The value of this key of etcd in plain, or else as it is. The name of a key may have colons,
+    /// and begin with that of another, and each resource may have its own key of a name. So all
+    /// that fit are tried.
     pub(super) fn open<'v>(&self, at: &[u8], value: &'v [u8]) -> Cow<'v, [u8]> {
-        let plain = |key: &Key| key.decrypt(at, value.strip_prefix(ENCRYPTED)?.strip_prefix(key.prefix.as_bytes())?);
-        self.0.iter().find_map(plain).map_or(Cow::Borrowed(value), Cow::Owned)
+        let plain = |key: &Key| {
+            key.decrypt(
+                at,
+                value
+                    .strip_prefix(ENCRYPTED)?
+                    .strip_prefix(key.prefix.as_bytes())?,
+            )
+        };
+        self.0
+            .iter()
+            .find_map(plain)
+            .map_or(Cow::Borrowed(value), Cow::Owned)
     }
 }
 
@@ -101,19 +137,28 @@ impl Key {
 /// It has no tag, so only the result shows whether the key is right.
 fn cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
     let (vector, text) = sealed.split_at_checked(16)?;
-    let plain = cbc::Decryptor::<C>::new_from_slices(key, vector).ok()?.decrypt_padded_vec::<Pkcs7>(text).ok()?;
+    let plain = cbc::Decryptor::<C>::new_from_slices(key, vector)
+        .ok()?
+        .decrypt_padded_vec::<Pkcs7>(text)
+        .ok()?;
     (plain.starts_with(PROTOBUF) || plain.starts_with(b"{\"")).then_some(plain)
 }
 
 fn gcm<C: Aead + KeyInit>(key: &[u8], at: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
     let (nonce, msg) = sealed.split_at_checked(12)?;
-    C::new_from_slice(key).ok()?.decrypt(nonce.try_into().ok()?, Payload { msg, aad: at }).ok()
+    C::new_from_slice(key)
+        .ok()?
+        .decrypt(nonce.try_into().ok()?, Payload { msg, aad: at })
+        .ok()
 }
 
 fn secretbox(key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
     use crypto_secretbox::aead::{Aead, KeyInit};
     let (nonce, text) = sealed.split_first_chunk::<24>()?;
-    XSalsa20Poly1305::new_from_slice(key).ok()?.decrypt(nonce.into(), text).ok()
+    XSalsa20Poly1305::new_from_slice(key)
+        .ok()?
+        .decrypt(nonce.into(), text)
+        .ok()
 }
 
 /// How a value is encrypted that no key has opened.
@@ -126,19 +171,31 @@ pub(super) struct Sealed {
 impl Sealed {
     /// Reads `<provider>:v1:<key>:`, which the ciphertext follows.
     pub(super) fn of(sealed: &[u8]) -> Self {
-        let mut head = sealed.split(|byte| *byte == b':').map(|part| String::from_utf8_lossy(part).into_owned());
-        Self { provider: head.next().unwrap_or_default(), key: head.nth(1).unwrap_or_default() }
+        let mut head = sealed
+            .split(|byte| *byte == b':')
+            .map(|part| String::from_utf8_lossy(part).into_owned());
+        Self {
+            provider: head.next().unwrap_or_default(),
+            key: head.nth(1).unwrap_or_default(),
+        }
     }
 }
 
 /// Why the object cannot be read, and the way on.
 impl fmt::Display for Sealed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "encrypted at rest ({}, key {}). ", printable::value(&self.provider), printable::value(&self.key))?;
+        write!(
+            f,
+            "encrypted at rest ({}, key {}). ",
+            printable::value(&self.provider),
+            printable::value(&self.key)
+        )?;
         f.write_str(if self.provider == "kms" {
-            "Only an API server with that KMS plugin can read it (docs/undelete.md#encrypted-objects)"
+            "Only an API server with that KMS plugin can read it \
+             (docs/undelete.md#encrypted-objects)"
         } else {
-            "In a terminal, --encryption-config takes the API server's file, which must have this very key"
+            "In a terminal, --encryption-config takes the API server's file, which must have this \
+             very key"
         })
     }
 }

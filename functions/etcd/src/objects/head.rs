@@ -17,7 +17,8 @@ pub struct Head {
     pub identity: Identity,
     /// Whether a controller made it for another object, and makes it again.
     pub is_owned: bool,
-    /// Whether somebody has deleted it, and only a finalizer keeps it. Such a namespace has lost most of its objects.
+    /// Whether somebody has deleted it, and only a finalizer keeps it. Such a namespace has lost
+    /// most of its objects.
     pub is_leaving: bool,
 }
 
@@ -50,16 +51,37 @@ struct Owner {
 impl Head {
     /// Reads the metadata of a stored object.
     pub(super) fn read(value: &[u8]) -> Option<Self> {
-        let (kind, Brief { name, namespace, owner_references, deletion_timestamp }) = brief(value)?;
-        let is_owned = owner_references.iter().any(|owner| owner.controller == Some(true));
+        let (
+            kind,
+            Brief {
+                name,
+                namespace,
+                owner_references,
+                deletion_timestamp,
+            },
+        ) = brief(value)?;
+        let is_owned = owner_references
+            .iter()
+            .any(|owner| owner.controller == Some(true));
         let namespace = namespace.filter(|namespace| !namespace.is_empty());
-        Some(Self { identity: Identity { kind, namespace, name }, is_owned, is_leaving: deletion_timestamp.is_some() })
+        Some(Self {
+            identity: Identity {
+                kind,
+                namespace,
+                name,
+            },
+            is_owned,
+            is_leaving: deletion_timestamp.is_some(),
+        })
     }
 }
 
 /// The ids of a stored object's owners.
 pub(super) fn owners(value: &[u8]) -> impl Iterator<Item = String> + use<> {
-    brief(value).into_iter().flat_map(|(_, brief)| brief.owner_references).map(|owner| owner.uid)
+    brief(value)
+        .into_iter()
+        .flat_map(|(_, brief)| brief.owner_references)
+        .map(|owner| owner.uid)
 }
 
 fn brief(value: &[u8]) -> Option<(Kind, Brief)> {
@@ -67,20 +89,30 @@ fn brief(value: &[u8]) -> Option<(Kind, Brief)> {
         return Some((kind, of_protobuf(metadata_of(raw)?).ok()?));
     }
     value.first().filter(|byte| **byte == b'{')?;
-    let Json { api_version, kind, metadata } = serde_json::from_slice(value).ok()?;
+    let Json {
+        api_version,
+        kind,
+        metadata,
+    } = serde_json::from_slice(value).ok()?;
     Some((Kind { api_version, kind }, metadata))
 }
 
 /// In protobuf, every object has its metadata in field 1, also one of an unknown kind.
 pub(super) fn metadata_of(object: &[u8]) -> Option<&[u8]> {
-    protobuf::bytes(fields(object).find_map(|field| field.ok().filter(|(number, _)| *number == 1))?.1).ok()
+    protobuf::bytes(
+        fields(object)
+            .find_map(|field| field.ok().filter(|(number, _)| *number == 1))?
+            .1,
+    )
+    .ok()
 }
 
 /// `ObjectMeta` and `OwnerReference` of `k8s.io/apimachinery/pkg/apis/meta/v1`.
 fn of_protobuf(metadata: &[u8]) -> Result<Brief, Malformed> {
     let mut read = Brief::default();
     for field in fields(metadata) {
-        let text = |value| protobuf::bytes(value).map(|bytes| String::from_utf8_lossy(bytes).into_owned());
+        let text =
+            |value| protobuf::bytes(value).map(|bytes| String::from_utf8_lossy(bytes).into_owned());
         match field? {
             (1, name) => read.name = text(name)?,
             (3, namespace) => read.namespace = Some(text(namespace)?),
@@ -90,7 +122,9 @@ fn of_protobuf(metadata: &[u8]) -> Result<Brief, Malformed> {
                 for field in fields(protobuf::bytes(reference)?).flatten() {
                     match field {
                         (4, uid) => owner.uid = text(uid)?,
-                        (6, switch) => owner.controller = Some(switch == protobuf::Value::Number(1)),
+                        (6, switch) => {
+                            owner.controller = Some(switch == protobuf::Value::Number(1))
+                        }
                         _ => {}
                     }
                 }
@@ -102,23 +136,26 @@ fn of_protobuf(metadata: &[u8]) -> Result<Brief, Malformed> {
     Ok(read)
 }
 
-/// A number that is equal for two objects if people would call them equal: without the status, and what the API server
-/// notes in the metadata.
+/// A number that is equal for two objects if people would call them equal: without the status, and
+/// what the API server notes in the metadata.
 #[must_use]
 pub(super) fn fingerprint(value: &[u8]) -> u64 {
     let mut hasher = DefaultHasher::new();
     match opened(value) {
         Some((kind, raw)) => {
             let message = names::of_object(&kind.api_version, &kind.kind);
-            let status = message.and_then(|message| message.iter().find(|field| field.name == "status"));
-            for (number, value) in
-                fields(raw).flatten().filter(|(number, _)| status.is_none_or(|it| it.number != *number))
+            let status =
+                message.and_then(|message| message.iter().find(|field| field.name == "status"));
+            for (number, value) in fields(raw)
+                .flatten()
+                .filter(|(number, _)| status.is_none_or(|it| it.number != *number))
             {
                 match value {
                     // Only names, a deletion, labels, annotations, owners and finalizers.
                     protobuf::Value::Bytes(metadata) if number == 1 => {
-                        let kept =
-                            fields(metadata).flatten().filter(|(number, _)| [1, 3, 9, 11, 12, 13, 14].contains(number));
+                        let kept = fields(metadata)
+                            .flatten()
+                            .filter(|(number, _)| [1, 3, 9, 11, 12, 13, 14].contains(number));
                         kept.for_each(|field| field.hash(&mut hasher));
                     }
                     value => (number, value).hash(&mut hasher),

@@ -1,5 +1,5 @@
-//! Finds objects in a database. It is sorted by revision, not by name, so every page is read once. The index keeps only
-//! where each object stands, and its value is read again when it is needed.
+//! Finds objects in a database. It is sorted by revision, not by name, so every page is read once.
+//! The index keeps only where each object stands, and its value is read again when it is needed.
 
 use std::collections::btree_map::Entry::{Occupied, Vacant};
 use std::collections::{BTreeMap, BTreeSet};
@@ -42,7 +42,8 @@ pub struct Index {
     /// There are few, so that each of a million objects needs only a number.
     pub(super) groups: Vec<Group>,
     pub(super) entries: IndexMap<Box<[u8]>, Entry>,
-    /// All definitions and volumes, meant or not. They say what becomes of a custom object, and of a claim.
+    /// All definitions and volumes, meant or not. They say what becomes of a custom object, and of
+    /// a claim.
     context: IndexMap<Box<[u8]>, Entry>,
     /// What the operator should know about the whole database.
     pub doubts: Vec<String>,
@@ -59,12 +60,14 @@ pub(super) struct Group {
 }
 
 fn is_context(key: &[u8]) -> bool {
-    [DEFINITIONS, VOLUMES].iter().any(|end| keys::split(key).0.ends_with(end.as_bytes()))
+    [DEFINITIONS, VOLUMES]
+        .iter()
+        .any(|end| keys::split(key).0.ends_with(end.as_bytes()))
 }
 
 fn changed() -> Fault {
-    let why = "the database changed while it was read, as that of a running etcd does. Read a file of `etcdctl snapshot \
-               save` instead";
+    let why = "the database changed while it was read, as that of a running etcd does. Read a \
+               file of `etcdctl snapshot save` instead";
     Unreadable::for_now(why).into()
 }
 
@@ -77,8 +80,14 @@ impl Index {
     /// Reads the database again, for all objects in some folders.
     pub(super) fn among(&self, is_kept: impl Fn(&Folder) -> bool) -> Result<Self, NoIndex> {
         let prefix = Some(self.prefix.clone()).filter(|prefix| !prefix.is_empty());
-        let all = Wanted { prefix, keys: self.wanted.keys.clone(), ..Wanted::default() };
-        Self::of_keys(Arc::clone(&self.file), &all, &|key| self.folder_of(key).is_some_and(|folder| is_kept(&folder)))
+        let all = Wanted {
+            prefix,
+            keys: self.wanted.keys.clone(),
+            ..Wanted::default()
+        };
+        Self::of_keys(Arc::clone(&self.file), &all, &|key| {
+            self.folder_of(key).is_some_and(|folder| is_kept(&folder))
+        })
     }
 
     /// Reads the database again, and passes on each version of each of the API server's objects.
@@ -97,25 +106,52 @@ impl Index {
         keys::below(&self.prefix, &folder).map(|_| Folder::of_unknown(&folder, &self.prefix))
     }
 
-    fn of_keys(file: Arc<dyn File>, wanted: &Wanted, may_be: &dyn Fn(&[u8]) -> bool) -> Result<Self, NoIndex> {
+    fn of_keys(
+        file: Arc<dyn File>,
+        wanted: &Wanted,
+        may_be: &dyn Fn(&[u8]) -> bool,
+    ) -> Result<Self, NoIndex> {
         let (db, mut walk) = (Db::open(file.as_ref())?, Walk::default());
         let is_kept = |key: &[u8]| may_be(key) || is_context(key);
         let bucket = db.bucket("key").and_then(|bucket| {
-            let other =
-                || Fault::Unsupported("it is a database of bbolt, but not of etcd: it has no bucket `key`".into());
+            let other = || {
+                Fault::Unsupported(
+                    "it is a database of bbolt, but not of etcd: it has no bucket `key`".into(),
+                )
+            };
             let bucket = bucket.ok_or_else(other)?;
-            db.each(&bucket, |at, pair, offset| walk.visit(is_kept, &wanted.keys, at, pair, offset)).map(|()| bucket)
+            db.each(&bucket, |at, pair, offset| {
+                walk.visit(is_kept, &wanted.keys, at, pair, offset)
+            })
+            .map(|()| bucket)
         });
-        let bucket = if db.has_changed() { Err(changed()) } else { bucket }?;
-        let weakness = db.weakness.map(|why| format!("{why}, so the last transaction of the database may be missing"));
-        let Walk { entries, groups, prefixes, has_keys, .. } = walk;
+        let bucket = if db.has_changed() {
+            Err(changed())
+        } else {
+            bucket
+        }?;
+        let weakness = db
+            .weakness
+            .map(|why| format!("{why}, so the last transaction of the database may be missing"));
+        let Walk {
+            entries,
+            groups,
+            prefixes,
+            has_keys,
+            ..
+        } = walk;
         let (prefixes, chosen) = (prefixes.all(), wanted.prefix.as_deref().map(keys::prefix));
-        let named: Vec<String> = prefixes.iter().map(|prefix| format!("/{}", prefix.trim_start_matches('/'))).collect();
+        let named: Vec<String> = prefixes
+            .iter()
+            .map(|prefix| format!("/{}", prefix.trim_start_matches('/')))
+            .collect();
         if chosen.is_none() && prefixes.len() > 1 {
             return Err(NoIndex::Shared(named));
         }
-        let absent =
-            chosen.as_deref().filter(|chosen| !prefixes.is_empty() && !prefixes.contains(chosen)).map(|chosen| {
+        let absent = chosen
+            .as_deref()
+            .filter(|chosen| !prefixes.is_empty() && !prefixes.contains(chosen))
+            .map(|chosen| {
                 format!(
                     "no API server has the prefix `{}` here, only: {}",
                     printable::value(chosen),
@@ -123,12 +159,31 @@ impl Index {
                 )
             });
         let doubts = weakness.into_iter().chain(absent).collect();
-        let groups = groups.into_iter().map(|seen| Group::of(seen, &prefixes)).collect();
-        let prefix = chosen.as_deref().or(prefixes.first().copied()).unwrap_or_default().to_owned();
-        let context = entries.iter().filter(|(key, entry)| is_context(key) && !entry.is_deleted);
+        let groups = groups
+            .into_iter()
+            .map(|seen| Group::of(seen, &prefixes))
+            .collect();
+        let prefix = chosen
+            .as_deref()
+            .or(prefixes.first().copied())
+            .unwrap_or_default()
+            .to_owned();
+        let context = entries
+            .iter()
+            .filter(|(key, entry)| is_context(key) && !entry.is_deleted);
         let context = context.map(|(key, entry)| (key.clone(), *entry)).collect();
         let wanted = wanted.clone();
-        let mut index = Self { file, bucket, wanted, prefix, groups, entries, context, doubts, has_keys };
+        let mut index = Self {
+            file,
+            bucket,
+            wanted,
+            prefix,
+            groups,
+            entries,
+            context,
+            doubts,
+            has_keys,
+        };
         index.keep_meant(&prefixes, chosen.as_deref())?;
         if index.wanted.needs_metadata() {
             index.keep_fitting()?;
@@ -136,17 +191,20 @@ impl Index {
         Ok(index)
     }
 
-    /// The walk has kept more, because the prefixes and the definitions were not known until its end.
+    /// The walk has kept more, because the prefixes and the definitions were not known until its
+    /// end.
     fn keep_meant(&mut self, prefixes: &BTreeSet<&str>, chosen: Option<&str>) -> Result<(), Fault> {
         // A kind has a group in each namespace, and its definition may be large.
         let mut known = BTreeMap::new();
         let mut meant = Vec::new();
         for Group { kind, folder } in &self.groups {
-            meant.push(match known.entry((kind, &folder.prefix, &folder.group, &folder.resource)) {
-                _ if kind.kind.is_empty() => self.wanted.is_everything(),
-                Occupied(is_meant) => *is_meant.get(),
-                Vacant(place) => *place.insert(self.is_kind(kind, folder)?),
-            });
+            meant.push(
+                match known.entry((kind, &folder.prefix, &folder.group, &folder.resource)) {
+                    _ if kind.kind.is_empty() => self.wanted.is_everything(),
+                    Occupied(is_meant) => *is_meant.get(),
+                    Vacant(place) => *place.insert(self.is_kind(kind, folder)?),
+                },
+            );
         }
         let is_chosen = |key: &[u8]| {
             chosen.is_none_or(|chosen| {
@@ -168,14 +226,18 @@ impl Index {
     fn keep_fitting(&mut self) -> Result<(), Fault> {
         let (mut fit, mut unread) = (Vec::new(), Vec::new());
         for (key, entry) in &self.entries {
-            let (metadata, object) = (Metadata::read(&self.value(entry)?), self.group(entry).identity(key));
+            let (metadata, object) = (
+                Metadata::read(&self.value(entry)?),
+                self.group(entry).identity(key),
+            );
             unread.extend(metadata.is_none().then(|| object.to_string()));
             fit.push(metadata.is_some_and(|metadata| self.wanted.fits(&object, &metadata)));
         }
         if !unread.is_empty() {
             let which = printable::list(&unread);
             self.doubts.push(format!(
-                "the labels of these cannot be read. If they are encrypted, --encryption-config takes the keys: {which}"
+                "the labels of these cannot be read. If they are encrypted, --encryption-config \
+                 takes the keys: {which}"
             ));
         }
         let mut fit = fit.into_iter();
@@ -190,12 +252,17 @@ impl Index {
 
     /// What their definition calls the custom objects in this folder.
     pub(super) fn names(&self, folder: &Folder) -> Result<Names, Fault> {
-        Ok(self.definition(folder)?.and_then(|it| Names::deserialize(&it["spec"]["names"]).ok()).unwrap_or_default())
+        Ok(self
+            .definition(folder)?
+            .and_then(|it| Names::deserialize(&it["spec"]["names"]).ok())
+            .unwrap_or_default())
     }
 
     /// The definition of the custom objects in this folder.
     pub(super) fn definition(&self, folder: &Folder) -> Result<Option<Value>, Fault> {
-        folder.definition().map_or(Ok(None), |key| self.of_context(&key))
+        folder
+            .definition()
+            .map_or(Ok(None), |key| self.of_context(&key))
     }
 
     /// The volume with this name.
@@ -204,7 +271,9 @@ impl Index {
     }
 
     fn of_context(&self, key: &str) -> Result<Option<Value>, Fault> {
-        let Some(entry) = self.context.get(key.as_bytes()) else { return Ok(None) };
+        let Some(entry) = self.context.get(key.as_bytes()) else {
+            return Ok(None);
+        };
         Ok(self.stored(entry)?.ok().map(|stored| stored.object))
     }
 
@@ -215,7 +284,8 @@ impl Index {
     /// Reads a value again.
     pub(super) fn value(&self, entry: &Entry) -> Result<Vec<u8>, Fault> {
         let mut pair = vec![0; entry.length as usize];
-        self.bucket.read_at(self.file.as_ref(), entry.offset, &mut pair)?;
+        self.bucket
+            .read_at(self.file.as_ref(), entry.offset, &mut pair)?;
         if checksum(&pair) != entry.checksum {
             return Err(changed());
         }
@@ -229,11 +299,18 @@ impl Index {
 
     /// The entries that are objects, with their keys.
     pub(super) fn objects(&self) -> impl Iterator<Item = (&[u8], &Entry)> {
-        self.entries.iter().map(|(key, entry)| (&**key, entry)).filter(|(_, entry)| self.group(entry).is_of_objects())
+        self.entries
+            .iter()
+            .map(|(key, entry)| (&**key, entry))
+            .filter(|(_, entry)| self.group(entry).is_of_objects())
     }
 
     pub(super) fn head(&self, key: &[u8], entry: &Entry) -> Head {
-        Head { identity: self.group(entry).identity(key), is_owned: entry.is_owned, is_leaving: entry.is_leaving }
+        Head {
+            identity: self.group(entry).identity(key),
+            is_owned: entry.is_owned,
+            is_leaving: entry.is_leaving,
+        }
     }
 
     /// The objects, without their contents, in the order of their keys.
@@ -241,7 +318,10 @@ impl Index {
     pub fn heads(&self) -> Vec<Head> {
         let mut objects: Vec<_> = self.objects().collect();
         objects.sort_unstable_by_key(|(key, _)| *key);
-        objects.into_iter().map(|(key, entry)| self.head(key, entry)).collect()
+        objects
+            .into_iter()
+            .map(|(key, entry)| self.head(key, entry))
+            .collect()
     }
 
     /// Whether a search can end here. What is being deleted is not what people look for.
@@ -255,12 +335,19 @@ impl Group {
     fn of(seen: Seen, prefixes: &BTreeSet<&str>) -> Self {
         match seen {
             None => Self::default(),
-            Some((folder, Some((kind, namespace)))) => {
-                Self { folder: Folder::of_known(&folder, &kind, namespace.as_deref()), kind }
-            }
+            Some((folder, Some((kind, namespace)))) => Self {
+                folder: Folder::of_known(&folder, &kind, namespace.as_deref()),
+                kind,
+            },
             Some((folder, None)) => {
                 let folder = keys::of_unreadable(prefixes, &folder);
-                Self { kind: Kind { api_version: String::new(), kind: folder.resource.clone() }, folder }
+                Self {
+                    kind: Kind {
+                        api_version: String::new(),
+                        kind: folder.resource.clone(),
+                    },
+                    folder,
+                }
             }
         }
     }
@@ -272,6 +359,10 @@ impl Group {
     /// The object with this key.
     pub(super) fn identity(&self, key: &[u8]) -> Identity {
         let name = String::from_utf8_lossy(keys::split(key).1).into_owned();
-        Identity { kind: self.kind.clone(), namespace: self.folder.namespace.clone(), name }
+        Identity {
+            kind: self.kind.clone(),
+            namespace: self.folder.namespace.clone(),
+            name,
+        }
     }
 }

@@ -3,7 +3,8 @@
 use serde::Deserialize;
 use serde_json::{Deserializer, Value};
 
-/// The most levels of objects and lists that are read. Everything that handles a value needs stack for each level.
+/// The most levels of objects and lists that are read. Everything that handles a value needs stack
+/// for each level.
 pub const DEEPEST: usize = 500;
 
 /// Why a text was not read.
@@ -33,7 +34,9 @@ pub fn parse_within(text: &[u8], deepest: usize) -> Result<Value, NotRead> {
     }
     let mut reader = Deserializer::from_slice(text);
     reader.disable_recursion_limit();
-    Value::deserialize(&mut reader).and_then(|value| reader.end().map(|()| value)).map_err(|_| NotRead::Malformed)
+    Value::deserialize(&mut reader)
+        .and_then(|value| reader.end().map(|()| value))
+        .map_err(|_| NotRead::Malformed)
 }
 
 /// The most brackets that are open at once, outside of strings.

@@ -1,12 +1,14 @@
-//! Where an API server stores an object: `<prefix>/[<group>/]<resource>/[<namespace>/]<name>`. The prefix is its
-//! `--etcd-prefix`, and can have several parts. Several API servers can share an etcd, each with its own prefix.
+//! Where an API server stores an object: `<prefix>/[<group>/]<resource>/[<namespace>/]<name>`. The
+//! prefix is its `--etcd-prefix`, and can have several parts. Several API servers can share an
+//! etcd, each with its own prefix.
 
 use std::collections::BTreeSet;
 
 use super::head::Head;
 use super::object::Kind;
 
-/// The resources whose keys have another name (`SpecialDefaultResourcePrefixes` in Kubernetes' `pkg/kubeapiserver`).
+/// The resources whose keys have another name (`SpecialDefaultResourcePrefixes` in Kubernetes'
+/// `pkg/kubeapiserver`).
 const RENAMED: [(&str, &str); 6] = [
     ("controllers", "replicationcontrollers"),
     ("ingress", "ingresses"),
@@ -20,12 +22,19 @@ const TELLING: [&str; 2] = ["secrets", "configmaps"];
 
 /// The folder of a key, and the object's name.
 pub(super) fn split(key: &[u8]) -> (&[u8], &[u8]) {
-    key.iter().rposition(|byte| *byte == b'/').map_or((&[], key), |at| (&key[..at], &key[at + 1..]))
+    key.iter()
+        .rposition(|byte| *byte == b'/')
+        .map_or((&[], key), |at| (&key[..at], &key[at + 1..]))
 }
 
 /// The prefix as the API server uses it: with a `/` before each part.
 pub(super) fn prefix(given: &str) -> String {
-    given.trim().split('/').filter(|part| !part.is_empty()).flat_map(|part| ["/", part]).collect()
+    given
+        .trim()
+        .split('/')
+        .filter(|part| !part.is_empty())
+        .flat_map(|part| ["/", part])
+        .collect()
 }
 
 /// What follows the prefix in a key or a folder.
@@ -45,15 +54,24 @@ pub(super) struct Folder {
 }
 
 impl Folder {
-    /// The folder of an object that says which kind and which namespace it has. So it is read from its end.
+    /// The folder of an object that says which kind and which namespace it has. So it is read from
+    /// its end.
     pub(super) fn of_known(folder: &str, kind: &Kind, namespace: Option<&str>) -> Self {
-        let rest = namespace.and_then(|name| folder.strip_suffix(name)?.strip_suffix('/')).unwrap_or(folder);
+        let rest = namespace
+            .and_then(|name| folder.strip_suffix(name)?.strip_suffix('/'))
+            .unwrap_or(folder);
         let is_renamed = |(stored, resource): &(&str, &'static str)| {
-            Some((rest.strip_suffix(stored)?.strip_suffix('/')?, *resource)).filter(|_| !kind.built_in().is_empty())
+            Some((rest.strip_suffix(stored)?.strip_suffix('/')?, *resource))
+                .filter(|_| !kind.built_in().is_empty())
         };
-        let (rest, resource) =
-            RENAMED.iter().find_map(is_renamed).or_else(|| rest.rsplit_once('/')).unwrap_or(("", rest));
-        let of_group = rest.rsplit_once('/').filter(|(_, group)| !group.is_empty() && *group == kind.group());
+        let (rest, resource) = RENAMED
+            .iter()
+            .find_map(is_renamed)
+            .or_else(|| rest.rsplit_once('/'))
+            .unwrap_or(("", rest));
+        let of_group = rest
+            .rsplit_once('/')
+            .filter(|(_, group)| !group.is_empty() && *group == kind.group());
         Self {
             prefix: of_group.map_or(rest, |(prefix, _)| prefix).to_owned(),
             group: of_group.map(|(_, group)| group.to_owned()),
@@ -66,14 +84,23 @@ impl Folder {
     pub(super) fn of_unknown(folder: &str, prefix: &str) -> Self {
         let rest = below(prefix, folder).unwrap_or_default();
         // A group of custom resources has a dot, and no resource has one.
-        let of_group = rest.split_once('/').filter(|(group, _)| group.contains('.'));
+        let of_group = rest
+            .split_once('/')
+            .filter(|(group, _)| group.contains('.'));
         let rest = of_group.map_or(rest, |(_, rest)| rest);
         let is_renamed = |(stored, resource): &(&str, &'static str)| {
-            let namespace = if rest == *stored { Some("") } else { below(stored, rest) };
+            let namespace = if rest == *stored {
+                Some("")
+            } else {
+                below(stored, rest)
+            };
             Some((*resource, namespace?)).filter(|_| of_group.is_none())
         };
-        let (resource, namespace) =
-            RENAMED.iter().find_map(is_renamed).or_else(|| rest.split_once('/')).unwrap_or((rest, ""));
+        let (resource, namespace) = RENAMED
+            .iter()
+            .find_map(is_renamed)
+            .or_else(|| rest.split_once('/'))
+            .unwrap_or((rest, ""));
         Self {
             prefix: prefix.to_owned(),
             group: of_group.map(|(group, _)| group.to_owned()),
@@ -84,8 +111,13 @@ impl Folder {
 
     /// The key of the definition of its custom resource.
     pub(super) fn definition(&self) -> Option<String> {
-        let Self { prefix, resource, .. } = self;
-        Some(format!("{prefix}{DEFINITIONS}/{resource}.{}", self.group.as_ref()?))
+        let Self {
+            prefix, resource, ..
+        } = self;
+        Some(format!(
+            "{prefix}{DEFINITIONS}/{resource}.{}",
+            self.group.as_ref()?
+        ))
     }
 }
 
@@ -95,8 +127,9 @@ pub(super) const DEFINITIONS: &str = "/apiextensions.k8s.io/customresourcedefini
 /// The same for the volumes.
 pub(super) const VOLUMES: &str = "/persistentvolumes";
 
-/// The prefixes of the API servers that share a database. Only objects of the core group count: an aggregated API server,
-/// such as `openshift-apiserver`, has a prefix of its own, but belongs to the same cluster.
+/// The prefixes of the API servers that share a database. Only objects of the core group count: an
+/// aggregated API server, such as `openshift-apiserver`, has a prefix of its own, but belongs to
+/// the same cluster.
 #[derive(Debug, Default)]
 pub(super) struct Prefixes {
     /// Those that objects have shown.
@@ -110,24 +143,37 @@ impl Prefixes {
     pub(super) fn learn(&mut self, folder: &str, head: Option<&Head>) {
         match head.map(|head| &head.identity) {
             Some(object) if object.kind.api_version == "v1" => {
-                self.shown.insert(Folder::of_known(folder, &object.kind, object.namespace.as_deref()).prefix);
+                self.shown.insert(
+                    Folder::of_known(folder, &object.kind, object.namespace.as_deref()).prefix,
+                );
             }
             Some(_) => {}
             None => {
                 let mut parts = folder.rsplitn(3, '/').skip(1);
-                let prefix = parts.next().filter(|resource| TELLING.contains(resource)).and_then(|_| parts.next());
+                let prefix = parts
+                    .next()
+                    .filter(|resource| TELLING.contains(resource))
+                    .and_then(|_| parts.next());
                 self.suggested.extend(prefix.map(str::to_owned));
             }
         }
     }
 
-    /// All of them. A custom resource can be called `secrets` too, and then its group only looks like a prefix.
+    /// All of them. A custom resource can be called `secrets` too, and then its group only looks
+    /// like a prefix.
     pub(super) fn all(&self) -> BTreeSet<&str> {
-        let is_known = |prefix: &str| self.shown.contains(prefix) || self.suggested.contains(prefix);
+        let is_known =
+            |prefix: &str| self.shown.contains(prefix) || self.suggested.contains(prefix);
         let is_group = |prefix: &&String| {
-            prefix.rsplit_once('/').is_some_and(|(before, last)| last.contains('.') && is_known(before))
+            prefix
+                .rsplit_once('/')
+                .is_some_and(|(before, last)| last.contains('.') && is_known(before))
         };
-        self.shown.iter().chain(self.suggested.iter().filter(|prefix| !is_group(prefix))).map(String::as_str).collect()
+        self.shown
+            .iter()
+            .chain(self.suggested.iter().filter(|prefix| !is_group(prefix)))
+            .map(String::as_str)
+            .collect()
     }
 }
 
@@ -137,8 +183,14 @@ pub(super) fn owner<'p>(prefixes: &BTreeSet<&'p str>, folder: &str) -> Option<&'
     ends.find_map(|end| prefixes.get(&folder[..end]).copied())
 }
 
-/// The folder of an object that cannot be read. If no prefix is known for it, the prefix has one part, as by default.
+/// The folder of an object that cannot be read. If no prefix is known for it, the prefix has one
+/// part, as by default.
 pub(super) fn of_unreadable(prefixes: &BTreeSet<&str>, folder: &str) -> Folder {
-    let first = || folder.match_indices('/').nth(1).map_or("", |(at, _)| &folder[..at]);
+    let first = || {
+        folder
+            .match_indices('/')
+            .nth(1)
+            .map_or("", |(at, _)| &folder[..at])
+    };
     Folder::of_unknown(folder, owner(prefixes, folder).unwrap_or_else(first))
 }

@@ -27,7 +27,8 @@ pub(super) struct Keep {
     pub(super) status: bool,
     /// The volume of a claim.
     pub(super) volume: bool,
-    /// The addresses that a Service happened to get, and the revision of a Deployment or a ReplicaSet.
+    /// The addresses that a Service happened to get, and the revision of a Deployment or a
+    /// ReplicaSet.
     pub(super) numbers: bool,
 }
 
@@ -38,7 +39,8 @@ const METADATA: [&str; 9] = [
     "deletionTimestamp",
     "generation",
     "managedFields",
-    // An owner that is made again has another id, and Kubernetes deletes what belongs to an id that does not exist.
+    // An owner that is made again has another id, and Kubernetes deletes what belongs to an id that
+    // does not exist.
     "ownerReferences",
     "resourceVersion",
     "selfLink",
@@ -67,11 +69,17 @@ pub(super) fn manifest(kind: &Kind, mut object: Value, keep: Keep) -> (Value, Op
         remove(&mut object, "", &["status"]);
     }
     if !keep.numbers {
-        remove(&mut object, "/metadata/annotations", &["deployment.kubernetes.io/revision"]);
+        remove(
+            &mut object,
+            "/metadata/annotations",
+            &["deployment.kubernetes.io/revision"],
+        );
     }
     remove(&mut object, "/metadata", &METADATA);
     remove(&mut object, "/metadata/annotations", &ANNOTATIONS);
-    retain(&mut object, "/metadata/finalizers", |one| !FINALIZERS.iter().any(|of_deletion| one == of_deletion));
+    retain(&mut object, "/metadata/finalizers", |one| {
+        !FINALIZERS.iter().any(|of_deletion| one == of_deletion)
+    });
     if let Some(Value::Object(metadata)) = object.get_mut("metadata") {
         metadata.retain(|_, value| !is_empty(value));
     }
@@ -99,7 +107,9 @@ fn of_kind(kind: &Kind, object: &mut Value, keep: Keep) -> Option<Loss> {
         }
         "ServiceAccount" => {
             let name = object["metadata"]["name"].clone();
-            retain(object, "/secrets", |secret| !is_token_of(&name, &secret["name"]));
+            retain(object, "/secrets", |secret| {
+                !is_token_of(&name, &secret["name"])
+            });
             remove_if_empty(object, "secrets");
         }
         // With them, the volume would wait for a claim that is gone.
@@ -127,36 +137,55 @@ fn service(service: &mut Value, keep: Keep) -> Option<Loss> {
     may_change.then_some(Loss::Address)
 }
 
-/// Without the name of its volume, a claim gets any volume that fits. With its source, the new volume would look as if it
-/// had the data, but have those of the day on which the claim was first made.
+/// Without the name of its volume, a claim gets any volume that fits. With its source, the new
+/// volume would look as if it had the data, but have those of the day on which the claim was first
+/// made.
 fn claim(claim: &mut Value, keep: Keep) -> Option<Loss> {
     volume_of(claim)?;
     if keep.volume {
         return Some(Loss::Binding);
     }
-    remove(claim, "/spec", &["dataSource", "dataSourceRef", "volumeName"]);
+    remove(
+        claim,
+        "/spec",
+        &["dataSource", "dataSourceRef", "volumeName"],
+    );
     Some(Loss::VolumeData)
 }
 
 /// The name of a claim's volume.
 pub(super) fn volume_of(claim: &Value) -> Option<&str> {
-    claim["spec"]["volumeName"].as_str().filter(|name| !name.is_empty())
+    claim["spec"]["volumeName"]
+        .as_str()
+        .filter(|name| !name.is_empty())
 }
 
 /// Whether the data of this volume outlive its claim.
 pub(super) fn is_retained(volume: &Value) -> bool {
-    volume["spec"]["persistentVolumeReclaimPolicy"].as_str().is_none_or(|policy| policy == "Retain")
+    volume["spec"]["persistentVolumeReclaimPolicy"]
+        .as_str()
+        .is_none_or(|policy| policy == "Retain")
 }
 
 fn pod(pod: &mut Value) {
     if !is_set_by_client(pod, &["f:spec", "f:nodeName"]) {
         remove(pod, "/spec", &["nodeName"]);
     }
-    // `kubectl debug` adds the first, and no new Pod may have one. The others must be those that the class has now.
-    remove(pod, "/spec", &["ephemeralContainers", "preemptionPolicy", "priority"]);
+    // `kubectl debug` adds the first, and no new Pod may have one. The others must be those that
+    // the class has now.
+    remove(
+        pod,
+        "/spec",
+        &["ephemeralContainers", "preemptionPolicy", "priority"],
+    );
     let spec = &pod["spec"];
-    let is_token = |volume: &&Value| is_token_of(&spec["serviceAccountName"], &volume["secret"]["secretName"]);
-    let tokens: Vec<Value> = items(&spec["volumes"]).iter().filter(is_token).map(|it| it["name"].clone()).collect();
+    let is_token =
+        |volume: &&Value| is_token_of(&spec["serviceAccountName"], &volume["secret"]["secretName"]);
+    let tokens: Vec<Value> = items(&spec["volumes"])
+        .iter()
+        .filter(is_token)
+        .map(|it| it["name"].clone())
+        .collect();
     let is_kept = |volume_or_mount: &Value| !tokens.contains(&volume_or_mount["name"]);
     retain(pod, "/spec/volumes", is_kept);
     for list in ["containers", "initContainers"] {
@@ -189,5 +218,6 @@ fn remove_if_empty(object: &mut Value, field: &str) {
 }
 
 fn is_empty(value: &Value) -> bool {
-    value.as_object().is_some_and(serde_json::Map::is_empty) || value.as_array().is_some_and(Vec::is_empty)
+    value.as_object().is_some_and(serde_json::Map::is_empty)
+        || value.as_array().is_some_and(Vec::is_empty)
 }

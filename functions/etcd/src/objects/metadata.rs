@@ -10,7 +10,8 @@ use super::head::metadata_of;
 use super::names;
 use super::object::{Kind, opened};
 
-/// The field manager under which `undelete` creates an object. The object is unfinished for as long as it names this one.
+/// The field manager under which `undelete` creates an object. The object is unfinished for as long
+/// as it names this one.
 pub(super) const CREATOR: &str = "etcd-backup-undelete";
 /// The same for an object that it has replaced.
 pub(super) const REPLACER: &str = "etcd-backup-overwrite";
@@ -76,31 +77,58 @@ impl Metadata {
         }
         const NAME: &str = "meta.v1.ObjectMeta";
         let Some((_, raw)) = opened(value) else {
-            return serde_json::from_slice(value).ok().map(|Json { metadata }| metadata);
+            return serde_json::from_slice(value)
+                .ok()
+                .map(|Json { metadata }| metadata);
         };
-        let fields = Decoder::default().message(metadata_of(raw)?, NAME, names::message(NAME)?).ok()?;
+        let fields = Decoder::default()
+            .message(metadata_of(raw)?, NAME, names::message(NAME)?)
+            .ok()?;
         Self::deserialize(Value::from(fields)).ok()
     }
 
     pub(super) fn begun(&self) -> Option<Begun> {
-        let has = |name| self.managed_fields.iter().any(|entry| entry.manager == name);
+        let has = |name| {
+            self.managed_fields
+                .iter()
+                .any(|entry| entry.manager == name)
+        };
         let is_created = has(CREATOR) || self.annotations.contains_key(MARK);
-        is_created.then_some(Begun::Creating).or_else(|| has(REPLACER).then_some(Begun::Replacing))
+        is_created
+            .then_some(Begun::Creating)
+            .or_else(|| has(REPLACER).then_some(Begun::Replacing))
     }
 
-    /// The release to which the object belongs, or of which it is a record. `namespace` is the object's own.
+    /// The release to which the object belongs, or of which it is a record. `namespace` is the
+    /// object's own.
     pub(super) fn release(&self, namespace: Option<&str>) -> Option<Release> {
-        if self.labels.get("owner").is_some_and(|owner| owner == "helm") {
-            return Some(Release { name: self.labels.get("name")?.clone(), namespace: namespace.map(str::to_owned) });
+        if self
+            .labels
+            .get("owner")
+            .is_some_and(|owner| owner == "helm")
+        {
+            return Some(Release {
+                name: self.labels.get("name")?.clone(),
+                namespace: namespace.map(str::to_owned),
+            });
         }
         let name = self.annotations.get("meta.helm.sh/release-name")?.clone();
-        Some(Release { name, namespace: self.annotations.get("meta.helm.sh/release-namespace").cloned() })
+        Some(Release {
+            name,
+            namespace: self
+                .annotations
+                .get("meta.helm.sh/release-namespace")
+                .cloned(),
+        })
     }
 }
 
 impl Owner {
     pub(super) fn kind(&self) -> Kind {
-        Kind { api_version: self.api_version.clone(), kind: self.kind.clone() }
+        Kind {
+            api_version: self.api_version.clone(),
+            kind: self.kind.clone(),
+        }
     }
 
     pub(super) fn is_controller(&self) -> bool {

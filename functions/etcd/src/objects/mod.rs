@@ -1,7 +1,8 @@
 //! Kubernetes' objects in an etcd: what the API server had stored, without an API server.
 //!
-//! Sources: `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (the form of a value), `k8s.io/apiserver`
-//! `pkg/storage/value/encrypt` (encrypted ones), and etcd's `mvccpb` (the key, its revision and the value).
+//! Sources:
+//! `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (the form of a value), `k8s.io/apiserver` `pkg/storage/value/encrypt` (encrypted ones), and etcd's `mvccpb`
+//! (the key, its revision and the value).
 
 mod addresses;
 mod compare;

@@ -77,11 +77,14 @@ const GROUPS: [&str; 19] = [
 
 /// The message with this name, such as `core.v1.Pod`. Its line is read when it is first needed.
 pub(super) fn message(name: &str) -> Option<&'static Message> {
-    static LINES: OnceLock<HashMap<&'static str, (&'static str, OnceLock<Message>)>> = OnceLock::new();
+    static LINES: OnceLock<HashMap<&'static str, (&'static str, OnceLock<Message>)>> =
+        OnceLock::new();
     let lines = LINES.get_or_init(|| {
         let lines = TABLE.lines().filter(|line| !line.starts_with('#'));
         let lines = lines.map(|line| line.split_once(' ').unwrap_or((line, "")));
-        lines.map(|(name, fields)| (name, (fields, OnceLock::new()))).collect()
+        lines
+            .map(|(name, fields)| (name, (fields, OnceLock::new())))
+            .collect()
     });
     let (fields, message) = lines.get(name)?;
     Some(message.get_or_init(|| fields.split(' ').filter_map(field).collect()))
@@ -89,7 +92,10 @@ pub(super) fn message(name: &str) -> Option<&'static Message> {
 
 /// Whether Kubernetes itself defines the kinds of this group.
 pub(super) fn is_built_in(group: &str) -> bool {
-    !group.contains('.') || group.strip_suffix(".k8s.io").is_some_and(|group| GROUPS.contains(&group))
+    !group.contains('.')
+        || group
+            .strip_suffix(".k8s.io")
+            .is_some_and(|group| GROUPS.contains(&group))
 }
 
 /// The message of an object of this type, if Kubernetes itself defines it.
@@ -100,15 +106,19 @@ pub(super) fn of_object(api_version: &str, kind: &str) -> Option<&'static Messag
         group => group.split('.').next()?,
     };
     // A group of somebody else may begin alike.
-    message(&format!("{package}.{version}.{kind}")).filter(|_| !group.contains('.') || group.ends_with(".k8s.io"))
+    message(&format!("{package}.{version}.{kind}"))
+        .filter(|_| !group.contains('.') || group.ends_with(".k8s.io"))
 }
 
-/// A field as the table writes it: its number, `[` for a list or `{` for a map, its type, `?` and its name.
+/// A field as the table writes it: its number, `[` for a list or `{` for a map, its type, `?` and
+/// its name.
 fn field(word: &'static str) -> Option<Field> {
     let (head, name) = word.split_once(':')?;
     let digits = head.bytes().take_while(u8::is_ascii_digit).count();
     let (number, kind) = head.split_at(digits);
-    let (is_dropped, kind) = kind.strip_suffix('?').map_or((false, kind), |kind| (true, kind));
+    let (is_dropped, kind) = kind
+        .strip_suffix('?')
+        .map_or((false, kind), |kind| (true, kind));
     let (shape, kind) = match kind.as_bytes().first()? {
         b'[' => (Shape::List, &kind[1..]),
         b'{' => (Shape::Map, &kind[1..]),
@@ -131,7 +141,13 @@ fn field(word: &'static str) -> Option<Field> {
         "x" => Kind::SchemaOrSwitch,
         message => Kind::Message(message.strip_prefix('@')?),
     };
-    Some(Field { number: number.parse().ok()?, name, shape, kind, is_dropped })
+    Some(Field {
+        number: number.parse().ok()?,
+        name,
+        shape,
+        kind,
+        is_dropped,
+    })
 }
 
 #[cfg(test)]
@@ -145,7 +161,10 @@ mod tests {
             let read = message(words.next().expect("a name")).expect("a message");
             assert_eq!(read.len(), words.count(), "{line}");
             for field in read {
-                assert!(!matches!(field.kind, Kind::Message(name) if message(name).is_none()), "{field:?}");
+                assert!(
+                    !matches!(field.kind, Kind::Message(name) if message(name).is_none()),
+                    "{field:?}"
+                );
             }
         }
     }
@@ -159,10 +178,20 @@ mod tests {
             ("internal.apiserver.k8s.io/v1alpha1", "StorageVersion"),
             ("apiregistration.k8s.io/v1", "APIService"),
         ] {
-            assert!(of_object(api_version, kind).is_some(), "{api_version} {kind}");
+            assert!(
+                of_object(api_version, kind).is_some(),
+                "{api_version} {kind}"
+            );
         }
-        for (api_version, kind) in [("apps.openshift.io/v1", "Deployment"), ("v1", "Route"), ("", "")] {
-            assert!(of_object(api_version, kind).is_none(), "{api_version} {kind}");
+        for (api_version, kind) in [
+            ("apps.openshift.io/v1", "Deployment"),
+            ("v1", "Route"),
+            ("", ""),
+        ] {
+            assert!(
+                of_object(api_version, kind).is_none(),
+                "{api_version} {kind}"
+            );
         }
     }
 }

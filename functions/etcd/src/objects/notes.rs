@@ -1,4 +1,5 @@
-//! What an operator should know about the objects that she gets, and about those that she does not get.
+//! What an operator should know about the objects that she gets, and about those that she does not
+//! get.
 
 use std::collections::BTreeMap;
 
@@ -49,13 +50,17 @@ impl Notes {
     pub(super) fn add(&mut self, note: Note, kind: &Kind, object: String) {
         // Almost every object has this note, which names none.
         let object = Some(object).filter(|_| note != Note::Managed);
-        self.0.entry(note).or_default()[usize::from(kind.is(Rule::Transient) || kind.is(Rule::OfCluster))]
-            .extend(object);
+        self.0.entry(note).or_default()
+            [usize::from(kind.is(Rule::Transient) || kind.is(Rule::OfCluster))]
+        .extend(object);
     }
 
     /// A warning names only the first objects.
     pub(super) fn warnings(self) -> Vec<Warning> {
-        self.0.into_iter().map(|(note, objects)| note.warning(&objects.concat())).collect()
+        self.0
+            .into_iter()
+            .map(|(note, objects)| note.warning(&objects.concat()))
+            .collect()
     }
 }
 
@@ -65,26 +70,31 @@ impl Note {
         let (kind, message) = match self {
             Self::Leaving => (
                 WarningType::ObjectsIncomplete,
-                text!["already being deleted, so take an earlier recovery point or file for what they held: {which}",],
+                text![
+                    "already being deleted, so take an earlier recovery point or file for what \
+                     they held: {which}"
+                ],
             ),
             Self::EarlyVersion(version) => (
                 WarningType::ObjectsIncomplete,
                 Text::from(format!(
-                    "stored as {}; if your API server no longer takes that, use the plugin `kubectl convert`: {which}",
+                    "stored as {}; if your API server no longer takes that, use the plugin \
+                     `kubectl convert`: {which}",
                     printable::value(version)
                 )),
             ),
             Self::Large => (
                 WarningType::ObjectsIncomplete,
-                text!["so large that only `kubectl apply --server-side` takes them: {which}",],
+                text!["so large that only `kubectl apply --server-side` takes them: {which}"],
             ),
             Self::Unread(why) => (WarningType::ObjectsLeftOut, text!["{why}: {which}"]),
             Self::Managed => (
                 WarningType::ObjectsIncomplete,
                 text![
-                    "apply this with `kubectl apply --server-side --field-manager=undelete`, or the next usual apply may \
-                     delete data. A file brings back neither owners nor field managers, so Helm may meet conflicts. \
-                     `etcd-backup undelete` brings back both",
+                    "apply this with `kubectl apply --server-side --field-manager=undelete`, or \
+                     the next usual apply may delete data. A file brings back neither owners nor \
+                     field managers, so Helm may meet conflicts. `etcd-backup undelete` brings \
+                     back both",
                 ],
             ),
             Self::UnknownField(field) => (
@@ -96,33 +106,45 @@ impl Note {
             ),
             Self::Lost(Loss::VolumeData) => (
                 WarningType::ObjectsIncomplete,
-                text!["the data of the volume do not come back with its claim, which gets a new volume: {which}",],
+                text![
+                    "the data of the volume do not come back with its claim, which gets a new \
+                     volume: {which}"
+                ],
             ),
             Self::Lost(Loss::Binding) => (
                 WarningType::ObjectsIncomplete,
                 text![
-                    "a claim waits for its old volume until you remove `spec.claimRef.uid` from that volume, as \
-                     `etcd-backup undelete` would: {which}",
+                    "a claim waits for its old volume until you remove `spec.claimRef.uid` from \
+                     that volume, as `etcd-backup undelete` would: {which}",
                 ],
             ),
             Self::Lost(Loss::Address) => (
                 WarningType::ObjectsIncomplete,
-                text!["a load balancer's address and the ports on the nodes may change: {which}",],
+                text!["a load balancer's address and the ports on the nodes may change: {which}"],
             ),
             Self::Lost(Loss::Schema) => (
                 WarningType::ObjectsIncomplete,
                 text![
-                    "these definitions kept unknown fields in a way that `v1` forbids, so their schemas now say \
-                       `x-kubernetes-preserve-unknown-fields`. If the API server refuses a schema, take the definition \
-                       from its source: {which}",
+                    "these definitions kept unknown fields in a way that `v1` forbids, so their \
+                     schemas now say `x-kubernetes-preserve-unknown-fields`. If the API server \
+                     refuses a schema, take the definition from its source: {which}",
                 ],
             ),
-            Self::Secret => {
-                (WarningType::ObjectsLeftOut, text!["Secrets are only returned with ", field("secrets"), ": {which}",])
-            }
+            Self::Secret => (
+                WarningType::ObjectsLeftOut,
+                text![
+                    "Secrets are only returned with ",
+                    field("secrets"),
+                    ": {which}"
+                ],
+            ),
             Self::LeftOut(LeftOut::Owned) => (
                 WarningType::ObjectsLeftOut,
-                text!["made again by their owners, or ask for them by ", field("name"), ": {which}",],
+                text![
+                    "made again by their owners, or ask for them by ",
+                    field("name"),
+                    ": {which}"
+                ],
             ),
             Self::LeftOut(LeftOut::Finished) => (
                 WarningType::ObjectsLeftOut,

@@ -67,12 +67,19 @@ const OTHER_FORMS: [&[u8]; 3] = [br#"{"apiVersion""#, br#"{"kind""#, b"\xd9\xd9\
 
 /// Whether a value begins as the API server's objects do.
 pub(super) fn is_object(value: &[u8]) -> bool {
-    [PROTOBUF, ENCRYPTED].iter().chain(&OTHER_FORMS).any(|beginning| value.starts_with(beginning))
+    [PROTOBUF, ENCRYPTED]
+        .iter()
+        .chain(&OTHER_FORMS)
+        .any(|beginning| value.starts_with(beginning))
 }
 
-/// Whether a value may be an object of the core group, whose `apiVersion` is `v1`. Its first bytes show it for most.
+/// Whether a value may be an object of the core group, whose `apiVersion` is `v1`. Its first bytes
+/// show it for most.
 pub(super) fn may_be_of_core(value: &[u8]) -> bool {
-    match (value.strip_prefix(PROTOBUF), value.strip_prefix(br#"{"apiVersion":""#)) {
+    match (
+        value.strip_prefix(PROTOBUF),
+        value.strip_prefix(br#"{"apiVersion":""#),
+    ) {
         (Some([0x0a, _, 0x0a, length, ..]), _) => *length == 2,
         (_, Some(version)) => version.starts_with(b"v1\""),
         _ => is_object(value),
@@ -80,19 +87,27 @@ pub(super) fn may_be_of_core(value: &[u8]) -> bool {
 }
 
 impl Kind {
-    /// Whether the object itself has said what it is. Otherwise this is the resource in its key, without a version.
+    /// Whether the object itself has said what it is. Otherwise this is the resource in its key,
+    /// without a version.
     pub(super) fn is_known(&self) -> bool {
         !self.api_version.is_empty()
     }
 
     /// Such as `apps`. It is empty for `v1`.
     pub(super) fn group(&self) -> &str {
-        self.api_version.split_once('/').map_or("", |(group, _)| group)
+        self.api_version
+            .split_once('/')
+            .map_or("", |(group, _)| group)
     }
 
-    /// Its name, if Kubernetes itself defines it. A custom resource can be called `Job` too, also in a group of `k8s.io`.
+    /// Its name, if Kubernetes itself defines it. A custom resource can be called `Job` too, also
+    /// in a group of `k8s.io`.
     pub(super) fn built_in(&self) -> &str {
-        if names::is_built_in(self.group()) { &self.kind } else { "" }
+        if names::is_built_in(self.group()) {
+            &self.kind
+        } else {
+            ""
+        }
     }
 }
 
@@ -108,7 +123,10 @@ impl Stored {
         match json::parse(value) {
             Err(NotRead::TooDeep(levels)) => Err(NoObject::TooDeep(levels)),
             Ok(object) if object["apiVersion"].is_string() && object["kind"].is_string() => {
-                Ok(Self { object, unknown: BTreeSet::new() })
+                Ok(Self {
+                    object,
+                    unknown: BTreeSet::new(),
+                })
             }
             Err(_) if is_object(value) => Err(NoObject::Malformed),
             _ => Err(NoObject::Other),
@@ -142,14 +160,21 @@ pub(super) fn opened(value: &[u8]) -> Option<(Kind, &[u8])> {
 
 fn of_protobuf(value: &[u8]) -> Result<Stored, NoObject> {
     let (kind, raw) = opened(value).ok_or(NoObject::Malformed)?;
-    let Some(message) = names::of_object(&kind.api_version, &kind.kind) else { return Err(NoObject::Unknown(kind)) };
+    let Some(message) = names::of_object(&kind.api_version, &kind.kind) else {
+        return Err(NoObject::Unknown(kind));
+    };
     let mut decoder = Decoder::default();
     let Ok(mut object) = decoder.message(raw, &kind.kind, message) else {
-        return Err(decoder.too_deep.map_or(NoObject::Malformed, NoObject::TooDeep));
+        return Err(decoder
+            .too_deep
+            .map_or(NoObject::Malformed, NoObject::TooDeep));
     };
     object.insert("apiVersion".to_owned(), kind.api_version.into());
     object.insert("kind".to_owned(), kind.kind.into());
-    Ok(Stored { object: object.into(), unknown: decoder.unknown })
+    Ok(Stored {
+        object: object.into(),
+        unknown: decoder.unknown,
+    })
 }
 
 impl fmt::Display for Kind {
@@ -161,7 +186,11 @@ impl fmt::Display for Kind {
 /// `Deployment payments/checkout`.
 impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let namespace = self.namespace.as_ref().map(|namespace| format!("{namespace}/")).unwrap_or_default();
+        let namespace = self
+            .namespace
+            .as_ref()
+            .map(|namespace| format!("{namespace}/"))
+            .unwrap_or_default();
         write!(f, "{} {namespace}{}", self.kind.kind, self.name)
     }
 }

@@ -21,7 +21,11 @@ pub(super) enum LeftOut {
 const CONTROL_PLANE: [&str; 3] = ["k3s", "kube-apiserver", "kube-controller-manager"];
 
 /// Why this object should not be applied, if its head shows that.
-pub(super) fn left_out(Head { identity, is_owned, .. }: &Head) -> Option<LeftOut> {
+pub(super) fn left_out(
+    Head {
+        identity, is_owned, ..
+    }: &Head,
+) -> Option<LeftOut> {
     if is_always_of_cluster(identity) {
         return Some(LeftOut::MadeByCluster);
     }
@@ -46,15 +50,23 @@ pub(super) fn is_automatic(kind: &Kind, object: &Value) -> bool {
     let is_of_api_server = metadata["namespace"] == "default" && metadata["name"] == "kubernetes";
     match kind.built_in() {
         "ServiceAccount" => {
-            let is_set = [&metadata["annotations"], labels, &object["automountServiceAccountToken"]];
+            let is_set = [
+                &metadata["annotations"],
+                labels,
+                &object["automountServiceAccountToken"],
+            ];
             metadata["name"] == "default"
                 && is_set.iter().all(|part| part.is_null())
                 && items(&object["imagePullSecrets"]).is_empty()
-                && items(&object["secrets"]).iter().all(|secret| is_token_of(&metadata["name"], &secret["name"]))
+                && items(&object["secrets"])
+                    .iter()
+                    .all(|secret| is_token_of(&metadata["name"], &secret["name"]))
         }
         "Secret" => {
             let account = &metadata["annotations"]["kubernetes.io/service-account.name"];
-            is_token(object) && is_token_of(account, &metadata["name"]) && metadata["generateName"].is_null()
+            is_token(object)
+                && is_token_of(account, &metadata["name"])
+                && metadata["generateName"].is_null()
         }
         "Endpoints" => {
             is_of_api_server
@@ -63,7 +75,10 @@ pub(super) fn is_automatic(kind: &Kind, object: &Value) -> bool {
         }
         "EndpointSlice" => {
             let manager = &labels["endpointslice.kubernetes.io/managed-by"];
-            is_of_api_server || manager.as_str().is_some_and(|name| name.ends_with("-controller.k8s.io"))
+            is_of_api_server
+                || manager
+                    .as_str()
+                    .is_some_and(|name| name.ends_with("-controller.k8s.io"))
         }
         "APIService" => !labels["kube-aggregator.kubernetes.io/automanaged"].is_null(),
         _ => false,
@@ -74,39 +89,66 @@ pub(super) fn is_automatic(kind: &Kind, object: &Value) -> bool {
 fn are_endpoints_of_selector(object: &Value) -> bool {
     let managers = items(&object["metadata"]["managedFields"]);
     if !managers.is_empty() {
-        return managers.iter().all(|entry| CONTROL_PLANE.iter().any(|name| entry["manager"] == *name));
+        return managers
+            .iter()
+            .all(|entry| CONTROL_PLANE.iter().any(|name| entry["manager"] == *name));
     }
-    let lists =
-        items(&object["subsets"]).iter().flat_map(|subset| [&subset["addresses"], &subset["notReadyAddresses"]]);
-    lists.flat_map(items).all(|address| address["targetRef"]["kind"] == "Pod")
+    let lists = items(&object["subsets"])
+        .iter()
+        .flat_map(|subset| [&subset["addresses"], &subset["notReadyAddresses"]]);
+    lists
+        .flat_map(items)
+        .all(|address| address["targetRef"]["kind"] == "Pod")
 }
 
 pub(super) fn is_token(secret: &Value) -> bool {
     secret["type"] == "kubernetes.io/service-account-token"
 }
 
-/// Whether Kubernetes, up to 1.23, would give the token of this account this name (`rand.String` of apimachinery).
+/// Whether Kubernetes, up to 1.23, would give the token of this account this name (`rand.String` of
+/// apimachinery).
 pub(super) fn is_token_of(account: &Value, secret: &Value) -> bool {
-    let suffix = || secret.as_str()?.strip_prefix(account.as_str()?)?.strip_prefix("-token-");
-    suffix().is_some_and(|it| it.len() == 5 && it.chars().all(|c| "bcdfghjklmnpqrstvwxz2456789".contains(c)))
+    let suffix = || {
+        secret
+            .as_str()?
+            .strip_prefix(account.as_str()?)?
+            .strip_prefix("-token-")
+    };
+    suffix().is_some_and(|it| {
+        it.len() == 5
+            && it
+                .chars()
+                .all(|c| "bcdfghjklmnpqrstvwxz2456789".contains(c))
+    })
 }
 
 /// Whether it is a Job or a Pod that has done its work, or has failed for good.
 pub(super) fn has_ended(kind: &Kind, object: &Value) -> bool {
     match kind.built_in() {
-        "Job" => ["Complete", "Failed"].iter().any(|end| has_condition(object, end)),
-        "Pod" => ["Succeeded", "Failed"].iter().any(|end| object["status"]["phase"] == *end),
+        "Job" => ["Complete", "Failed"]
+            .iter()
+            .any(|end| has_condition(object, end)),
+        "Pod" => ["Succeeded", "Failed"]
+            .iter()
+            .any(|end| object["status"]["phase"] == *end),
         _ => false,
     }
 }
 
 pub(super) fn has_condition(object: &Value, name: &str) -> bool {
-    items(&object["status"]["conditions"]).iter().any(|one| one["type"] == name && one["status"] == "True")
+    items(&object["status"]["conditions"])
+        .iter()
+        .any(|one| one["type"] == name && one["status"] == "True")
 }
 
-/// Whether a client has set the field at this path. The API server notes no manager for what it fills in itself.
+/// Whether a client has set the field at this path. The API server notes no manager for what it
+/// fills in itself.
 pub(super) fn is_set_by_client(object: &Value, path: &[&str]) -> bool {
-    let has = |entry: &Value| path.iter().try_fold(&entry["fieldsV1"], |fields, name| fields.get(name)).is_some();
+    let has = |entry: &Value| {
+        path.iter()
+            .try_fold(&entry["fieldsV1"], |fields, name| fields.get(name))
+            .is_some()
+    };
     items(&object["metadata"]["managedFields"]).iter().any(has)
 }
 

@@ -1,4 +1,5 @@
-//! What is special about a kind of object. `undelete`, `objects get` and `objects diff` all go by this table.
+//! What is special about a kind of object. `undelete`, `objects get` and `objects diff` all go by
+//! this table.
 
 use super::object::Kind;
 
@@ -15,7 +16,8 @@ pub(super) enum Stage {
     Volumes,
     Claims,
     Pods,
-    /// They would refuse the claims and Pods that were older than they. A workload's first Pods must not escape them.
+    /// They would refuse the claims and Pods that were older than they. A workload's first Pods
+    /// must not escape them.
     Limits,
     Custom,
     Workloads,
@@ -28,13 +30,15 @@ pub(super) enum Stage {
 pub(super) enum Rule {
     /// The cluster writes them itself.
     OfCluster,
-    /// The cluster writes some of them itself, and only an object's contents show whether this is one.
+    /// The cluster writes some of them itself, and only an object's contents show whether this is
+    /// one.
     PartlyOfCluster,
     /// Their owner makes them and deletes them as it goes.
     Transient,
     /// Their owner would make another one, with another password or an empty disk, or none.
     Irreplaceable,
-    /// They give somebody access or power, so a person should see their names before they come back.
+    /// They give somebody access or power, so a person should see their names before they come
+    /// back.
     Sensitive,
     /// Their beta version has the same fields as the later one.
     Unchanged,
@@ -42,12 +46,17 @@ pub(super) enum Rule {
 
 use Rule::{Irreplaceable, OfCluster, PartlyOfCluster, Sensitive, Transient, Unchanged};
 
-/// Within a stage, a file has the kinds in this order. Kubernetes' other kinds are plain, and have no rules.
+/// Within a stage, a file has the kinds in this order. Kubernetes' other kinds are plain, and have
+/// no rules.
 const TABLE: &[(&str, Stage, &[Rule])] = &[
     ("CustomResourceDefinition", Stage::Definitions, &[]),
     ("Namespace", Stage::Namespaces, &[Irreplaceable]),
     ("ServiceAccount", Stage::Accounts, &[PartlyOfCluster]),
-    ("Secret", Stage::Plain, &[PartlyOfCluster, Irreplaceable, Sensitive]),
+    (
+        "Secret",
+        Stage::Plain,
+        &[PartlyOfCluster, Irreplaceable, Sensitive],
+    ),
     ("ConfigMap", Stage::Plain, &[]),
     ("ClusterRole", Stage::Plain, &[Sensitive, Unchanged]),
     ("Role", Stage::Plain, &[Sensitive, Unchanged]),
@@ -68,7 +77,11 @@ const TABLE: &[(&str, Stage, &[Rule])] = &[
     ("Node", Stage::Plain, &[OfCluster]),
     ("RangeAllocation", Stage::Plain, &[OfCluster]),
     ("VolumeAttachment", Stage::Plain, &[OfCluster]),
-    ("ClusterRoleBinding", Stage::Bindings, &[Sensitive, Unchanged]),
+    (
+        "ClusterRoleBinding",
+        Stage::Bindings,
+        &[Sensitive, Unchanged],
+    ),
     ("RoleBinding", Stage::Bindings, &[Sensitive, Unchanged]),
     ("PersistentVolume", Stage::Volumes, &[Irreplaceable]),
     ("PersistentVolumeClaim", Stage::Claims, &[Irreplaceable]),
@@ -84,10 +97,26 @@ const TABLE: &[(&str, Stage, &[Rule])] = &[
     ("ReplicationController", Stage::Workloads, &[]),
     ("StatefulSet", Stage::Workloads, &[]),
     ("APIService", Stage::Webhooks, &[PartlyOfCluster, Sensitive]),
-    ("MutatingAdmissionPolicyBinding", Stage::Webhooks, &[Sensitive]),
-    ("MutatingWebhookConfiguration", Stage::Webhooks, &[Sensitive]),
-    ("ValidatingAdmissionPolicyBinding", Stage::Webhooks, &[Sensitive, Unchanged]),
-    ("ValidatingWebhookConfiguration", Stage::Webhooks, &[Sensitive]),
+    (
+        "MutatingAdmissionPolicyBinding",
+        Stage::Webhooks,
+        &[Sensitive],
+    ),
+    (
+        "MutatingWebhookConfiguration",
+        Stage::Webhooks,
+        &[Sensitive],
+    ),
+    (
+        "ValidatingAdmissionPolicyBinding",
+        Stage::Webhooks,
+        &[Sensitive, Unchanged],
+    ),
+    (
+        "ValidatingWebhookConfiguration",
+        Stage::Webhooks,
+        &[Sensitive],
+    ),
 ];
 
 impl Kind {
@@ -101,7 +130,14 @@ impl Kind {
     }
 
     pub(super) fn stage(&self) -> Stage {
-        self.row().map_or(if self.is_custom() { Stage::Custom } else { Stage::Plain }, |row| TABLE[row].1)
+        self.row().map_or(
+            if self.is_custom() {
+                Stage::Custom
+            } else {
+                Stage::Plain
+            },
+            |row| TABLE[row].1,
+        )
     }
 
     /// Its place in a file for `kubectl apply`.

@@ -28,7 +28,8 @@ pub(super) struct Entry {
     pub(super) is_leaving: bool,
 }
 
-/// A folder, with the kind and the namespace that the objects in it have named. `None` for what is no object.
+/// A folder, with the kind and the namespace that the objects in it have named. `None` for what is
+/// no object.
 pub(super) type Seen = Option<(String, Option<(Kind, Option<String>)>)>;
 
 /// What a walk through the database collects.
@@ -52,22 +53,36 @@ impl Walk {
         pair: &[u8],
         offset: u64,
     ) -> Result<(), Fault> {
-        let revision = at.first_chunk().copied().ok_or_else(|| broken("a key that is no revision"))?;
+        let revision = at
+            .first_chunk()
+            .copied()
+            .ok_or_else(|| broken("a key that is no revision"))?;
         let (key, value) = key_and_value(pair)?;
         let folder = keys::split(key).0;
         self.has_keys = true;
         if may_be_of_core(value) && !self.folders.contains(folder) {
-            self.prefixes.learn(&String::from_utf8_lossy(folder), Head::read(value).as_ref());
+            self.prefixes
+                .learn(&String::from_utf8_lossy(folder), Head::read(value).as_ref());
             self.folders.insert(folder.into());
         }
-        if !is_kept(key) || self.entries.get(key).is_some_and(|newer| newer.revision >= revision) {
+        if !is_kept(key)
+            || self
+                .entries
+                .get(key)
+                .is_some_and(|newer| newer.revision >= revision)
+        {
             return Ok(());
         }
         let head = Head::read(&keys.open(key, value));
-        let (is_owned, is_leaving) = head.as_ref().map_or((false, false), |head| (head.is_owned, head.is_leaving));
+        let (is_owned, is_leaving) = head
+            .as_ref()
+            .map_or((false, false), |head| (head.is_owned, head.is_leaving));
         let named = head.map(|head| (head.identity.kind, head.identity.namespace));
-        let seen = (named.is_some() || is_object(value)).then(|| (String::from_utf8_lossy(folder).into_owned(), named));
-        let small = |number: usize| u32::try_from(number).map_err(|_| broken("more than a database can have"));
+        let seen = (named.is_some() || is_object(value))
+            .then(|| (String::from_utf8_lossy(folder).into_owned(), named));
+        let small = |number: usize| {
+            u32::try_from(number).map_err(|_| broken("more than a database can have"))
+        };
         let entry = Entry {
             offset,
             length: small(pair.len())?,
@@ -95,7 +110,10 @@ pub(super) fn key_and_value(pair: &[u8]) -> Result<(&[u8], &[u8]), Fault> {
             Err(_) => return Err(broken("a revision that cannot be read")),
         }
     }
-    Ok((key.ok_or_else(|| broken("a revision without a key"))?, value))
+    Ok((
+        key.ok_or_else(|| broken("a revision without a key"))?,
+        value,
+    ))
 }
 
 pub(super) fn checksum(pair: &[u8]) -> u32 {

@@ -4,8 +4,8 @@ use crate::bbolt::Db;
 use crate::examined::EtcdMember;
 use crate::fault::{Fault, broken};
 
-/// `raftpb.ConfState` as JSON: the ids of members with a vote, and the ids of learners. Missing lists are empty:
-/// `etcdutl migrate` makes a `ConfState` without members.
+/// `raftpb.ConfState` as JSON: the ids of members with a vote, and the ids of learners. Missing
+/// lists are empty: `etcdutl migrate` makes a `ConfState` without members.
 #[derive(Debug, Clone, PartialEq, Eq, Default, serde::Deserialize)]
 pub(crate) struct ConfState {
     #[serde(default)]
@@ -34,10 +34,11 @@ pub(super) fn conf_state(value: &[u8]) -> Result<ConfState, String> {
     json(value)
 }
 
-/// The error only names the position. serde's own message would quote the data, and on a damaged page these may be
-/// anything.
+/// The error only names the position. serde's own message would quote the data, and on a damaged
+/// page these may be anything.
 fn json<T: serde::de::DeserializeOwned>(value: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(value).map_err(|error| format!("its JSON cannot be read at byte {}", error.column()))
+    serde_json::from_slice(value)
+        .map_err(|error| format!("its JSON cannot be read at byte {}", error.column()))
 }
 
 /// A value in `members`: etcd's `membership.Member`.
@@ -68,16 +69,24 @@ pub(super) fn members(db: &Db<'_>) -> Result<Vec<EtcdMember>, Fault> {
 
 /// Reads the bucket `members_removed`.
 pub(super) fn removed(db: &Db<'_>) -> Result<Vec<u64>, Fault> {
-    Ok(by_id(db, "members_removed")?.into_iter().map(|(id, _)| id).collect())
+    Ok(by_id(db, "members_removed")?
+        .into_iter()
+        .map(|(id, _)| id)
+        .collect())
 }
 
-/// The values of a bucket whose keys are ids in hexadecimal. Since 3.6, etcd panics if a key is none
-/// (`schema/membership.go`).
+/// The values of a bucket whose keys are ids in hexadecimal. Since 3.6, etcd panics if a key is
+/// none (`schema/membership.go`).
 fn by_id(db: &Db<'_>, name: &str) -> Result<Vec<(u64, Vec<u8>)>, Fault> {
-    let Some(bucket) = db.bucket(name)? else { return Ok(Vec::new()) };
+    let Some(bucket) = db.bucket(name)? else {
+        return Ok(Vec::new());
+    };
     let id = |key: &[u8]| u64::from_str_radix(std::str::from_utf8(key).ok()?, 16).ok();
     let entry = |(key, value): (Vec<u8>, Vec<u8>)| {
-        Ok((id(&key).ok_or_else(|| broken(format!("an invalid member id in `{name}`")))?, value))
+        Ok((
+            id(&key).ok_or_else(|| broken(format!("an invalid member id in `{name}`")))?,
+            value,
+        ))
     };
     db.entries(&bucket)?.into_iter().map(entry).collect()
 }

@@ -12,7 +12,12 @@ fn store(file: &DbFile) -> Result<Store, Fault> {
 #[test]
 fn a_store_tells_what_it_is() {
     let peer_urls = vec!["http://localhost:2380".to_owned()];
-    let member = EtcdMember { id: 0x91bc_3c39_8fb3_c146, name: "a".to_owned(), peer_urls, is_learner: false };
+    let member = EtcdMember {
+        id: 0x91bc_3c39_8fb3_c146,
+        name: "a".to_owned(),
+        peer_urls,
+        is_learner: false,
+    };
     let expected = Store {
         revision: 7,
         consistent_index: 12,
@@ -29,7 +34,9 @@ type RaftState = (Option<u64>, Option<Result<(Vec<u64>, Vec<u64>), String>>);
 
 fn raft_state(file: &DbFile) -> Result<RaftState, Fault> {
     let store = store(file)?;
-    let raft = store.conf_state.map(|raft| raft.map(|raft| (raft.voters().to_vec(), raft.learners().to_vec())));
+    let raft = store
+        .conf_state
+        .map(|raft| raft.map(|raft| (raft.voters().to_vec(), raft.learners().to_vec())));
     Ok((store.term, raft))
 }
 
@@ -41,37 +48,79 @@ fn since_3_5_a_store_tells_its_term_and_members_of_raft() {
     let told = Ok((Some(3), Some(Ok((vec![1, u64::MAX], vec![7])))));
     assert_eq!(raft_state(&DbFile::etcd_3_5(12, conf_state, &TERM)), told);
     let migrated = DbFile::etcd_3_5(12, r#"{"auto_leave":false}"#, &TERM);
-    assert_eq!(raft_state(&migrated), Ok((Some(3), Some(Ok((Vec::new(), Vec::new()))))));
+    assert_eq!(
+        raft_state(&migrated),
+        Ok((Some(3), Some(Ok((Vec::new(), Vec::new())))))
+    );
     let after_3_5 = DbFile::etcd_3_5(12, conf_state, &TERM);
     let downgraded = after_3_5.with_bucket("cluster", vec![value(b"clusterVersion", b"3.4.0")]);
-    assert_eq!(raft_state(&downgraded), Ok((None, None)), "3.4 left them as they were");
+    assert_eq!(
+        raft_state(&downgraded),
+        Ok((None, None)),
+        "3.4 left them as they were"
+    );
 }
 
 #[test]
 fn what_etcd_panics_on_is_broken_what_it_does_not_read_is_told() {
-    assert_eq!(raft_state(&DbFile::etcd_3_5(12, "{}", &TERM[1..])), Err(broken("`term` in `meta` is not a number")));
+    assert_eq!(
+        raft_state(&DbFile::etcd_3_5(12, "{}", &TERM[1..])),
+        Err(broken("`term` in `meta` is not a number"))
+    );
     let longer = [&TERM[..], b"x"].concat();
-    assert_eq!(raft_state(&DbFile::etcd_3_5(12, "{}", &longer)), Ok((Some(3), Some(Ok((Vec::new(), Vec::new()))))));
+    assert_eq!(
+        raft_state(&DbFile::etcd_3_5(12, "{}", &longer)),
+        Ok((Some(3), Some(Ok((Vec::new(), Vec::new())))))
+    );
     let (term, raft) = raft_state(&DbFile::etcd_3_5(12, "{", &TERM)).expect("readable");
     assert_eq!(term, Some(3));
-    assert!(raft.expect("there").expect_err("none").contains("cannot be read"));
+    assert!(
+        raft.expect("there")
+            .expect_err("none")
+            .contains("cannot be read")
+    );
 }
 
 #[test]
 fn a_revision_that_was_compacted_away_counts() {
     for (scheduled, finished, expected) in [(9, 8, 9), (8, 9, 9), (5, 5, 7)] {
-        let keys = [(&b"finishedCompactRev"[..], finished), (b"scheduledCompactRev", scheduled)];
-        let meta = keys.map(|(key, revision)| value(key, &revision_key(revision, 0))).into();
-        assert_eq!(store(&DbFile::etcd_at(7, 12).with_bucket("meta", meta)).expect("sound").revision, expected);
+        let keys = [
+            (&b"finishedCompactRev"[..], finished),
+            (b"scheduledCompactRev", scheduled),
+        ];
+        let meta = keys
+            .map(|(key, revision)| value(key, &revision_key(revision, 0)))
+            .into();
+        assert_eq!(
+            store(&DbFile::etcd_at(7, 12).with_bucket("meta", meta))
+                .expect("sound")
+                .revision,
+            expected
+        );
     }
 }
 
 #[test]
 fn what_etcd_cannot_read_of_members_and_compactions_is_broken() {
     for (bucket, key, value, why) in [
-        ("members", &b"91bx"[..], &br#"{"id":1}"#[..], "an invalid member id in `members`"),
-        ("members_removed", b"91bx", b"removed", "an invalid member id in `members_removed`"),
-        ("meta", b"finishedCompactRev", &[0; 16], "`finishedCompactRev` in `meta` is not a revision"),
+        (
+            "members",
+            &b"91bx"[..],
+            &br#"{"id":1}"#[..],
+            "an invalid member id in `members`",
+        ),
+        (
+            "members_removed",
+            b"91bx",
+            b"removed",
+            "an invalid member id in `members_removed`",
+        ),
+        (
+            "meta",
+            b"finishedCompactRev",
+            &[0; 16],
+            "`finishedCompactRev` in `meta` is not a revision",
+        ),
     ] {
         let file = DbFile::etcd().with_bucket(bucket, vec![(0, key.to_vec(), value.to_vec())]);
         assert_eq!(store(&file), Err(broken(why)));
@@ -87,7 +136,14 @@ fn a_revision_has_its_form() {
     };
     assert_eq!(revision(&key(17, 0)), Ok(5));
     assert_eq!(revision(&key(18, b't')), Ok(5));
-    for bad in [key(18, b'x'), key(16, 0), key(9, 0), Vec::new(), vec![0xff; 17], revision_key(0, 0)] {
+    for bad in [
+        key(18, b'x'),
+        key(16, 0),
+        key(9, 0),
+        Vec::new(),
+        vec![0xff; 17],
+        revision_key(0, 0),
+    ] {
         assert!(revision(&bad).is_err(), "{bad:?}");
     }
 }
@@ -97,7 +153,8 @@ fn a_version_that_is_not_known_ends_the_reading() {
     let unknown = |version: &str, of_db: Option<&str>| {
         let mut meta = vec![value(b"consistent_index", &8_u64.to_be_bytes())];
         meta.extend(of_db.map(|version| value(b"storageVersion", version.as_bytes())));
-        let store = store(&DbFile::etcd_of(version, 7, 8).with_bucket("meta", meta)).expect("readable");
+        let store =
+            store(&DbFile::etcd_of(version, 7, 8).with_bucket("meta", meta)).expect("readable");
         (store.unknown_version, store.consistent_index)
     };
     assert_eq!(unknown("3.6.0", Some("3.6.0")), (None, 8));
@@ -114,19 +171,42 @@ fn a_version_that_is_not_known_ends_the_reading() {
 
 #[test]
 fn what_etcd_cannot_take_apart_it_does_not_start_from() {
-    let key_value = [bytes(1, b"k"), number(2, 7), number(3, 7), number(4, 1), bytes(5, b"v"), number(6, 9)].concat();
+    let key_value = [
+        bytes(1, b"k"),
+        number(2, 7),
+        number(3, 7),
+        number(4, 1),
+        bytes(5, b"v"),
+        number(6, 9),
+    ]
+    .concat();
     assert!(is_key_value(&key_value) && is_key_value(b""));
-    assert!(is_key_value(&[&key_value[..], &bytes(9, b"a field of later")].concat()));
+    assert!(is_key_value(
+        &[&key_value[..], &bytes(9, b"a field of later")].concat()
+    ));
     let read_all_of = |key: &[u8], held: &[u8]| {
-        let held = InMemory(DbFile::etcd().with_bucket("key", vec![value(key, held)]).bytes());
+        let held = InMemory(
+            DbFile::etcd()
+                .with_bucket("key", vec![value(key, held)])
+                .bytes(),
+        );
         read_all(&Db::open(&held).expect("sound"))
     };
     let key = revision_key(7, 0);
     assert_eq!(read_all_of(&key, &key_value), Ok(()));
     let told = broken("bucket key: revision 7 in `key` holds no key and value");
     assert_eq!(read_all_of(&key, b"kv"), Err(told));
-    assert_eq!(read_all_of(&[&key[..], b"t"].concat(), b"kv"), Ok(()), "of a deletion it is not read");
-    for bad in [&key_value[..key_value.len() - 1], &bytes(2, b"7"), &number(1, 7), b"kv"] {
+    assert_eq!(
+        read_all_of(&[&key[..], b"t"].concat(), b"kv"),
+        Ok(()),
+        "of a deletion it is not read"
+    );
+    for bad in [
+        &key_value[..key_value.len() - 1],
+        &bytes(2, b"7"),
+        &number(1, 7),
+        b"kv",
+    ] {
         assert!(!is_key_value(bad), "{bad:?}");
     }
 }

@@ -1,7 +1,8 @@
 //! Reads frames and checksums, like etcd's `decoder.go`.
 //!
-//! Only a record at the end of the last segment may be cut off or torn. etcd's `readWAL` (`etcdserver/storage.go`)
-//! calls `Repair` (`repair.go`) once, and only after `io.ErrUnexpectedEOF`. `Repair` only cuts the last segment.
+//! Only a record at the end of the last segment may be cut off or torn. etcd's `readWAL`
+//! (`etcdserver/storage.go`) calls `Repair` (`repair.go`) once, and only after
+//! `io.ErrUnexpectedEOF`. `Repair` only cuts the last segment.
 
 use super::record::{CRC, Record};
 use crate::fault::{Fault, broken, index};
@@ -12,12 +13,12 @@ use crate::protobuf::Malformed;
 const LENGTH: u64 = 8;
 /// etcd's `minSectorSize` in bytes. A disk writes a sector completely or not at all.
 const SECTOR: u64 = 512;
-/// The longest record that is read, in bytes. An entry is a request, which is limited to 1.5 MiB by default
-/// (`--max-request-bytes`). For etcd up to 3.5.4, 10 MiB are too long (`maxWALEntrySizeLimit`). Later versions accept
-/// everything up to the end of the file.
+/// The longest record that is read, in bytes. An entry is a request, which is limited to 1.5 MiB by
+/// default (`--max-request-bytes`). For etcd up to 3.5.4, 10 MiB are too long
+/// (`maxWALEntrySizeLimit`). Later versions accept everything up to the end of the file.
 const LONGEST: u64 = 32 << 20;
-/// The size in which segments are allocated: 64 MB. A record could be longer, but not with any usual value of
-/// `--max-request-bytes`.
+/// The size in which segments are allocated: 64 MB. A record could be longer, but not with any
+/// usual value of `--max-request-bytes`.
 const SEGMENT: u64 = 64 << 20;
 /// How many bytes are read at once, and how many one hint covers.
 const CHUNK: u64 = 1 << 20;
@@ -30,7 +31,8 @@ pub(super) enum Next<'a> {
     Record(Record<'a>),
     /// The end of the file, or zeros that were allocated in advance.
     End,
-    /// The disk stopped while the last record was being written. etcd cuts the record off (`Repair`).
+    /// The disk stopped while the last record was being written. etcd cuts the record off
+    /// (`Repair`).
     Torn,
 }
 
@@ -54,7 +56,16 @@ impl<'a> Decoder<'a> {
     /// Reads a segment. `crc` is the checksum at the end of the previous one.
     pub(super) fn new(file: &'a dyn File, crc: u32, next: Option<&'a dyn File>) -> Self {
         let (chunk, buffer) = (Vec::new(), Vec::new());
-        Self { file, next, crc, at: 0, hinted: 0, chunk, chunk_at: 0, buffer }
+        Self {
+            file,
+            next,
+            crc,
+            at: 0,
+            hinted: 0,
+            chunk,
+            chunk_at: 0,
+            buffer,
+        }
     }
 
     /// The checksum up to here.
@@ -90,7 +101,8 @@ impl<'a> Decoder<'a> {
             return self.past_the_end(record);
         }
         if record > LONGEST {
-            let what = format!("at byte {start}: a record of {record} bytes, more than this tool reads");
+            let what =
+                format!("at byte {start}: a record of {record} bytes, more than this tool reads");
             return Err(Fault::Unsupported(what));
         }
         let (record, frame) = (index(record)?, index(frame)?);
@@ -104,13 +116,18 @@ impl<'a> Decoder<'a> {
         self.checked(start, record, frame)
     }
 
-    /// Checks the frame that was just read. `record` is its length in bytes without padding, `length` with it.
+    /// Checks the frame that was just read. `record` is its length in bytes without padding,
+    /// `length` with it.
     fn checked(&mut self, start: u64, record: usize, length: usize) -> Result<Next<'_>, Fault> {
         let frame = &self.buffer[..length];
         let why = match Record::parse(&frame[..record]) {
             Err(Malformed) => "no record",
             Ok(record) => {
-                let crc = if record.kind == CRC { self.crc } else { crc32c::crc32c_append(self.crc, record.data) };
+                let crc = if record.kind == CRC {
+                    self.crc
+                } else {
+                    crc32c::crc32c_append(self.crc, record.data)
+                };
                 if record.kind == CRC || record.crc == crc {
                     self.crc = crc;
                     self.at = start + LENGTH + length as u64;
@@ -134,17 +151,21 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    /// Handles a file that ends within a record. This happens when the disk stops while a record makes the file longer.
+    /// Handles a file that ends within a record. This happens when the disk stops while a record
+    /// makes the file longer.
     ///
-    /// etcd cuts such a record off. Up to 3.5.4 it does so if `io.ReadFull` returns `ErrUnexpectedEOF`, and since 3.5.7
-    /// for any length (`maxEntryLimit`). Only 3.5.5 and 3.5.6 did not start from such a file. A length that no record
-    /// can have counts as damage anyway: etcd up to 3.5.6 refuses it too, and later versions would cut off everything
-    /// after it.
+    /// etcd cuts such a record off. Up to 3.5.4 it does so if `io.ReadFull` returns
+    /// `ErrUnexpectedEOF`, and since 3.5.7 for any length (`maxEntryLimit`). Only 3.5.5 and 3.5.6
+    /// did not start from such a file. A length that no record can have counts as damage anyway:
+    /// etcd up to 3.5.6 refuses it too, and later versions would cut off everything after it.
     fn past_the_end(&self, record: u64) -> Result<Next<'_>, Fault> {
         if self.next.is_none() && record <= SEGMENT {
             return Ok(Next::Torn);
         }
-        Err(broken(format!("at byte {}: a record of {record} bytes, past the end of the file", self.at)))
+        Err(broken(format!(
+            "at byte {}: a record of {record} bytes, past the end of the file",
+            self.at
+        )))
     }
 
     /// Reads from the file in chunks, because records are small.
@@ -153,7 +174,8 @@ impl<'a> Decoder<'a> {
         let end = offset + into.len() as u64;
         if self.hinted < size && end + HINT / 2 > self.hinted {
             let until = size.min(end + HINT);
-            self.file.prefetch(std::slice::from_ref(&(self.hinted..until)));
+            self.file
+                .prefetch(std::slice::from_ref(&(self.hinted..until)));
             self.hinted = until;
             if let Some(next) = self.next.filter(|_| until == size) {
                 hint(next);
@@ -179,18 +201,28 @@ pub(super) fn hint(segment: &dyn File) {
     segment.prefetch(std::slice::from_ref(&(0..HINT)));
 }
 
-/// The padding, as in `decodeFrameSize`: the lower three bits of the length's first byte, if its sign bit is set.
+/// The padding, as in `decodeFrameSize`: the lower three bits of the length's first byte, if its
+/// sign bit is set.
 fn padding(length: u64) -> u64 {
-    if length >> 63 == 1 { length >> 56 & 7 } else { 0 }
+    if length >> 63 == 1 {
+        length >> 56 & 7
+    } else {
+        0
+    }
 }
 
-/// Like `isTornEntry`: whether the part of the frame in some sector is all zeros. An empty frame has no such part.
+/// Like `isTornEntry`: whether the part of the frame in some sector is all zeros. An empty frame
+/// has no such part.
 fn has_zero_sector(offset: u64, frame: &[u8]) -> bool {
     let to_the_next = SECTOR - offset % SECTOR;
-    let first = frame.len().min(usize::try_from(to_the_next).unwrap_or(frame.len()));
+    let first = frame
+        .len()
+        .min(usize::try_from(to_the_next).unwrap_or(frame.len()));
     let (first, rest) = frame.split_at(first);
     let sectors = rest.chunks(512);
-    let mut sectors = std::iter::once(first).filter(|first| !first.is_empty()).chain(sectors);
+    let mut sectors = std::iter::once(first)
+        .filter(|first| !first.is_empty())
+        .chain(sectors);
     sectors.any(|sector| sector.iter().all(|byte| *byte == 0))
 }
 
@@ -256,14 +288,30 @@ mod tests {
     #[test]
     fn only_a_write_that_was_cut_short_is_a_torn_end() {
         let changes: [(&str, bool, Change); 8] = [
-            ("a sector of zeros", true, |log, start| sector(log, start)[..512].fill(0)),
-            ("less than a sector of zeros", false, |log, start| sector(log, start)[..511].fill(0)),
-            ("512 zeros over two sectors", false, |log, start| sector(log, start)[100..612].fill(0)),
-            ("the end of the file in the record", true, |log, _| log.truncate(log.len() - 1)),
-            ("the end of the file in its length", true, |log, start| log.truncate(start + 3)),
-            ("longer than is read", true, |log, start| set_length(log, start, LONGEST + 8)),
-            ("longer than any", false, |log, start| set_length(log, start, SEGMENT + 8)),
-            ("without bytes", false, |log, start| set_length(log, start, 1 << 63)),
+            ("a sector of zeros", true, |log, start| {
+                sector(log, start)[..512].fill(0)
+            }),
+            ("less than a sector of zeros", false, |log, start| {
+                sector(log, start)[..511].fill(0)
+            }),
+            ("512 zeros over two sectors", false, |log, start| {
+                sector(log, start)[100..612].fill(0)
+            }),
+            ("the end of the file in the record", true, |log, _| {
+                log.truncate(log.len() - 1)
+            }),
+            ("the end of the file in its length", true, |log, start| {
+                log.truncate(start + 3)
+            }),
+            ("longer than is read", true, |log, start| {
+                set_length(log, start, LONGEST + 8)
+            }),
+            ("longer than any", false, |log, start| {
+                set_length(log, start, SEGMENT + 8)
+            }),
+            ("without bytes", false, |log, start| {
+                set_length(log, start, 1 << 63)
+            }),
         ];
         for (what, is_torn, change) in changes {
             let (mut bytes, start) = long_entry();
@@ -271,10 +319,16 @@ mod tests {
             match read(bytes.clone(), true) {
                 Ok(found) => assert!(is_torn && found == (4, true), "{what}: {found:?}"),
                 Err(fault) => {
-                    assert!(!is_torn && fault.to_string().starts_with(&format!("at byte {start}: ")), "{what}");
+                    assert!(
+                        !is_torn && fault.to_string().starts_with(&format!("at byte {start}: ")),
+                        "{what}"
+                    );
                 }
             }
-            assert!(read(bytes, false).is_err(), "{what}: another segment follows");
+            assert!(
+                read(bytes, false).is_err(),
+                "{what}: another segment follows"
+            );
         }
     }
 

@@ -1,5 +1,5 @@
-//! Reads the beginning of a segment: the checksum of the previous one, and the ids of the member and the cluster (`cut`
-//! in `wal.go`).
+//! Reads the beginning of a segment: the checksum of the previous one, and the ids of the member
+//! and the cluster (`cut` in `wal.go`).
 
 use super::decoder::{Decoder, Next};
 use super::record::{CRC, METADATA};

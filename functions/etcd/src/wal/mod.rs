@@ -1,7 +1,7 @@
 //! The write-ahead log, which etcd replays when it starts.
 //!
-//! The format and all rules are those of etcd's `server/wal` (3.4: `wal`): `decoder.go` (frames, torn tails), `wal.go`
-//! (`ReadAll`, `selectWALFiles`), `util.go` (names).
+//! The format and all rules are those of etcd's `server/wal` (3.4: `wal`): `decoder.go` (frames,
+//! torn tails), `wal.go` (`ReadAll`, `selectWALFiles`), `util.go` (names).
 
 mod decoder;
 mod head;

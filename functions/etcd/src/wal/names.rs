@@ -4,8 +4,8 @@ use super::position::Position;
 use crate::fault::{Fault, broken};
 use crate::files::{Entry, Kind};
 
-/// A segment: `<sequence>-<index>.wal`, both with 16 hexadecimal digits (`walName`; `parseWALName` accepts fewer). The
-/// index is that of its first entry.
+/// A segment: `<sequence>-<index>.wal`, both with 16 hexadecimal digits (`walName`; `parseWALName`
+/// accepts fewer). The index is that of its first entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Segment {
     pub(crate) name: String,
@@ -16,17 +16,25 @@ pub(crate) struct Segment {
 impl Segment {
     fn parse(name: &str) -> Option<Self> {
         let (sequence, index) = name.strip_suffix(".wal")?.split_once('-')?;
-        let is_hex = |digits: &str| digits.len() <= 16 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let is_hex = |digits: &str| {
+            digits.len() <= 16 && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
+        };
         let number = |digits: &str| is_hex(digits).then(|| u64::from_str_radix(digits, 16).ok())?;
-        Some(Self { sequence: number(sequence)?, index: number(index)?, name: name.to_owned() })
+        Some(Self {
+            sequence: number(sequence)?,
+            index: number(index)?,
+            name: name.to_owned(),
+        })
     }
 }
 
-/// The segments of a directory, in order (`readWALNames`). Files with other names are no segments, for example `0.tmp`
-/// and `*.wal.broken` (`checkWalNames`).
+/// The segments of a directory, in order (`readWALNames`). Files with other names are no segments,
+/// for example `0.tmp` and `*.wal.broken` (`checkWalNames`).
 pub(crate) fn segments(entries: &[Entry]) -> Vec<Segment> {
     let files = entries.iter().filter(|entry| entry.kind == Kind::File);
-    let mut segments: Vec<Segment> = files.filter_map(|entry| Segment::parse(&entry.name)).collect();
+    let mut segments: Vec<Segment> = files
+        .filter_map(|entry| Segment::parse(&entry.name))
+        .collect();
     segments.sort_by(|a, b| a.name.cmp(&b.name));
     segments
 }
@@ -36,21 +44,35 @@ pub(crate) fn is_unknown(name: &str) -> bool {
     name.strip_suffix(".wal").is_some() && Segment::parse(name).is_none()
 }
 
-/// The segments that etcd opens to start from a snapshot. They begin with the last one whose first entry is at or
-/// before the snapshot (`searchIndex`).
+/// The segments that etcd opens to start from a snapshot. They begin with the last one whose first
+/// entry is at or before the snapshot (`searchIndex`).
 ///
-/// No segment between two others may be missing. `isValidSeq` checks this after the snapshot. Since 3.4.8,
-/// `ValidSnapshotEntries` also detects it before the snapshot, because it reads all segments, and the chain of
-/// checksums would break.
+/// No segment between two others may be missing. `isValidSeq` checks this after the snapshot. Since
+/// 3.4.8, `ValidSnapshotEntries` also detects it before the snapshot, because it reads all
+/// segments, and the chain of checksums would break.
 pub(super) fn from(segments: &[Segment], start: Position) -> Result<&[Segment], Fault> {
-    if let Some(pair) = segments.windows(2).find(|pair| pair[0].sequence.checked_add(1) != Some(pair[1].sequence)) {
-        return Err(broken(format!("a WAL segment is missing between {} and {}", pair[0].name, pair[1].name)));
+    if let Some(pair) = segments
+        .windows(2)
+        .find(|pair| pair[0].sequence.checked_add(1) != Some(pair[1].sequence))
+    {
+        return Err(broken(format!(
+            "a WAL segment is missing between {} and {}",
+            pair[0].name, pair[1].name
+        )));
     }
-    let covering = segments.iter().rposition(|segment| segment.index <= start.index);
+    let covering = segments
+        .iter()
+        .rposition(|segment| segment.index <= start.index);
     let Some(covering) = covering else {
-        let first =
-            segments.first().map_or("there is none".to_owned(), |first| format!("the first one is {}", first.name));
-        return Err(broken(format!("no WAL segment covers index {}: {first}", start.index)));
+        let first = segments
+            .first()
+            .map_or("there is none".to_owned(), |first| {
+                format!("the first one is {}", first.name)
+            });
+        return Err(broken(format!(
+            "no WAL segment covers index {}: {first}",
+            start.index
+        )));
     };
     Ok(&segments[covering..])
 }
@@ -60,7 +82,10 @@ mod tests {
     use super::*;
 
     fn list(names: &[&str]) -> Vec<Segment> {
-        let file = |name: &&str| Entry { name: (*name).to_owned(), kind: Kind::File };
+        let file = |name: &&str| Entry {
+            name: (*name).to_owned(),
+            kind: Kind::File,
+        };
         segments(&names.iter().map(file).collect::<Vec<_>>())
     }
 
@@ -79,7 +104,13 @@ mod tests {
         let broken = format!("{THIRD}.broken");
         let (longer, signed) = (format!("0{THIRD}"), THIRD.replacen('0', "+", 1));
         let names = ["0.tmp", SECOND, &broken, &longer, &signed, "x-y.wal", FIRST];
-        assert_eq!(list(&names).iter().map(|segment| &*segment.name).collect::<Vec<_>>(), [FIRST, SECOND]);
+        assert_eq!(
+            list(&names)
+                .iter()
+                .map(|segment| &*segment.name)
+                .collect::<Vec<_>>(),
+            [FIRST, SECOND]
+        );
     }
 
     #[test]

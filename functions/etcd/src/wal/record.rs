@@ -25,7 +25,9 @@ impl<'a> Record<'a> {
         for field in fields(message) {
             match field? {
                 (1, value) => record.kind = protobuf::number(value)?,
-                (2, value) => record.crc = u32::try_from(protobuf::number(value)?).map_err(|_| Malformed)?,
+                (2, value) => {
+                    record.crc = u32::try_from(protobuf::number(value)?).map_err(|_| Malformed)?
+                }
                 (3, value) => record.data = protobuf::bytes(value)?,
                 _ => {}
             }
@@ -56,9 +58,9 @@ pub(super) fn entry(data: &[u8]) -> Result<Position, Malformed> {
     numbers(data, [2, 3]).map(|[term, index]| Position { index, term })
 }
 
-/// Whether an entry contains a request to etcd's v2 store, directly or in an `InternalRaftRequest`. Both forms have a
-/// field 2: the method or the request. etcd up to 3.5 writes such requests when a member publishes its name, or the
-/// cluster its version.
+/// Whether an entry contains a request to etcd's v2 store, directly or in an `InternalRaftRequest`.
+/// Both forms have a field 2: the method or the request. etcd up to 3.5 writes such requests when a
+/// member publishes its name, or the cluster its version.
 pub(super) fn is_v2_request(entry: &[u8]) -> bool {
     let mut request: &[u8] = &[];
     for field in fields(entry) {
@@ -75,7 +77,11 @@ pub(super) fn is_v2_request(entry: &[u8]) -> bool {
 
 /// A HardState.
 pub(super) fn state(data: &[u8]) -> Result<HardState, Malformed> {
-    numbers(data, [1, 3]).map(|[term, commit]| HardState { term, commit, commit_term: term })
+    numbers(data, [1, 3]).map(|[term, commit]| HardState {
+        term,
+        commit,
+        commit_term: term,
+    })
 }
 
 /// The position of a snapshot.

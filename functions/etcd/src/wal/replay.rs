@@ -17,12 +17,14 @@ pub(crate) struct Replay {
     /// The ids of the member and of the cluster.
     pub(crate) identity: Option<(u64, u64)>,
     pub(crate) state: HardState,
-    /// The last entry after the start, or the start itself. A torn entry at the end does not belong to the log.
+    /// The last entry after the start, or the start itself. A torn entry at the end does not belong
+    /// to the log.
     pub(crate) last: Position,
-    /// Whether the log itself records the snapshot, with index and term. etcd only starts from a recorded snapshot
-    /// (`LoadNewestAvailable`; if there is none, `ErrSnapshotNotFound`).
+    /// Whether the log itself records the snapshot, with index and term. etcd only starts from a
+    /// recorded snapshot (`LoadNewestAvailable`; if there is none, `ErrSnapshotNotFound`).
     pub(crate) has_start: bool,
-    /// The first gap: the index of an entry, and the index of the next one, which does not follow it.
+    /// The first gap: the index of an entry, and the index of the next one, which does not follow
+    /// it.
     pub(crate) gap: Option<(u64, u64)>,
     /// The first entry after the start that is a request to etcd's v2 store.
     pub(crate) v2_request: Option<u64>,
@@ -30,13 +32,15 @@ pub(crate) struct Replay {
     pub(crate) is_open: bool,
     /// The bytes of the metadata record. All metadata records must be the same.
     metadata: Option<Vec<u8>>,
-    /// The snapshots that the log records: the newest committed one, and those that are not committed yet.
+    /// The snapshots that the log records: the newest committed one, and those that are not
+    /// committed yet.
     snapshots: Vec<Position>,
 }
 
 /// The most segments that are hinted at, in addition to the first one. etcd keeps five.
 const MOST_HINTED: usize = 16;
-/// The most snapshots that are remembered because the log records them before their commit. There is hardly ever one.
+/// The most snapshots that are remembered because the log records them before their commit. There
+/// is hardly ever one.
 const MOST_PENDING: usize = 64;
 
 /// The segments to read: those that etcd would open to start from a snapshot, or all of them.
@@ -52,11 +56,17 @@ pub(crate) fn hint(
     all: bool,
     open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
 ) {
-    let Ok(chosen) = chosen(segments, start, all) else { return };
+    let Ok(chosen) = chosen(segments, start, all) else {
+        return;
+    };
     if let Ok(first) = open(&chosen[0].name) {
         decoder::hint(first.as_ref());
     }
-    for before in segments[..segments.len() - chosen.len()].iter().rev().take(MOST_HINTED) {
+    for before in segments[..segments.len() - chosen.len()]
+        .iter()
+        .rev()
+        .take(MOST_HINTED)
+    {
         if let Ok(segment) = open(&before.name) {
             head::hint(segment.as_ref());
         }
@@ -65,7 +75,8 @@ pub(crate) fn hint(
 
 /// Reads the segments that etcd would open to start from a snapshot, or all of them, in order.
 ///
-/// `most` limits the bytes of all segments together, because files can claim to be larger than the volume.
+/// `most` limits the bytes of all segments together, because files can claim to be larger than the
+/// volume.
 pub(crate) fn replay(
     segments: &[Segment],
     start: Position,
@@ -74,11 +85,22 @@ pub(crate) fn replay(
     open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
 ) -> Result<Replay, Fault> {
     let read = chosen(segments, start, all)?;
-    let mut replay = Replay { start, last: start, ..Replay::default() };
-    // Checks whether the earlier segments belong to this log, because etcd reads them too (`ValidSnapshotEntries`).
+    let mut replay = Replay {
+        start,
+        last: start,
+        ..Replay::default()
+    };
+    // Checks whether the earlier segments belong to this log, because etcd reads them too
+    // (`ValidSnapshotEntries`).
     for segment in &segments[..segments.len() - read.len()] {
         let metadata = head::metadata(open(&segment.name)?.as_ref());
-        let taken = metadata.and_then(|data| replay.take(Record { kind: METADATA, crc: 0, data: &data }));
+        let taken = metadata.and_then(|data| {
+            replay.take(Record {
+                kind: METADATA,
+                crc: 0,
+                data: &data,
+            })
+        });
         taken.map_err(|fault| fault.within(&segment.name))?;
     }
     let (mut crc, mut total) = (0, 0_u64);
@@ -86,21 +108,29 @@ pub(crate) fn replay(
     let mut next = read.first().map(|first| open(&first.name)).transpose()?;
     for (at, segment) in read.iter().enumerate() {
         let Some(file) = next.take() else { break };
-        next = read.get(at + 1).map(|after| open(&after.name)).transpose()?;
+        next = read
+            .get(at + 1)
+            .map(|after| open(&after.name))
+            .transpose()?;
         total = total.saturating_add(file.size());
         if total > most {
-            return Err(broken(format!("{}: the WAL claims more bytes than the volume has", segment.name)));
+            return Err(broken(format!(
+                "{}: the WAL claims more bytes than the volume has",
+                segment.name
+            )));
         }
         let mut decoder = Decoder::new(file.as_ref(), crc, next.as_deref());
-        replay.segment(&mut decoder).map_err(|fault| fault.within(&segment.name))?;
+        replay
+            .segment(&mut decoder)
+            .map_err(|fault| fault.within(&segment.name))?;
         crc = decoder.crc();
         replay.is_open = (1..file.size()).contains(&decoder.at());
     }
     Ok(replay)
 }
 
-/// The newest committed snapshot that the log records, or else the log's beginning. It reads from the last segment
-/// backwards, as far as needed.
+/// The newest committed snapshot that the log records, or else the log's beginning. It reads from
+/// the last segment backwards, as far as needed.
 pub(crate) fn newest_snapshot(
     segments: &[Segment],
     open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
@@ -110,7 +140,9 @@ pub(crate) fn newest_snapshot(
         let file = open(&segment.name)?;
         let mut replay = Replay::default();
         let mut decoder = Decoder::new(file.as_ref(), 0, next.as_deref());
-        replay.segment(&mut decoder).map_err(|fault| fault.within(&segment.name))?;
+        replay
+            .segment(&mut decoder)
+            .map_err(|fault| fault.within(&segment.name))?;
         commit = replay.state.commit.max(commit);
         if let Some(newest) = newest(&replay.snapshots, commit) {
             return Ok(newest);
@@ -122,12 +154,16 @@ pub(crate) fn newest_snapshot(
 
 /// The newest of these snapshots that is committed.
 fn newest(snapshots: &[Position], commit: u64) -> Option<Position> {
-    snapshots.iter().filter(|one| one.index <= commit).max_by_key(|one| one.index).copied()
+    snapshots
+        .iter()
+        .filter(|one| one.index <= commit)
+        .max_by_key(|one| one.index)
+        .copied()
 }
 
 impl Replay {
-    /// The newest committed snapshot in the part of the log that was read. etcd has started from it since 3.7, whatever
-    /// `.snap` files exist (etcd-io/etcd#21107).
+    /// The newest committed snapshot in the part of the log that was read. etcd has started from it
+    /// since 3.7, whatever `.snap` files exist (etcd-io/etcd#21107).
     pub(crate) fn newest_snapshot(&self) -> Option<Position> {
         newest(&self.snapshots, self.state.commit)
     }
@@ -141,7 +177,9 @@ impl Replay {
                     let crc = record.crc;
                     // The checksum is 0 if the decoder has not read anything yet.
                     if expected != 0 && crc != expected {
-                        return Err(broken("its checksum does not continue that of the segment before it"));
+                        return Err(broken(
+                            "its checksum does not continue that of the segment before it",
+                        ));
                     }
                     decoder.set_crc(crc);
                 }
@@ -154,7 +192,11 @@ impl Replay {
         let malformed = |Malformed| broken(format!("an invalid record of kind {}", record.kind));
         match record.kind {
             METADATA => {
-                if self.metadata.as_ref().is_some_and(|known| known != record.data) {
+                if self
+                    .metadata
+                    .as_ref()
+                    .is_some_and(|known| known != record.data)
+                {
                     return Err(broken("two members' records in one log"));
                 }
                 self.metadata = Some(record.data.to_vec());
@@ -165,7 +207,8 @@ impl Replay {
                 self.entry(entry, || record::is_v2_request(record.data));
             }
             STATE => {
-                self.state.follow(record::state(record.data).map_err(malformed)?);
+                self.state
+                    .follow(record::state(record.data).map_err(malformed)?);
                 self.forget_older_snapshots();
             }
             SNAPSHOT => {
@@ -174,10 +217,16 @@ impl Replay {
                 self.snapshots.push(snapshot);
                 self.forget_older_snapshots();
                 if self.snapshots.len() > MOST_PENDING {
-                    return Err(Fault::Unsupported(format!("more than {MOST_PENDING} snapshots ahead of the log")));
+                    return Err(Fault::Unsupported(format!(
+                        "more than {MOST_PENDING} snapshots ahead of the log"
+                    )));
                 }
             }
-            other => return Err(Fault::Unsupported(format!("a record of the unknown kind {other}"))),
+            other => {
+                return Err(Fault::Unsupported(format!(
+                    "a record of the unknown kind {other}"
+                )));
+            }
         }
         Ok(())
     }

@@ -25,7 +25,10 @@ impl Log {
 
     /// A log for this member and cluster.
     pub(crate) fn of(member: u64, cluster: u64) -> Self {
-        let mut log = Self { crc: 0, segment: Vec::new() };
+        let mut log = Self {
+            crc: 0,
+            segment: Vec::new(),
+        };
         log.frame(&[number(1, 4), number(2, 0)].concat());
         log.metadata(member, cluster);
         log
@@ -53,7 +56,16 @@ impl Log {
     }
 
     pub(crate) fn entry(&mut self, term: u64, index: u64, data: &[u8]) {
-        self.record(2, &[number(1, 0), number(2, term), number(3, index), bytes(4, data)].concat());
+        self.record(
+            2,
+            &[
+                number(1, 0),
+                number(2, term),
+                number(3, index),
+                bytes(4, data),
+            ]
+            .concat(),
+        );
     }
 
     /// Short entries of one term.
@@ -63,14 +75,23 @@ impl Log {
         }
     }
 
-    /// An entry with a request to the v2 store. etcd 3.5 writes it when a member publishes its name.
+    /// An entry with a request to the v2 store. etcd 3.5 writes it when a member publishes its
+    /// name.
     pub(crate) fn v2_request(&mut self, term: u64, index: u64) {
-        let request = [number(1, 7), bytes(2, b"PUT"), bytes(3, b"/0/members/a/attributes")].concat();
+        let request = [
+            number(1, 7),
+            bytes(2, b"PUT"),
+            bytes(3, b"/0/members/a/attributes"),
+        ]
+        .concat();
         self.entry(term, index, &request);
     }
 
     pub(crate) fn state(&mut self, term: u64, commit: u64) {
-        self.record(3, &[number(1, term), number(2, 1), number(3, commit)].concat());
+        self.record(
+            3,
+            &[number(1, term), number(2, 1), number(3, commit)].concat(),
+        );
     }
 
     pub(crate) fn snapshot(&mut self, index: u64, term: u64) {
@@ -89,8 +110,13 @@ impl Log {
 
     fn frame(&mut self, record: &[u8]) {
         let padding = (8 - record.len() % 8) % 8;
-        let flag = if padding == 0 { 0 } else { (0x80 | padding as u64) << 56 };
-        self.segment.extend((record.len() as u64 | flag).to_le_bytes());
+        let flag = if padding == 0 {
+            0
+        } else {
+            (0x80 | padding as u64) << 56
+        };
+        self.segment
+            .extend((record.len() as u64 | flag).to_le_bytes());
         self.segment.extend_from_slice(record);
         self.segment.extend(vec![0; padding]);
     }
@@ -98,7 +124,12 @@ impl Log {
 
 /// The segments among these files.
 pub(crate) fn segments(files: &[(&str, Vec<u8>)]) -> Vec<Segment> {
-    let entries: Vec<Entry> =
-        files.iter().map(|(name, _)| Entry { name: (*name).to_owned(), kind: Kind::File }).collect();
+    let entries: Vec<Entry> = files
+        .iter()
+        .map(|(name, _)| Entry {
+            name: (*name).to_owned(),
+            kind: Kind::File,
+        })
+        .collect();
     names::segments(&entries)
 }

@@ -21,31 +21,44 @@ const MOST_EXTENTS: u64 = 1 << 18;
 const FANOUT: usize = 340;
 
 fn numbers(numbers: &[u32]) -> Vec<u8> {
-    numbers.iter().flat_map(|number| number.to_be_bytes()).collect()
+    numbers
+        .iter()
+        .flat_map(|number| number.to_be_bytes())
+        .collect()
 }
 
-/// Turns the blocks that begin at `at` into the journal, and marks it for a replay. The first block is the journal's
-/// superblock.
+/// Turns the blocks that begin at `at` into the journal, and marks it for a replay. The first block
+/// is the journal's superblock.
 fn journal(volume: &mut Volume, at: u64, length: u64) {
     let blocks = u32::try_from(length).expect("small");
-    volume.write(at * BLOCK, &numbers(&[MAGIC, SUPERBLOCK, 0, 4096, blocks, 1, 9, 1]));
+    volume.write(
+        at * BLOCK,
+        &numbers(&[MAGIC, SUPERBLOCK, 0, 4096, blocks, 1, 9, 1]),
+    );
     volume.replace(volume.place(8), length * BLOCK, at);
     let [incompat] = volume.read(1024 + 0x60);
     volume.write(1024 + 0x60, &[incompat | 4]);
 }
 
-/// A journal that changes the maximum number of blocks: one page of the db, and otherwise free blocks.
+/// A journal that changes the maximum number of blocks: one page of the db, and otherwise free
+/// blocks.
 pub(crate) fn journal_of_many_blocks(volume: &mut Volume, db: u64) {
     const TAGS: u64 = 500;
     let first_page = volume.first_block(db);
-    let mut targets = std::iter::once(first_page).chain(volume.take(MOST_REPLAYED)..).take(24_576);
+    let mut targets = std::iter::once(first_page)
+        .chain(volume.take(MOST_REPLAYED)..)
+        .take(24_576);
     let length = MOST_REPLAYED + MOST_REPLAYED.div_ceil(TAGS) + 2;
     let at = volume.take(length);
     let (mut block, mut left) = (at + 1, MOST_REPLAYED);
     while left > 0 {
         let tags = left.min(TAGS);
         let mut descriptor = numbers(&[MAGIC, DESCRIPTOR, 9]);
-        for (tag, target) in targets.by_ref().take(usize::try_from(tags).expect("few")).enumerate() {
+        for (tag, target) in targets
+            .by_ref()
+            .take(usize::try_from(tags).expect("few"))
+            .enumerate()
+        {
             // 2: the tag has the same UUID as the one before. 8: it is the last tag.
             let flags = if tag as u64 + 1 == tags { 2 | 8 } else { 2 };
             descriptor.extend(numbers(&[u32::try_from(target).expect("small"), flags]));
@@ -58,8 +71,8 @@ pub(crate) fn journal_of_many_blocks(volume: &mut Volume, db: u64) {
     journal(volume, at, length);
 }
 
-/// A full journal that only revokes blocks, and never the same one twice. With `with_commits`, every second block is a
-/// commit block.
+/// A full journal that only revokes blocks, and never the same one twice. With `with_commits`,
+/// every second block is a commit block.
 pub(crate) fn journal_of_revokes(volume: &mut Volume, with_commits: bool) {
     let at = volume.take(JOURNAL);
     let (mut sequence, mut next) = (9, 0);
@@ -77,10 +90,18 @@ pub(crate) fn journal_of_revokes(volume: &mut Volume, with_commits: bool) {
     journal(volume, at, JOURNAL);
 }
 
-/// Fills a directory with the shortest names, up to the maximum number of blocks. The original names are in the last
-/// block.
+/// Fills a directory with the shortest names, up to the maximum number of blocks. The original
+/// names are in the last block.
 pub(crate) fn large_directory(volume: &mut Volume, directory: u64) {
-    let entry = |at: u16| [&2_u32.to_le_bytes()[..], &[12, 0, 2, 1], &at.to_le_bytes(), &[0; 2]].concat();
+    let entry = |at: u16| {
+        [
+            &2_u32.to_le_bytes()[..],
+            &[12, 0, 2, 1],
+            &at.to_le_bytes(),
+            &[0; 2],
+        ]
+        .concat()
+    };
     let mut block: Vec<u8> = (0..341).flat_map(entry).collect();
     // The last entry extends to the end of the block.
     block.resize(4096, 0);
@@ -96,8 +117,14 @@ pub(crate) fn many_extents(volume: &mut Volume, file: u64) {
     let sound = volume.extents(file);
     let beyond = sound.last().map_or(0, |(at, blocks, _)| at + blocks);
     let more = MOST_EXTENTS - sound.len() as u64;
-    let extents: Vec<Extent> = sound.into_iter().chain((0..more).map(|at| (beyond + 2 * at, 1, 1))).collect();
-    let mut level: Vec<(u64, [u8; 12])> = extents.iter().map(|extent| (extent.0, leaf(extent))).collect();
+    let extents: Vec<Extent> = sound
+        .into_iter()
+        .chain((0..more).map(|at| (beyond + 2 * at, 1, 1)))
+        .collect();
+    let mut level: Vec<(u64, [u8; 12])> = extents
+        .iter()
+        .map(|extent| (extent.0, leaf(extent)))
+        .collect();
     let mut depth = 0;
     while level.len() > 4 {
         let nodes = level.chunks(FANOUT).map(|entries| {

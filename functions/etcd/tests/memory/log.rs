@@ -4,7 +4,8 @@ use crate::volume::{BLOCK, Volume};
 
 /// The length of the longest record in bytes.
 const LONGEST: usize = 32 << 20;
-/// The blocks between the first and the last one of a large `.snap`: 480 MB, as in etcd-io/etcd#20732.
+/// The blocks between the first and the last one of a large `.snap`: 480 MB, as in
+/// etcd-io/etcd#20732.
 const SNAP_BLOCKS: u64 = 117_187;
 /// The space in bytes for a message's other fields, which are a few numbers.
 const ROOM: usize = 64;
@@ -24,7 +25,12 @@ fn number(field: u64, number: u64) -> Vec<u8> {
 }
 
 fn bytes(field: u64, bytes: &[u8]) -> Vec<u8> {
-    [&varint(field << 3 | 2)[..], &varint(bytes.len() as u64), bytes].concat()
+    [
+        &varint(field << 3 | 2)[..],
+        &varint(bytes.len() as u64),
+        bytes,
+    ]
+    .concat()
 }
 
 /// A segment whose first entry and two metadata records have the maximum length.
@@ -34,12 +40,22 @@ pub(crate) fn longest_records() -> Vec<u8> {
     let entry = [number(2, 1), number(3, 1), bytes(4, &long)].concat();
     let mut segment = Vec::new();
     let mut crc = 0;
-    for (kind, data) in [(4, &[][..]), (1, &metadata), (5, &number(1, 0)), (1, &metadata), (2, &entry)] {
+    for (kind, data) in [
+        (4, &[][..]),
+        (1, &metadata),
+        (5, &number(1, 0)),
+        (1, &metadata),
+        (2, &entry),
+    ] {
         crc = crc32c::crc32c_append(crc, data);
         let record = [number(1, kind), number(2, crc.into()), bytes(3, data)].concat();
         assert!(record.len() <= LONGEST);
         let padding = (8 - record.len() % 8) % 8;
-        let flag = if padding == 0 { 0 } else { (0x80 | padding as u64) << 56 };
+        let flag = if padding == 0 {
+            0
+        } else {
+            (0x80 | padding as u64) << 56
+        };
         segment.extend((record.len() as u64 | flag).to_le_bytes());
         segment.extend(record);
         segment.extend(vec![0; padding]);

@@ -1,5 +1,6 @@
-//! Limits for hostile volumes. Memory: the highest use of a process that has examined nothing else. Time: the longest
-//! processor time without a check whether to continue, because an examination could exceed a deadline by that much.
+//! Limits for hostile volumes. Memory: the highest use of a process that has examined nothing else.
+//! Time: the longest processor time without a check whether to continue, because an examination
+//! could exceed a deadline by that much.
 #![cfg(target_os = "linux")]
 #![allow(clippy::expect_used, reason = "a test fails by panicking")]
 
@@ -23,24 +24,26 @@ use etcd_backup_etcd::{Depth, Verdict, examine};
 use on_disk::OnDisk;
 use volume::Volume;
 
-/// How much memory an examination may need in addition to its blocks. The function has 1024 MB, of which 96 MiB are for
-/// blocks.
+/// How much memory an examination may need in addition to its blocks. The function has 1024 MB, of
+/// which 96 MiB are for blocks.
 const MOST: u64 = 192 << 20;
-/// How long an examination may run without a check. The function has 5 s from the end of reading to its own end, and
-/// this test is not optimised.
+/// How long an examination may run without a check. The function has 5 s from the end of reading to
+/// its own end, and this test is not optimised.
 const LONGEST: Duration = Duration::from_secs(3);
 
 const DB: &str = "var/etcd/data/member/snap/db";
 const SNAP: &str = "var/etcd/data/member/snap/.snap";
 const WAL: &str = "var/etcd/data/member/wal/.wal";
 
-/// The variables that tell [`measured`] which volume to examine, how deeply, and the expected verdict and reason.
+/// The variables that tell [`measured`] which volume to examine, how deeply, and the expected
+/// verdict and reason.
 const VOLUME: &str = "HOSTILE_VOLUME";
 const DEEP: &str = "HOSTILE_DEEP";
 const VERDICT: &str = "HOSTILE_VERDICT";
 const REASON: &str = "HOSTILE_REASON";
 
-/// Examines a volume at both depths. The expected verdicts and reasons show that the hostile data were read.
+/// Examines a volume at both depths. The expected verdicts and reasons show that the hostile data
+/// were read.
 fn expect(what: &str, volume: &Volume, expected: [(Verdict, &str); 2]) {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{what}.img"));
     volume.write_to(&file);
@@ -48,8 +51,13 @@ fn expect(what: &str, volume: &Volume, expected: [(Verdict, &str); 2]) {
         let mut measuring = Command::new(std::env::current_exe().expect("this test"));
         measuring.args(["--exact", "measured", "--ignored", "--nocapture"]);
         measuring.env(VOLUME, &file).env(DEEP, is_deep.to_string());
-        measuring.env(VERDICT, format!("{verdict:?}")).env(REASON, reason);
-        assert!(measuring.status().expect("it runs").success(), "{what}, deep: {is_deep}");
+        measuring
+            .env(VERDICT, format!("{verdict:?}"))
+            .env(REASON, reason);
+        assert!(
+            measuring.status().expect("it runs").success(),
+            "{what}, deep: {is_deep}"
+        );
     }
     std::fs::remove_file(file).expect("no longer needed");
 }
@@ -57,12 +65,19 @@ fn expect(what: &str, volume: &Volume, expected: [(Verdict, &str); 2]) {
 /// The most memory that this process has ever held, in bytes.
 fn most_held() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").expect("Linux has it");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("in every status");
-    line.trim().trim_end_matches(" kB").parse::<u64>().expect("a number") << 10
+    let line = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))
+        .expect("in every status");
+    line.trim()
+        .trim_end_matches(" kB")
+        .parse::<u64>()
+        .expect("a number")
+        << 10
 }
 
-/// This runs in a process that has done nothing else, because memory that was used and freed before would hide the
-/// present use.
+/// This runs in a process that has done nothing else, because memory that was used and freed before
+/// would hide the present use.
 #[test]
 #[ignore = "run by the tests of hostile volumes, each time by itself"]
 fn measured() {
@@ -71,24 +86,39 @@ fn measured() {
         given.into_string().expect("text")
     };
     let file = PathBuf::from(given(VOLUME));
-    let depth = if given(DEEP) == "true" { Depth::Deep } else { Depth::Shallow };
+    let depth = if given(DEEP) == "true" {
+        Depth::Deep
+    } else {
+        Depth::Shallow
+    };
     let volume = Arc::new(OnDisk::new(File::open(&file).expect("written before")));
     let before = most_held();
     let examined = examine(volume.clone(), depth).expect("it can be read");
     let taken = most_held() - before;
     let unasked = volume.longest_unasked();
-    println!("{}, {depth:?}: {} MiB, {unasked:?} unasked", file.display(), taken >> 20);
+    println!(
+        "{}, {depth:?}: {} MiB, {unasked:?} unasked",
+        file.display(),
+        taken >> 20
+    );
     assert!(taken <= MOST, "{} MiB", taken >> 20);
     assert!(unasked <= LONGEST, "{unasked:?}");
     let reason = examined.reason.unwrap_or_default();
-    assert_eq!(format!("{:?}", examined.verdict), given(VERDICT), "{reason}");
+    assert_eq!(
+        format!("{:?}", examined.verdict),
+        given(VERDICT),
+        "{reason}"
+    );
     assert!(reason.contains(&given(REASON)), "{reason}");
 }
 
 #[test]
 fn hostile_dbs_take_little_memory() {
     let overlap = (Verdict::Corrupt, "elements that overlap");
-    let too_wide = (Verdict::Unsupported, "branches of more keys than are kept in memory");
+    let too_wide = (
+        Verdict::Unsupported,
+        "branches of more keys than are kept in memory",
+    );
     let sound = (Verdict::Ok, "");
     let with = |what: &str, make: fn(u64) -> Vec<u8>, expected| {
         let (mut volume, fixture) = Volume::new();
@@ -99,10 +129,17 @@ fn hostile_dbs_take_little_memory() {
     };
     with("values that overlap", db::values_that_overlap, [overlap; 2]);
     with("keys that overlap", db::keys_that_overlap, [overlap; 2]);
-    with("wide branches", db::wide_branches, [sound, (Verdict::Corrupt, "keys that belong elsewhere")]);
+    with(
+        "wide branches",
+        db::wide_branches,
+        [sound, (Verdict::Corrupt, "keys that belong elsewhere")],
+    );
     with("long keys", db::long_keys, [sound, too_wide]);
     with("longest pages", db::longest_pages, [sound; 2]);
-    let too_long = (Verdict::Unsupported, "clusterVersion: 33554386 bytes, more than this tool reads");
+    let too_long = (
+        Verdict::Unsupported,
+        "clusterVersion: 33554386 bytes, more than this tool reads",
+    );
     with("longest version", db::longest_version, [too_long; 2]);
 }
 
@@ -110,11 +147,20 @@ fn hostile_dbs_take_little_memory() {
 fn hostile_logs_take_little_memory() {
     let (mut volume, _) = Volume::new();
     volume.fill(volume.inode(WAL), &log::longest_records());
-    expect("longest records", &volume, [(Verdict::Corrupt, "the WAL ends at 1"); 2]);
+    expect(
+        "longest records",
+        &volume,
+        [(Verdict::Corrupt, "the WAL ends at 1"); 2],
+    );
     let (mut volume, fixture) = Volume::new();
     let term = fixture.number("raft_term").expect("known");
     let snap = volume.inode(SNAP);
-    log::large_snap(&mut volume, snap, fixture.number("snap_index").expect("known"), term);
+    log::large_snap(
+        &mut volume,
+        snap,
+        fixture.number("snap_index").expect("known"),
+        term,
+    );
     expect("a large snap", &volume, [(Verdict::Ok, ""); 2]);
 }
 
@@ -123,9 +169,19 @@ fn hostile_file_systems_take_little_memory() {
     let (mut volume, _) = Volume::new();
     let db = volume.inode(DB);
     files::journal_of_many_blocks(&mut volume, db);
-    expect("a journal of many blocks", &volume, [(Verdict::Degraded, "meta page 0: no magic"); 2]);
+    expect(
+        "a journal of many blocks",
+        &volume,
+        [(Verdict::Degraded, "meta page 0: no magic"); 2],
+    );
     for (with_commits, expected) in [
-        (false, (Verdict::Unsupported, "a journal of more blocks than this tool keeps in memory")),
+        (
+            false,
+            (
+                Verdict::Unsupported,
+                "a journal of more blocks than this tool keeps in memory",
+            ),
+        ),
         (true, (Verdict::Ok, "")),
     ] {
         let (mut volume, _) = Volume::new();

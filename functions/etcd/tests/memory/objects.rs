@@ -1,4 +1,5 @@
-//! As many objects of Kubernetes as the largest clusters have. Who asks for one namespace needs no memory for the others.
+//! As many objects of Kubernetes as the largest clusters have. Who asks for one namespace needs no
+//! memory for the others.
 
 use std::fs::File;
 use std::io::Read;
@@ -41,10 +42,15 @@ fn version(at: u64, namespace: &str, name: &str, text: &str) -> Element {
         r#"{{"apiVersion":"example.com/v1","kind":"Order","metadata":{{"name":"{name}","namespace":"{namespace}"}},"text":"{text}"}}"#
     );
     let key = format!("/registry/example.com/orders/{namespace}/{name}");
-    (0, revision(at, 0), [field(1, key.as_bytes()), field(5, object.as_bytes())].concat())
+    (
+        0,
+        revision(at, 0),
+        [field(1, key.as_bytes()), field(5, object.as_bytes())].concat(),
+    )
 }
 
-/// A million objects of one namespace, a million versions of one object of another, and a large object.
+/// A million objects of one namespace, a million versions of one object of another, and a large
+/// object.
 fn many() -> Vec<u8> {
     let page = |number: u64| -> Vec<Element> {
         let versions = number * IN_PAGE..(number + 1) * IN_PAGE;
@@ -54,7 +60,12 @@ fn many() -> Vec<u8> {
         };
         versions.map(one).collect()
     };
-    let last = vec![version(PAGES * IN_PAGE, "payments", "large", &"x".repeat(LARGE))];
+    let last = vec![version(
+        PAGES * IN_PAGE,
+        "payments",
+        "large",
+        &"x".repeat(LARGE),
+    )];
     let (mut next, mut children, mut leaves) = (NEXT + 1, Vec::new(), Vec::new());
     for elements in (0..PAGES).map(page).chain([last]) {
         children.push((elements[0].1.clone(), next));
@@ -70,7 +81,9 @@ fn a_namespace_among_a_million_versions_takes_little_memory() {
     let file = Path::new(env!("CARGO_TARGET_TMPDIR")).join("many-objects.db");
     std::fs::write(&file, many()).expect("there is room");
     let mut measuring = Command::new(std::env::current_exe().expect("this test"));
-    measuring.args(["--exact", "objects::measured", "--ignored", "--nocapture"]).env("MANY_OBJECTS", &file);
+    measuring
+        .args(["--exact", "objects::measured", "--ignored", "--nocapture"])
+        .env("MANY_OBJECTS", &file);
     let measured = measuring.status().expect("it runs");
     std::fs::remove_file(file).expect("no longer needed");
     assert!(measured.success());
@@ -80,23 +93,33 @@ fn a_namespace_among_a_million_versions_takes_little_memory() {
 #[ignore = "run by the test above, in a process of its own"]
 fn measured() {
     let path = std::env::var_os("MANY_OBJECTS").expect("said by the test above");
-    let index =
-        |wanted: &Wanted| Index::of(Box::new(OnDisk(File::open(&path).expect("a file"))), wanted).expect("sound");
+    let index = |wanted: &Wanted| {
+        Index::of(Box::new(OnDisk(File::open(&path).expect("a file"))), wanted).expect("sound")
+    };
     let before = most_held();
     let mut texts = Vec::new();
-    let got =
-        index(&Wanted { namespace: Some("payments".to_owned()), ..Wanted::default() }).get(Form::default(), |object| {
-            texts.push(object["text"].clone());
-            Ok::<_, Fault>(())
-        });
+    let got = index(&Wanted {
+        namespace: Some("payments".to_owned()),
+        ..Wanted::default()
+    })
+    .get(Form::default(), |object| {
+        texts.push(object["text"].clone());
+        Ok::<_, Fault>(())
+    });
     got.expect("sound");
     let taken = most_held() - before;
-    assert_eq!(texts, ["x".repeat(LARGE), (PAGES * IN_PAGE - 1).to_string()]);
+    assert_eq!(
+        texts,
+        ["x".repeat(LARGE), (PAGES * IN_PAGE - 1).to_string()]
+    );
     println!("one namespace: {} MiB", taken >> 20);
     assert!(taken <= MOST / 4, "{} MiB", taken >> 20);
 
     let (all, mut count) = (index(&Wanted::default()), 0);
-    assert_eq!(all.counts().iter().map(|row| row.count).collect::<Vec<_>>(), [PAGES / 2 * IN_PAGE, 2]);
+    assert_eq!(
+        all.counts().iter().map(|row| row.count).collect::<Vec<_>>(),
+        [PAGES / 2 * IN_PAGE, 2]
+    );
     let got = all.get(Form::default(), |_| {
         count += 1;
         Ok::<_, Fault>(())
@@ -110,7 +133,13 @@ fn measured() {
 #[test]
 fn changed_objects_end_in_an_answer_or_an_error_within_little_memory() {
     let mut measuring = Command::new(std::env::current_exe().expect("this test"));
-    assert!(measuring.args(["--exact", "objects::changed", "--ignored"]).status().expect("it runs").success());
+    assert!(
+        measuring
+            .args(["--exact", "objects::changed", "--ignored"])
+            .status()
+            .expect("it runs")
+            .success()
+    );
 }
 
 /// No checksum covers a value, so the readers of protobuf and JSON get the changed bytes.
@@ -118,8 +147,12 @@ fn changed_objects_end_in_an_answer_or_an_error_within_little_memory() {
 #[ignore = "run by the test above, in a process of its own"]
 fn changed() {
     let mut sound = Vec::new();
-    GzDecoder::new(&include_bytes!("../fixtures/objects/before.db.gz")[..]).read_to_end(&mut sound).expect("gzip");
-    let written: Vec<usize> = (2 * PAGE..sound.len() - 8).filter(|at| sound[*at] != 0).collect();
+    GzDecoder::new(&include_bytes!("../fixtures/objects/before.db.gz")[..])
+        .read_to_end(&mut sound)
+        .expect("gzip");
+    let written: Vec<usize> = (2 * PAGE..sound.len() - 8)
+        .filter(|at| sound[*at] != 0)
+        .collect();
     let bytes = prop_oneof![
         prop::collection::vec(any::<u8>(), 1..4),
         // The longest lengths, and what opens or ends something in JSON.
@@ -132,20 +165,41 @@ fn changed() {
         ]),
     ];
     let changes = prop::collection::vec((sample::select(written), bytes), 1..6);
-    let (path, before) = (Path::new(env!("CARGO_TARGET_TMPDIR")).join("changed-objects.db"), most_held());
-    let mut runner = TestRunner::new(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(2048) });
+    let (path, before) = (
+        Path::new(env!("CARGO_TARGET_TMPDIR")).join("changed-objects.db"),
+        most_held(),
+    );
+    let mut runner = TestRunner::new(ProptestConfig {
+        failure_persistence: None,
+        ..ProptestConfig::with_cases(2048)
+    });
     let ran = runner.run(&(changes, any::<bool>()), |(changes, as_stored)| {
         let mut file = sound.clone();
         for (at, bytes) in changes {
             file[at..at + bytes.len()].copy_from_slice(&bytes);
         }
         std::fs::write(&path, file).expect("there is room");
-        let Ok(index) = Index::of(Box::new(OnDisk(File::open(&path).expect("a file"))), &Wanted::default()) else {
+        let Ok(index) = Index::of(
+            Box::new(OnDisk(File::open(&path).expect("a file"))),
+            &Wanted::default(),
+        ) else {
             return Ok(());
         };
-        let warnings =
-            index.get(Form { secrets: true, as_stored }, |_| Ok::<_, Fault>(())).expect("it has been read before");
-        prop_assert!(warnings.iter().all(|warning| !warning.message.contains(char::is_control)), "{warnings:?}");
+        let warnings = index
+            .get(
+                Form {
+                    secrets: true,
+                    as_stored,
+                },
+                |_| Ok::<_, Fault>(()),
+            )
+            .expect("it has been read before");
+        prop_assert!(
+            warnings
+                .iter()
+                .all(|warning| !warning.message.contains(char::is_control)),
+            "{warnings:?}"
+        );
         prop_assert!(index.contents().is_ok());
         prop_assert!(most_held() - before <= 16 << 20);
         Ok(())

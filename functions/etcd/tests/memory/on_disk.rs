@@ -8,9 +8,12 @@ use std::time::Duration;
 use etcd_backup_etcd::{Blocks, Unreadable};
 use rustix::time::{ClockId, clock_gettime};
 
-/// The processor time that this process has used. A clock on the wall would also count what other tests do meanwhile.
+/// The processor time that this process has used. A clock on the wall would also count what other
+/// tests do meanwhile.
 fn worked() -> Duration {
-    clock_gettime(ClockId::ProcessCPUTime).try_into().expect("it is not negative")
+    clock_gettime(ClockId::ProcessCPUTime)
+        .try_into()
+        .expect("it is not negative")
 }
 
 pub(crate) struct OnDisk {
@@ -23,7 +26,11 @@ pub(crate) struct OnDisk {
 impl OnDisk {
     pub(crate) fn new(file: File) -> Self {
         let size = file.metadata().expect("a file").len();
-        Self { file, size, asked: Mutex::new((worked(), Duration::ZERO)) }
+        Self {
+            file,
+            size,
+            asked: Mutex::new((worked(), Duration::ZERO)),
+        }
     }
 
     pub(crate) fn longest_unasked(&self) -> Duration {
@@ -38,7 +45,9 @@ impl Blocks for OnDisk {
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Unreadable> {
-        self.file.read_exact_at(into, offset).map_err(|error| Unreadable::for_good(error.to_string()))
+        self.file
+            .read_exact_at(into, offset)
+            .map_err(|error| Unreadable::for_good(error.to_string()))
     }
 
     fn go_on(&self) -> Result<(), Unreadable> {

@@ -1,4 +1,5 @@
-//! A fixture's volume, made larger. Its files can be replaced by others. Equal blocks and zeros are stored only once.
+//! A fixture's volume, made larger. Its files can be replaced by others. Equal blocks and zeros are
+//! stored only once.
 
 use std::collections::HashMap;
 use std::fs::File;
@@ -21,8 +22,8 @@ const ROOT: u32 = 2;
 /// The most blocks of one extent.
 const LONGEST_EXTENT: u64 = 1 << 15;
 
-/// Adjacent blocks of a file: the first one's number in the file, their count, and the first one's number on the
-/// volume.
+/// Adjacent blocks of a file: the first one's number in the file, their count, and the first one's
+/// number on the volume.
 pub(crate) type Extent = (u64, u64, u64);
 
 pub(crate) struct Volume {
@@ -36,13 +37,22 @@ impl Volume {
     pub(crate) fn new() -> (Self, Fixture) {
         let fixture = fixture("clean-3.4");
         let image = fixture.image();
-        let mut volume = Self { blocks: HashMap::new(), free: image.size() / BLOCK };
-        for at in (0..image.size()).step_by(4096).filter(|at| image.is_present(*at..at + BLOCK)) {
+        let mut volume = Self {
+            blocks: HashMap::new(),
+            free: image.size() / BLOCK,
+        };
+        for at in (0..image.size())
+            .step_by(4096)
+            .filter(|at| image.is_present(*at..at + BLOCK))
+        {
             let mut block = vec![0; 4096];
             image.read_at(at, &mut block).expect("in memory");
             volume.blocks.insert(at / BLOCK, block.into());
         }
-        volume.write(1024 + 4, &u32::try_from(BLOCKS).expect("small").to_le_bytes());
+        volume.write(
+            1024 + 4,
+            &u32::try_from(BLOCKS).expect("small").to_le_bytes(),
+        );
         // The new groups use the second group's inode table, because nobody uses their inodes.
         let descriptor: [u8; 32] = volume.read(BLOCK + 32);
         for group in 2..BLOCKS / BLOCKS_OF_A_GROUP {
@@ -79,7 +89,10 @@ impl Volume {
     /// Writes bytes to free blocks, and returns the first one.
     pub(crate) fn put(&mut self, bytes: &[u8]) -> u64 {
         let first = self.take((bytes.len() as u64).div_ceil(BLOCK));
-        for (at, block) in (first..).zip(bytes.chunks(4096)).filter(|(_, block)| block.iter().any(|byte| *byte != 0)) {
+        for (at, block) in (first..)
+            .zip(bytes.chunks(4096))
+            .filter(|(_, block)| block.iter().any(|byte| *byte != 0))
+        {
             let mut whole = block.to_vec();
             whole.resize(4096, 0);
             self.blocks.insert(at, whole.into());
@@ -90,13 +103,16 @@ impl Volume {
     /// Writes the same block this many times to free blocks, and returns the first one.
     pub(crate) fn repeat(&mut self, block: &[u8], times: u64) -> u64 {
         let (first, block): (u64, Arc<[u8]>) = (self.take(times), block.into());
-        self.blocks.extend((first..first + times).map(|at| (at, block.clone())));
+        self.blocks
+            .extend((first..first + times).map(|at| (at, block.clone())));
         first
     }
 
     /// The offset of the inode with this path. The end of each name is enough.
     pub(crate) fn inode(&self, path: &str) -> u64 {
-        path.split('/').fold(self.place(ROOT), |directory, part| self.place(self.child(directory, part)))
+        path.split('/').fold(self.place(ROOT), |directory, part| {
+            self.place(self.child(directory, part))
+        })
     }
 
     pub(crate) fn place(&self, ino: u32) -> u64 {
@@ -128,18 +144,39 @@ impl Volume {
     pub(crate) fn extents(&self, inode: u64) -> Vec<Extent> {
         let entries = self.read::<60>(inode + 40);
         let count = usize::from(entries[2]);
-        let number = |bytes: &[u8]| bytes.iter().rev().fold(0, |number, byte| number << 8 | u64::from(*byte));
+        let number = |bytes: &[u8]| {
+            bytes
+                .iter()
+                .rev()
+                .fold(0, |number, byte| number << 8 | u64::from(*byte))
+        };
         let entries = entries.chunks_exact(12).skip(1).take(count);
-        entries.map(|entry| (number(&entry[..4]), number(&entry[4..6]), number(&entry[8..]))).collect()
+        entries
+            .map(|entry| {
+                (
+                    number(&entry[..4]),
+                    number(&entry[4..6]),
+                    number(&entry[8..]),
+                )
+            })
+            .collect()
     }
 
     /// Gives a file another size, and the blocks from `first` on as its contents.
     pub(crate) fn replace(&mut self, inode: u64, size: u64, first: u64) {
         let blocks = size.div_ceil(BLOCK);
         let starts = (0..blocks).step_by(1 << 15);
-        let extents: Vec<Extent> = starts.map(|at| (at, LONGEST_EXTENT.min(blocks - at), first + at)).collect();
-        self.write(inode + 4, &u32::try_from(size).expect("small").to_le_bytes());
-        self.write(inode + 40, &node(0, &extents.iter().map(leaf).collect::<Vec<_>>()));
+        let extents: Vec<Extent> = starts
+            .map(|at| (at, LONGEST_EXTENT.min(blocks - at), first + at))
+            .collect();
+        self.write(
+            inode + 4,
+            &u32::try_from(size).expect("small").to_le_bytes(),
+        );
+        self.write(
+            inode + 40,
+            &node(0, &extents.iter().map(leaf).collect::<Vec<_>>()),
+        );
     }
 
     /// Writes the volume to a file, with holes for absent blocks.
@@ -182,7 +219,10 @@ impl Blocks for Volume {
 
 /// An extent, as a leaf of the extent tree contains it.
 pub(crate) fn leaf((logical, blocks, physical): &Extent) -> [u8; 12] {
-    entry(*logical, (*blocks & 0xffff) | (*physical & 0xffff_ffff) << 32)
+    entry(
+        *logical,
+        (*blocks & 0xffff) | (*physical & 0xffff_ffff) << 32,
+    )
 }
 
 /// The entry for a node, as the node above it contains it.
@@ -200,6 +240,8 @@ fn entry(logical: u64, rest: u64) -> [u8; 12] {
 /// A node of an extent tree.
 pub(crate) fn node(depth: u16, entries: &[[u8; 12]]) -> Vec<u8> {
     let count = u16::try_from(entries.len()).expect("few");
-    let head = [0xf30a, count, count, depth, 0, 0].into_iter().flat_map(u16::to_le_bytes);
+    let head = [0xf30a, count, count, depth, 0, 0]
+        .into_iter()
+        .flat_map(u16::to_le_bytes);
     head.chain(entries.iter().flatten().copied()).collect()
 }

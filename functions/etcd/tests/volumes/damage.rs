@@ -8,7 +8,12 @@ use crate::journal::{self, read};
 /// Fails unless a shallow look finds the volume corrupt. Returns the reason.
 fn corrupt(image: &Image, what: &str) -> String {
     let examined = judge(image, Depth::Shallow);
-    assert_eq!(examined.verdict, Verdict::Corrupt, "{what}: {:?}", examined.reason);
+    assert_eq!(
+        examined.verdict,
+        Verdict::Corrupt,
+        "{what}: {:?}",
+        examined.reason
+    );
     examined.reason.expect("there is one")
 }
 
@@ -20,8 +25,8 @@ fn the_file_system() {
         zeroed.write(offset, &vec![0; bytes]);
         corrupt(&zeroed, what);
     }
-    // Each bit of the superblock's first half is either checked or has no effect. A flipped one never leads to
-    // "unsupported".
+    // Each bit of the superblock's first half is either checked or has no effect. A flipped one
+    // never leads to "unsupported".
     for at in (1024..1536).step_by(7) {
         let [raw] = read(&sound, at);
         let mut flipped = sound.clone();
@@ -30,8 +35,8 @@ fn the_file_system() {
     }
 }
 
-/// ext2 and ext3 begin like ext4, and these readers would treat their files as damaged. An ext2 is an ext3 without a
-/// journal.
+/// ext2 and ext3 begin like ext4, and these readers would treat their files as damaged. An ext2 is
+/// an ext3 without a journal.
 #[test]
 fn the_forerunners_of_ext4() {
     const SUPERBLOCK: u64 = 1024;
@@ -45,25 +50,32 @@ fn the_forerunners_of_ext4() {
     for image in [ext3, ext2] {
         let examined = judge(&image, Depth::Shallow);
         assert_eq!(examined.verdict, Verdict::Unsupported);
-        assert_eq!(examined.reason.as_deref(), Some("ext2 or ext3: files without extents"));
+        assert_eq!(
+            examined.reason.as_deref(),
+            Some("ext2 or ext3: files without extents")
+        );
     }
 }
 
-/// Without its journal, the volume contains an older state, or none. So not even a flipped bit may make the journal
-/// look clean.
+/// Without its journal, the volume contains an older state, or none. So not even a flipped bit may
+/// make the journal look clean.
 #[test]
 fn the_journals_beginning() {
     let image = fixture("dirty-journal-3.5").image();
     let beginning = journal::beginning(&image);
-    for (what, offset, bytes) in [("start", 0x1c, [0; 4]), ("sequence", 0x18, [0x7f; 4]), ("magic", 0, [0; 4])] {
+    for (what, offset, bytes) in [
+        ("start", 0x1c, [0; 4]),
+        ("sequence", 0x18, [0x7f; 4]),
+        ("magic", 0, [0; 4]),
+    ] {
         let mut changed = image.clone();
         changed.write(beginning + offset, &bytes);
         corrupt(&changed, what);
     }
 }
 
-/// In a directory with an index, the index's own blocks have another kind of checksum. The blocks with names have the
-/// usual one.
+/// In a directory with an index, the index's own blocks have another kind of checksum. The blocks
+/// with names have the usual one.
 #[test]
 fn a_name_in_a_directory_with_an_index() {
     const BLOCK: usize = 1024;
@@ -77,5 +89,8 @@ fn a_name_in_a_directory_with_an_index() {
         }
     }
     let reason = corrupt(&image, "a name");
-    assert!(reason.ends_with("/member/wal: ext4: directory block checksum mismatch"), "{reason}");
+    assert!(
+        reason.ends_with("/member/wal: ext4: directory block checksum mismatch"),
+        "{reason}"
+    );
 }

@@ -1,10 +1,13 @@
-//! The readers' findings for volumes of a real etcd must be equal to those of the kernel and of etcd's own tools.
+//! The readers' findings for volumes of a real etcd must be equal to those of the kernel and of
+//! etcd's own tools.
 
 use std::fmt::Write;
 use std::sync::Arc;
 
 use etcd_backup_etcd::files::{self, Fault, File};
-use etcd_backup_etcd::{Depth, EtcdId, EtcdMember, ExaminedVolume, Verdict, judge_volume, mount_and_examine};
+use etcd_backup_etcd::{
+    Depth, EtcdId, EtcdMember, ExaminedVolume, Verdict, judge_volume, mount_and_examine,
+};
 use sha2::{Digest, Sha256};
 
 use crate::image::{Fixture, fixtures};
@@ -13,11 +16,24 @@ use crate::image::{Fixture, fixtures};
 fn every_fixture_is_judged_as_expected() {
     for fixture in fixtures() {
         for depth in [Depth::Shallow, Depth::Deep] {
-            let (examined, files) = mount_and_examine(Arc::new(fixture.image()), depth).expect("it can be read");
-            let judged = files.map(|files| judge_volume(examined.clone(), files.as_ref()).expect("it can be read"));
+            let (examined, files) =
+                mount_and_examine(Arc::new(fixture.image()), depth).expect("it can be read");
+            let judged = files.map(|files| {
+                judge_volume(examined.clone(), files.as_ref()).expect("it can be read")
+            });
             let found = judged.as_ref().unwrap_or(&examined.found);
-            assert_eq!(found.verdict.name(), fixture.expected_verdict(), "{} {depth:?}: {found:?}", fixture.name);
-            assert_eq!(found.full, fixture.truth["expected"]["full"] == true, "{}: {found:?}", fixture.name);
+            assert_eq!(
+                found.verdict.name(),
+                fixture.expected_verdict(),
+                "{} {depth:?}: {found:?}",
+                fixture.name
+            );
+            assert_eq!(
+                found.full,
+                fixture.truth["expected"]["full"] == true,
+                "{}: {found:?}",
+                fixture.name
+            );
             if found.verdict == Verdict::Unsupported {
                 assert_eq!(found.revision, None, "{}", fixture.name);
             } else {
@@ -30,11 +46,23 @@ fn every_fixture_is_judged_as_expected() {
 fn agree(fixture: &Fixture, examined: &ExaminedVolume) {
     let found = &examined.found;
     let name = &fixture.name;
-    let id = |key| fixture.text(key).map(|id| EtcdId(u64::from_str_radix(id, 16).expect("hexadecimal")));
-    assert_eq!(examined.data_dir.as_deref(), fixture.text("data_dir"), "{name}");
+    let id = |key| {
+        fixture
+            .text(key)
+            .map(|id| EtcdId(u64::from_str_radix(id, 16).expect("hexadecimal")))
+    };
+    assert_eq!(
+        examined.data_dir.as_deref(),
+        fixture.text("data_dir"),
+        "{name}"
+    );
     assert_eq!(found.cluster_id, id("cluster_id"), "{name}");
     assert_eq!(found.member_id, id("member_id"), "{name}");
-    assert_eq!(found.revision.map(i64::cast_unsigned), fixture.number("revision"), "{name}");
+    assert_eq!(
+        found.revision.map(i64::cast_unsigned),
+        fixture.number("revision"),
+        "{name}"
+    );
     for (read, key) in [
         (found.consistent_index, "consistent_index"),
         (found.wal_last_index, "wal_last_index"),
@@ -46,19 +74,45 @@ fn agree(fixture: &Fixture, examined: &ExaminedVolume) {
     }
     let version = fixture.text("etcd_version").expect("a version");
     let minor = found.etcd_version.as_deref().expect("set long before");
-    assert!(format!("{version}.").starts_with(&format!("{minor}.")), "{name}: {version} {minor}");
-    let members: Vec<EtcdMember> = fixture.truth["members"].as_array().expect("members").iter().map(member).collect();
+    assert!(
+        format!("{version}.").starts_with(&format!("{minor}.")),
+        "{name}: {version} {minor}"
+    );
+    let members: Vec<EtcdMember> = fixture.truth["members"]
+        .as_array()
+        .expect("members")
+        .iter()
+        .map(member)
+        .collect();
     assert_eq!(sorted(&examined.members), sorted(&members), "{name}");
-    let ids: Vec<EtcdId> = sorted(&members).iter().filter(|one| !one.is_learner).map(|one| EtcdId(one.id)).collect();
+    let ids: Vec<EtcdId> = sorted(&members)
+        .iter()
+        .filter(|one| !one.is_learner)
+        .map(|one| EtcdId(one.id))
+        .collect();
     let has_a_vote = ids.contains(&found.member_id.expect("known"));
     let voters = found.voters.clone().map(|mut voters| {
         voters.sort_unstable();
         voters
     });
-    assert_eq!(voters, has_a_vote.then_some(ids), "{name}: the members are those of its last raft configuration");
-    assert!(found.commit_term <= found.term && found.commit_term > Some(0), "{name}: {found:?}");
-    let db = format!("{}/member/snap/db", fixture.text("data_dir").expect("a data directory"));
-    assert_eq!(found.db_bytes, fixture.truth["files"][&db]["size"].as_u64(), "{name}");
+    assert_eq!(
+        voters,
+        has_a_vote.then_some(ids),
+        "{name}: the members are those of its last raft configuration"
+    );
+    assert!(
+        found.commit_term <= found.term && found.commit_term > Some(0),
+        "{name}: {found:?}"
+    );
+    let db = format!(
+        "{}/member/snap/db",
+        fixture.text("data_dir").expect("a data directory")
+    );
+    assert_eq!(
+        found.db_bytes,
+        fixture.truth["files"][&db]["size"].as_u64(),
+        "{name}"
+    );
 }
 
 fn member(truth: &serde_json::Value) -> EtcdMember {
@@ -66,7 +120,12 @@ fn member(truth: &serde_json::Value) -> EtcdMember {
     EtcdMember {
         id: u64::from_str_radix(&text(&truth["id"]), 16).expect("hexadecimal"),
         name: text(&truth["name"]),
-        peer_urls: truth["peer_urls"].as_array().expect("URLs").iter().map(text).collect(),
+        peer_urls: truth["peer_urls"]
+            .as_array()
+            .expect("URLs")
+            .iter()
+            .map(text)
+            .collect(),
         is_learner: truth["is_learner"].as_bool().unwrap_or_default(),
     }
 }
@@ -79,29 +138,54 @@ fn sorted(members: &[EtcdMember]) -> Vec<EtcdMember> {
 
 #[test]
 fn every_file_is_the_kernels() {
-    for fixture in fixtures().iter().filter(|fixture| fixture.expected_verdict() != "unsupported") {
+    for fixture in fixtures()
+        .iter()
+        .filter(|fixture| fixture.expected_verdict() != "unsupported")
+    {
         let files = files::mount(Arc::new(fixture.image())).expect("mounted");
         for (path, truth) in fixture.truth["files"].as_object().expect("files") {
             let file = files.open(path).expect("opened");
-            assert_eq!(Some(file.size()), truth["size"].as_u64(), "{} {path}", fixture.name);
-            assert_eq!(Some(&*data_sha256(file.as_ref())), truth["data_sha256"].as_str(), "{} {path}", fixture.name);
+            assert_eq!(
+                Some(file.size()),
+                truth["size"].as_u64(),
+                "{} {path}",
+                fixture.name
+            );
+            assert_eq!(
+                Some(&*data_sha256(file.as_ref())),
+                truth["data_sha256"].as_str(),
+                "{} {path}",
+                fixture.name
+            );
         }
         assert!(matches!(files.open("no/such/file"), Err(Fault::Missing(_))));
         let (free, told) = (files.free(), &fixture.truth["free"]);
-        assert_eq!(Some(free.inodes), told["inodes"].as_u64(), "{}", fixture.name);
+        assert_eq!(
+            Some(free.inodes),
+            told["inodes"].as_u64(),
+            "{}",
+            fixture.name
+        );
         // The file that filled the volume also needed a block for the list of its extents.
         let of_list = free.bytes - told["bytes"].as_u64().expect("a number");
-        assert!(of_list <= fixture.number("block_size").expect("a size"), "{}: {free:?}, {told}", fixture.name);
+        assert!(
+            of_list <= fixture.number("block_size").expect("a size"),
+            "{}: {free:?}, {told}",
+            fixture.name
+        );
     }
 }
 
-/// The hash of a file without the zeros at its end, in pieces of 64 KiB. Most of an etcd's log is such zeros.
+/// The hash of a file without the zeros at its end, in pieces of 64 KiB. Most of an etcd's log is
+/// such zeros.
 fn data_sha256(file: &dyn File) -> String {
     let mut hash = Sha256::new();
     let (mut piece, zeros) = (vec![0; 64 << 10], vec![0; 64 << 10]);
     let (mut at, mut skipped) = (0, 0);
     while at < file.size() {
-        let length = usize::try_from(file.size() - at).expect("small").min(piece.len());
+        let length = usize::try_from(file.size() - at)
+            .expect("small")
+            .min(piece.len());
         file.read_at(at, &mut piece[..length]).expect("read");
         if piece[..length] == zeros[..length] {
             skipped += 1;

@@ -1,5 +1,5 @@
-//! Volumes with arbitrary bytes in the places that the readers use. They must not panic, must end, and must not read
-//! more than a limit.
+//! Volumes with arbitrary bytes in the places that the readers use. They must not panic, must end,
+//! and must not read more than a limit.
 //!
 //! Each test tries a fifth of `PROPTEST_CASES` volumes.
 
@@ -12,8 +12,8 @@ use proptest::prelude::*;
 use crate::image::{Image, fixture};
 use crate::journal;
 
-/// The most bytes that may be read from a hostile volume. This is enough to mount it, and to read all data of a fixture
-/// a few times.
+/// The most bytes that may be read from a hostile volume. This is enough to mount it, and to read
+/// all data of a fixture a few times.
 const MOST_READ: u64 = 1 << 30;
 
 /// A sound volume, how deep it is examined, and the ranges that this reads.
@@ -28,15 +28,25 @@ impl Target {
         let image = fixture(name).image();
         examine(Arc::new(image.clone()), depth).expect("it can be read");
         let looked_at = image.ranges_read();
-        Self { image: image.unread(), depth, looked_at }
+        Self {
+            image: image.unread(),
+            depth,
+            looked_at,
+        }
     }
 
     /// Writes bytes into these ranges, and examines the changed volume.
-    fn survives(&self, changes: &[(prop::sample::Index, u16, Vec<u8>)]) -> Result<(), TestCaseError> {
+    fn survives(
+        &self,
+        changes: &[(prop::sample::Index, u16, Vec<u8>)],
+    ) -> Result<(), TestCaseError> {
         let mut hostile = self.image.unread();
         for (place, within, bytes) in changes {
             let range = place.get(&self.looked_at);
-            hostile.write_within(range.start + u64::from(*within) % (range.end - range.start), bytes);
+            hostile.write_within(
+                range.start + u64::from(*within) % (range.end - range.start),
+                bytes,
+            );
         }
         ends(&hostile, self.depth)
     }
@@ -45,7 +55,11 @@ impl Target {
 /// Only a failure of the source is an error, and this source never fails.
 fn ends(hostile: &Image, depth: Depth) -> Result<(), TestCaseError> {
     prop_assert!(examine(Arc::new(hostile.clone()), depth).is_ok());
-    prop_assert!(hostile.bytes_read() < MOST_READ, "{} bytes read", hostile.bytes_read());
+    prop_assert!(
+        hostile.bytes_read() < MOST_READ,
+        "{} bytes read",
+        hostile.bytes_read()
+    );
     Ok(())
 }
 
@@ -54,7 +68,8 @@ static UNSUMMED: LazyLock<Target> = LazyLock::new(|| Target::of("clean-3.4", Dep
 /// This volume has a journal to replay.
 static DIRTY: LazyLock<Target> = LazyLock::new(|| Target::of(journal::FIXTURE, Depth::Shallow));
 /// This volume has checksums of everything.
-static SUMMED: LazyLock<Target> = LazyLock::new(|| Target::of("wrapped-journal-3.5", Depth::Shallow));
+static SUMMED: LazyLock<Target> =
+    LazyLock::new(|| Target::of("wrapped-journal-3.5", Depth::Shallow));
 
 /// A block of the journal: its kind, and the numbers after its header.
 type Block = (u32, Vec<u32>);
@@ -64,8 +79,8 @@ fn log() -> impl Strategy<Value = Vec<Block>> {
     let kind = prop_oneof![4 => Just(1), 4 => Just(2), 8 => Just(5), 1 => any::<u32>()];
     let length = prop_oneof![8 => 16..4097_u32, 1 => any::<u32>()];
     let number = prop_oneof![4 => 0..200_u32, 1 => any::<u32>()];
-    let numbers =
-        (length, prop::collection::vec(number, 0..200)).prop_map(|(length, numbers)| [vec![length], numbers].concat());
+    let numbers = (length, prop::collection::vec(number, 0..200))
+        .prop_map(|(length, numbers)| [vec![length], numbers].concat());
     prop::collection::vec((kind, numbers), 1..60)
 }
 
@@ -77,8 +92,14 @@ fn with_log(image: &Image, log: &[Block]) -> Image {
     let (mut sequence, start) = (number(0x18), u64::from(number(0x1c)));
     for (at, (kind, numbers)) in (start..).zip(log) {
         let words = [&[*kind, sequence][..], numbers].concat();
-        let mut block =
-            [&journal::MAGIC[..], &words.into_iter().flat_map(u32::to_be_bytes).collect::<Vec<_>>()].concat();
+        let mut block = [
+            &journal::MAGIC[..],
+            &words
+                .into_iter()
+                .flat_map(u32::to_be_bytes)
+                .collect::<Vec<_>>(),
+        ]
+        .concat();
         block.resize(4096, 0);
         image.write(beginning + at * journal::BLOCK, &block);
         sequence = sequence.wrapping_add(u32::from(*kind == 2));

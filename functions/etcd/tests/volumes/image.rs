@@ -43,7 +43,9 @@ impl Image {
             chunk[filled..].fill(0);
             // This compares whole chunks, because comparing single bytes is slow.
             if chunk != zeros {
-                image.chunks.insert(image.size / CHUNK as u64, chunk.clone().into());
+                image
+                    .chunks
+                    .insert(image.size / CHUNK as u64, chunk.clone().into());
             }
             image.size += filled as u64;
             if filled < CHUNK {
@@ -59,7 +61,10 @@ impl Image {
         while !rest.is_empty() {
             let within = usize::try_from(at).expect("small") % CHUNK;
             let (now, later) = rest.split_at(rest.len().min(CHUNK - within));
-            let mut chunk = self.chunks.get(&(at / CHUNK as u64)).map_or(vec![0; CHUNK], |chunk| chunk.to_vec());
+            let mut chunk = self
+                .chunks
+                .get(&(at / CHUNK as u64))
+                .map_or(vec![0; CHUNK], |chunk| chunk.to_vec());
             chunk[within..within + now.len()].copy_from_slice(now);
             self.chunks.insert(at / CHUNK as u64, chunk.into());
             at += now.len() as u64;
@@ -69,12 +74,19 @@ impl Image {
 
     /// A volume that is one hole.
     pub(crate) fn of_size(size: u64) -> Self {
-        Self { size, ..Self::default() }
+        Self {
+            size,
+            ..Self::default()
+        }
     }
 
     /// A copy of the volume without the recorded reads.
     pub(crate) fn unread(&self) -> Self {
-        Self { reads: Arc::default(), hints: Arc::default(), ..self.clone() }
+        Self {
+            reads: Arc::default(),
+            hints: Arc::default(),
+            ..self.clone()
+        }
     }
 
     /// Overwrites bytes, up to the end of the volume.
@@ -92,7 +104,12 @@ impl Image {
     }
 
     pub(crate) fn bytes_read(&self) -> u64 {
-        self.reads.lock().expect("counted").iter().map(|range| range.end - range.start).sum()
+        self.reads
+            .lock()
+            .expect("counted")
+            .iter()
+            .map(|range| range.end - range.start)
+            .sum()
     }
 
     /// The offset on the volume of these bytes of a file. They must be adjacent there.
@@ -101,15 +118,22 @@ impl Image {
         let hints = image.hints.clone();
         let files = files::mount(Arc::new(image)).expect("mounted");
         hints.lock().expect("hints").clear();
-        files.open(path).expect("opened").prefetch(std::slice::from_ref(&bytes));
+        files
+            .open(path)
+            .expect("opened")
+            .prefetch(std::slice::from_ref(&bytes));
         let pieces = hints.lock().expect("hints");
-        assert!(pieces.len() == 1 && pieces[0].end - pieces[0].start == bytes.end - bytes.start, "{path}: {pieces:?}");
+        assert!(
+            pieces.len() == 1 && pieces[0].end - pieces[0].start == bytes.end - bytes.start,
+            "{path}: {pieces:?}"
+        );
         pieces[0].start
     }
 
     /// Whether this range contains data.
     pub(crate) fn is_present(&self, range: Range<u64>) -> bool {
-        (range.start / CHUNK as u64..range.end.div_ceil(CHUNK as u64)).any(|chunk| self.chunks.contains_key(&chunk))
+        (range.start / CHUNK as u64..range.end.div_ceil(CHUNK as u64))
+            .any(|chunk| self.chunks.contains_key(&chunk))
     }
 }
 
@@ -128,7 +152,9 @@ impl Blocks for Image {
             let from = usize::try_from(at - offset).expect("small");
             let length = (CHUNK - within).min(into.len() - from);
             match self.chunks.get(&(at / CHUNK as u64)) {
-                Some(chunk) => into[from..from + length].copy_from_slice(&chunk[within..within + length]),
+                Some(chunk) => {
+                    into[from..from + length].copy_from_slice(&chunk[within..within + length])
+                }
                 None => into[from..from + length].fill(0),
             }
             at += length as u64;
@@ -138,7 +164,10 @@ impl Blocks for Image {
 
     fn prefetch(&self, ranges: &[Range<u64>]) {
         for range in ranges {
-            assert!(range.start < range.end && range.end <= self.size, "a hint past the end: {range:?}");
+            assert!(
+                range.start < range.end && range.end <= self.size,
+                "a hint past the end: {range:?}"
+            );
             self.hints.lock().expect("counted").push(range.clone());
         }
     }
@@ -160,7 +189,10 @@ impl Fixture {
     pub(crate) fn image(&self) -> Image {
         static OPENED: Mutex<BTreeMap<PathBuf, Image>> = Mutex::new(BTreeMap::new());
         let mut opened = OPENED.lock().expect("no test fails while it has this lock");
-        opened.entry(self.image.clone()).or_insert_with(|| Image::open(&self.image)).unread()
+        opened
+            .entry(self.image.clone())
+            .or_insert_with(|| Image::open(&self.image))
+            .unread()
     }
 
     pub(crate) fn text(&self, key: &str) -> Option<&str> {
@@ -172,7 +204,9 @@ impl Fixture {
     }
 
     pub(crate) fn expected_verdict(&self) -> &str {
-        self.truth["expected"]["verdict"].as_str().expect("every fixture has a verdict")
+        self.truth["expected"]["verdict"]
+            .as_str()
+            .expect("every fixture has a verdict")
     }
 }
 
@@ -180,19 +214,34 @@ impl Fixture {
 pub(crate) fn fixtures() -> Vec<Fixture> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures");
     let entries = std::fs::read_dir(&folder).expect("tests/fixtures");
-    let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    let mut paths: Vec<PathBuf> = entries
+        .map(|entry| entry.expect("an entry").path())
+        .collect();
     paths.retain(|path| path.to_string_lossy().ends_with(".img.zst"));
     paths.sort();
     assert!(!paths.is_empty(), "no fixture in {}", folder.display());
     let fixture = |image: PathBuf| {
-        let name = image.file_name().expect("a name").to_string_lossy().trim_end_matches(".img.zst").to_owned();
-        let truth = std::fs::read(folder.join(format!("{name}.json"))).expect("the truth beside it");
-        Fixture { truth: serde_json::from_slice(&truth).expect("JSON"), name, image }
+        let name = image
+            .file_name()
+            .expect("a name")
+            .to_string_lossy()
+            .trim_end_matches(".img.zst")
+            .to_owned();
+        let truth =
+            std::fs::read(folder.join(format!("{name}.json"))).expect("the truth beside it");
+        Fixture {
+            truth: serde_json::from_slice(&truth).expect("JSON"),
+            name,
+            image,
+        }
     };
     paths.into_iter().map(fixture).collect()
 }
 
 /// A fixture by its name.
 pub(crate) fn fixture(name: &str) -> Fixture {
-    fixtures().into_iter().find(|fixture| fixture.name == name).expect("such a fixture")
+    fixtures()
+        .into_iter()
+        .find(|fixture| fixture.name == name)
+        .expect("such a fixture")
 }

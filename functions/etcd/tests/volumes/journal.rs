@@ -1,4 +1,5 @@
-//! Real volumes with changes in the blocks that the journal replays. The data are right only after the replay.
+//! Real volumes with changes in the blocks that the journal replays. The data are right only after
+//! the replay.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,7 +9,8 @@ use etcd_backup_etcd::{Blocks, Depth, Verdict, examine};
 
 use crate::image::{Image, fixture};
 
-/// Neither the journal nor the file system of this fixture has checksums, so that both can be changed.
+/// Neither the journal nor the file system of this fixture has checksums, so that both can be
+/// changed.
 pub(crate) const FIXTURE: &str = "no-snap-3.4";
 /// The size of its blocks in bytes.
 pub(crate) const BLOCK: u64 = 4096;
@@ -30,11 +32,15 @@ pub(crate) fn read<const N: usize>(image: &Image, at: u64) -> [u8; N] {
 /// The kind of the journal's block at this offset. `None` if it contains data.
 fn kind(image: &Image, at: u64) -> Option<u32> {
     let head: [u8; 8] = read(image, at);
-    let kind = head[4..].try_into().map(u32::from_be_bytes).expect("four bytes");
+    let kind = head[4..]
+        .try_into()
+        .map(u32::from_be_bytes)
+        .expect("four bytes");
     (head[..4] == MAGIC).then_some(kind)
 }
 
-/// A block that the journal replays: the offsets of its tag and of its contents, and its number on the volume.
+/// A block that the journal replays: the offsets of its tag and of its contents, and its number on
+/// the volume.
 #[derive(Debug, Clone, Copy)]
 struct Logged {
     tag: u64,
@@ -60,10 +66,13 @@ fn logged(image: &Image, descriptor: u64) -> Vec<Logged> {
 /// The offset of the journal's first block.
 pub(crate) fn beginning(image: &Image) -> u64 {
     let mut blocks = (0..image.size()).step_by(4096);
-    blocks.find(|at| kind(image, *at) == Some(SUPERBLOCK)).expect("a journal")
+    blocks
+        .find(|at| kind(image, *at) == Some(SUPERBLOCK))
+        .expect("a journal")
 }
 
-/// All blocks that the journal replays, in order. This journal lies in one piece, and its log does not wrap around.
+/// All blocks that the journal replays, in order. This journal lies in one piece, and its log does
+/// not wrap around.
 fn all_logged(image: &Image) -> Vec<Logged> {
     let mut at = beginning(image) + BLOCK;
     let mut all = Vec::new();
@@ -79,10 +88,14 @@ fn all_logged(image: &Image) -> Vec<Logged> {
 }
 
 fn open(image: &Image, path: &str) -> Box<dyn File> {
-    files::mount(Arc::new(image.clone())).expect("mounted").open(path).expect("opened")
+    files::mount(Arc::new(image.clone()))
+        .expect("mounted")
+        .open(path)
+        .expect("opened")
 }
 
-/// If a block begins with jbd2's own magic number, jbd2 stores four zeros instead, and sets a flag in the tag.
+/// If a block begins with jbd2's own magic number, jbd2 stores four zeros instead, and sets a flag
+/// in the tag.
 #[test]
 fn an_escaped_block_gets_its_beginning_back() {
     let mut image = fixture(FIXTURE).image();
@@ -90,21 +103,34 @@ fn an_escaped_block_gets_its_beginning_back() {
     let page: Range<u64> = 2 * BLOCK..3 * BLOCK;
     let place = image.place(db, page.clone());
     let all = all_logged(&image);
-    // The journal replays this block twice, so its first version is not needed. The test makes it a page of the db.
-    let again = |at: &usize| all[at + 1..].iter().any(|later| later.block == all[*at].block);
-    let taken = all[(0..all.len()).find(again).expect("a block that is logged twice")];
-    image.write(taken.tag, &u32::try_from(place / BLOCK).expect("small").to_be_bytes());
+    // The journal replays this block twice, so its first version is not needed. The test makes it a
+    // page of the db.
+    let again = |at: &usize| {
+        all[at + 1..]
+            .iter()
+            .any(|later| later.block == all[*at].block)
+    };
+    let taken = all[(0..all.len())
+        .find(again)
+        .expect("a block that is logged twice")];
+    image.write(
+        taken.tag,
+        &u32::try_from(place / BLOCK).expect("small").to_be_bytes(),
+    );
     let [flags] = read(&image, taken.tag + 7);
     image.write(taken.tag + 7, &[flags | ESCAPE]);
     image.write(taken.bytes, &[0; 4]);
     let mut expected: [u8; 4096] = read(&image, taken.bytes);
     expected[..4].copy_from_slice(&MAGIC);
     let mut replayed = [0; 4096];
-    open(&image, db).read_at(page.start, &mut replayed).expect("read");
+    open(&image, db)
+        .read_at(page.start, &mut replayed)
+        .expect("read");
     assert!(replayed == expected, "begins with {:02x?}", &replayed[..4]);
 }
 
-/// Like the kernel, the reader ignores a journal without the flag `needs_recovery`, even if the journal is not empty.
+/// Like the kernel, the reader ignores a journal without the flag `needs_recovery`, even if the
+/// journal is not empty.
 #[test]
 fn only_a_journal_that_is_to_be_replayed_is() {
     const SUPERBLOCK_AT: u64 = 1024;
@@ -134,11 +160,15 @@ fn a_journal_on_another_device_cannot_be_replayed() {
     image.write(journal_inode, &[0; 4]);
     let examined = examine(Arc::new(image), Depth::Shallow).expect("it can be read");
     assert_eq!(examined.verdict, Verdict::Unsupported);
-    assert_eq!(examined.reason.as_deref(), Some("ext4: its journal is on another device"));
+    assert_eq!(
+        examined.reason.as_deref(),
+        Some("ext4: its journal is on another device")
+    );
 }
 
-/// Before the replay, the group descriptors are outdated. If the file system has grown, they do not even list all
-/// groups. Here the journal moves the first group's inodes, so only the new descriptors lead to them.
+/// Before the replay, the group descriptors are outdated. If the file system has grown, they do not
+/// even list all groups. Here the journal moves the first group's inodes, so only the new
+/// descriptors lead to them.
 #[test]
 fn group_descriptors_are_read_again_after_the_replay() {
     const DESCRIPTORS: u32 = 1;
@@ -150,7 +180,10 @@ fn group_descriptors_are_read_again_after_the_replay() {
         image.write(logged.bytes + 8, &(inodes + MOVED_BY).to_le_bytes());
     }
     // These two blocks contain 32 inodes.
-    for logged in all.iter().filter(|logged| (inodes..inodes + 2).contains(&logged.block)) {
+    for logged in all
+        .iter()
+        .filter(|logged| (inodes..inodes + 2).contains(&logged.block))
+    {
         image.write(logged.tag, &(logged.block + MOVED_BY).to_be_bytes());
     }
     let examined = examine(Arc::new(image), Depth::Shallow).expect("it can be read");

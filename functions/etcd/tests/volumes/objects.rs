@@ -1,5 +1,5 @@
-//! Kubernetes' objects in an etcd that a real API server could have written, before and after somebody deleted a
-//! namespace. The truth is the JSON that the stored bytes were made from.
+//! Kubernetes' objects in an etcd that a real API server could have written, before and after
+//! somebody deleted a namespace. The truth is the JSON that the stored bytes were made from.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -16,26 +16,41 @@ const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/object
 
 fn db(image: &str) -> Box<dyn File> {
     let image = Image::open(&Path::new(FOLDER).join(image));
-    let (examined, files) = mount_and_examine(Arc::new(image), Depth::Shallow).expect("it can be read");
+    let (examined, files) =
+        mount_and_examine(Arc::new(image), Depth::Shallow).expect("it can be read");
     let files = files.expect("a file system");
-    Database::open(files.as_ref(), &examined.data_dir.expect("a data directory")).expect("a db").into_file()
+    Database::open(
+        files.as_ref(),
+        &examined.data_dir.expect("a data directory"),
+    )
+    .expect("a db")
+    .into_file()
 }
 
 fn truth() -> Value {
-    serde_json::from_slice(&std::fs::read(format!("{FOLDER}/truth.json")).expect("a file")).expect("JSON")
+    serde_json::from_slice(&std::fs::read(format!("{FOLDER}/truth.json")).expect("a file"))
+        .expect("JSON")
 }
 
 /// The objects that `truth.json` has under these names, by key.
 fn expected(of: &[&str]) -> Map<String, Value> {
     let truth = truth();
-    of.iter().flat_map(|name| truth[name].as_object().expect("objects").clone()).collect()
+    of.iter()
+        .flat_map(|name| truth[name].as_object().expect("objects").clone())
+        .collect()
 }
 
 fn of_namespace(namespace: &str) -> Wanted {
-    Wanted { namespace: Some(namespace.to_owned()), ..Wanted::default() }
+    Wanted {
+        namespace: Some(namespace.to_owned()),
+        ..Wanted::default()
+    }
 }
 
-const AS_STORED: Form = Form { secrets: true, as_stored: true };
+const AS_STORED: Form = Form {
+    secrets: true,
+    as_stored: true,
+};
 
 fn index(db: Box<dyn File>, wanted: &Wanted) -> Index {
     Index::of(db, wanted).expect("sound")
@@ -48,11 +63,21 @@ fn get(db: Box<dyn File>, wanted: &Wanted, form: Form) -> (Vec<Value>, Vec<Strin
         items.push(object.into());
         Ok::<_, Fault>(())
     });
-    (items, warnings.expect("sound").iter().map(ToString::to_string).collect())
+    (
+        items,
+        warnings
+            .expect("sound")
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
+    )
 }
 
 fn sorted(objects: impl IntoIterator<Item = Value>) -> Vec<String> {
-    let mut texts: Vec<String> = objects.into_iter().map(|object| object.to_string()).collect();
+    let mut texts: Vec<String> = objects
+        .into_iter()
+        .map(|object| object.to_string())
+        .collect();
     texts.sort();
     texts
 }
@@ -60,45 +85,95 @@ fn sorted(objects: impl IntoIterator<Item = Value>) -> Vec<String> {
 #[test]
 fn every_object_is_read_as_it_was_stored() {
     let mut all = expected(&["deleted", "kept"]);
-    all.extend(expected(&["changed"]).into_iter().map(|(key, versions)| (key, versions[0].clone())));
+    all.extend(
+        expected(&["changed"])
+            .into_iter()
+            .map(|(key, versions)| (key, versions[0].clone())),
+    );
     let (found, warnings) = get(db("before.img.zst"), &Wanted::default(), AS_STORED);
     assert_eq!(sorted(found), sorted(all.into_values()));
     let sealed: Vec<String> = serde_json::from_value(truth()["encrypted"].clone()).expect("keys");
-    let [warning] = warnings.as_slice() else { panic!("{warnings:?}") };
-    assert!(warning.contains("(kms, key key1)") && sealed.iter().all(|key| warning.contains(key)), "{warning}");
+    let [warning] = warnings.as_slice() else {
+        panic!("{warnings:?}")
+    };
+    assert!(
+        warning.contains("(kms, key key1)") && sealed.iter().all(|key| warning.contains(key)),
+        "{warning}"
+    );
 }
 
 #[test]
 fn a_namespace_comes_with_all_that_was_in_it_and_nothing_else() {
     let of = |image| get(db(image), &of_namespace("payments"), AS_STORED).0;
-    assert_eq!(sorted(of("before.img.zst")), sorted(expected(&["deleted"]).into_values()));
+    assert_eq!(
+        sorted(of("before.img.zst")),
+        sorted(expected(&["deleted"]).into_values())
+    );
     assert!(of("after.img.zst").is_empty());
 }
 
 #[test]
 fn what_was_deleted_and_changed_is_told() {
-    let read = |image| index(db(image), &Wanted::default()).contents().expect("sound");
+    let read = |image| {
+        index(db(image), &Wanted::default())
+            .contents()
+            .expect("sound")
+    };
     let differences = diff(read("before.img.zst"), read("after.img.zst"), Vec::new());
-    let names = |list: &[Named]| list.iter().map(|one| format!("{} {}", one.kind, one.name)).collect::<Vec<String>>();
+    let names = |list: &[Named]| {
+        list.iter()
+            .map(|one| format!("{} {}", one.kind, one.name))
+            .collect::<Vec<String>>()
+    };
     assert_eq!(names(&differences.changed), ["ConfigMap kept"]);
     assert_eq!(names(&differences.added), [""; 0]);
     // The ReplicaSet and its Pod belong to the Deployment. The encrypted Secret is gone too.
-    assert_eq!(differences.removed.len(), expected(&["deleted"]).len() - 2 + 1, "{:?}", names(&differences.removed));
+    assert_eq!(
+        differences.removed.len(),
+        expected(&["deleted"]).len() - 2 + 1,
+        "{:?}",
+        names(&differences.removed)
+    );
 }
 
 #[test]
 fn what_kubectl_applies_has_no_trace_of_the_old_cluster() {
-    let (all, told) = get(db("before.img.zst"), &of_namespace("payments"), Form { secrets: true, as_stored: false });
-    let kinds: Vec<&str> = all.iter().map(|item| item["kind"].as_str().expect("a kind")).collect();
-    assert_eq!(kinds[..4], ["Namespace", "ServiceAccount", "Secret", "ConfigMap"]);
+    let (all, told) = get(
+        db("before.img.zst"),
+        &of_namespace("payments"),
+        Form {
+            secrets: true,
+            as_stored: false,
+        },
+    );
+    let kinds: Vec<&str> = all
+        .iter()
+        .map(|item| item["kind"].as_str().expect("a kind"))
+        .collect();
+    assert_eq!(
+        kinds[..4],
+        ["Namespace", "ServiceAccount", "Secret", "ConfigMap"]
+    );
     let text = json!(all).to_string();
-    for trace in ["uid", "creationTimestamp", "managedFields", "status", "100.64.12.7", "ReplicaSet"] {
+    for trace in [
+        "uid",
+        "creationTimestamp",
+        "managedFields",
+        "status",
+        "100.64.12.7",
+        "ReplicaSet",
+    ] {
         assert!(!text.contains(&format!("\"{trace}\"")), "{trace}: {text}");
     }
-    for words in
-        ["encrypted at rest (kms, key key1)", "PersistentVolumeClaim payments/checkout-data", "ReplicaSet payments/"]
-    {
-        assert!(told.iter().any(|warning| warning.contains(words)), "{words}: {told:#?}");
+    for words in [
+        "encrypted at rest (kms, key key1)",
+        "PersistentVolumeClaim payments/checkout-data",
+        "ReplicaSet payments/",
+    ] {
+        assert!(
+            told.iter().any(|warning| warning.contains(words)),
+            "{words}: {told:#?}"
+        );
     }
 }
 
@@ -106,19 +181,39 @@ fn what_kubectl_applies_has_no_trace_of_the_old_cluster() {
 fn kinds_and_namespaces_are_counted() {
     let counts = index(db("before.img.zst"), &of_namespace("payments")).counts();
     let objects: u64 = counts.iter().map(|row| row.count).sum();
-    assert_eq!(objects, expected(&["deleted"]).len() as u64 + 1, "with the encrypted Secret");
-    assert!(counts.iter().all(|row| !row.kind.is_empty() && row.bytes > 0), "{counts:?}");
+    assert_eq!(
+        objects,
+        expected(&["deleted"]).len() as u64 + 1,
+        "with the encrypted Secret"
+    );
+    assert!(
+        counts
+            .iter()
+            .all(|row| !row.kind.is_empty() && row.bytes > 0),
+        "{counts:?}"
+    );
 }
 
-/// None of them has an object of Kubernetes, though some values begin like one. Since 3.6, `etcdutl snapshot status`
-/// counts the keys that are not deleted.
+/// None of them has an object of Kubernetes, though some values begin like one. Since 3.6,
+/// `etcdutl snapshot status` counts the keys that are not deleted.
 #[test]
 fn the_keys_of_every_etcd_are_read() {
-    for fixture in fixtures().into_iter().filter(|fixture| fixture.truth["export"]["revision"].is_number()) {
-        let (examined, files) = mount_and_examine(Arc::new(fixture.image()), Depth::Shallow).expect("it can be read");
-        let db = Database::open(files.expect("ext4").as_ref(), &examined.data_dir.expect("a data directory"));
+    for fixture in fixtures()
+        .into_iter()
+        .filter(|fixture| fixture.truth["export"]["revision"].is_number())
+    {
+        let (examined, files) =
+            mount_and_examine(Arc::new(fixture.image()), Depth::Shallow).expect("it can be read");
+        let db = Database::open(
+            files.expect("ext4").as_ref(),
+            &examined.data_dir.expect("a data directory"),
+        );
         let counts = index(db.expect("a db").into_file(), &Wanted::default()).counts();
-        assert!(!counts.is_empty() && counts.iter().all(|row| row.api_version.is_empty()), "{}", fixture.name);
+        assert!(
+            !counts.is_empty() && counts.iter().all(|row| row.api_version.is_empty()),
+            "{}",
+            fixture.name
+        );
         if fixture.text("etcd_version").expect("a version") >= "3.6" {
             let keys = counts.iter().map(|row| row.count).sum();
             assert_eq!(Some(keys), fixture.number("total_keys"), "{}", fixture.name);
@@ -126,8 +221,8 @@ fn the_keys_of_every_etcd_are_read() {
     }
 }
 
-/// `OBJECTS` is a folder with public round-trip data of kubernetes/api: a `.json` of each object, and `kinds.db`, in which
-/// all are stored.
+/// `OBJECTS` is a folder with public round-trip data of kubernetes/api: a `.json` of each object,
+/// and `kinds.db`, in which all are stored.
 #[test]
 #[ignore = "needs Kubernetes' own test data, which are not in the repository"]
 fn each_public_object_is_read_as_its_json() {
@@ -137,10 +232,22 @@ fn each_public_object_is_read_as_its_json() {
     assert!(all.len() >= 127, "{}", all.len());
     for object in all {
         let text = |name: &str| object[name].as_str().expect("text");
-        let group = if text("apiVersion").contains('/') { "" } else { "core." };
-        let name = format!("{group}{}.{}.json", text("apiVersion").replace('/', "."), text("kind"));
+        let group = if text("apiVersion").contains('/') {
+            ""
+        } else {
+            "core."
+        };
+        let name = format!(
+            "{group}{}.{}.json",
+            text("apiVersion").replace('/', "."),
+            text("kind")
+        );
         let json = std::fs::read(Path::new(&folder).join(&name)).expect(&name);
-        assert_eq!(object, serde_json::from_slice::<Value>(&json).expect("JSON"), "{name}");
+        assert_eq!(
+            object,
+            serde_json::from_slice::<Value>(&json).expect("JSON"),
+            "{name}"
+        );
     }
 }
 

@@ -41,16 +41,33 @@ impl AutoScaling {
         Self(Client::new(config))
     }
 
-    /// The groups with the cluster's tag. One that cannot be read is an error, because it might run an etcd.
-    pub async fn groups(&self, cluster: &Cluster) -> Result<Vec<(Group, Option<LaunchSource>)>, Failure> {
+    /// The groups with the cluster's tag. One that cannot be read is an error, because it might run
+    /// an etcd.
+    pub async fn groups(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<Vec<(Group, Option<LaunchSource>)>, Failure> {
         const CALL: &str = "DescribeAutoScalingGroups";
-        let filter = Filter::builder().name(format!("tag:{}", tags::CLUSTER)).values(cluster.as_str()).build();
-        let mut pages = self.0.describe_auto_scaling_groups().filters(filter).max_records(100).into_paginator().send();
+        let filter = Filter::builder()
+            .name(format!("tag:{}", tags::CLUSTER))
+            .values(cluster.as_str())
+            .build();
+        let mut pages = self
+            .0
+            .describe_auto_scaling_groups()
+            .filters(filter)
+            .max_records(100)
+            .into_paginator()
+            .send();
         let mut groups = Vec::new();
-        while let Some(page) = pages.try_next().await.map_err(|error| Failure::of(CALL, &error))? {
+        while let Some(page) = pages
+            .try_next()
+            .await
+            .map_err(|error| Failure::of(CALL, &error))?
+        {
             for shown in page.auto_scaling_groups() {
-                let group =
-                    group(shown).ok_or_else(|| Failure::unreadable(CALL, "a group without a name or a size"))?;
+                let group = group(shown)
+                    .ok_or_else(|| Failure::unreadable(CALL, "a group without a name or a size"))?;
                 groups.push((group, launch_source(shown)));
             }
         }
@@ -58,60 +75,122 @@ impl AutoScaling {
         Ok(groups)
     }
 
-    /// The newest of the group's recent activities that failed. Those in progress are listed first, and a lifecycle hook keeps
-    /// a termination in progress for minutes, so the first one says nothing.
+    /// The newest of the group's recent activities that failed. Those in progress are listed first,
+    /// and a lifecycle hook keeps a termination in progress for minutes, so the first one says
+    /// nothing.
     pub async fn failure(&self, group: &str) -> Result<Option<FailedLaunch>, Failure> {
-        let call = self.0.describe_scaling_activities().auto_scaling_group_name(group).max_records(RECENT_ACTIVITIES);
-        let listed = call.send().await.map_err(|error| Failure::of("DescribeScalingActivities", &error))?;
-        Ok(listed.activities().iter().filter_map(failed_launch).max_by_key(|failed| failed.at))
+        let call = self
+            .0
+            .describe_scaling_activities()
+            .auto_scaling_group_name(group)
+            .max_records(RECENT_ACTIVITIES);
+        let listed = call
+            .send()
+            .await
+            .map_err(|error| Failure::of("DescribeScalingActivities", &error))?;
+        Ok(listed
+            .activities()
+            .iter()
+            .filter_map(failed_launch)
+            .max_by_key(|failed| failed.at))
     }
 
     /// The image of a launch configuration. `None` if the configuration is gone.
     pub async fn image_of(&self, configuration: &str) -> Result<Option<String>, Failure> {
-        let listed = self.0.describe_launch_configurations().launch_configuration_names(configuration).send().await;
+        let listed = self
+            .0
+            .describe_launch_configurations()
+            .launch_configuration_names(configuration)
+            .send()
+            .await;
         let listed = listed.map_err(|error| Failure::of("DescribeLaunchConfigurations", &error))?;
-        Ok(listed.launch_configurations().first().and_then(|one| one.image_id()).map(str::to_owned))
+        Ok(listed
+            .launch_configurations()
+            .first()
+            .and_then(|one| one.image_id())
+            .map(str::to_owned))
     }
 
     /// Sets a group's size. This is safe to repeat.
     pub async fn resize(&self, group: &str, size: Size, max: Option<u32>) -> Result<(), Failure> {
         let number = |number: u32| i32::try_from(number).unwrap_or(i32::MAX);
-        let call = self.0.update_auto_scaling_group().auto_scaling_group_name(group);
-        let call = call.min_size(number(size.min)).desired_capacity(number(size.desired)).set_max_size(max.map(number));
-        call.send().await.map(drop).map_err(|error| Failure::of(UPDATE, &error))
+        let call = self
+            .0
+            .update_auto_scaling_group()
+            .auto_scaling_group_name(group);
+        let call = call
+            .min_size(number(size.min))
+            .desired_capacity(number(size.desired))
+            .set_max_size(max.map(number));
+        call.send()
+            .await
+            .map(drop)
+            .map_err(|error| Failure::of(UPDATE, &error))
     }
 
-    /// Whether the caller may resize a group. Auto Scaling has no dry run, so this is an update that names no change.
+    /// Whether the caller may resize a group. Auto Scaling has no dry run, so this is an update
+    /// that names no change.
     pub async fn would_resize(&self, group: &str) -> Result<(), Failure> {
-        let updated = self.0.update_auto_scaling_group().auto_scaling_group_name(group).send().await;
-        updated.map(drop).map_err(|error| Failure::of(UPDATE, &error))
+        let updated = self
+            .0
+            .update_auto_scaling_group()
+            .auto_scaling_group_name(group)
+            .send()
+            .await;
+        updated
+            .map(drop)
+            .map_err(|error| Failure::of(UPDATE, &error))
     }
 }
 
 fn group(shown: &AutoScalingGroup) -> Option<Group> {
     let number = |number: Option<i32>| u32::try_from(number?).ok();
-    let tags =
-        shown.tags().iter().filter_map(|tag| Some((tag.key()?.to_owned(), tag.value().unwrap_or_default().to_owned())));
+    let tags = shown.tags().iter().filter_map(|tag| {
+        Some((
+            tag.key()?.to_owned(),
+            tag.value().unwrap_or_default().to_owned(),
+        ))
+    });
     Some(Group {
         name: shown.auto_scaling_group_name()?.to_owned(),
         tags: tags.collect(),
-        zones: shown.availability_zones().iter().filter_map(|zone| Zone::parse(zone).ok()).collect(),
-        size: Size { min: number(shown.min_size())?, desired: number(shown.desired_capacity())? },
+        zones: shown
+            .availability_zones()
+            .iter()
+            .filter_map(|zone| Zone::parse(zone).ok())
+            .collect(),
+        size: Size {
+            min: number(shown.min_size())?,
+            desired: number(shown.desired_capacity())?,
+        },
         max: number(shown.max_size())?,
-        suspended: shown.suspended_processes().iter().filter_map(|one| one.process_name()).map(str::to_owned).collect(),
+        suspended: shown
+            .suspended_processes()
+            .iter()
+            .filter_map(|one| one.process_name())
+            .map(str::to_owned)
+            .collect(),
         // Its only status is `PendingDelete`.
-        has_warm_pool: shown.warm_pool_configuration().is_some_and(|pool| pool.status().is_none()),
-        members: shown.instances().iter().map(member).collect::<Option<_>>()?,
+        has_warm_pool: shown
+            .warm_pool_configuration()
+            .is_some_and(|pool| pool.status().is_none()),
+        members: shown
+            .instances()
+            .iter()
+            .map(member)
+            .collect::<Option<_>>()?,
         failure: None,
     })
 }
 
 fn failed_launch(activity: &Activity) -> Option<FailedLaunch> {
     match activity.status_code()? {
-        ScalingActivityStatusCode::Failed | ScalingActivityStatusCode::Cancelled => Some(FailedLaunch {
-            at: Timestamp::from_second(activity.start_time()?.secs()).ok()?,
-            why: activity.status_message()?.to_owned(),
-        }),
+        ScalingActivityStatusCode::Failed | ScalingActivityStatusCode::Cancelled => {
+            Some(FailedLaunch {
+                at: Timestamp::from_second(activity.start_time()?.secs()).ok()?,
+                why: activity.status_message()?.to_owned(),
+            })
+        }
         _ => None,
     }
 }
@@ -126,15 +205,28 @@ fn member(shown: &Instance) -> Option<GroupMember> {
     Some(GroupMember {
         id: InstanceId::parse(shown.instance_id()?).ok()?,
         lifecycle,
-        template_version: shown.launch_template().and_then(|template| template.version()).map(str::to_owned),
+        template_version: shown
+            .launch_template()
+            .and_then(|template| template.version())
+            .map(str::to_owned),
     })
 }
 
 fn launch_source(shown: &AutoScalingGroup) -> Option<LaunchSource> {
-    let mixed = || shown.mixed_instances_policy()?.launch_template()?.launch_template_specification();
+    let mixed = || {
+        shown
+            .mixed_instances_policy()?
+            .launch_template()?
+            .launch_template_specification()
+    };
     let Some(template) = shown.launch_template().or_else(mixed) else {
-        return shown.launch_configuration_name().map(|name| LaunchSource::Configuration(name.to_owned()));
+        return shown
+            .launch_configuration_name()
+            .map(|name| LaunchSource::Configuration(name.to_owned()));
     };
     let version = template.version().unwrap_or("$Default").to_owned();
-    Some(LaunchSource::Template { id: template.launch_template_id()?.to_owned(), version })
+    Some(LaunchSource::Template {
+        id: template.launch_template_id()?.to_owned(),
+        version,
+    })
 }

@@ -1,5 +1,5 @@
-//! The certificate authorities that a person has told the AWS CLI to trust, such as that of her company's proxy. The SDK
-//! does not read this setting.
+//! The certificate authorities that a person has told the AWS CLI to trust, such as that of her
+//! company's proxy. The SDK does not read this setting.
 
 use std::{env, fs};
 
@@ -10,19 +10,25 @@ use rustls::pki_types::pem::PemObject;
 
 const END: &str = "-----END CERTIFICATE-----";
 
-/// The authorities of this machine, and those of `AWS_CA_BUNDLE`, or else of the profile's `ca_bundle` (botocore,
-/// `configprovider.py`). The error says why that file cannot be used.
+/// The authorities of this machine, and those of `AWS_CA_BUNDLE`, or else of the profile's
+/// `ca_bundle` (botocore, `configprovider.py`). The error says why that file cannot be used.
 pub async fn trusted(profile: Option<&str>) -> Result<TrustStore, String> {
-    let (setting, path) = match env::var("AWS_CA_BUNDLE").ok().filter(|path| !path.trim().is_empty()) {
+    let (setting, path) = match env::var("AWS_CA_BUNDLE")
+        .ok()
+        .filter(|path| !path.trim().is_empty())
+    {
         Some(path) => ("AWS_CA_BUNDLE", Some(path)),
         None => ("ca_bundle", of_profile(profile).await),
     };
-    let Some(path) = path else { return Ok(TrustStore::default()) };
+    let Some(path) = path else {
+        return Ok(TrustStore::default());
+    };
     let file = fs::read(path.trim()).map_err(|error| format!("{setting}: {path}: {error}"))?;
     let file = String::from_utf8_lossy(&file).replace('\u{feff}', "");
     // The SDK panics at a certificate that it cannot read.
     let is_usable = |pem: &&str| {
-        CertificateDer::from_pem_slice(pem.as_bytes()).is_ok_and(|der| RootCertStore::empty().add(der).is_ok())
+        CertificateDer::from_pem_slice(pem.as_bytes())
+            .is_ok_and(|der| RootCertStore::empty().add(der).is_ok())
     };
     let usable: Vec<&str> = file.split_inclusive(END).filter(is_usable).collect();
     if usable.is_empty() {
@@ -31,9 +37,17 @@ pub async fn trusted(profile: Option<&str>) -> Result<TrustStore, String> {
     Ok(TrustStore::default().with_pem_certificate(usable.join("\n")))
 }
 
-#[allow(clippy::default_trait_access, reason = "these are the real files and variables, and the SDK hides their types")]
+#[allow(
+    clippy::default_trait_access,
+    reason = "these are the real files and variables, and the SDK hides their types"
+)]
 async fn of_profile(profile: Option<&str>) -> Option<String> {
     let (files, variables, paths) = (Default::default(), Default::default(), Default::default());
-    let profiles = aws_config::profile::load(&files, &variables, &paths, profile.map(|name| name.to_owned().into()));
+    let profiles = aws_config::profile::load(
+        &files,
+        &variables,
+        &paths,
+        profile.map(|name| name.to_owned().into()),
+    );
     Some(profiles.await.ok()?.get("ca_bundle")?.to_owned())
 }

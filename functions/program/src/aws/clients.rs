@@ -1,5 +1,5 @@
-//! The common settings of all clients: the endpoint, the time-outs and the number of attempts. ARCHITECTURE.md explains
-//! the figures under "Time-outs and retries".
+//! The common settings of all clients: the endpoint, the time-outs and the number of attempts.
+//! ARCHITECTURE.md explains the figures under "Time-outs and retries".
 
 use std::time::Duration;
 
@@ -24,8 +24,8 @@ use aws_smithy_http_client::{Builder, Connector, pool};
 
 use crate::aws::failure::causes;
 
-/// How long EC2 may take for one attempt. It usually answers within a second or two, and within some seconds if it
-/// lists a thousand snapshots.
+/// How long EC2 may take for one attempt. It usually answers within a second or two, and within
+/// some seconds if it lists a thousand snapshots.
 const ATTEMPT: Duration = Duration::from_secs(15);
 /// How long all attempts of a call may take together, including the pauses between them.
 const CALL: Duration = Duration::from_mins(1);
@@ -33,46 +33,62 @@ const ATTEMPTS: u32 = 5;
 const CONNECT: Duration = Duration::from_secs(3);
 /// Lambda provides credentials in the environment. Other sources are on the same machine.
 const CREDENTIALS: Duration = Duration::from_secs(5);
-/// After this silence, TCP asks whether the other side is still there. A NAT gateway drops a connection that is silent for
-/// 350 s, and a function may take longer to answer.
+/// After this silence, TCP asks whether the other side is still there. A NAT gateway drops a
+/// connection that is silent for 350 s, and a function may take longer to answer.
 const KEEP_ALIVE: Duration = Duration::from_mins(1);
 
-/// Region, credentials and endpoint come from the environment, so `AWS_ENDPOINT_URL` can direct everything to a local
-/// AWS, and `HTTPS_PROXY` through a proxy. The time-outs are those for EC2; the other clients set their own. Calls that
-/// must not be repeated blindly switch off retries themselves.
+/// Region, credentials and endpoint come from the environment, so `AWS_ENDPOINT_URL` can direct
+/// everything to a local AWS, and `HTTPS_PROXY` through a proxy. The time-outs are those for EC2;
+/// the other clients set their own. Calls that must not be repeated blindly switch off retries
+/// themselves.
 pub async fn load() -> SdkConfig {
     settings(http(), CREDENTIALS).load().await
 }
 
-/// The same for a person, with the profile and the region that she names, and the authorities that she trusts. Her
-/// credentials can come from a program or from another service, which takes longer.
-pub async fn load_for(profile: Option<&str>, region: Option<&str>, trusted: TrustStore) -> Result<SdkConfig, String> {
-    let http =
-        patient_http(trusted).map_err(|error| format!("No connection can be made: {}", causes(error.as_ref())))?;
+/// The same for a person, with the profile and the region that she names, and the authorities that
+/// she trusts. Her credentials can come from a program or from another service, which takes longer.
+pub async fn load_for(
+    profile: Option<&str>,
+    region: Option<&str>,
+    trusted: TrustStore,
+) -> Result<SdkConfig, String> {
+    let http = patient_http(trusted)
+        .map_err(|error| format!("No connection can be made: {}", causes(error.as_ref())))?;
     let config = ProviderConfig::without_region().with_http_client(http.clone());
     // The SDK's own chain would ask the instance without any HTTP client.
-    let of_profile = profile
-        .into_iter()
-        .fold(ProfileFileRegionProvider::builder(), aws_config::profile::region::Builder::profile_name);
-    let regions = RegionProviderChain::first_try(region.map(|region| Region::new(region.to_owned())))
-        .or_else(EnvironmentVariableRegionProvider::new())
-        .or_else(of_profile.build())
-        .or_else(ImdsRegionProvider::builder().configure(&config).build());
+    let of_profile = profile.into_iter().fold(
+        ProfileFileRegionProvider::builder(),
+        aws_config::profile::region::Builder::profile_name,
+    );
+    let regions =
+        RegionProviderChain::first_try(region.map(|region| Region::new(region.to_owned())))
+            .or_else(EnvironmentVariableRegionProvider::new())
+            .or_else(of_profile.build())
+            .or_else(ImdsRegionProvider::builder().configure(&config).build());
     let region = regions.region().await;
     let mut settings = settings(http, CALL).region(region.clone());
     if let Some(profile) = profile {
-        // Otherwise the credentials of the environment would come first. The AWS CLI prefers the profile too.
-        let credentials = ProfileFileCredentialsProvider::builder().configure(&config.with_region(region));
-        settings = settings.profile_name(profile).credentials_provider(credentials.profile_name(profile).build());
+        // Otherwise the credentials of the environment would come first. The AWS CLI prefers the
+        // profile too.
+        let credentials =
+            ProfileFileCredentialsProvider::builder().configure(&config.with_region(region));
+        settings = settings
+            .profile_name(profile)
+            .credentials_provider(credentials.profile_name(profile).build());
     }
     Ok(settings.load().await)
 }
 
 /// Connections that survive a long wait. Only the SDK's pool can ask for that.
 fn patient_http(trusted: TrustStore) -> Result<SharedHttpClient, Box<dyn std::error::Error>> {
-    let pool = pool::ConnectionPool::builder().proxy_config(ProxyConfig::from_env()).tcp_keepalive(KEEP_ALIVE);
+    let pool = pool::ConnectionPool::builder()
+        .proxy_config(ProxyConfig::from_env())
+        .tcp_keepalive(KEEP_ALIVE);
     let tls = TlsContext::builder().with_trust_store(trusted).build()?;
-    let pool = pool.tls_provider(Provider::Rustls(CryptoMode::Ring)).tls_context(tls).build_https()?;
+    let pool = pool
+        .tls_provider(Provider::Rustls(CryptoMode::Ring))
+        .tls_context(tls)
+        .build_https()?;
     Ok(SharedHttpClient::new(pool::Client::new(&pool)?))
 }
 
@@ -80,18 +96,23 @@ fn patient_http(trusted: TrustStore) -> Result<SharedHttpClient, Box<dyn std::er
 pub async fn check(config: &SdkConfig, profile: Option<&str>) -> Result<(), String> {
     let nothing = || match profile {
         Some(profile) => format!("The profile `{profile}` does not exist, or has no credentials"),
-        None => "No AWS credentials were found: sign in, or name a profile with --profile".to_owned(),
+        None => {
+            "No AWS credentials were found: sign in, or name a profile with --profile".to_owned()
+        }
     };
-    let Some(credentials) = config.credentials_provider() else { return Err(nothing()) };
+    let Some(credentials) = config.credentials_provider() else {
+        return Err(nothing());
+    };
     match credentials.provide_credentials().await {
         Err(CredentialsError::CredentialsNotLoaded(_)) => Err(nothing()),
         Err(error) => Err(format!(
-            "The AWS credentials cannot be used: {}. If your session has ended, sign in again: `aws sso login` or `aws \
-             login`",
+            "The AWS credentials cannot be used: {}. If your session has ended, sign in again: \
+             `aws sso login` or `aws login`",
             causes(&error)
         )),
         Ok(_) => {
-            let unknown = "No region is known: add --region, or set AWS_REGION or the profile's region";
+            let unknown =
+                "No region is known: add --region, or set AWS_REGION or the profile's region";
             config.region().map(drop).ok_or_else(|| unknown.to_owned())
         }
     }
@@ -99,7 +120,12 @@ pub async fn check(config: &SdkConfig, profile: Option<&str>) -> Result<(), Stri
 
 /// The account of the credentials. Everybody may ask for it.
 pub async fn account(config: &SdkConfig) -> Option<String> {
-    aws_sdk_sts::Client::new(config).get_caller_identity().send().await.ok()?.account
+    aws_sdk_sts::Client::new(config)
+        .get_caller_identity()
+        .send()
+        .await
+        .ok()?
+        .account
 }
 
 fn settings(http: SharedHttpClient, credentials: Duration) -> ConfigLoader {
@@ -119,12 +145,18 @@ pub fn http() -> SharedHttpClient {
         if let Some(components) = components {
             connector.set_sleep_impl(components.sleep_impl());
         }
-        connector.tls_provider(Provider::Rustls(CryptoMode::Ring)).build()
+        connector
+            .tls_provider(Provider::Rustls(CryptoMode::Ring))
+            .build()
     })
 }
 
-/// How long a client waits for one attempt, and for a whole call with its retries. The time for a streamed body is not
-/// included.
+/// How long a client waits for one attempt, and for a whole call with its retries. The time for a
+/// streamed body is not included.
 pub(crate) fn timeouts(attempt: Duration, call: Duration) -> TimeoutConfig {
-    TimeoutConfig::builder().connect_timeout(CONNECT).operation_attempt_timeout(attempt).operation_timeout(call).build()
+    TimeoutConfig::builder()
+        .connect_timeout(CONNECT)
+        .operation_attempt_timeout(attempt)
+        .operation_timeout(call)
+        .build()
 }

@@ -1,4 +1,5 @@
-//! Reads and writes the blocks of a snapshot through the EBS direct APIs, without a volume or an instance.
+//! Reads and writes the blocks of a snapshot through the EBS direct APIs, without a volume or an
+//! instance.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +10,9 @@ use aws_sdk_ebs::config::http::HttpResponse;
 use aws_sdk_ebs::error::SdkError;
 use aws_sdk_ebs::operation::get_snapshot_block::GetSnapshotBlockError;
 use aws_sdk_ebs::primitives::ByteStream;
-use aws_sdk_ebs::types::{AccessDeniedExceptionReason, ChecksumAlgorithm, Tag, ValidationExceptionReason};
+use aws_sdk_ebs::types::{
+    AccessDeniedExceptionReason, ChecksumAlgorithm, Tag, ValidationExceptionReason,
+};
 use bytes::Bytes;
 use etcd_backup_core::ec2::ids::SnapshotId;
 use etcd_backup_core::ec2::tags::Tags;
@@ -20,17 +23,19 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::aws::clients::timeouts;
 use crate::aws::failure::{Failure, Meaning, causes};
 
-/// A block usually arrives within a tenth of a second, but one of many hundreds may hang. It is requested again before
-/// the others have to wait for it.
+/// A block usually arrives within a tenth of a second, but one of many hundreds may hang. It is
+/// requested again before the others have to wait for it.
 const ATTEMPT: Duration = Duration::from_secs(5);
 const CALL: Duration = Duration::from_secs(30);
-/// A block is given up if fewer bytes of it come within [`ATTEMPT`]. That is less than one packet, so a slow line is enough.
+/// A block is given up if fewer bytes of it come within [`ATTEMPT`]. That is less than one packet,
+/// so a slow line is enough.
 const LEAST_BYTES: usize = 1024;
 /// For a call that carries a whole block, or a list of a megabyte, within its time.
 const LARGE_ATTEMPT: Duration = Duration::from_secs(30);
 const LARGE_CALL: Duration = Duration::from_secs(90);
-/// For how long EBS may say that a new snapshot does not exist: after it was started (awslabs/coldsnap#56), and after EC2
-/// calls it completed (awslabs/coldsnap#141). The second wait is short, because a deleted snapshot costs it too.
+/// For how long EBS may say that a new snapshot does not exist: after it was started
+/// (awslabs/coldsnap#56), and after EC2 calls it completed (awslabs/coldsnap#141). The second wait
+/// is short, because a deleted snapshot costs it too.
 const UNTIL_WRITABLE: Duration = Duration::from_mins(2);
 const UNTIL_READABLE: Duration = Duration::from_secs(15);
 
@@ -47,7 +52,8 @@ pub struct BlockList {
     pub block_size: usize,
     /// The size of the snapshotted volume in bytes.
     pub volume_size: u64,
-    /// For each block, by its index, the token that a request for it needs. Tokens expire after some days.
+    /// For each block, by its index, the token that a request for it needs. Tokens expire after
+    /// some days.
     pub tokens: BTreeMap<u64, String>,
 }
 
@@ -64,12 +70,16 @@ impl Ebs {
     /// Wraps the SDK's client.
     #[must_use]
     pub fn new(config: &aws_config::SdkConfig) -> Self {
-        let config = Builder::from(config).timeout_config(timeouts(ATTEMPT, CALL)).build();
-        Self { client: Client::from_conf(config) }
+        let config = Builder::from(config)
+            .timeout_config(timeouts(ATTEMPT, CALL))
+            .build();
+        Self {
+            client: Client::from_conf(config),
+        }
     }
 
-    /// Writes an encrypted snapshot with these blocks, all others being empty. If it ends early, EC2 shows a snapshot that
-    /// never completes, with this description.
+    /// Writes an encrypted snapshot with these blocks, all others being empty. If it ends early,
+    /// EC2 shows a snapshot that never completes, with this description.
     pub async fn write(
         &self,
         gib: i64,
@@ -78,14 +88,30 @@ impl Ebs {
         blocks: &BTreeMap<i32, Bytes>,
     ) -> Result<SnapshotId, Failure> {
         const START: &str = "StartSnapshot";
-        let call = self.client.start_snapshot().volume_size(gib).description(description).encrypted(true);
-        let call = tags.iter().fold(call, |call, (key, value)| call.tags(Tag::builder().key(key).value(value).build()));
-        let started = call.send().await.map_err(|error| Failure::of(START, &error))?;
-        let id = started.snapshot_id().and_then(|id| SnapshotId::parse(id).ok());
+        let call = self
+            .client
+            .start_snapshot()
+            .volume_size(gib)
+            .description(description)
+            .encrypted(true);
+        let call = tags.iter().fold(call, |call, (key, value)| {
+            call.tags(Tag::builder().key(key).value(value).build())
+        });
+        let started = call
+            .send()
+            .await
+            .map_err(|error| Failure::of(START, &error))?;
+        let id = started
+            .snapshot_id()
+            .and_then(|id| SnapshotId::parse(id).ok());
         let id = id.ok_or_else(|| Failure::unreadable(START, "no snapshot id"))?;
         for (index, block) in blocks {
             let put = || async {
-                let call = self.client.put_snapshot_block().snapshot_id(id.as_str()).block_index(*index);
+                let call = self
+                    .client
+                    .put_snapshot_block()
+                    .snapshot_id(id.as_str())
+                    .block_index(*index);
                 let call = call.data_length(i32::try_from(block.len()).unwrap_or(i32::MAX));
                 let call = call.checksum_algorithm(ChecksumAlgorithm::ChecksumAlgorithmSha256);
                 let call = call.checksum(aws_smithy_types::base64::encode(digest(&SHA256, block)));
@@ -96,47 +122,78 @@ impl Ebs {
             once_found(UNTIL_WRITABLE, put).await?;
         }
         let count = i32::try_from(blocks.len()).unwrap_or(i32::MAX);
-        let call = self.client.complete_snapshot().snapshot_id(id.as_str()).changed_blocks_count(count);
-        call.send().await.map_err(|error| Failure::of("CompleteSnapshot", &error))?;
+        let call = self
+            .client
+            .complete_snapshot()
+            .snapshot_id(id.as_str())
+            .changed_blocks_count(count);
+        call.send()
+            .await
+            .map_err(|error| Failure::of("CompleteSnapshot", &error))?;
         Ok(id)
     }
 
-    /// Lists a snapshot's blocks, page by page. It stops when there are more than `most`, because a full volume of 64
-    /// TiB would have 134 million.
+    /// Lists a snapshot's blocks, page by page. It stops when there are more than `most`, because a
+    /// full volume of 64 TiB would have 134 million.
     pub async fn list(&self, snapshot: &SnapshotId, most: usize) -> Result<BlockList, Failure> {
         const CALL: &str = "ListSnapshotBlocks";
-        let mut list = BlockList { block_size: 0, volume_size: 0, tokens: BTreeMap::new() };
+        let mut list = BlockList {
+            block_size: 0,
+            volume_size: 0,
+            tokens: BTreeMap::new(),
+        };
         let mut page = None;
         loop {
-            let call = self.client.list_snapshot_blocks().snapshot_id(snapshot.as_str()).max_results(10_000);
+            let call = self
+                .client
+                .list_snapshot_blocks()
+                .snapshot_id(snapshot.as_str())
+                .max_results(10_000);
             let call = call.set_next_token(page);
             let send = || async {
-                let listed = call.clone().customize().config_override(large()).send().await;
+                let listed = call
+                    .clone()
+                    .customize()
+                    .config_override(large())
+                    .send()
+                    .await;
                 listed.map_err(|error| Failure::of(CALL, &error))
             };
             let answer = once_found(UNTIL_READABLE, send).await?;
             let missing = |what| Failure::unreadable(CALL, what);
-            let size = answer.block_size().and_then(|size| usize::try_from(size).ok()).filter(|size| *size > 0);
+            let size = answer
+                .block_size()
+                .and_then(|size| usize::try_from(size).ok())
+                .filter(|size| *size > 0);
             list.block_size = size.ok_or_else(|| missing("no block size"))?;
-            let gib = answer.volume_size().and_then(|gib| u64::try_from(gib).ok()).filter(|gib| *gib <= 64 * 1024);
+            let gib = answer
+                .volume_size()
+                .and_then(|gib| u64::try_from(gib).ok())
+                .filter(|gib| *gib <= 64 * 1024);
             list.volume_size = gib.ok_or_else(|| missing("no volume size"))? << 30;
             for block in answer.blocks() {
-                let index = block.block_index().and_then(|index| u64::try_from(index).ok());
+                let index = block
+                    .block_index()
+                    .and_then(|index| u64::try_from(index).ok());
                 let (Some(index), Some(token)) = (index, block.block_token()) else {
                     return Err(missing("a block without index or token"));
                 };
                 list.tokens.insert(index, token.to_owned());
             }
-            page = answer.next_token().filter(|token| !token.is_empty()).map(str::to_owned);
+            page = answer
+                .next_token()
+                .filter(|token| !token.is_empty())
+                .map(str::to_owned);
             if page.is_none() || list.tokens.len() > most {
                 return Ok(list);
             }
         }
     }
 
-    /// Reads one block and verifies its checksum. If the block was damaged on its way, is incomplete or
-    /// stalls, it is requested once more. `in_flight` limits the calls. It is free again while a checksum is computed, so
-    /// that the next call can start. After it is closed, no call starts.
+    /// Reads one block and verifies its checksum. If the block was damaged on its way, is
+    /// incomplete or stalls, it is requested once more. `in_flight` limits the calls. It is free
+    /// again while a checksum is computed, so that the next call can start. After it is closed, no
+    /// call starts.
     pub async fn block(
         &self,
         snapshot: &SnapshotId,
@@ -146,7 +203,10 @@ impl Ebs {
     ) -> Result<Bytes, BlockFailure> {
         match self.block_once(snapshot, index, token, in_flight).await? {
             Ok(bytes) => Ok(bytes),
-            Err(_) => self.block_once(snapshot, index, token, in_flight).await?.map_err(BlockFailure::Failed),
+            Err(_) => self
+                .block_once(snapshot, index, token, in_flight)
+                .await?
+                .map_err(BlockFailure::Failed),
         }
     }
 
@@ -159,13 +219,23 @@ impl Ebs {
     ) -> Result<Result<Bytes, Failure>, BlockFailure> {
         const CALL: &str = "GetSnapshotBlock";
         let unreadable = |what: String| Failure::unreadable(CALL, what);
-        let number = i32::try_from(index).map_err(|_| BlockFailure::Failed(unreadable("no such index".to_owned())))?;
+        let number = i32::try_from(index)
+            .map_err(|_| BlockFailure::Failed(unreadable("no such index".to_owned())))?;
         let turn = in_flight.acquire().await;
-        let turn = turn.map_err(|_| BlockFailure::Failed(unreadable("reading has ended".to_owned())))?;
-        let call = self.client.get_snapshot_block().snapshot_id(snapshot.as_str()).block_index(number);
+        let turn =
+            turn.map_err(|_| BlockFailure::Failed(unreadable("reading has ended".to_owned())))?;
+        let call = self
+            .client
+            .get_snapshot_block()
+            .snapshot_id(snapshot.as_str())
+            .block_index(number);
         let answer = call.block_token(token).send().await.map_err(|error| {
             let is_expired = error.as_service_error().is_some_and(is_expired);
-            if is_expired { BlockFailure::Expired } else { BlockFailure::Failed(failed(CALL, &error)) }
+            if is_expired {
+                BlockFailure::Expired
+            } else {
+                BlockFailure::Failed(failed(CALL, &error))
+            }
         })?;
         let checksum = answer.checksum().map(str::to_owned);
         let bytes = match received(answer.block_data).await {
@@ -181,7 +251,9 @@ impl Ebs {
         );
         Ok(match checksum {
             Some(expected) if expected == found => Ok(bytes),
-            Some(expected) => Err(unreadable(format!("its SHA-256 is {found}, not {expected}"))),
+            Some(expected) => Err(unreadable(format!(
+                "its SHA-256 is {found}, not {expected}"
+            ))),
             None => Err(unreadable("no checksum".to_owned())),
         })
     }
@@ -216,7 +288,10 @@ where
     let end = Instant::now() + within;
     loop {
         match Box::pin(call()).await {
-            Err(Failure { meaning: Meaning::NotFound, .. }) if Instant::now() < end => {
+            Err(Failure {
+                meaning: Meaning::NotFound,
+                ..
+            }) if Instant::now() < end => {
                 sleep(Duration::from_secs(3)).await;
             }
             answer => return answer,
@@ -224,14 +299,16 @@ where
     }
 }
 
-/// The failure of a call. If the cause is the KMS key of an encrypted snapshot, the message says what to do.
+/// The failure of a call. If the cause is the KMS key of an encrypted snapshot, the message says
+/// what to do.
 fn failed(call: &'static str, error: &SdkError<GetSnapshotBlockError, HttpResponse>) -> Failure {
     let mut failure = Failure::of(call, error);
     let is_key = matches!(error.as_service_error(), Some(GetSnapshotBlockError::AccessDeniedException(why))
         if why.reason() == &AccessDeniedExceptionReason::DependencyAccessDenied);
     if is_key {
         failure.message.push(
-            "; add its KMS key to the stack's parameter KmsKeyArns, and let the key's policy allow the function's role",
+            "; add its KMS key to the stack's parameter KmsKeyArns, and let the key's policy \
+             allow the function's role",
         );
     }
     failure

@@ -17,7 +17,8 @@ const PUT_EVENTS: &str = "PutEvents";
 /// The largest detail of an event, in bytes. EventBridge accepts 256 KB for the whole entry.
 pub const MOST_DETAIL: usize = 255_000;
 
-/// EventBridge answers within a tenth of a second. A finished run must not wait long to announce its result.
+/// EventBridge answers within a tenth of a second. A finished run must not wait long to announce
+/// its result.
 const ATTEMPT: Duration = Duration::from_secs(3);
 const CALL: Duration = Duration::from_secs(10);
 
@@ -29,15 +30,30 @@ impl Events {
     /// Sends events to this bus, given by its name or ARN.
     #[must_use]
     pub fn new(config: &aws_config::SdkConfig, bus: Option<String>) -> Self {
-        let client = || Client::from_conf(Builder::from(config).timeout_config(timeouts(ATTEMPT, CALL)).build());
+        let client = || {
+            Client::from_conf(
+                Builder::from(config)
+                    .timeout_config(timeouts(ATTEMPT, CALL))
+                    .build(),
+            )
+        };
         Self(bus.map(|bus| (client(), bus)))
     }
 
-    /// Publishes one notification within this time. An error is only a warning, because the run has already done its
-    /// work.
-    pub async fn publish(&self, detail_type: DetailType, detail: &Value, within: Duration) -> Result<(), Warning> {
-        let Some((client, bus)) = &self.0 else { return Ok(()) };
-        let entry = PutEventsRequestEntry::builder().source(SOURCE).detail_type(detail_type.name());
+    /// Publishes one notification within this time. An error is only a warning, because the run has
+    /// already done its work.
+    pub async fn publish(
+        &self,
+        detail_type: DetailType,
+        detail: &Value,
+        within: Duration,
+    ) -> Result<(), Warning> {
+        let Some((client, bus)) = &self.0 else {
+            return Ok(());
+        };
+        let entry = PutEventsRequestEntry::builder()
+            .source(SOURCE)
+            .detail_type(detail_type.name());
         let entry = entry.detail(detail.to_string()).event_bus_name(bus).build();
         let not_published = |why: &str| {
             let message = format!("event `{detail_type}` was not published to {bus}: {why}");
@@ -48,10 +64,15 @@ impl Events {
             .map_err(|_| not_published("no response in time"))?
             .map_err(|error| not_published(&Failure::of(PUT_EVENTS, &error).message))?;
         // A refused entry is reported within a successful answer.
-        let refused = answer.entries().iter().find(|entry| entry.error_code().is_some());
+        let refused = answer
+            .entries()
+            .iter()
+            .find(|entry| entry.error_code().is_some());
         refused.map_or(Ok(()), |entry| {
             let words = (entry.error_code(), entry.error_message());
-            Err(not_published(&Failure::refused(PUT_EVENTS, words, 200).message))
+            Err(not_published(
+                &Failure::refused(PUT_EVENTS, words, 200).message,
+            ))
         })
     }
 }

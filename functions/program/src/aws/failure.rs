@@ -20,7 +20,8 @@ pub use self::meaning::Meaning;
 pub struct Failure {
     /// What it means.
     pub meaning: Meaning,
-    /// A text for people: the call, the code and the message of the service, and what helps if it was refused for good.
+    /// A text for people: the call, the code and the message of the service, and what helps if it
+    /// was refused for good.
     pub message: Text,
 }
 
@@ -33,8 +34,8 @@ impl fmt::Display for Failure {
 impl std::error::Error for Failure {}
 
 impl Failure {
-    /// Reads the SDK's error. It is matched by code and not by HTTP status, because `RequestLimitExceeded` has the
-    /// status 503, like answers that do not say what happened.
+    /// Reads the SDK's error. It is matched by code and not by HTTP status, because
+    /// `RequestLimitExceeded` has the status 503, like answers that do not say what happened.
     pub(crate) fn of<E>(call: &'static str, error: &SdkError<E, HttpResponse>) -> Self
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
@@ -45,19 +46,34 @@ impl Failure {
                 _ if lacks_credentials(error) => Meaning::Expired,
                 _ => Meaning::Unknown,
             };
-            return Self { meaning, message: about(call, &causes(error)) };
+            return Self {
+                meaning,
+                message: about(call, &causes(error)),
+            };
         };
         let metadata: &ErrorMetadata = service.err().meta();
-        Self::refused(call, (metadata.code(), metadata.message()), service.raw().status().as_u16())
+        Self::refused(
+            call,
+            (metadata.code(), metadata.message()),
+            service.raw().status().as_u16(),
+        )
     }
 
     /// Makes a failure from a service's answer: its code, its message and the HTTP status.
-    pub(crate) fn refused(call: &str, (code, words): (Option<&str>, Option<&str>), status: u16) -> Self {
+    pub(crate) fn refused(
+        call: &str,
+        (code, words): (Option<&str>, Option<&str>),
+        status: u16,
+    ) -> Self {
         let (meaning, remedy) = codes::judge(call, code, status);
         let code = code.map_or_else(|| format!("HTTP status {status}"), str::to_owned);
         let mut message = about(call, &format!("{code}: {}", words.unwrap_or("no message")));
         if let Some(remedy) = remedy {
-            message = text![message, "; trying again cannot help until this is corrected: ", remedy];
+            message = text![
+                message,
+                "; trying again cannot help until this is corrected: ",
+                remedy
+            ];
         }
         Self { meaning, message }
     }
@@ -71,12 +87,18 @@ impl Failure {
     /// An answer that was incomplete or too late.
     #[must_use]
     pub fn late(call: &'static str, what: &str) -> Self {
-        Self { meaning: Meaning::Unknown, message: about(call, what) }
+        Self {
+            meaning: Meaning::Unknown,
+            message: about(call, what),
+        }
     }
 
     /// An answer that is too large to be read. Trying again cannot help.
     pub(crate) fn too_large(call: &'static str, what: &str) -> Self {
-        Self { meaning: Meaning::Refused, message: about(call, what) }
+        Self {
+            meaning: Meaning::Refused,
+            message: about(call, what),
+        }
     }
 
     /// No answer before the deadline.
@@ -87,27 +109,36 @@ impl Failure {
 
     /// An answer that lacks a required value. It counts as a lost answer.
     pub(crate) fn unreadable(call: &'static str, what: impl fmt::Display) -> Self {
-        Self { meaning: Meaning::Unknown, message: about(call, &format!("unreadable response: {what}")) }
+        Self {
+            meaning: Meaning::Unknown,
+            message: about(call, &format!("unreadable response: {what}")),
+        }
     }
 }
 
-/// Whether the call was not sent because the SDK got no new credentials, as after the end of an SSO session. If it only could not
-/// reach their source, the next try may get them.
+/// Whether the call was not sent because the SDK got no new credentials, as after the end of an SSO
+/// session. If it only could not reach their source, the next try may get them.
 fn lacks_credentials(error: &(dyn std::error::Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |error| error.source());
     match causes.find_map(|cause| cause.downcast_ref::<CredentialsError>()) {
         None | Some(CredentialsError::ProviderTimedOut(_)) => false,
-        Some(_) => !causes.any(|cause| cause.is::<ConnectorError>() || cause.is::<std::io::Error>()),
+        Some(_) => {
+            !causes.any(|cause| cause.is::<ConnectorError>() || cause.is::<std::io::Error>())
+        }
     }
 }
 
 /// The error and all its causes.
 pub(crate) fn causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(Some(error), |error| error.source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+    causes
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(": ")
 }
 
-/// Makes the text safe to show: EC2 quotes the request, which may contain text that others wrote into tags.
+/// Makes the text safe to show: EC2 quotes the request, which may contain text that others wrote
+/// into tags.
 fn about(call: &str, what: &str) -> Text {
     format!("{call}: {}", printable::sentence(what)).into()
 }
@@ -121,8 +152,14 @@ mod tests {
     fn credentials_whose_source_cannot_be_reached_have_not_expired() {
         let of_call = |cause: CredentialsError| ConnectorError::other(cause.into(), None);
         let unreachable = ConnectorError::io("connection reset".into());
-        assert!(!lacks_credentials(&of_call(CredentialsError::provider_error(unreachable))));
-        assert!(lacks_credentials(&of_call(CredentialsError::provider_error("the SSO token has expired"))));
-        assert!(!lacks_credentials(&ConnectorError::io("connection reset".into())));
+        assert!(!lacks_credentials(&of_call(
+            CredentialsError::provider_error(unreachable)
+        )));
+        assert!(lacks_credentials(&of_call(
+            CredentialsError::provider_error("the SSO token has expired")
+        )));
+        assert!(!lacks_credentials(&ConnectorError::io(
+            "connection reset".into()
+        )));
     }
 }

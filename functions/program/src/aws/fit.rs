@@ -14,11 +14,12 @@ pub(crate) fn answer(result: &impl Serialize) -> Value {
     fit(result, MOST_ANSWER)
 }
 
-/// Makes JSON of at most `most` bytes from a result. It leaves out whole entries from the end of the longest list, and
-/// adds a warning with their number.
+/// Makes JSON of at most `most` bytes from a result. It leaves out whole entries from the end of
+/// the longest list, and adds a warning with their number.
 ///
 /// # Panics
-/// If the result cannot be JSON, which would be a bug in its type. The runtime then reports the invocation as failed.
+/// If the result cannot be JSON, which would be a bug in its type. The runtime then reports the
+/// invocation as failed.
 #[must_use]
 pub(crate) fn fit(result: &impl Serialize, most: usize) -> Value {
     let mut result = json!(result);
@@ -36,11 +37,17 @@ pub(crate) fn fit(result: &impl Serialize, most: usize) -> Value {
     }
 }
 
-/// The detail of an event. It contains the result, shortened to the remaining size, and the sentence of a failure, so
-/// that a rule can mail it.
+/// The detail of an event. It contains the result, shortened to the remaining size, and the
+/// sentence of a failure, so that a rule can mail it.
 #[must_use]
-pub(crate) fn with_failure(fitted: impl FnOnce(usize) -> Value, failure: Option<&str>, most: usize) -> Value {
-    let Some(failure) = failure else { return fitted(most) };
+pub(crate) fn with_failure(
+    fitted: impl FnOnce(usize) -> Value,
+    failure: Option<&str>,
+    most: usize,
+) -> Value {
+    let Some(failure) = failure else {
+        return fitted(most);
+    };
     let sentence = printable::failure(failure).to_string();
     let mut detail = fitted(most - sentence.len() - 20);
     detail["failure"] = sentence.into();
@@ -55,8 +62,8 @@ fn noted(result: &Value, left_out: usize) -> Value {
     let mut result = result.clone();
     if let Some(warnings) = result["warnings"].as_array_mut() {
         let message = format!(
-            "the result was too long: {left_out} entries of its lists were left out. Name one cluster and one \
-                     etcd cluster for a shorter one"
+            "the result was too long: {left_out} entries of its lists were left out. Name one \
+             cluster and one etcd cluster for a shorter one"
         );
         warnings.push(json!(Warning::new(WarningType::AnswerIncomplete, message)));
     }
@@ -65,8 +72,16 @@ fn noted(result: &Value, left_out: usize) -> Value {
 
 /// Halves the list that takes the most bytes, and returns the number of removed entries.
 fn halve_longest(result: &mut Value) -> usize {
-    let lists = result.as_object_mut().into_iter().flatten().filter_map(|(_, value)| value.as_array_mut());
-    let longest = lists.max_by_key(|list| list.iter().map(|entry| entry.to_string().len() + 1).sum::<usize>());
+    let lists = result
+        .as_object_mut()
+        .into_iter()
+        .flatten()
+        .filter_map(|(_, value)| value.as_array_mut());
+    let longest = lists.max_by_key(|list| {
+        list.iter()
+            .map(|entry| entry.to_string().len() + 1)
+            .sum::<usize>()
+    });
     longest.map_or(0, |list| {
         let before = list.len();
         list.truncate(before / 2);
@@ -103,7 +118,10 @@ mod tests {
             detail["failure"].clone()
         };
         assert_eq!(told(None, 3, 10_000), Value::Null);
-        assert_eq!(told(Some("EC2 said \"no\"\nand more"), 3, 10_000), "EC2 said 'no'?and more");
+        assert_eq!(
+            told(Some("EC2 said \"no\"\nand more"), 3, 10_000),
+            "EC2 said 'no'?and more"
+        );
         for long in ["ö", "\\", "🦀", "\n"] {
             let told = told(Some(&long.repeat(100_000)), 5_000, 30_000);
             assert!(told.as_str().unwrap().ends_with("???..."), "{told}");
@@ -116,11 +134,14 @@ mod tests {
         assert!(bytes(&json) <= 64_000);
         let left = json["pruned"].as_array().unwrap().len();
         let note = json!({"type": "AnswerIncomplete", "message": format!(
-            "the result was too long: {} entries of its lists were left out. Name one cluster and one etcd cluster for \
-             a shorter one",
+            "the result was too long: {} entries of its lists were left out. Name one cluster and \
+             one etcd cluster for a shorter one",
             50_000 - left
         )});
         assert!(left > 0);
-        assert_eq!((&json["warnings"], &json["kept"]), (&json!(["first", note]), &json!(87)));
+        assert_eq!(
+            (&json["warnings"], &json["kept"]),
+            (&json!(["first", note]), &json!(87))
+        );
     }
 }

@@ -21,7 +21,8 @@ use crate::aws::failure::{Failure, Meaning};
 const INVOCATION: Duration = Duration::from_secs(930);
 /// The pauses, in seconds, before an invocation is sent again that Lambda has throttled.
 const PAUSES: [u64; 6] = [1, 2, 4, 8, 15, 30];
-/// The levels of JSON that an answer has around an object of Kubernetes, which may have JSON inside.
+/// The levels of JSON that an answer has around an object of Kubernetes, which may have JSON
+/// inside.
 const AROUND: usize = 256;
 
 /// The client.
@@ -48,45 +49,83 @@ impl Functions {
     }
 
     /// The variables of a function. `None` if there is no such function.
-    pub async fn settings(&self, name: &str) -> Result<Option<HashMap<String, String>>, NoSettings> {
+    pub async fn settings(
+        &self,
+        name: &str,
+    ) -> Result<Option<HashMap<String, String>>, NoSettings> {
         const CALL: &str = "GetFunctionConfiguration";
-        let environment = match self.0.get_function_configuration().function_name(name).send().await {
+        let environment = match self
+            .0
+            .get_function_configuration()
+            .function_name(name)
+            .send()
+            .await
+        {
             Ok(read) => read.environment,
-            Err(SdkError::ServiceError(error)) if error.err().is_resource_not_found_exception() => return Ok(None),
-            Err(error) => return Err(NoSettings { exists: false, why: Failure::of(CALL, &error).to_string() }),
+            Err(SdkError::ServiceError(error)) if error.err().is_resource_not_found_exception() => {
+                return Ok(None);
+            }
+            Err(error) => {
+                return Err(NoSettings {
+                    exists: false,
+                    why: Failure::of(CALL, &error).to_string(),
+                });
+            }
         };
         // The call succeeds even if the caller may not decrypt the variables.
-        if let Some(error) = environment.as_ref().and_then(|environment| environment.error()) {
+        if let Some(error) = environment
+            .as_ref()
+            .and_then(|environment| environment.error())
+        {
             let failure = Failure::refused(CALL, (error.error_code(), error.message()), 200);
-            return Err(NoSettings { exists: true, why: failure.to_string() });
+            return Err(NoSettings {
+                exists: true,
+                why: failure.to_string(),
+            });
         }
-        Ok(Some(environment.and_then(|environment| environment.variables).unwrap_or_default()))
+        Ok(Some(
+            environment
+                .and_then(|environment| environment.variables)
+                .unwrap_or_default(),
+        ))
     }
 
-    /// Sends an event, and waits for the answer. A second try could be a second backup, so it is only sent again if Lambda
-    /// has throttled it: then nothing has run. The function gets `custom` beside the event, in its client context.
+    /// Sends an event, and waits for the answer. A second try could be a second backup, so it is
+    /// only sent again if Lambda has throttled it: then nothing has run. The function gets `custom`
+    /// beside the event, in its client context.
     pub async fn invoke(
         &self,
         name: &str,
         event: &Value,
         custom: &Value,
     ) -> Result<Result<Value, FunctionFailed>, String> {
-        let once =
-            Builder::new().retry_config(RetryConfig::disabled()).timeout_config(timeouts(INVOCATION, INVOCATION));
+        let once = Builder::new()
+            .retry_config(RetryConfig::disabled())
+            .timeout_config(timeouts(INVOCATION, INVOCATION));
         let context = aws_smithy_types::base64::encode(json!({"custom": custom}).to_string());
         let mut pauses = PAUSES.into_iter();
         let answer = loop {
-            let call =
-                self.0.invoke().function_name(name).client_context(&context).payload(Blob::new(event.to_string()));
+            let call = self
+                .0
+                .invoke()
+                .function_name(name)
+                .client_context(&context)
+                .payload(Blob::new(event.to_string()));
             let answer = call.customize().config_override(once.clone()).send().await;
             let refusal = answer.as_ref().err().and_then(SdkError::as_service_error);
-            match pauses.next().filter(|_| refusal.is_some_and(InvokeError::is_too_many_requests_exception)) {
+            match pauses
+                .next()
+                .filter(|_| refusal.is_some_and(InvokeError::is_too_many_requests_exception))
+            {
                 Some(seconds) => sleep(Duration::from_secs(seconds)).await,
                 None => break answer,
             }
         };
         let answer = answer.map_err(|error| {
-            if error.as_service_error().is_some_and(InvokeError::is_resource_not_found_exception) {
+            if error
+                .as_service_error()
+                .is_some_and(InvokeError::is_resource_not_found_exception)
+            {
                 return absent(name);
             }
             let failure = Failure::of("Invoke", &error);
@@ -94,25 +133,39 @@ impl Functions {
                 return failure.to_string();
             }
             format!(
-                "{failure}. If the connection was lost, {name} has worked on: `etcd-backup list` warns of what it left"
+                "{failure}. If the connection was lost, {name} has worked on: `etcd-backup list` \
+                 warns of what it left"
             )
         })?;
         let payload = answer.payload.unwrap_or_else(|| Blob::new(""));
         let payload = parse_within(payload.as_ref(), DEEPEST + AROUND);
-        let payload = payload.map_err(|why| format!("{name}: its response cannot be read: {why}"))?;
+        let payload =
+            payload.map_err(|why| format!("{name}: its response cannot be read: {why}"))?;
         let text = |field: &str| payload[field].as_str().unwrap_or_default().to_owned();
-        Ok(if answer.function_error.is_some() { Err((text("errorType"), text("errorMessage"))) } else { Ok(payload) })
+        Ok(if answer.function_error.is_some() {
+            Err((text("errorType"), text("errorMessage")))
+        } else {
+            Ok(payload)
+        })
     }
 }
 
-/// The message for a function that does not exist. A stack has two of them only if a parameter asks for it.
+/// The message for a function that does not exist. A stack has two of them only if a parameter asks
+/// for it.
 fn absent(name: &str) -> String {
     let optional = match name.rsplit('-').next() {
         Some("objects") => {
-            "a stack has it only with the parameter Objects=on. Set that, or leave out --invoke. Otherwise "
+            "a stack has it only with the parameter Objects=on. Set that, or leave out --invoke. \
+             Otherwise "
         }
-        Some("export") => "a stack has it only with the parameter Store. Set that, or leave out --invoke. Otherwise ",
+        Some("export") => {
+            "a stack has it only with the parameter Store. Set that, or leave out --invoke. \
+             Otherwise "
+        }
         _ => "",
     };
-    format!("There is no function {name} in this account and region: {optional}check --region and --name-prefix")
+    format!(
+        "There is no function {name} in this account and region: {optional}check --region and \
+         --name-prefix"
+    )
 }

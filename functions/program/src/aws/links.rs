@@ -1,5 +1,5 @@
-//! Turns the links in answers, errors and notifications into full addresses. The core writes them as paths in the
-//! repository.
+//! Turns the links in answers, errors and notifications into full addresses. The core writes them
+//! as paths in the repository.
 
 use std::env;
 
@@ -8,7 +8,16 @@ use etcd_backup_core::contract::links::with_address;
 use serde_json::Value;
 
 /// The fields that have our own messages. All others are data, and stay as they are.
-const MESSAGES: [&str; 8] = ["error", "failure", "flaw", "message", "next_steps", "reason", "why", "words"];
+const MESSAGES: [&str; 8] = [
+    "error",
+    "failure",
+    "flaw",
+    "message",
+    "next_steps",
+    "reason",
+    "why",
+    "words",
+];
 /// The fields in which others choose the names too: Kubernetes' objects, and tags.
 const OF_OTHERS: [&str; 2] = ["list", "tags"];
 
@@ -35,9 +44,13 @@ impl Docs {
     fn link(&self, value: &mut Value, is_message: bool) {
         match value {
             Value::String(text) if is_message => *text = with_address(&self.0, text),
-            Value::Array(list) => list.iter_mut().for_each(|entry| self.link(entry, is_message)),
+            Value::Array(list) => list
+                .iter_mut()
+                .for_each(|entry| self.link(entry, is_message)),
             Value::Object(fields) => {
-                let own = fields.iter_mut().filter(|(name, _)| !OF_OTHERS.contains(&name.as_str()));
+                let own = fields
+                    .iter_mut()
+                    .filter(|(name, _)| !OF_OTHERS.contains(&name.as_str()));
                 own.for_each(|(name, value)| self.link(value, MESSAGES.contains(&name.as_str())));
             }
             _ => {}
@@ -58,26 +71,39 @@ mod tests {
 
     #[test]
     fn links_in_answers_and_errors_are_full_addresses_if_one_is_given() {
-        let answer =
-            json!({"outcome": "applied", "next_steps": ["Check etcd (docs/restore.md#etcdctl-on-a-master)", 7]});
+        let answer = json!({"outcome": "applied", "next_steps": ["Check etcd (docs/restore.md#etcdctl-on-a-master)", 7]});
         assert_eq!(Docs(String::new()).linked(answer.clone()), answer);
 
         let docs = Docs("https://example.com/v1/".to_owned());
         let link = "Check etcd (https://example.com/v1/docs/restore.md#etcdctl-on-a-master)";
-        assert_eq!(docs.linked(answer), json!({"outcome": "applied", "next_steps": [link, 7]}));
-        assert_eq!(docs.in_message("see docs/restore.md"), "see https://example.com/v1/docs/restore.md");
+        assert_eq!(
+            docs.linked(answer),
+            json!({"outcome": "applied", "next_steps": [link, 7]})
+        );
+        assert_eq!(
+            docs.in_message("see docs/restore.md"),
+            "see https://example.com/v1/docs/restore.md"
+        );
     }
 
     #[test]
     fn what_others_wrote_gets_no_address() {
-        let (docs, text) = (Docs("https://example.com/".to_owned()), "see docs/security.md");
+        let (docs, text) = (
+            Docs("https://example.com/".to_owned()),
+            "see docs/security.md",
+        );
         let answer = json!({
             "list": {"items": [{"data": {"message": text}}]},
             "steps": [{"tags": {"reason": text}}],
             "apply": {"kms_key": text},
         });
         assert_eq!(docs.linked(answer.clone()), answer);
-        let view = docs.linked(json!(format!("<td>{text}</td><p>{DOCS_ADDRESS}docs/restore.md</p>")));
-        assert_eq!(view, format!("<td>{text}</td><p>https://example.com/docs/restore.md</p>"));
+        let view = docs.linked(json!(format!(
+            "<td>{text}</td><p>{DOCS_ADDRESS}docs/restore.md</p>"
+        )));
+        assert_eq!(
+            view,
+            format!("<td>{text}</td><p>https://example.com/docs/restore.md</p>")
+        );
     }
 }

@@ -10,9 +10,25 @@ use jiff::Timestamp;
 use crate::aws::failure::Failure;
 
 /// Whether CloudWatch has a value of the metric in the hour that begins with this time's minute.
-pub async fn has_value(config: &SdkConfig, metric: Metric, since: Timestamp) -> Result<bool, Failure> {
+pub async fn has_value(
+    config: &SdkConfig,
+    metric: Metric,
+    since: Timestamp,
+) -> Result<bool, Failure> {
     let [start, end] = [0, 3600].map(|later| DateTime::from_secs(since.as_second() + later));
-    let call = Client::new(config).get_metric_statistics().namespace(NAMESPACE).metric_name(metric.name());
-    let found = call.start_time(start).end_time(end).period(60).statistics(Statistic::Sum).send().await;
-    Ok(!found.map_err(|error| Failure::of("GetMetricStatistics", &error))?.datapoints().is_empty())
+    let call = Client::new(config)
+        .get_metric_statistics()
+        .namespace(NAMESPACE)
+        .metric_name(metric.name());
+    let found = call
+        .start_time(start)
+        .end_time(end)
+        .period(60)
+        .statistics(Statistic::Sum)
+        .send()
+        .await;
+    Ok(!found
+        .map_err(|error| Failure::of("GetMetricStatistics", &error))?
+        .datapoints()
+        .is_empty())
 }

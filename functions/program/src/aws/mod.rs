@@ -1,5 +1,5 @@
-//! The connection to AWS, and nothing else: the clients in the project's own types, what their failures mean, and the
-//! configuration from the environment. It makes no decisions.
+//! The connection to AWS, and nothing else: the clients in the project's own types, what their
+//! failures mean, and the configuration from the environment. It makes no decisions.
 
 pub mod autoscaling;
 pub mod ca_bundle;

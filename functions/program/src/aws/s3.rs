@@ -1,5 +1,5 @@
-//! Reads and writes the objects of a bucket. A small object is only written if there is none with its key. An upload in
-//! parts becomes an object when it is completed.
+//! Reads and writes the objects of a bucket. A small object is only written if there is none with
+//! its key. An upload in parts becomes an object when it is completed.
 
 use std::fmt;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -11,7 +11,8 @@ use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::error::SdkError;
 use aws_sdk_s3::primitives::ByteStream;
 use aws_sdk_s3::types::{
-    ChecksumAlgorithm, ChecksumMode, ChecksumType, CompletedMultipartUpload, CompletedPart, ServerSideEncryption,
+    ChecksumAlgorithm, ChecksumMode, ChecksumType, CompletedMultipartUpload, CompletedPart,
+    ServerSideEncryption,
 };
 use aws_smithy_types::base64;
 use bytes::Bytes;
@@ -25,8 +26,8 @@ use crate::aws::failure::{Failure, Meaning};
 /// S3 answers within a second.
 const ATTEMPT: Duration = Duration::from_secs(20);
 const CALL: Duration = Duration::from_mins(1);
-/// The seconds that a part may take. Nothing shows how far a part has come, so after each time-out an upload becomes more
-/// patient. The last is enough for 0.5 Mbit/s.
+/// The seconds that a part may take. Nothing shows how far a part has come, so after each time-out
+/// an upload becomes more patient. The last is enough for 0.5 Mbit/s.
 const PATIENCE: [u64; 4] = [20, 60, 180, 540];
 /// S3 joins the parts of a large object before it answers, which may take minutes.
 const COMPLETION: Duration = Duration::from_mins(3);
@@ -63,8 +64,8 @@ pub struct Listed {
 pub struct Stored {
     /// Its size in bytes.
     pub bytes: u64,
-    /// The SHA-256 that S3 stores. For an object of several parts it is the SHA-256 of the parts' SHA-256s, followed by
-    /// their number.
+    /// The SHA-256 that S3 stores. For an object of several parts it is the SHA-256 of the parts'
+    /// SHA-256s, followed by their number.
     pub checksum: Option<String>,
     /// Changes when the object does.
     pub etag: String,
@@ -105,26 +106,42 @@ impl fmt::Display for Place {
 }
 
 impl S3 {
-    /// Wraps the SDK's client. The bucket may be in another region. If there is no KMS key, the bucket's settings
-    /// decide about encryption.
+    /// Wraps the SDK's client. The bucket may be in another region. If there is no KMS key, the
+    /// bucket's settings decide about encryption.
     #[must_use]
-    pub fn new(config: &aws_config::SdkConfig, region: Option<String>, kms_key: Option<String>) -> Self {
+    pub fn new(
+        config: &aws_config::SdkConfig,
+        region: Option<String>,
+        kms_key: Option<String>,
+    ) -> Self {
         let mut builder = Builder::from(config).timeout_config(timeouts(ATTEMPT, CALL));
         if let Some(region) = region {
             builder = builder.region(aws_sdk_s3::config::Region::new(region));
         }
         // A local endpoint has no separate host name for each bucket.
-        let config = builder.force_path_style(config.endpoint_url().is_some()).build();
-        Self { client: Client::from_conf(config), kms_key }
+        let config = builder
+            .force_path_style(config.endpoint_url().is_some())
+            .build();
+        Self {
+            client: Client::from_conf(config),
+            kms_key,
+        }
     }
 
     /// The same for a bucket in any region. S3 names the region even if it refuses to say more.
     pub async fn for_bucket(config: &aws_config::SdkConfig, bucket: &str) -> Self {
-        let region = match Self::new(config, None, None).client.head_bucket().bucket(bucket).send().await {
+        let region = match Self::new(config, None, None)
+            .client
+            .head_bucket()
+            .bucket(bucket)
+            .send()
+            .await
+        {
             Ok(head) => head.bucket_region,
-            Err(error) => {
-                error.raw_response().and_then(|it| it.headers().get("x-amz-bucket-region")).map(str::to_owned)
-            }
+            Err(error) => error
+                .raw_response()
+                .and_then(|it| it.headers().get("x-amz-bucket-region"))
+                .map(str::to_owned),
         };
         Self::new(config, region, None)
     }
@@ -134,17 +151,34 @@ impl S3 {
         const CALL: &str = "ListObjectsV2";
         let (mut listed, mut page) = (Vec::new(), None);
         loop {
-            let call = self.client.list_objects_v2().bucket(bucket).prefix(prefix).set_continuation_token(page);
-            let answer = call.send().await.map_err(|error| Failure::of(CALL, &error))?;
+            let call = self
+                .client
+                .list_objects_v2()
+                .bucket(bucket)
+                .prefix(prefix)
+                .set_continuation_token(page);
+            let answer = call
+                .send()
+                .await
+                .map_err(|error| Failure::of(CALL, &error))?;
             for object in answer.contents() {
                 let bytes = object.size().and_then(|size| u64::try_from(size).ok());
                 let (Some(key), Some(bytes)) = (object.key(), bytes) else {
                     return Err(Failure::unreadable(CALL, "an object without key or size"));
                 };
-                let written = object.last_modified().and_then(|time| Timestamp::from_second(time.secs()).ok());
-                listed.push(Listed { key: key.to_owned(), bytes, written });
+                let written = object
+                    .last_modified()
+                    .and_then(|time| Timestamp::from_second(time.secs()).ok());
+                listed.push(Listed {
+                    key: key.to_owned(),
+                    bytes,
+                    written,
+                });
             }
-            page = answer.next_continuation_token().filter(|token| !token.is_empty()).map(str::to_owned);
+            page = answer
+                .next_continuation_token()
+                .filter(|token| !token.is_empty())
+                .map(str::to_owned);
             if page.is_none() {
                 return Ok(listed);
             }
@@ -153,14 +187,21 @@ impl S3 {
 
     /// A complete small object; `None` if it does not exist.
     pub async fn get(&self, place: &Place, most: u64) -> Result<Option<Vec<u8>>, Failure> {
-        let Some((stored, body)) = self.read(place).await? else { return Ok(None) };
+        let Some((stored, body)) = self.read(place).await? else {
+            return Ok(None);
+        };
         if stored.bytes > most {
             return Err(Failure::too_large(
                 "GetObject",
                 &format!("{place} has {} bytes, more than {most}", stored.bytes),
             ));
         }
-        let late = |_| Failure::late("GetObject", &format!("{place} did not come within {} s", ATTEMPT.as_secs()));
+        let late = |_| {
+            Failure::late(
+                "GetObject",
+                &format!("{place} did not come within {} s", ATTEMPT.as_secs()),
+            )
+        };
         let bytes = timeout(ATTEMPT, body.collect()).await.map_err(late)?;
         let bytes = bytes.map_err(|error| Failure::unreadable("GetObject", error))?;
         Ok(Some(bytes.into_bytes().into()))
@@ -169,49 +210,101 @@ impl S3 {
     /// An object, piece by piece; `None` if it does not exist.
     pub async fn read(&self, place: &Place) -> Result<Option<(Stored, ByteStream)>, Failure> {
         const CALL: &str = "GetObject";
-        let answer = match self.client.get_object().bucket(&place.bucket).key(&place.key).send().await {
+        let answer = match self
+            .client
+            .get_object()
+            .bucket(&place.bucket)
+            .key(&place.key)
+            .send()
+            .await
+        {
             Ok(answer) => answer,
             Err(error) => return absent(Failure::of(CALL, &error)),
         };
-        let stored = stored(CALL, answer.content_length(), answer.checksum_sha256(), answer.e_tag())?;
+        let stored = stored(
+            CALL,
+            answer.content_length(),
+            answer.checksum_sha256(),
+            answer.e_tag(),
+        )?;
         Ok(Some((stored, answer.body)))
     }
 
     /// The properties of an object; `None` if it does not exist.
     pub async fn head(&self, place: &Place) -> Result<Option<Stored>, Failure> {
         const CALL: &str = "HeadObject";
-        let call = self.client.head_object().bucket(&place.bucket).key(&place.key).checksum_mode(ChecksumMode::Enabled);
+        let call = self
+            .client
+            .head_object()
+            .bucket(&place.bucket)
+            .key(&place.key)
+            .checksum_mode(ChecksumMode::Enabled);
         match call.send().await {
-            Ok(answer) => stored(CALL, answer.content_length(), answer.checksum_sha256(), answer.e_tag()).map(Some),
+            Ok(answer) => stored(
+                CALL,
+                answer.content_length(),
+                answer.checksum_sha256(),
+                answer.e_tag(),
+            )
+            .map(Some),
             Err(error) => absent(Failure::of(CALL, &error)),
         }
     }
 
-    /// Writes a small object if there is none with its key. If the answer was lost and the SDK repeated the call, S3
-    /// finds the object of the first attempt. If it has the same contents, it was written by this call.
+    /// Writes a small object if there is none with its key. If the answer was lost and the SDK
+    /// repeated the call, S3 finds the object of the first attempt. If it has the same contents, it
+    /// was written by this call.
     pub async fn put_new(&self, place: &Place, bytes: Vec<u8>) -> Result<Put, Failure> {
         let (checksum, length) = (base64::encode(digest(&SHA256, &bytes)), bytes.len() as u64);
         if self.put(place, bytes, Builder::new()).await? == Put::Written {
             return Ok(Put::Written);
         }
-        let is_same = |stored: Stored| stored.bytes == length && stored.checksum.as_ref() == Some(&checksum);
+        let is_same =
+            |stored: Stored| stored.bytes == length && stored.checksum.as_ref() == Some(&checksum);
         // Until the object was read, it may be that of the first attempt.
-        let found = self.head(place).await.map_err(|failure| Failure { meaning: Meaning::Unknown, ..failure })?;
-        Ok(if found.is_some_and(is_same) { Put::Written } else { Put::Exists })
+        let found = self.head(place).await.map_err(|failure| Failure {
+            meaning: Meaning::Unknown,
+            ..failure
+        })?;
+        Ok(if found.is_some_and(is_same) {
+            Put::Written
+        } else {
+            Put::Exists
+        })
     }
 
-    /// Writes a small object if there is none with its key, and never repeats the call. This is for an object that
-    /// its reader deletes: a second attempt could write it again.
+    /// Writes a small object if there is none with its key, and never repeats the call. This is for
+    /// an object that its reader deletes: a second attempt could write it again.
     pub async fn put_once(&self, place: &Place, bytes: Vec<u8>) -> Result<Put, Failure> {
-        self.put(place, bytes, Builder::new().retry_config(RetryConfig::disabled())).await
+        self.put(
+            place,
+            bytes,
+            Builder::new().retry_config(RetryConfig::disabled()),
+        )
+        .await
     }
 
     async fn put(&self, place: &Place, bytes: Vec<u8>, config: Builder) -> Result<Put, Failure> {
-        let call = self.client.put_object().bucket(&place.bucket).key(&place.key).if_none_match("*");
-        let call = call.checksum_sha256(base64::encode(digest(&SHA256, &bytes))).body(ByteStream::from(bytes));
+        let call = self
+            .client
+            .put_object()
+            .bucket(&place.bucket)
+            .key(&place.key)
+            .if_none_match("*");
+        let call = call
+            .checksum_sha256(base64::encode(digest(&SHA256, &bytes)))
+            .body(ByteStream::from(bytes));
         let (encryption, key) = self.encryption();
-        let call = call.set_server_side_encryption(encryption).set_ssekms_key_id(key);
-        match call.customize().config_override(config).send().await.map_err(|error| Failure::of("PutObject", &error)) {
+        let call = call
+            .set_server_side_encryption(encryption)
+            .set_ssekms_key_id(key);
+        match call
+            .customize()
+            .config_override(config)
+            .send()
+            .await
+            .map_err(|error| Failure::of("PutObject", &error))
+        {
             Ok(_) => Ok(Put::Written),
             Err(failure) if failure.meaning == Meaning::Exists => Ok(Put::Exists),
             Err(failure) => Err(failure),
@@ -221,26 +314,56 @@ impl S3 {
     /// Begins an upload in parts.
     pub async fn begin(&self, place: &Place) -> Result<Upload, Failure> {
         const CALL: &str = "CreateMultipartUpload";
-        let call = self.client.create_multipart_upload().bucket(&place.bucket).key(&place.key);
-        let call = call.checksum_algorithm(ChecksumAlgorithm::Sha256).checksum_type(ChecksumType::Composite);
+        let call = self
+            .client
+            .create_multipart_upload()
+            .bucket(&place.bucket)
+            .key(&place.key);
+        let call = call
+            .checksum_algorithm(ChecksumAlgorithm::Sha256)
+            .checksum_type(ChecksumType::Composite);
         let (encryption, key) = self.encryption();
-        let call = call.content_type("application/gzip").set_server_side_encryption(encryption).set_ssekms_key_id(key);
-        let answer = call.send().await.map_err(|error| Failure::of(CALL, &error))?;
-        let id = answer.upload_id().ok_or_else(|| Failure::unreadable(CALL, "no upload id"))?;
-        Ok(Upload { place: place.clone(), id: id.to_owned(), too_short: AtomicUsize::new(0) })
+        let call = call
+            .content_type("application/gzip")
+            .set_server_side_encryption(encryption)
+            .set_ssekms_key_id(key);
+        let answer = call
+            .send()
+            .await
+            .map_err(|error| Failure::of(CALL, &error))?;
+        let id = answer
+            .upload_id()
+            .ok_or_else(|| Failure::unreadable(CALL, "no upload id"))?;
+        Ok(Upload {
+            place: place.clone(),
+            id: id.to_owned(),
+            too_short: AtomicUsize::new(0),
+        })
     }
 
     /// Sends a part with its number, which starts at 1. S3 checks its SHA-256.
-    pub async fn part(&self, upload: &Upload, number: i32, bytes: Vec<u8>) -> Result<Part, Failure> {
+    pub async fn part(
+        &self,
+        upload: &Upload,
+        number: i32,
+        bytes: Vec<u8>,
+    ) -> Result<Part, Failure> {
         const CALL: &str = "UploadPart";
         let (sha256, length) = (digest(&SHA256, &bytes), bytes.len() as u64);
         let bytes = Bytes::from(bytes);
         let answer = loop {
             let step = upload.too_short.load(Ordering::Relaxed);
             let patience = Duration::from_secs(PATIENCE[step]);
-            let call =
-                self.client.upload_part().bucket(&upload.place.bucket).key(&upload.place.key).upload_id(&upload.id);
-            let call = call.part_number(number).checksum_sha256(base64::encode(sha256)).body(bytes.clone().into());
+            let call = self
+                .client
+                .upload_part()
+                .bucket(&upload.place.bucket)
+                .key(&upload.place.key)
+                .upload_id(&upload.id);
+            let call = call
+                .part_number(number)
+                .checksum_sha256(base64::encode(sha256))
+                .body(bytes.clone().into());
             let limits = Builder::new().timeout_config(timeouts(patience, patience));
             match call.customize().config_override(limits).send().await {
                 Err(SdkError::TimeoutError(_)) if step + 1 < PATIENCE.len() => {
@@ -249,42 +372,79 @@ impl S3 {
                 answer => break answer.map_err(|error| Failure::of(CALL, &error))?,
             }
         };
-        let etag = answer.e_tag().ok_or_else(|| Failure::unreadable(CALL, "no ETag"))?;
-        Ok(Part { number, etag: etag.to_owned(), sha256, bytes: length })
+        let etag = answer
+            .e_tag()
+            .ok_or_else(|| Failure::unreadable(CALL, "no ETag"))?;
+        Ok(Part {
+            number,
+            etag: etag.to_owned(),
+            sha256,
+            bytes: length,
+        })
     }
 
-    /// Makes an object from the parts, and checks whether it is what was sent. If the answer was lost and the SDK
-    /// repeated the call, S3 does not know the upload any more, and the check shows the result.
+    /// Makes an object from the parts, and checks whether it is what was sent. If the answer was
+    /// lost and the SDK repeated the call, S3 does not know the upload any more, and the check
+    /// shows the result.
     pub async fn complete(&self, upload: &Upload, mut parts: Vec<Part>) -> Result<Stored, Failure> {
         parts.sort_by_key(|part| part.number);
         let completed = |part: &Part| {
-            let builder = CompletedPart::builder().part_number(part.number).e_tag(&part.etag);
+            let builder = CompletedPart::builder()
+                .part_number(part.number)
+                .e_tag(&part.etag);
             builder.checksum_sha256(base64::encode(part.sha256)).build()
         };
         let completed = parts.iter().map(completed).collect();
-        let completed = CompletedMultipartUpload::builder().set_parts(Some(completed)).build();
-        let call = self.client.complete_multipart_upload().bucket(&upload.place.bucket).key(&upload.place.key);
+        let completed = CompletedMultipartUpload::builder()
+            .set_parts(Some(completed))
+            .build();
+        let call = self
+            .client
+            .complete_multipart_upload()
+            .bucket(&upload.place.bucket)
+            .key(&upload.place.key);
         let patient = Builder::new().timeout_config(timeouts(COMPLETION, COMPLETION));
-        let call = call.upload_id(&upload.id).multipart_upload(completed).customize().config_override(patient);
+        let call = call
+            .upload_id(&upload.id)
+            .multipart_upload(completed)
+            .customize()
+            .config_override(patient);
         let sent = call.send().await;
-        let failure = sent.err().map(|error| Failure::of("CompleteMultipartUpload", &error));
-        let is_open = |failure: &&Failure| matches!(failure.meaning, Meaning::NotFound | Meaning::Unknown);
+        let failure = sent
+            .err()
+            .map(|error| Failure::of("CompleteMultipartUpload", &error));
+        let is_open =
+            |failure: &&Failure| matches!(failure.meaning, Meaning::NotFound | Meaning::Unknown);
         if let Some(failure) = failure.as_ref().filter(|failure| !is_open(failure)) {
             return Err(failure.clone());
         }
-        let expected = (parts.iter().map(|part| part.bytes).sum::<u64>(), composite(&parts));
+        let expected = (
+            parts.iter().map(|part| part.bytes).sum::<u64>(),
+            composite(&parts),
+        );
         match self.head(&upload.place).await? {
-            Some(stored) if (stored.bytes, stored.checksum.as_ref()) == (expected.0, Some(&expected.1)) => Ok(stored),
+            Some(stored)
+                if (stored.bytes, stored.checksum.as_ref()) == (expected.0, Some(&expected.1)) =>
+            {
+                Ok(stored)
+            }
             found => Err(failure.unwrap_or_else(|| {
                 let found = found.map_or("nothing".to_owned(), |stored| format!("{stored:?}"));
-                Failure::unreadable("HeadObject", format!("{}: {found}, not {expected:?}", upload.place))
+                Failure::unreadable(
+                    "HeadObject",
+                    format!("{}: {found}, not {expected:?}", upload.place),
+                )
             })),
         }
     }
 
     /// Deletes the parts that were sent. It succeeds if the upload is already gone.
     pub async fn abort(&self, upload: &Upload) -> Result<(), Failure> {
-        let call = self.client.abort_multipart_upload().bucket(&upload.place.bucket).key(&upload.place.key);
+        let call = self
+            .client
+            .abort_multipart_upload()
+            .bucket(&upload.place.bucket)
+            .key(&upload.place.key);
         match call.upload_id(&upload.id).send().await {
             Ok(_) => Ok(()),
             Err(error) => absent::<()>(Failure::of("AbortMultipartUpload", &error)).map(|_| ()),
@@ -292,11 +452,15 @@ impl S3 {
     }
 
     fn encryption(&self) -> (Option<ServerSideEncryption>, Option<String>) {
-        (self.kms_key.as_ref().map(|_| ServerSideEncryption::AwsKms), self.kms_key.clone())
+        (
+            self.kms_key.as_ref().map(|_| ServerSideEncryption::AwsKms),
+            self.kms_key.clone(),
+        )
     }
 }
 
-/// The checksum that S3 gives an object of these parts: the SHA-256 of their SHA-256s, followed by their number.
+/// The checksum that S3 gives an object of these parts: the SHA-256 of their SHA-256s, followed by
+/// their number.
 fn composite(parts: &[Part]) -> String {
     let mut hash = Context::new(&SHA256);
     for part in parts {
@@ -306,7 +470,11 @@ fn composite(parts: &[Part]) -> String {
 }
 
 fn absent<T>(failure: Failure) -> Result<Option<T>, Failure> {
-    if failure.meaning == Meaning::NotFound { Ok(None) } else { Err(failure) }
+    if failure.meaning == Meaning::NotFound {
+        Ok(None)
+    } else {
+        Err(failure)
+    }
 }
 
 fn stored(
@@ -316,7 +484,13 @@ fn stored(
     etag: Option<&str>,
 ) -> Result<Stored, Failure> {
     let missing = |what| Failure::unreadable(call, what);
-    let bytes = length.and_then(|length| u64::try_from(length).ok()).ok_or_else(|| missing("no length"))?;
+    let bytes = length
+        .and_then(|length| u64::try_from(length).ok())
+        .ok_or_else(|| missing("no length"))?;
     let etag = etag.ok_or_else(|| missing("no ETag"))?.to_owned();
-    Ok(Stored { bytes, checksum: checksum.map(str::to_owned), etag })
+    Ok(Stored {
+        bytes,
+        checksum: checksum.map(str::to_owned),
+        etag,
+    })
 }

@@ -21,7 +21,8 @@ pub(crate) async fn examined_database(
     examined(SnapshotBlocks::open(ebs, snapshot, limits).await?).await
 }
 
-/// The same, with a copy of the database on this machine. The examination mostly waits, so the copy is made meanwhile.
+/// The same, with a copy of the database on this machine. The examination mostly waits, so the copy
+/// is made meanwhile.
 pub(crate) async fn downloaded_database(
     ebs: &Ebs,
     snapshot: &SnapshotId,
@@ -39,22 +40,35 @@ pub(crate) async fn downloaded_database(
     Ok((found, local.transpose()?))
 }
 
-async fn examined(source: SnapshotBlocks) -> Result<(Findings, Option<Result<Database, Fault>>), Unreadable> {
+async fn examined(
+    source: SnapshotBlocks,
+) -> Result<(Findings, Option<Result<Database, Fault>>), Unreadable> {
     let examined = blocking(move || {
-        let (ExaminedVolume { found, data_dir, .. }, files) = mount_and_examine(Arc::new(source), Depth::Shallow)?;
-        let db = files.zip(data_dir).map(|(files, data_dir)| Database::open(files.as_ref(), &data_dir));
+        let (
+            ExaminedVolume {
+                found, data_dir, ..
+            },
+            files,
+        ) = mount_and_examine(Arc::new(source), Depth::Shallow)?;
+        let db = files
+            .zip(data_dir)
+            .map(|(files, data_dir)| Database::open(files.as_ref(), &data_dir));
         Ok((found, db))
     });
     examined.await?
 }
 
 /// Reads in a thread that may block.
-pub(crate) async fn blocking<T: Send + 'static>(read: impl FnOnce() -> T + Send + 'static) -> Result<T, Unreadable> {
-    tokio::task::spawn_blocking(read).await.map_err(|panicked| Unreadable::for_good(panicked.to_string()))
+pub(crate) async fn blocking<T: Send + 'static>(
+    read: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, Unreadable> {
+    tokio::task::spawn_blocking(read)
+        .await
+        .map_err(|panicked| Unreadable::for_good(panicked.to_string()))
 }
 
-/// Copies a database to this machine, with one call for each block. A walk through its tree would fetch most blocks
-/// twice: for the branches, and for the leaves.
+/// Copies a database to this machine, with one call for each block. A walk through its tree would
+/// fetch most blocks twice: for the branches, and for the leaves.
 fn download(db: &Database) -> Result<LocalFile, Fault> {
     let failed = |error: io::Error| Fault::from(Unreadable::for_good(error.to_string()));
     let mut local = LocalFile::temporary().map_err(failed)?;

@@ -20,7 +20,16 @@ pub(crate) async fn examined(
     depth: Depth,
     (concurrency, deadline): (usize, Instant),
 ) -> Result<(Findings, u64), Unreadable> {
-    let source = SnapshotBlocks::open(ebs, snapshot, ReadLimits { concurrency, memory: MEMORY, deadline }).await?;
+    let source = SnapshotBlocks::open(
+        ebs,
+        snapshot,
+        ReadLimits {
+            concurrency,
+            memory: MEMORY,
+            deadline,
+        },
+    )
+    .await?;
     let disk = Arc::new(source.clone());
     let findings = tokio::task::spawn_blocking(move || examine(disk, depth)).await;
     source.close();

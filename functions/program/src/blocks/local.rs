@@ -20,10 +20,14 @@ impl LocalFile {
     pub(crate) const LARGEST: u64 = 32 << 30;
 
     pub(crate) fn of(file: OsFile) -> io::Result<Self> {
-        Ok(Self { size: file.metadata()?.len(), file })
+        Ok(Self {
+            size: file.metadata()?.len(),
+            file,
+        })
     }
 
-    /// An empty file without a name. So nobody else opens it, and it is gone however the program ends.
+    /// An empty file without a name. So nobody else opens it, and it is gone however the program
+    /// ends.
     pub(crate) fn temporary() -> io::Result<Self> {
         Self::of(tempfile::tempfile().map_err(|error| no_room(&error))?)
     }
@@ -37,7 +41,8 @@ impl LocalFile {
 
 fn no_room(error: &io::Error) -> io::Error {
     io::Error::other(format!(
-        "the database cannot be copied to {}: {error}. In a terminal, set TMPDIR to a folder that has room for it",
+        "the database cannot be copied to {}: {error}. In a terminal, set TMPDIR to a folder that \
+         has room for it",
         env::temp_dir().display()
     ))
 }
@@ -50,7 +55,9 @@ impl Write for LocalFile {
                 Self::LARGEST >> 30
             )));
         }
-        self.file.write_all(bytes).map_err(|error| no_room(&error))?;
+        self.file
+            .write_all(bytes)
+            .map_err(|error| no_room(&error))?;
         self.size += bytes.len() as u64;
         Ok(bytes.len())
     }
@@ -67,10 +74,14 @@ impl File for LocalFile {
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
-        self.file.read_exact_at(into, offset).map_err(|error| match error.kind() {
-            io::ErrorKind::UnexpectedEof => Fault::Broken(format!("the file ends after {} bytes", self.size)),
-            _ => Unreadable::for_good(error.to_string()).into(),
-        })
+        self.file
+            .read_exact_at(into, offset)
+            .map_err(|error| match error.kind() {
+                io::ErrorKind::UnexpectedEof => {
+                    Fault::Broken(format!("the file ends after {} bytes", self.size))
+                }
+                _ => Unreadable::for_good(error.to_string()).into(),
+            })
     }
 
     fn prefetch(&self, _: &[Range<u64>]) {}

@@ -1,5 +1,5 @@
-//! A snapshot as a disk. Blocks are fetched when they are needed or a little before, and are kept within a limit of
-//! memory.
+//! A snapshot as a disk. Blocks are fetched when they are needed or a little before, and are kept
+//! within a limit of memory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -64,20 +64,30 @@ struct State {
     listed: u64,
     blocks: LruCache<u64, Bytes>,
     fetching: BTreeSet<u64>,
-    /// Blocks that could not be fetched, with the reasons. A missing or truncated block gives no verdict: only the read
-    /// that needs it fails.
+    /// Blocks that could not be fetched, with the reasons. A missing or truncated block gives no
+    /// verdict: only the read that needs it fails.
     failed: BTreeMap<u64, Unreadable>,
 }
 
 impl SnapshotBlocks {
     /// Lists the snapshot's blocks.
-    pub(crate) async fn open(ebs: &Ebs, snapshot: &SnapshotId, bounds: ReadLimits) -> Result<Self, Unreadable> {
-        let ReadLimits { concurrency, memory, deadline } = bounds;
+    pub(crate) async fn open(
+        ebs: &Ebs,
+        snapshot: &SnapshotId,
+        bounds: ReadLimits,
+    ) -> Result<Self, Unreadable> {
+        let ReadLimits {
+            concurrency,
+            memory,
+            deadline,
+        } = bounds;
         let list = timeout_at(deadline, ebs.list(snapshot, MOST_BLOCKS)).await;
-        let list = list.map_err(|_| Unreadable::for_now("EBS did not list the blocks before the deadline"))?;
+        let list = list
+            .map_err(|_| Unreadable::for_now("EBS did not list the blocks before the deadline"))?;
         let list = list.map_err(|failure| unreadable(&failure))?;
         if list.tokens.len() > MOST_BLOCKS {
-            let why = format!("it has more than {MOST_BLOCKS} blocks, too many for a volume of etcd");
+            let why =
+                format!("it has more than {MOST_BLOCKS} blocks, too many for a volume of etcd");
             return Err(Unreadable::for_good(why));
         }
         let most = (memory / list.block_size).max(2);
@@ -91,7 +101,13 @@ impl SnapshotBlocks {
             deadline,
             block_size,
             volume_size,
-            state: Mutex::new(State { list, listed: 0, blocks, fetching: BTreeSet::new(), failed: BTreeMap::new() }),
+            state: Mutex::new(State {
+                list,
+                listed: 0,
+                blocks,
+                fetching: BTreeSet::new(),
+                failed: BTreeMap::new(),
+            }),
             changed: Condvar::new(),
             listing: tokio::sync::Mutex::default(),
             fetched: AtomicU64::new(0),
@@ -126,13 +142,17 @@ impl SnapshotBlocks {
                 return Ok(None);
             }
             if let Some(why) = state.failed.remove(&index) {
-                // The block may have failed when many blocks were read ahead at once, so it is requested once more.
+                // The block may have failed when many blocks were read ahead at once, so it is
+                // requested once more.
                 if !std::mem::take(&mut again) {
                     return Err(why);
                 }
             }
             self.start(&mut state, index);
-            let waited = self.0.changed.wait_timeout(state, Duration::from_millis(100));
+            let waited = self
+                .0
+                .changed
+                .wait_timeout(state, Duration::from_millis(100));
             state = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
     }
@@ -147,7 +167,11 @@ impl SnapshotBlocks {
 
     async fn fetch(self, index: u64) {
         let fetched = timeout_at(self.0.deadline, self.fetched(index)).await;
-        let fetched = fetched.unwrap_or_else(|_| Err(Unreadable::for_now("EBS did not respond before the deadline")));
+        let fetched = fetched.unwrap_or_else(|_| {
+            Err(Unreadable::for_now(
+                "EBS did not respond before the deadline",
+            ))
+        });
         let mut state = self.state();
         state.fetching.remove(&index);
         match fetched {
@@ -157,7 +181,13 @@ impl SnapshotBlocks {
                 state.blocks.put(index, block);
             }
             Err(Unreadable { why, is_passing }) => {
-                state.failed.insert(index, Unreadable { why: format!("block {index}: {why}"), is_passing });
+                state.failed.insert(
+                    index,
+                    Unreadable {
+                        why: format!("block {index}: {why}"),
+                        is_passing,
+                    },
+                );
             }
         }
         self.0.changed.notify_all();
@@ -165,11 +195,19 @@ impl SnapshotBlocks {
 
     async fn fetched(&self, index: u64) -> Result<Bytes, Unreadable> {
         let (token, listed) = self.token(index)?;
-        let mut block = self.0.ebs.block(&self.0.snapshot, index, &token, &self.0.in_flight).await;
+        let mut block = self
+            .0
+            .ebs
+            .block(&self.0.snapshot, index, &token, &self.0.in_flight)
+            .await;
         if block == Err(BlockFailure::Expired) {
             self.list_anew(listed).await?;
             let (token, _) = self.token(index)?;
-            block = self.0.ebs.block(&self.0.snapshot, index, &token, &self.0.in_flight).await;
+            block = self
+                .0
+                .ebs
+                .block(&self.0.snapshot, index, &token, &self.0.in_flight)
+                .await;
         }
         let block = block.map_err(|failure| match failure {
             BlockFailure::Expired => Unreadable::for_now(failure.to_string()),
@@ -177,15 +215,28 @@ impl SnapshotBlocks {
         })?;
         // Missing bytes must not be read as zeros.
         let is_whole = block.len() as u64 == self.0.block_size;
-        let short = || format!("GetSnapshotBlock: {} bytes, not {}", block.len(), self.0.block_size);
-        if is_whole { Ok(block) } else { Err(Unreadable::for_now(short())) }
+        let short = || {
+            format!(
+                "GetSnapshotBlock: {} bytes, not {}",
+                block.len(),
+                self.0.block_size
+            )
+        };
+        if is_whole {
+            Ok(block)
+        } else {
+            Err(Unreadable::for_now(short()))
+        }
     }
 
     /// The token with which EBS gives out the block, and the number of the list that it is from.
     fn token(&self, index: u64) -> Result<(String, u64), Unreadable> {
         let state = self.state();
         let token = state.list.tokens.get(&index).cloned();
-        Ok((token.ok_or_else(|| Unreadable::for_now("EBS no longer lists this block"))?, state.listed))
+        Ok((
+            token.ok_or_else(|| Unreadable::for_now("EBS no longer lists this block"))?,
+            state.listed,
+        ))
     }
 
     /// Lists the blocks again, but only once for all readers whose tokens expired at the same time.
@@ -194,7 +245,12 @@ impl SnapshotBlocks {
         if self.state().listed > listed {
             return Ok(());
         }
-        let list = self.0.ebs.list(&self.0.snapshot, MOST_BLOCKS).await.map_err(|failure| unreadable(&failure))?;
+        let list = self
+            .0
+            .ebs
+            .list(&self.0.snapshot, MOST_BLOCKS)
+            .await
+            .map_err(|failure| unreadable(&failure))?;
         let mut state = self.state();
         // A missing block would be read as zeros.
         if !list.tokens.keys().eq(state.list.tokens.keys()) {
@@ -208,7 +264,10 @@ impl SnapshotBlocks {
 
 /// Converts a failed call into the error of the readers.
 fn unreadable(failure: &Failure) -> Unreadable {
-    Unreadable { why: failure.to_string(), is_passing: failure.is_passing() }
+    Unreadable {
+        why: failure.to_string(),
+        is_passing: failure.is_passing(),
+    }
 }
 
 impl Blocks for SnapshotBlocks {
@@ -217,9 +276,14 @@ impl Blocks for SnapshotBlocks {
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Unreadable> {
-        let end = offset.checked_add(into.len() as u64).filter(|end| *end <= self.0.volume_size);
+        let end = offset
+            .checked_add(into.len() as u64)
+            .filter(|end| *end <= self.0.volume_size);
         end.ok_or_else(|| {
-            Unreadable::for_good(format!("{offset} and {} bytes lie beyond the volume's end", into.len()))
+            Unreadable::for_good(format!(
+                "{offset} and {} bytes lie beyond the volume's end",
+                into.len()
+            ))
         })?;
         let size = self.0.block_size;
         let mut done = 0;
@@ -227,7 +291,8 @@ impl Blocks for SnapshotBlocks {
             let at = offset + done as u64;
             let within = usize::try_from(at % size).unwrap_or_default();
             let block = self.block(at / size)?;
-            let take = (usize::try_from(size).unwrap_or(usize::MAX) - within).min(into.len() - done);
+            let take =
+                (usize::try_from(size).unwrap_or(usize::MAX) - within).min(into.len() - done);
             let part = &mut into[done..done + take];
             match block {
                 Some(block) => part.copy_from_slice(&block[within..within + take]),
@@ -240,17 +305,29 @@ impl Blocks for SnapshotBlocks {
 
     fn go_on(&self) -> Result<(), Unreadable> {
         let is_over = Instant::now() >= self.0.deadline;
-        if is_over { Err(Unreadable::for_now("there was no time left to read on")) } else { Ok(()) }
+        if is_over {
+            Err(Unreadable::for_now("there was no time left to read on"))
+        } else {
+            Ok(())
+        }
     }
 
-    /// Reads ahead at most half of the memory limit for each hint, so that a prefetched block is still there when it is
-    /// read.
+    /// Reads ahead at most half of the memory limit for each hint, so that a prefetched block is
+    /// still there when it is read.
     fn prefetch(&self, ranges: &[Range<u64>]) {
         let mut state = self.state();
         let most = state.blocks.cap().get() / 2;
         let size = self.0.block_size;
-        let indexes = |range: &Range<u64>| range.start / size..range.end.div_ceil(size).max(range.start / size);
-        let present = ranges.iter().flat_map(|range| state.list.tokens.range(indexes(range)).map(|(index, _)| *index));
+        let indexes = |range: &Range<u64>| {
+            range.start / size..range.end.div_ceil(size).max(range.start / size)
+        };
+        let present = ranges.iter().flat_map(|range| {
+            state
+                .list
+                .tokens
+                .range(indexes(range))
+                .map(|(index, _)| *index)
+        });
         let wanted: Vec<u64> = present
             .filter(|index| !state.blocks.contains(index) && !state.failed.contains_key(index))
             .take(most)

@@ -50,7 +50,14 @@ pub(super) struct Options {
     #[arg(long, global = true)]
     json: bool,
     /// Prints the result as json or yaml, and nothing else
-    #[arg(short, long, global = true, value_name = "FORMAT", ignore_case = true, hide_possible_values = true)]
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_name = "FORMAT",
+        ignore_case = true,
+        hide_possible_values = true
+    )]
     #[arg(hide_short_help = true)]
     output: Option<Format>,
     /// Shows all steps with their reasons, and a log of the progress
@@ -80,51 +87,78 @@ impl Options {
 impl Arguments {
     /// The error may be a help.
     pub(super) fn read(arguments: &[OsString]) -> Result<Self, clap::Error> {
-        let with_value = |switch: Arg| switch.num_args(0..=1).require_equals(true).default_missing_value("true");
+        let with_value = |switch: Arg| {
+            switch
+                .num_args(0..=1)
+                .require_equals(true)
+                .default_missing_value("true")
+        };
         match with_switches(Self::command(), with_value).try_get_matches_from(arguments) {
             Ok(matches) => Self::from_arg_matches(&matches),
             Err(help) if help.kind() == ErrorKind::DisplayHelp => {
                 let shown = Self::as_shown().try_get_matches_from(arguments).err();
-                Err(shown.filter(|shown| shown.kind() == ErrorKind::DisplayHelp).unwrap_or(help))
+                Err(shown
+                    .filter(|shown| shown.kind() == ErrorKind::DisplayHelp)
+                    .unwrap_or(help))
             }
             Err(mut error) => {
                 // Whoever has lost etcd tries this first.
-                if error.get(ContextKind::InvalidSubcommand) == Some(&ContextValue::String("restore".into())) {
+                if error.get(ContextKind::InvalidSubcommand)
+                    == Some(&ContextValue::String("restore".into()))
+                {
                     let tip = "'recover' restores etcd, and 'status' says whether it must";
-                    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+                    error.insert(
+                        ContextKind::Suggested,
+                        ContextValue::StyledStrs(vec![tip.into()]),
+                    );
                 }
                 Err(error)
             }
         }
     }
 
-    /// The command line for helps and completions. A switch also takes `=false`, to override a saved file, but most
-    /// people need not see that.
+    /// The command line for helps and completions. A switch also takes `=false`, to override a
+    /// saved file, but most people need not see that.
     pub(super) fn as_shown() -> clap::Command {
         with_switches(Self::command(), |switch| match switch.get_value_names() {
             Some([name]) if name == "false" => switch.require_equals(true),
-            _ => switch.action(ArgAction::SetTrue).num_args(0).value_name(None),
+            _ => switch
+                .action(ArgAction::SetTrue)
+                .num_args(0)
+                .value_name(None),
         })
     }
 
-    /// Whether the command with these words has the flag. Without words: whether any command has it.
+    /// Whether the command with these words has the flag. Without words: whether any command has
+    /// it.
     pub(super) fn has_flag(command: Option<&str>, flag: &str) -> bool {
         fn has(command: &clap::Command, flag: &str) -> bool {
-            command.get_arguments().any(|one| one.get_long() == Some(flag))
+            command
+                .get_arguments()
+                .any(|one| one.get_long() == Some(flag))
                 || command.get_subcommands().any(|command| has(command, flag))
         }
         let mut words = command.into_iter().flat_map(|command| command.split(' '));
-        words.try_fold(&Self::command(), |above, word| above.find_subcommand(word)).is_some_and(|it| has(it, flag))
+        words
+            .try_fold(&Self::command(), |above, word| above.find_subcommand(word))
+            .is_some_and(|it| has(it, flag))
     }
 }
 
 /// Changes each flag of the type `Option<bool>`.
 fn with_switches(command: clap::Command, change: fn(Arg) -> Arg) -> clap::Command {
     let is_switch = |arg: &Arg| {
-        matches!(arg.get_action(), ArgAction::Set) && arg.get_value_parser().type_id() == TypeId::of::<bool>()
+        matches!(arg.get_action(), ArgAction::Set)
+            && arg.get_value_parser().type_id() == TypeId::of::<bool>()
     };
     command
-        .mut_args(|arg| if is_switch(&arg) { change(arg.hide_possible_values(true)) } else { arg })
+        .mut_args(|arg| {
+            if is_switch(&arg) {
+                change(arg.hide_possible_values(true))
+            } else {
+                arg
+            }
+        })
         .mut_subcommands(|command| with_switches(command, change))
 }
 
@@ -146,15 +180,24 @@ mod tests {
     #[test]
     fn each_field_that_a_person_may_send_is_a_flag() {
         let has_flags = |command: &str, fields: &[Field], accepts: &dyn Fn(&str) -> bool| {
-            for field in fields.iter().filter(|field| field.name != "mode" && accepts(field.name)) {
-                assert!(Arguments::has_flag(Some(command), &flag_of(field.name)), "{command} lacks {}", field.name);
+            for field in fields
+                .iter()
+                .filter(|field| field.name != "mode" && accepts(field.name))
+            {
+                assert!(
+                    Arguments::has_flag(Some(command), &flag_of(field.name)),
+                    "{command} lacks {}",
+                    field.name
+                );
             }
         };
         has_flags("backup", backup::Event::FIELDS, &|_| true);
         has_flags("verify", verify::Event::FIELDS, &|_| true);
         has_flags("export", export::Event::FIELDS, &|_| true);
         for mode in [restore::Mode::List, restore::Mode::Plan] {
-            has_flags(mode.name(), restore::Event::FIELDS, &|field| etcd_backup_core::restore::accepts(mode, field));
+            has_flags(mode.name(), restore::Event::FIELDS, &|field| {
+                etcd_backup_core::restore::accepts(mode, field)
+            });
         }
         for mode in objects::Mode::ALL {
             let accepts = |field: &str| etcd_backup_core::objects::accepts(*mode, field);

@@ -47,7 +47,8 @@ pub(super) struct Place {
     /// Reads this snapshot
     #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), hide_short_help = true)]
     pub(super) snapshot: Option<SnapshotId>,
-    /// Reads the database of any etcd instead: a file, packed or not, a folder, s3://…, or - for standard input
+    /// Reads the database of any etcd instead: a file, packed or not, a folder, s3://…, or - for
+    /// standard input
     #[arg(long, value_name = "FILE", conflicts_with = "at")]
     pub(super) db: Option<PathBuf>,
 }
@@ -72,13 +73,19 @@ impl Filter {
 
 /// The keys in the file of `--encryption-config`. The error quotes nothing of it.
 pub(super) fn keys(path: Option<&Path>) -> Result<Keys, Stopped> {
-    let Some(path) = path else { return Ok(Keys::default()) };
+    let Some(path) = path else {
+        return Ok(Keys::default());
+    };
     let wrong = |why| Stopped::invalid(about("encryption_config", why));
     // Somebody may have given the file's contents, or a key, instead of its name.
-    let file = File::open(path).map_err(|error| wrong(format!("the file cannot be opened: {error}")))?;
+    let file =
+        File::open(path).map_err(|error| wrong(format!("the file cannot be opened: {error}")))?;
     let read = saved::read_text(file).and_then(|text| {
         let yaml = serde_saphyr::from_str::<Value>(&text).map_err(|error| {
-            let line = error.location().map(|at| format!(" (line {})", at.line())).unwrap_or_default();
+            let line = error
+                .location()
+                .map(|at| format!(" (line {})", at.line()))
+                .unwrap_or_default();
             format!("is neither YAML nor JSON{line}")
         });
         Keys::of(&yaml?)

@@ -37,8 +37,8 @@ pub(super) struct Only {
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None)]
 pub(super) struct When {
-    /// The last recovery point up to a time: 19:00, '2h ago', 'yesterday 14:00', '2026-12-25 19:00'. Without an offset,
-    /// it is your local time
+    /// The last recovery point up to a time: 19:00, '2h ago', 'yesterday 14:00', '2026-12-25
+    /// 19:00'. Without an offset, it is your local time
     #[arg(long, value_name = "TIME", conflicts_with_all = ["recovery_point", "snapshot"])]
     pub(super) at: Option<String>,
     /// Exactly this recovery point, as `list` shows it [default: latest]
@@ -58,7 +58,12 @@ impl When {
 #[command(about = None, long_about = None)]
 pub(super) struct FromFile {
     /// Takes the request from a JSON file, as the function gets it. Flags override its fields
-    #[arg(long = "event", value_name = "FILE", hide_short_help = true, help_heading = "AWS and output")]
+    #[arg(
+        long = "event",
+        value_name = "FILE",
+        hide_short_help = true,
+        help_heading = "AWS and output"
+    )]
     pub(super) path: Option<PathBuf>,
 }
 
@@ -68,12 +73,21 @@ pub(super) fn text(value: Option<impl Display>) -> Option<String> {
 }
 
 /// Pairs as the field of an event.
-pub(super) fn by_member(pairs: Option<Vec<(Member, impl Display)>>) -> Option<BTreeMap<String, String>> {
-    pairs.map(|pairs| pairs.into_iter().map(|(member, value)| (member.to_string(), value.to_string())).collect())
+pub(super) fn by_member(
+    pairs: Option<Vec<(Member, impl Display)>>,
+) -> Option<BTreeMap<String, String>> {
+    pairs.map(|pairs| {
+        pairs
+            .into_iter()
+            .map(|(member, value)| (member.to_string(), value.to_string()))
+            .collect()
+    })
 }
 
 /// Reads a value that may have been pasted with spaces around it.
-pub(super) fn trimmed<T, E>(read: fn(&str) -> Result<T, E>) -> impl Fn(&str) -> Result<T, E> + Clone {
+pub(super) fn trimmed<T, E>(
+    read: fn(&str) -> Result<T, E>,
+) -> impl Fn(&str) -> Result<T, E> + Clone {
     move |text| read(text.trim())
 }
 
@@ -87,7 +101,9 @@ pub(super) fn pair<T, E: Display>(
     read: fn(&str) -> Result<T, E>,
 ) -> impl Fn(&str) -> Result<(Member, T), String> + Clone {
     move |text| {
-        let (member, value) = text.split_once('=').ok_or("write a member, `=` and a value, such as a=…")?;
+        let (member, value) = text
+            .split_once('=')
+            .ok_or("write a member, `=` and a value, such as a=…")?;
         let member = Member::parse(member.trim()).map_err(|why| why.to_string())?;
         Ok((member, read(value.trim()).map_err(|why| why.to_string())?))
     }

@@ -18,7 +18,11 @@ pub(super) const LIST: &str = "{\n  \"apiVersion\": \"v1\",\n  \"items\": [";
 
 impl<W: Write> Manifests<W> {
     pub(super) fn new(into: W, format: Format) -> Self {
-        Self { into, format, is_empty: true }
+        Self {
+            into,
+            format,
+            is_empty: true,
+        }
     }
 
     pub(super) fn add(&mut self, object: &Map<String, Value>) -> io::Result<()> {
@@ -31,8 +35,11 @@ impl<W: Write> Manifests<W> {
                 Err(_) => writeln!(self.into, "---\n{}", serde_json::to_string(object)?),
             },
             Format::Json => {
-                self.into.write_all(if is_first { LIST } else { "," }.as_bytes())?;
-                serde_json::to_string_pretty(object)?.split('\n').try_for_each(|line| write!(self.into, "\n    {line}"))
+                self.into
+                    .write_all(if is_first { LIST } else { "," }.as_bytes())?;
+                serde_json::to_string_pretty(object)?
+                    .split('\n')
+                    .try_for_each(|line| write!(self.into, "\n    {line}"))
             }
         }
     }
@@ -55,27 +62,53 @@ mod tests {
     fn written(objects: &[Value], format: Format) -> String {
         let mut bytes = Vec::new();
         let mut manifests = Manifests::new(&mut bytes, format);
-        objects.iter().try_for_each(|object| manifests.add(object.as_object().unwrap())).unwrap();
+        objects
+            .iter()
+            .try_for_each(|object| manifests.add(object.as_object().unwrap()))
+            .unwrap();
         manifests.finish().unwrap();
         String::from_utf8(bytes).unwrap()
     }
 
     #[test]
     fn the_list_is_that_of_all_objects_at_once() {
-        let objects = [json!({"data": {"a": "x\ny", "b": []}}), json!({"kind": "Pod"})];
+        let objects = [
+            json!({"data": {"a": "x\ny", "b": []}}),
+            json!({"kind": "Pod"}),
+        ];
         for count in 0..=objects.len() {
             let list = json!({"apiVersion": "v1", "kind": "List", "items": objects[..count]});
-            assert_eq!(written(&objects[..count], Format::Json), format!("{list:#}\n"));
+            assert_eq!(
+                written(&objects[..count], Format::Json),
+                format!("{list:#}\n")
+            );
         }
     }
 
     /// kubectl reads YAML 1.1, which has more words for other things than 1.2.
     #[test]
     fn a_text_stays_a_text_for_kubectl() {
-        let words = ["yes", "No", "on", "OFF", "y", "null", "~", "", "true", "2026-11-23"];
-        for text in words.into_iter().chain(["1e3", "0777", "0x1f", "1_000", "12:30:45", "1.0", ".5"]) {
+        let words = [
+            "yes",
+            "No",
+            "on",
+            "OFF",
+            "y",
+            "null",
+            "~",
+            "",
+            "true",
+            "2026-11-23",
+        ];
+        for text in words
+            .into_iter()
+            .chain(["1e3", "0777", "0x1f", "1_000", "12:30:45", "1.0", ".5"])
+        {
             let yaml = written(&[json!({"data": {"a": text}})], Format::Yaml);
-            assert!(yaml.contains(&format!("a: '{text}'")) || yaml.contains(&format!("a: \"{text}\"")), "{yaml}");
+            assert!(
+                yaml.contains(&format!("a: '{text}'")) || yaml.contains(&format!("a: \"{text}\"")),
+                "{yaml}"
+            );
         }
     }
 }

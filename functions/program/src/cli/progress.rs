@@ -10,7 +10,8 @@ use super::screen::shown;
 use crate::blocks::bytes_fetched;
 use crate::operations::sink::{Progress, Record, Sink};
 
-/// One line on standard error, if that is a terminal: the time so far, what was read of snapshots, and what happens now.
+/// One line on standard error, if that is a terminal: the time so far, what was read of snapshots,
+/// and what happens now.
 pub(super) struct Spinner {
     bar: ProgressBar,
     /// Whether each wait and each change also stays, as a line of its own.
@@ -26,14 +27,20 @@ impl Spinner {
             }
         };
         let style = ProgressStyle::with_template("[{elapsed}{read}] {wide_msg}");
-        let style = style.unwrap_or_else(|_| ProgressStyle::default_spinner()).with_key("read", read);
-        Self { bar: ProgressBar::new_spinner().with_style(style), is_log }
+        let style = style
+            .unwrap_or_else(|_| ProgressStyle::default_spinner())
+            .with_key("read", read);
+        Self {
+            bar: ProgressBar::new_spinner().with_style(style),
+            is_log,
+        }
     }
 
     /// Writes a line that stays.
     pub(super) fn note(&self, line: &str) {
         // Nobody has to read it.
-        self.bar.suspend(|| drop(writeln!(io::stderr(), "{}", shown(line))));
+        self.bar
+            .suspend(|| drop(writeln!(io::stderr(), "{}", shown(line))));
     }
 
     /// Frees the line, until there is progress again.

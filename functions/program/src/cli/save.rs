@@ -1,4 +1,5 @@
-//! The file of `--save`. It never loses an undo, and never keeps an earlier plan, which somebody would take for the new one.
+//! The file of `--save`. It never loses an undo, and never keeps an earlier plan, which somebody
+//! would take for the new one.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
@@ -9,8 +10,8 @@ use std::path::{Path, PathBuf};
 use super::manifests::LIST;
 use super::saved;
 
-/// The answer is written into a file without a name, and copied when it is whole. So a command that is stopped leaves
-/// neither a part of it nor an empty file.
+/// The answer is written into a file without a name, and copied when it is whole. So a command that
+/// is stopped leaves neither a part of it nor an empty file.
 pub(super) struct Save {
     path: PathBuf,
     file: File,
@@ -22,12 +23,16 @@ impl Save {
         let file = match fs::metadata(path) {
             // To open a pipe would end it.
             Ok(found) if !found.is_file() && !found.is_dir() => tempfile::tempfile(),
-            Ok(_) => {
-                OpenOptions::new().append(true).open(path).and_then(|_| beside(path).or_else(|_| tempfile::tempfile()))
-            }
+            Ok(_) => OpenOptions::new()
+                .append(true)
+                .open(path)
+                .and_then(|_| beside(path).or_else(|_| tempfile::tempfile())),
             Err(_) => beside(path),
         };
-        Ok(Self { path: path.to_owned(), file: file? })
+        Ok(Self {
+            path: path.to_owned(),
+            file: file?,
+        })
     }
 
     /// What the answer is written to.
@@ -39,7 +44,11 @@ impl Save {
     pub(super) fn finish(mut self) -> io::Result<()> {
         move_aside(&self.path)?;
         self.file.rewind()?;
-        io::copy(&mut self.file, &mut private().create(true).truncate(true).open(&self.path)?).map(drop)
+        io::copy(
+            &mut self.file,
+            &mut private().create(true).truncate(true).open(&self.path)?,
+        )
+        .map(drop)
     }
 }
 
@@ -49,7 +58,9 @@ fn private() -> OpenOptions {
 }
 
 fn folder(path: &Path) -> &Path {
-    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."))
 }
 
 fn beside(path: &Path) -> io::Result<File> {
@@ -64,14 +75,26 @@ pub(super) fn is_same(one: &Path, other: &Path) -> bool {
 
 /// The name under which a file is kept: `plan.json` becomes `plan.1.json`.
 fn aside(path: &Path, nth: u32) -> PathBuf {
-    let extension = path.extension().map(|extension| format!(".{}", extension.display())).unwrap_or_default();
-    path.with_file_name(format!("{}.{nth}{extension}", path.file_stem().unwrap_or_default().display()))
+    let extension = path
+        .extension()
+        .map(|extension| format!(".{}", extension.display()))
+        .unwrap_or_default();
+    path.with_file_name(format!(
+        "{}.{nth}{extension}",
+        path.file_stem().unwrap_or_default().display()
+    ))
 }
 
-/// A file for the result of applying this plan. One that exists may have the undo of another restore.
+/// A file for the result of applying this plan. One that exists may have the undo of another
+/// restore.
 pub(super) fn for_applied(plan: &Path) -> PathBuf {
     let plan = plan.to_string_lossy();
-    let named = |more: &str| PathBuf::from(format!("{}.applied{more}.json", plan.trim_end_matches(".json")));
+    let named = |more: &str| {
+        PathBuf::from(format!(
+            "{}.applied{more}.json",
+            plan.trim_end_matches(".json")
+        ))
+    };
     let mut files = iter::once(named("")).chain((2..u32::MAX).map(|nth| named(&format!("-{nth}"))));
     files.find(|file| !file.exists()).unwrap_or_default()
 }
@@ -79,8 +102,22 @@ pub(super) fn for_applied(plan: &Path) -> PathBuf {
 /// The highest number under which a file of this name is kept.
 fn highest(path: &Path) -> Option<u32> {
     let stem = format!("{}.", path.file_stem()?.display());
-    let number = |entry: fs::DirEntry| entry.file_name().to_str()?.strip_prefix(&stem)?.split('.').next()?.parse().ok();
-    fs::read_dir(folder(path)).ok()?.flatten().filter_map(number).filter(|nth| aside(path, *nth).exists()).max()
+    let number = |entry: fs::DirEntry| {
+        entry
+            .file_name()
+            .to_str()?
+            .strip_prefix(&stem)?
+            .split('.')
+            .next()?
+            .parse()
+            .ok()
+    };
+    fs::read_dir(folder(path))
+        .ok()?
+        .flatten()
+        .filter_map(number)
+        .filter(|nth| aside(path, *nth).exists())
+        .max()
 }
 
 /// The file that was last moved aside from this name.
@@ -90,25 +127,48 @@ pub(super) fn last_kept(path: &Path) -> Option<PathBuf> {
 
 /// Moves a file aside if it has a plan, a next stage or an undo.
 pub(super) fn move_aside(path: &Path) -> io::Result<()> {
-    if path.is_file() && saved::may_change_something(path) { keep(path, "an earlier plan or undo") } else { Ok(()) }
+    if path.is_file() && saved::may_change_something(path) {
+        keep(path, "an earlier plan or undo")
+    } else {
+        Ok(())
+    }
 }
 
-/// Moves the objects of an earlier command aside, after a failure. Otherwise somebody would apply these.
+/// Moves the objects of an earlier command aside, after a failure. Otherwise somebody would apply
+/// these.
 pub(super) fn move_objects_aside(path: &Path) -> io::Result<()> {
     let mut beginning = [0; LIST.len()];
-    let has_objects =
-        path.is_file() && File::open(path)?.read_exact(&mut beginning).is_ok() && beginning == LIST.as_bytes();
-    if has_objects { keep(path, "earlier objects") } else { Ok(()) }
+    let has_objects = path.is_file()
+        && File::open(path)?.read_exact(&mut beginning).is_ok()
+        && beginning == LIST.as_bytes();
+    if has_objects {
+        keep(path, "earlier objects")
+    } else {
+        Ok(())
+    }
 }
 
 /// Gives a file the next number, and tells the person.
 fn keep(path: &Path, what: &str) -> io::Result<()> {
-    let path = if path.is_symlink() { &fs::canonicalize(path)? } else { path };
+    let path = if path.is_symlink() {
+        &fs::canonicalize(path)?
+    } else {
+        path
+    };
     let kept = aside(path, highest(path).unwrap_or(0).saturating_add(1));
     // A rename would replace the file of a command that does the same at this moment.
     private().create_new(true).open(&kept)?;
     // A file that is mounted into a container cannot be renamed.
-    fs::rename(path, &kept).or_else(|_| fs::copy(path, &kept).and_then(|_| File::create(path)).map(drop))?;
-    drop(writeln!(io::stderr(), "{} had {what}.\nThat is now in {}", path.display(), kept.display()));
+    fs::rename(path, &kept).or_else(|_| {
+        fs::copy(path, &kept)
+            .and_then(|_| File::create(path))
+            .map(drop)
+    })?;
+    drop(writeln!(
+        io::stderr(),
+        "{} had {what}.\nThat is now in {}",
+        path.display(),
+        kept.display()
+    ));
     Ok(())
 }

@@ -17,38 +17,56 @@ pub(super) type Saved = Map<String, Value>;
 /// The largest file that is read, in bytes. Lambda's answers have at most six million.
 const LARGEST: u64 = 16 << 20;
 
-/// Reads the JSON object in a file, however the editor or the shell has saved it. Instead of a file, it can be the
-/// argument itself.
+/// Reads the JSON object in a file, however the editor or the shell has saved it. Instead of a
+/// file, it can be the argument itself.
 pub(super) fn read(path: &Path) -> Result<Map<String, Value>, String> {
-    if let Some(text) = path.to_str().map(str::trim).filter(|text| text.starts_with('{') && !path.exists()) {
+    if let Some(text) = path
+        .to_str()
+        .map(str::trim)
+        .filter(|text| text.starts_with('{') && !path.exists())
+    {
         return object(text).map_err(|why| format!("the argument {why}"));
     }
     let of_file = |why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
     let absent = |error: io::Error| match last_kept(path) {
-        Some(kept) => of_file(&format!("{error}. An earlier file of this name was moved aside, to {}", kept.display())),
+        Some(kept) => of_file(&format!(
+            "{error}. An earlier file of this name was moved aside, to {}",
+            kept.display()
+        )),
         None => of_file(&error),
     };
-    read_text(File::open(path).map_err(absent)?).and_then(|text| object(&text)).map_err(|why| of_file(&why))
+    read_text(File::open(path).map_err(absent)?)
+        .and_then(|text| object(&text))
+        .map_err(|why| of_file(&why))
 }
 
 /// Reads a small text, however the editor or the shell has saved it.
 pub(super) fn read_text(file: File) -> Result<String, String> {
     // A pipe has no size.
     let mut bytes = Vec::new();
-    file.take(LARGEST + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    file.take(LARGEST + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|error| error.to_string())?;
     if bytes.len() as u64 > LARGEST {
-        return Err(format!("has more than {LARGEST} bytes, which no such file has"));
+        return Err(format!(
+            "has more than {LARGEST} bytes, which no such file has"
+        ));
     }
     text(&bytes).map_err(|error| error.to_string())
 }
 
 /// Reads the JSON, or names the likely cause.
 fn object(text: &str) -> Result<Saved, String> {
-    let text = text.trim_start_matches('\u{feff}').trim_end_matches(['\0', '\u{1a}']).trim();
+    let text = text
+        .trim_start_matches('\u{feff}')
+        .trim_end_matches(['\0', '\u{1a}'])
+        .trim();
     let error = match serde_json::from_str(text) {
         Ok(Value::Object(object)) => return Ok(object),
         Ok(_) => return Err("is not a JSON object".to_owned()),
-        Err(_) if text.is_empty() => return Err("is empty: the command that was to write it has failed".to_owned()),
+        Err(_) if text.is_empty() => {
+            return Err("is empty: the command that was to write it has failed".to_owned());
+        }
         Err(error) => error,
     };
     let cause = if text.contains(['\u{201c}', '\u{201d}', '\u{201e}', '\u{a0}']) {
@@ -65,18 +83,28 @@ fn object(text: &str) -> Result<Saved, String> {
     Err(format!("is not JSON: {error}{cause}"))
 }
 
-/// The request in a file. A function reads one with other fields as sent by AWS, and would ignore what a person adds.
+/// The request in a file. A function reads one with other fields as sent by AWS, and would ignore
+/// what a person adds.
 pub(super) fn typed<E: DeserializeOwned>(saved: Saved, fields: &[Field]) -> Result<E, Stopped> {
-    if let Some(unknown) = saved.keys().find(|key| fields.iter().all(|field| field.name != *key)) {
-        return Err(Stopped::invalid(format!("the file has the field `{unknown}`, which this command does not take")));
+    if let Some(unknown) = saved
+        .keys()
+        .find(|key| fields.iter().all(|field| field.name != *key))
+    {
+        return Err(Stopped::invalid(format!(
+            "the file has the field `{unknown}`, which this command does not take"
+        )));
     }
     let read = serde_path_to_error::deserialize(Value::from(saved));
-    read.map_err(|error| Stopped::invalid(format!("`{}` in the file: {}", error.path(), error.inner())))
+    read.map_err(|error| {
+        Stopped::invalid(format!("`{}` in the file: {}", error.path(), error.inner()))
+    })
 }
 
 /// Whether `apply` or `undo` would take this file.
 pub(super) fn may_change_something(path: &Path) -> bool {
-    let has = |saved: &Map<String, Value>, mode| event(saved.clone(), &["apply", "then", "undo"], mode).is_ok();
+    let has = |saved: &Map<String, Value>, mode| {
+        event(saved.clone(), &["apply", "then", "undo"], mode).is_ok()
+    };
     read(path).is_ok_and(|saved| has(&saved, "apply") || has(&saved, "undo"))
 }
 
@@ -84,7 +112,10 @@ pub(super) fn may_change_something(path: &Path) -> bool {
 fn text(bytes: &[u8]) -> io::Result<String> {
     let invalid = || io::Error::new(io::ErrorKind::InvalidData, "is neither UTF-8 nor UTF-16");
     let wide = |from: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes.chunks_exact(2).map(|pair| from([pair[0], pair[1]])).collect();
+        let units: Vec<u16> = bytes
+            .chunks_exact(2)
+            .map(|pair| from([pair[0], pair[1]]))
+            .collect();
         String::from_utf16(&units).map_err(|_| invalid())
     };
     match bytes {
@@ -95,10 +126,17 @@ fn text(bytes: &[u8]) -> io::Result<String> {
     }
 }
 
-/// The event in an answer, under one of these names, or the file's own event. The message of a failed call can also
-/// contain the answer.
-pub(super) fn event(mut saved: Map<String, Value>, names: &[&str], mode: &str) -> Result<Map<String, Value>, String> {
-    let of_error = saved.get("errorMessage").and_then(Value::as_str).and_then(|message| message.split_once('\n'));
+/// The event in an answer, under one of these names, or the file's own event. The message of a
+/// failed call can also contain the answer.
+pub(super) fn event(
+    mut saved: Map<String, Value>,
+    names: &[&str],
+    mode: &str,
+) -> Result<Map<String, Value>, String> {
+    let of_error = saved
+        .get("errorMessage")
+        .and_then(Value::as_str)
+        .and_then(|message| message.split_once('\n'));
     if let Some(Ok(answer)) = of_error.map(|(_, answer)| serde_json::from_str(answer)) {
         saved = answer;
     }
@@ -110,10 +148,16 @@ pub(super) fn event(mut saved: Map<String, Value>, names: &[&str], mode: &str) -
     if saved.get("mode").and_then(Value::as_str) == Some(mode) {
         return Ok(saved);
     }
-    let why = match saved.get("refusals").and_then(|refusals| refusals[0]["type"].as_str()) {
+    let why = match saved
+        .get("refusals")
+        .and_then(|refusals| refusals[0]["type"].as_str())
+    {
         Some(refusal) => format!("its plan was refused ({refusal}). Make a new plan"),
         None if mode == "undo" => "it takes the file that `apply --save` wrote".to_owned(),
-        None => "it takes the file that `plan --save` wrote, or that of a restore with another stage".to_owned(),
+        None => {
+            "it takes the file that `plan --save` wrote, or that of a restore with another stage"
+                .to_owned()
+        }
     };
     Err(format!("the file has nothing to {mode}: {why}"))
 }
@@ -125,7 +169,8 @@ mod tests {
     #[test]
     fn a_file_is_read_however_it_was_saved() {
         let saved = "{\"mode\": \"undo\",\r\n \"cluster\": \"bücher.example.com\"}\r\n";
-        let wide = |order: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(order).collect::<Vec<u8>>();
+        let wide =
+            |order: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(order).collect::<Vec<u8>>();
         let (little, big) = (wide(u16::to_le_bytes), wide(u16::to_be_bytes));
         for bytes in [
             saved.as_bytes().to_vec(),
@@ -138,7 +183,10 @@ mod tests {
             let read = text(&bytes).expect("a text");
             assert_eq!(read.trim_start_matches('\u{feff}'), saved);
         }
-        assert!(text(b"{\"cluster\": \"b\xfccher\"}").is_err(), "Latin-1 could be anything");
+        assert!(
+            text(b"{\"cluster\": \"b\xfccher\"}").is_err(),
+            "Latin-1 could be anything"
+        );
     }
 
     #[test]
@@ -147,7 +195,10 @@ mod tests {
             ("{\u{201c}mode\u{201d}: 1}", "typographic quotes"),
             ("{\u{a0}\"mode\": 1}", "or spaces"),
             ("{\\rtf1\\ansi {}", "rich text"),
-            ("Ready: etcd main can be restored.", "write the file with --save"),
+            (
+                "Ready: etcd main can be restored.",
+                "write the file with --save",
+            ),
             ("mode: apply", "YAML cannot be read"),
             ("{\"mode\": \"app", "Its end is missing"),
             ("{\"mode\": 1,\n}", "trailing comma at line 2"),
@@ -165,14 +216,29 @@ mod tests {
             event(saved, &["apply", "then"], "apply").map(|event| Value::from(event).to_string())
         };
         let expected = Ok(r#"{"mode":"apply"}"#.to_owned());
-        assert_eq!(of(r#"{"outcome": "planned", "apply": {"mode": "apply"}}"#), expected);
-        assert_eq!(of(r#"{"outcome": "applied", "then": {"mode": "apply"}, "undo": {"mode": "undo"}}"#), expected);
+        assert_eq!(
+            of(r#"{"outcome": "planned", "apply": {"mode": "apply"}}"#),
+            expected
+        );
+        assert_eq!(
+            of(r#"{"outcome": "applied", "then": {"mode": "apply"}, "undo": {"mode": "undo"}}"#),
+            expected
+        );
         assert_eq!(of(r#"{"mode": "apply"}"#), expected);
-        assert_eq!(of(r#"{"errorMessage": "It stopped.\n{\"then\": {\"mode\": \"apply\"}}"}"#), expected);
-        let refused = of(r#"{"outcome": "planned", "refusals": [{"type": "MemberClaimed", "message": "a lives"}]}"#);
+        assert_eq!(
+            of(r#"{"errorMessage": "It stopped.\n{\"then\": {\"mode\": \"apply\"}}"}"#),
+            expected
+        );
+        let refused = of(
+            r#"{"outcome": "planned", "refusals": [{"type": "MemberClaimed", "message": "a lives"}]}"#,
+        );
         assert_eq!(
             refused,
-            Err("the file has nothing to apply: its plan was refused (MemberClaimed). Make a new plan".to_owned())
+            Err(
+                "the file has nothing to apply: its plan was refused (MemberClaimed). Make a new \
+                 plan"
+                    .to_owned()
+            )
         );
     }
 }

@@ -31,7 +31,8 @@ pub(super) struct Session {
     pub(super) options: Options,
     pub(super) related: Related,
     pub(super) spinner: Spinner,
-    /// Whether the exit code depends on what the answer says. Then one that cannot be read is a failure.
+    /// Whether the exit code depends on what the answer says. Then one that cannot be read is a
+    /// failure.
     pub(super) must_judge: bool,
     settings: Given,
     id: String,
@@ -41,7 +42,8 @@ pub(super) struct Session {
     has_stack: Cell<bool>,
 }
 
-/// An answer, and its JSON. That of a deployed function may have fields that this version does not know.
+/// An answer, and its JSON. That of a deployed function may have fields that this version does not
+/// know.
 pub(super) struct Answered<A> {
     pub(super) answer: A,
     pub(super) json: Value,
@@ -49,7 +51,10 @@ pub(super) struct Answered<A> {
 
 impl<A: Serialize> From<A> for Answered<A> {
     fn from(answer: A) -> Self {
-        Self { json: json!(answer), answer }
+        Self {
+            json: json!(answer),
+            answer,
+        }
     }
 }
 
@@ -70,14 +75,24 @@ impl Session {
 
     pub(super) fn suggester(&self) -> Suggester<'_> {
         let (options, related) = (&self.options, &self.related);
-        Suggester { options, related, settings: self.settings.clone(), has_stack: self.has_stack.get() }
+        Suggester {
+            options,
+            related,
+            settings: self.settings.clone(),
+            has_stack: self.has_stack.get(),
+        }
     }
 
     pub(super) fn run(&self) -> Run<'_> {
-        Run { id: &self.id, deadline: Deadline::patient(), sink: &self.spinner }
+        Run {
+            id: &self.id,
+            deadline: Deadline::patient(),
+            sink: &self.spinner,
+        }
     }
 
-    /// Has an operation answer the event: here, or with `--invoke` in the function that the event belongs to.
+    /// Has an operation answer the event: here, or with `--invoke` in the function that the event
+    /// belongs to.
     pub(super) async fn ask<O>(&self, event: O::Event) -> Result<Answered<O::Answer>, Stopped>
     where
         O: Operation<Event: Clone + Into<Request>, Answer: DeserializeOwned>,
@@ -87,11 +102,14 @@ impl Session {
             return self.invoked(request.function(), &request.fields()).await;
         }
         let is_dry = matches!(&request, Request::Backup(event) if event.dry_run == Some(true));
-        let operation = O::new(self.config(request.function(), is_dry).await?, self.sdk().await?);
+        let operation = O::new(
+            self.config(request.function(), is_dry).await?,
+            self.sdk().await?,
+        );
         if matches!(request, Request::Verify(_)) && self.has_stack.get() {
             // The function would find the verdicts, and not raise the alarms that belong to them.
-            let why = "a stack is deployed. Let its function read the snapshots, so that its alarms learn what is \
-                       found: add --invoke, and ";
+            let why = "a stack is deployed. Let its function read the snapshots, so that its \
+                       alarms learn what is found: add --invoke, and ";
             return Err(Stopped::invalid(text![why, Remedy::again()]));
         }
         Ok(operation.answer(event, self.run()).await?.into())
@@ -104,33 +122,66 @@ impl Session {
         event: &impl Serialize,
     ) -> Result<Answered<A>, Stopped> {
         let json = self.invoke(function, event).await?;
-        Ok(Answered { answer: lambda::read_answer(&json)?, json })
+        Ok(Answered {
+            answer: lambda::read_answer(&json)?,
+            json,
+        })
     }
 
     /// The same, unread.
-    pub(super) async fn invoke(&self, function: &str, event: &impl Serialize) -> Result<Value, Stopped> {
+    pub(super) async fn invoke(
+        &self,
+        function: &str,
+        event: &impl Serialize,
+    ) -> Result<Value, Stopped> {
         if let Some(name) = self.settings.keys().next() {
-            let why = format!("--{}: with --invoke, the deployed function has its own settings. ", flag_of(name));
-            return Err(Stopped::invalid(text![why, "Leave that out, and ", Remedy::again()]));
+            let why = format!(
+                "--{}: with --invoke, the deployed function has its own settings. ",
+                flag_of(name)
+            );
+            return Err(Stopped::invalid(text![
+                why,
+                "Leave that out, and ",
+                Remedy::again()
+            ]));
         }
-        let (functions, name) = (Functions::new(self.sdk().await?), format!("{}-{function}", self.options.stack()));
-        self.spinner.progress(Progress::Waiting(&format!("the function {name} works")));
+        let (functions, name) = (
+            Functions::new(self.sdk().await?),
+            format!("{}-{function}", self.options.stack()),
+        );
+        self.spinner
+            .progress(Progress::Waiting(&format!("the function {name} works")));
         tokio::join!(self.introduce(), lambda::invoke(&functions, &name, event)).1
     }
 
-    /// An operation's settings: from the flags, the environment, the deployed function, or the defaults. It takes one
-    /// round of calls. Nothing is pruned with them, unless it is a dry run.
-    pub(super) async fn config<C: Configuration>(&self, function: &str, is_dry: bool) -> Result<C, Stopped> {
-        let (functions, name) = (Functions::new(self.sdk().await?), format!("{}-{function}", self.options.stack()));
+    /// An operation's settings: from the flags, the environment, the deployed function, or the
+    /// defaults. It takes one round of calls. Nothing is pruned with them, unless it is a dry run.
+    pub(super) async fn config<C: Configuration>(
+        &self,
+        function: &str,
+        is_dry: bool,
+    ) -> Result<C, Stopped> {
+        let (functions, name) = (
+            Functions::new(self.sdk().await?),
+            format!("{}-{function}", self.options.stack()),
+        );
         self.spinner.progress(Progress::Doing("Connecting to AWS"));
         let (introduced, deployed) = tokio::join!(self.introduce(), functions.settings(&name));
         introduced?;
         let deployed = deployed.unwrap_or_else(|why| {
-            self.spinner.note(&format!("The settings of {name} could not be read, so the defaults apply: {why}"));
+            self.spinner.note(&format!(
+                "The settings of {name} could not be read, so the defaults apply: {why}"
+            ));
             why.exists.then(HashMap::new)
         });
-        self.has_stack.set(self.has_stack.get() || deployed.is_some());
-        let given = |name: &str| self.settings.get(name).cloned().or_else(|| std::env::var(name).ok());
+        self.has_stack
+            .set(self.has_stack.get() || deployed.is_some());
+        let given = |name: &str| {
+            self.settings
+                .get(name)
+                .cloned()
+                .or_else(|| std::env::var(name).ok())
+        };
         configured(|name| match name {
             // The stack's function deletes, and may send events.
             "PRUNE" if !is_dry => Some("off".to_owned()),
@@ -143,25 +194,36 @@ impl Session {
     /// The caller's connection to AWS.
     pub(super) async fn sdk(&self) -> Result<&SdkConfig, Stopped> {
         let connect = async || {
-            let (profile, region) = (self.options.profile.as_deref(), self.options.region.as_deref());
+            let (profile, region) = (
+                self.options.profile.as_deref(),
+                self.options.region.as_deref(),
+            );
             let trusted = ca_bundle::trusted(profile).await.inspect_err(|why| {
-                self.spinner.note(&format!("{why}. So only this machine's own certificate authorities are trusted"));
+                self.spinner.note(&format!(
+                    "{why}. So only this machine's own certificate authorities are trusted"
+                ));
             });
             let sdk = clients::load_for(profile, region, trusted.unwrap_or_default()).await?;
             clients::check(&sdk, profile).await.map(|()| sdk)
         };
-        Box::pin(self.sdk.get_or_try_init(connect)).await.map_err(Stopped::outside)
+        Box::pin(self.sdk.get_or_try_init(connect))
+            .await
+            .map_err(Stopped::outside)
     }
 
     /// Tells a person whose account it is.
     pub(super) async fn tell_account(&self, sdk: &SdkConfig) {
         if let Some(region) = sdk.region().filter(|_| io::stderr().is_terminal()) {
-            let account = clients::account(sdk).await.map(|account| format!("Account {account}, "));
-            self.spinner.note(&format!("{}region {region}", account.unwrap_or_default()));
+            let account = clients::account(sdk)
+                .await
+                .map(|account| format!("Account {account}, "));
+            self.spinner
+                .note(&format!("{}region {region}", account.unwrap_or_default()));
         }
     }
 
-    /// Asks EC2 for the time. Who only invokes functions may not call EC2, and needs the time only to show ages.
+    /// Asks EC2 for the time. Who only invokes functions may not call EC2, and needs the time only
+    /// to show ages.
     async fn introduce(&self) -> Result<(), Stopped> {
         let introduce = async || {
             let sdk = self.sdk().await?;
@@ -170,10 +232,15 @@ impl Session {
                 if self.options.invoke {
                     return Ok(());
                 }
-                ec2.ask_the_time().await.map(time::set).map_err(|failure| Stopped::outside(failure.message))
+                ec2.ask_the_time()
+                    .await
+                    .map(time::set)
+                    .map_err(|failure| Stopped::outside(failure.message))
             };
             tokio::join!(self.tell_account(sdk), time).1
         };
-        Box::pin(self.is_introduced.get_or_try_init(introduce)).await.copied()
+        Box::pin(self.is_introduced.get_or_try_init(introduce))
+            .await
+            .copied()
     }
 }

@@ -1,4 +1,5 @@
-//! The flags for the functions' settings. They are made from the definitions of the environment variables.
+//! The flags for the functions' settings. They are made from the definitions of the environment
+//! variables.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -23,8 +24,14 @@ pub(super) struct Settings<C, D = Shared> {
 impl<C: Configuration, D: Configuration> Settings<C, D> {
     /// The command itself decides on `MODES` and `PRUNE`.
     fn variables() -> impl Iterator<Item = &'static Variable> {
-        let is_read = |name| [C::VARIABLES, D::VARIABLES, Shared::VARIABLES].concat().contains(&name);
-        VARIABLES.iter().filter(move |variable| is_read(variable.name) && !["MODES", "PRUNE"].contains(&variable.name))
+        let is_read = |name| {
+            [C::VARIABLES, D::VARIABLES, Shared::VARIABLES]
+                .concat()
+                .contains(&name)
+        };
+        VARIABLES.iter().filter(move |variable| {
+            is_read(variable.name) && !["MODES", "PRUNE"].contains(&variable.name)
+        })
     }
 }
 
@@ -47,8 +54,16 @@ impl<C: Configuration, D: Configuration> Args for Settings<C, D> {
 
 impl<C: Configuration, D: Configuration> FromArgMatches for Settings<C, D> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let given = |one: &Variable| Some((one.name.to_owned(), matches.get_one::<String>(one.name)?.clone()));
-        Ok(Self { given: Self::variables().filter_map(given).collect(), of: PhantomData })
+        let given = |one: &Variable| {
+            Some((
+                one.name.to_owned(),
+                matches.get_one::<String>(one.name)?.clone(),
+            ))
+        };
+        Ok(Self {
+            given: Self::variables().filter_map(given).collect(),
+            of: PhantomData,
+        })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {

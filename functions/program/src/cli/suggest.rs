@@ -20,7 +20,13 @@ pub(super) struct Related {
 
 impl From<Line> for Related {
     fn from(asked: Line) -> Self {
-        Self { asked, plan: None, apply: None, next_stage: None, undo: None }
+        Self {
+            asked,
+            plan: None,
+            apply: None,
+            next_stage: None,
+            undo: None,
+        }
     }
 }
 
@@ -39,7 +45,8 @@ pub(super) enum Worded {
     Words(String),
     /// A command that ends its sentence, after these words.
     Command(&'static str, String),
-    /// Words for something to do. Its command follows the message, under this title if there are several.
+    /// Words for something to do. Its command follows the message, under this title if there are
+    /// several.
     Later {
         words: String,
         title: &'static str,
@@ -65,43 +72,79 @@ impl Suggester<'_> {
     }
 
     fn remedy(&self, remedy: &Remedy) -> Worded {
-        let Related { asked, plan, apply, next_stage, undo } = self.related;
+        let Related {
+            asked,
+            plan,
+            apply,
+            next_stage,
+            undo,
+        } = self.related;
         let with = |fields: &Fields| format!("with {}", flags(fields).join(" "));
         let changed = |line: Option<&Line>, fields| line.map(|line| line.clone().with(fields));
         let (words, title, line) = match remedy {
             Remedy::Send(request) => {
                 let line = Line::of((**request).clone());
                 // No request has the keys, and the next command needs them as much as this one.
-                let keys = asked.value("encryption_config").filter(|_| matches!(**request, Request::Objects(_)));
+                let keys = asked
+                    .value("encryption_config")
+                    .filter(|_| matches!(**request, Request::Objects(_)));
                 return Worded::Command("run", self.command(&line.flag("encryption_config", keys)));
             }
             Remedy::Recover(flags) => {
                 // Who has left out the check once would be refused again.
                 let mut line = Line::recover(flags);
                 line.flags.0.extend(
-                    asked.flags.0.get_key_value("skip_store_check").map(|(name, it)| (name.clone(), it.clone())),
+                    asked
+                        .flags
+                        .0
+                        .get_key_value("skip_store_check")
+                        .map(|(name, it)| (name.clone(), it.clone())),
                 );
                 return Worded::Command("run", self.command(&line));
             }
-            Remedy::Again(fields) if fields.0.is_empty() => {
-                ("run the same command again".to_owned(), "The same command", Some(asked.clone()))
-            }
-            Remedy::Again(fields) => (format!("run it {}", with(fields)), "", changed(Some(asked), fields)),
+            Remedy::Again(fields) if fields.0.is_empty() => (
+                "run the same command again".to_owned(),
+                "The same command",
+                Some(asked.clone()),
+            ),
+            Remedy::Again(fields) => (
+                format!("run it {}", with(fields)),
+                "",
+                changed(Some(asked), fields),
+            ),
             Remedy::PlanAgain(fields) if fields.0.is_empty() => {
                 ("plan again".to_owned(), "To plan again", plan.clone())
             }
-            Remedy::PlanAgain(fields) => {
-                (format!("plan again {}", with(fields)), "To plan again", changed(plan.as_ref(), fields))
+            Remedy::PlanAgain(fields) => (
+                format!("plan again {}", with(fields)),
+                "To plan again",
+                changed(plan.as_ref(), fields),
+            ),
+            Remedy::AskRestore => (
+                "run".to_owned(),
+                "",
+                plan.clone().map(|plan| plan.switch("check_policies")),
+            ),
+            Remedy::Apply | Remedy::WriteCommand if apply.is_none() => (
+                "save the plan, so that it can be applied".to_owned(),
+                "",
+                plan.clone(),
+            ),
+            Remedy::Apply | Remedy::WriteCommand => {
+                ("apply the plan".to_owned(), "To apply it", apply.clone())
             }
-            Remedy::AskRestore => ("run".to_owned(), "", plan.clone().map(|plan| plan.switch("check_policies"))),
-            Remedy::Apply | Remedy::WriteCommand if apply.is_none() => {
-                ("save the plan, so that it can be applied".to_owned(), "", plan.clone())
-            }
-            Remedy::Apply | Remedy::WriteCommand => ("apply the plan".to_owned(), "To apply it", apply.clone()),
-            Remedy::NextStage => ("apply the next stage".to_owned(), "The next stage", next_stage.clone()),
+            Remedy::NextStage => (
+                "apply the next stage".to_owned(),
+                "The next stage",
+                next_stage.clone(),
+            ),
             Remedy::Undo => ("undo the restore".to_owned(), "To undo it", undo.clone()),
         };
-        Worded::Later { words, title, command: line.map(|line| self.command(&line)) }
+        Worded::Later {
+            words,
+            title,
+            command: line.map(|line| self.command(&line)),
+        }
     }
 
     /// The command with every flag that it needs here.
@@ -109,7 +152,13 @@ impl Suggester<'_> {
         if *line == Line::help(&line.command) {
             return format!("etcd-backup {} --help", line.command);
         }
-        let Options { profile, region, name_prefix, invoke, .. } = self.options;
+        let Options {
+            profile,
+            region,
+            name_prefix,
+            invoke,
+            ..
+        } = self.options;
         let invokes = match line.stack {
             Stack::AsNow => *invoke,
             Stack::IfDeployed => *invoke || self.has_stack,
@@ -117,26 +166,56 @@ impl Suggester<'_> {
             Stack::Never => false,
         };
         // A deployed function has its own settings.
-        let is_taken = |name: &str| !invokes && Arguments::has_flag(Some(&line.command), &flag_of(name));
-        let settings = self.settings.iter().filter(|(name, _)| is_taken(name)).map(|(name, it)| with_value(name, it));
+        let is_taken =
+            |name: &str| !invokes && Arguments::has_flag(Some(&line.command), &flag_of(name));
+        let settings = self
+            .settings
+            .iter()
+            .filter(|(name, _)| is_taken(name))
+            .map(|(name, it)| with_value(name, it));
         let mut words = vec![format!("etcd-backup {}", line.command)];
-        words.extend(line.input.as_deref().map(|input| quoted(input).into_owned()));
+        words.extend(
+            line.input
+                .as_deref()
+                .map(|input| quoted(input).into_owned()),
+        );
         words.extend(flags(&line.flags).into_iter().chain(settings));
         let file = line.file();
-        let others = [("save", &file), ("profile", profile), ("region", region), ("name_prefix", name_prefix)];
-        words.extend(others.into_iter().filter_map(given).chain(invokes.then(|| "--invoke".to_owned())));
+        let others = [
+            ("save", &file),
+            ("profile", profile),
+            ("region", region),
+            ("name_prefix", name_prefix),
+        ];
+        words.extend(
+            others
+                .into_iter()
+                .filter_map(given)
+                .chain(invokes.then(|| "--invoke".to_owned())),
+        );
         words.join(" ")
     }
 
-    /// kops and Terraform take the region from the cluster's own configuration, and the profile only from the environment.
+    /// kops and Terraform take the region from the cluster's own configuration, and the profile
+    /// only from the environment.
     fn of_other_tool(&self, command: &Shell) -> String {
-        let Options { profile, region, .. } = self.options;
+        let Options {
+            profile, region, ..
+        } = self.options;
         match (command.tool, profile) {
             (Tool::Aws, _) => {
-                let place = [("profile", profile), ("region", region)].into_iter().filter_map(given);
-                [command.to_string()].into_iter().chain(place).collect::<Vec<_>>().join(" ")
+                let place = [("profile", profile), ("region", region)]
+                    .into_iter()
+                    .filter_map(given);
+                [command.to_string()]
+                    .into_iter()
+                    .chain(place)
+                    .collect::<Vec<_>>()
+                    .join(" ")
             }
-            (Tool::Kops | Tool::Terraform, Some(profile)) => format!("AWS_PROFILE={} {command}", quoted(profile)),
+            (Tool::Kops | Tool::Terraform, Some(profile)) => {
+                format!("AWS_PROFILE={} {command}", quoted(profile))
+            }
             (Tool::Kops | Tool::Terraform, None) => command.to_string(),
         }
     }
@@ -149,5 +228,9 @@ fn given((name, value): (&str, &Option<String>)) -> Option<String> {
 /// Some fields are only in saved files, and have no flag.
 fn name_of(field: &str) -> String {
     let flag = flag_of(field);
-    if Arguments::has_flag(None, &flag) { format!("--{flag}") } else { format!("`{field}`") }
+    if Arguments::has_flag(None, &flag) {
+        format!("--{flag}")
+    } else {
+        format!("`{field}`")
+    }
 }

@@ -1,5 +1,5 @@
-//! Which failures of an API server pass, and how long each is waited out. Every call can be repeated: a create whose answer
-//! was lost meets its own object.
+//! Which failures of an API server pass, and how long each is waited out. Every call can be
+//! repeated: a create whose answer was lost meets its own object.
 
 use std::error::Error;
 use std::iter;
@@ -17,10 +17,12 @@ const OUTAGE: Duration = Duration::from_mins(2);
 const ERROR: Duration = Duration::from_secs(20);
 /// For a cache of the API server that does not yet have what was just created.
 const LAG: Duration = Duration::from_secs(10);
-/// For what is hardly going to pass: a webhook without a server, or a cluster that has never answered.
+/// For what is hardly going to pass: a webhook without a server, or a cluster that has never
+/// answered.
 const MOMENT: Duration = Duration::from_secs(2);
 
-/// What the admission plugins `ResourceQuota`, `Priority`, `ServiceAccount` and `RuntimeClass` say while they lag.
+/// What the admission plugins `ResourceQuota`, `Priority`, `ServiceAccount` and `RuntimeClass` say
+/// while they lag.
 const LAGGING: [&str; 4] = [
     "status unknown for quota",
     "no PriorityClass with name",
@@ -53,7 +55,8 @@ pub(super) fn patience(failure: &Failure, is_create: bool, has_answered: bool) -
     }
 }
 
-/// The pause before the next attempt. It is random, so that the calls of a wave do not come back together.
+/// The pause before the next attempt. It is random, so that the calls of a wave do not come back
+/// together.
 pub(super) fn pause(attempts: u32) -> Duration {
     Duration::from_millis(100 << attempts.min(5)).mul_f64(0.5 + fastrand::f64())
 }
@@ -65,7 +68,11 @@ impl Failure {
             Self::Refused(Refused { code: 401, .. }) => {
                 Self::Down("it does not accept your credentials. They may have expired".to_owned())
             }
-            Self::Refused(Refused { code: code @ (429 | 502 | 503), message, .. }) if !message.contains("webhook") => {
+            Self::Refused(Refused {
+                code: code @ (429 | 502 | 503),
+                message,
+                ..
+            }) if !message.contains("webhook") => {
                 Self::Down(format!("it keeps responding with {code}: {message}"))
             }
             other => other,
@@ -75,22 +82,38 @@ impl Failure {
 
 impl From<kube::Error> for Failure {
     fn from(error: kube::Error) -> Self {
-        let kube::Error::Api(status) = error else { return Self::Down(told(&error)) };
-        let fields =
-            status.details.iter().flat_map(|details| &details.causes).map(|cause| cause.field.clone()).collect();
-        Self::Refused(Refused { code: status.code, message: status.message, fields })
+        let kube::Error::Api(status) = error else {
+            return Self::Down(told(&error));
+        };
+        let fields = status
+            .details
+            .iter()
+            .flat_map(|details| &details.causes)
+            .map(|cause| cause.field.clone())
+            .collect();
+        Self::Refused(Refused {
+            code: status.code,
+            message: status.message,
+            fields,
+        })
     }
 }
 
-/// An error with its causes. That of a plugin for credentials would have the plugin's output, and so perhaps a token.
+/// An error with its causes. That of a plugin for credentials would have the plugin's output, and
+/// so perhaps a token.
 pub(super) fn told(error: &(dyn Error + 'static)) -> String {
     let chain = || iter::successors(Some(error), |error| (*error).source());
     match chain().find_map(|error| error.downcast_ref()) {
         Some(AuthError::AuthExecRun { out, .. }) => {
-            return format!("the kubeconfig's plugin for credentials has failed ({})", out.status);
+            return format!(
+                "the kubeconfig's plugin for credentials has failed ({})",
+                out.status
+            );
         }
         Some(AuthError::AuthExecStart(error)) => {
-            return format!("the kubeconfig's plugin for credentials (`exec`) does not start: {error}");
+            return format!(
+                "the kubeconfig's plugin for credentials (`exec`) does not start: {error}"
+            );
         }
         Some(AuthError::AuthExecParse(_)) => {
             return "the kubeconfig's plugin for credentials has printed no credentials".to_owned();

@@ -1,4 +1,5 @@
-//! The connection to an API server. It is that of `kube`'s own builder, but trusts the same certificates as kubectl.
+//! The connection to an API server. It is that of `kube`'s own builder, but trusts the same
+//! certificates as kubectl.
 
 use std::sync::Arc;
 
@@ -15,7 +16,9 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+};
 use tower::{BoxError, Service, ServiceBuilder};
 
 use super::retry::CONNECTING;
@@ -23,24 +26,55 @@ use super::retry::CONNECTING;
 /// It runs the kubeconfig's plugin for credentials, if that has one.
 pub(super) fn client(config: &Config) -> Result<Client, BoxError> {
     let mut tls = config.rustls_client_config()?;
-    if let Some(roots) = config.root_cert.as_ref().filter(|_| !config.accept_invalid_certs) {
-        tls.dangerous().set_certificate_verifier(Arc::new(Trusted::of(roots)?));
+    if let Some(roots) = config
+        .root_cert
+        .as_ref()
+        .filter(|_| !config.accept_invalid_certs)
+    {
+        tls.dangerous()
+            .set_certificate_verifier(Arc::new(Trusted::of(roots)?));
     }
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
     tcp.set_connect_timeout(Some(CONNECTING));
-    let Some(proxy) = &config.proxy_url else { return over(tcp, tls, config) };
-    let proxy = Matcher::builder().all(proxy.to_string()).build().intercept(&config.cluster_url);
-    let proxy = proxy.ok_or("the address of the proxy must begin with http://, https:// or socks5://")?;
-    if proxy.uri().scheme_str().is_some_and(|scheme| scheme.starts_with("socks")) {
+    let Some(proxy) = &config.proxy_url else {
+        return over(tcp, tls, config);
+    };
+    let proxy = Matcher::builder()
+        .all(proxy.to_string())
+        .build()
+        .intercept(&config.cluster_url);
+    let proxy =
+        proxy.ok_or("the address of the proxy must begin with http://, https:// or socks5://")?;
+    if proxy
+        .uri()
+        .scheme_str()
+        .is_some_and(|scheme| scheme.starts_with("socks"))
+    {
         let socks = SocksV5::new(proxy.uri().clone(), tcp);
-        let socks = proxy.raw_auth().into_iter().fold(socks, |it, (user, word)| it.with_auth(user.into(), word.into()));
+        let socks = proxy
+            .raw_auth()
+            .into_iter()
+            .fold(socks, |it, (user, word)| {
+                it.with_auth(user.into(), word.into())
+            });
         return over(socks, tls, config);
     }
-    let to_proxy = HttpsConnectorBuilder::new().with_tls_config(tls.clone()).https_or_http().enable_http1();
+    let to_proxy = HttpsConnectorBuilder::new()
+        .with_tls_config(tls.clone())
+        .https_or_http()
+        .enable_http1();
     let tunnel = Tunnel::new(proxy.uri().clone(), to_proxy.wrap_connector(tcp));
-    over(proxy.basic_auth().cloned().into_iter().fold(tunnel, Tunnel::with_auth), tls, config)
+    over(
+        proxy
+            .basic_auth()
+            .cloned()
+            .into_iter()
+            .fold(tunnel, Tunnel::with_auth),
+        tls,
+        config,
+    )
 }
 
 fn over<C>(connector: C, tls: ClientConfig, config: &Config) -> Result<Client, BoxError>
@@ -48,9 +82,12 @@ where
     C: Service<Uri, Future: Send, Error: Into<BoxError>> + Clone + Send + Sync + 'static,
     C::Response: Connection + Read + Write + Send + Unpin,
 {
-    let mut https = HttpsConnectorBuilder::new().with_tls_config(tls).https_or_http();
+    let mut https = HttpsConnectorBuilder::new()
+        .with_tls_config(tls)
+        .https_or_http();
     if let Some(name) = &config.tls_server_name {
-        https = https.with_server_name_resolver(FixedServerNameResolver::new(name.clone().try_into()?));
+        https =
+            https.with_server_name_resolver(FixedServerNameResolver::new(name.clone().try_into()?));
     }
     let http = hyper_util::client::legacy::Client::builder(TokioExecutor::new());
     let service = ServiceBuilder::new()
@@ -62,8 +99,8 @@ where
     Ok(Client::new(service, &config.default_namespace))
 }
 
-/// The kubeconfig's authorities. Go also takes one of them as the server's own certificate, which is what `openssl req
-/// -x509` makes. rustls refuses that.
+/// The kubeconfig's authorities. Go also takes one of them as the server's own certificate, which
+/// is what `openssl req -x509` makes. rustls refuses that.
 #[derive(Debug)]
 struct Trusted {
     roots: Vec<CertificateDer<'static>>,
@@ -72,10 +109,19 @@ struct Trusted {
 
 impl Trusted {
     fn of(roots: &[Vec<u8>]) -> Result<Self, BoxError> {
-        let (roots, mut store) =
-            (roots.iter().cloned().map(CertificateDer::from).collect::<Vec<_>>(), RootCertStore::empty());
+        let (roots, mut store) = (
+            roots
+                .iter()
+                .cloned()
+                .map(CertificateDer::from)
+                .collect::<Vec<_>>(),
+            RootCertStore::empty(),
+        );
         store.add_parsable_certificates(roots.clone());
-        Ok(Self { roots, usual: WebPkiServerVerifier::builder(Arc::new(store)).build()? })
+        Ok(Self {
+            roots,
+            usual: WebPkiServerVerifier::builder(Arc::new(store)).build()?,
+        })
     }
 }
 
@@ -90,8 +136,11 @@ impl ServerCertVerifier for Trusted {
     ) -> Result<ServerCertVerified, Error> {
         match self.usual.verify_server_cert(own, chain, name, ocsp, now) {
             // The dates are checked first, and have errors of their own.
-            Err(Error::InvalidCertificate(CertificateError::Other(_))) if self.roots.iter().any(|root| root == own) => {
-                verify_server_name(&ParsedCertificate::try_from(own)?, name).map(|()| ServerCertVerified::assertion())
+            Err(Error::InvalidCertificate(CertificateError::Other(_)))
+                if self.roots.iter().any(|root| root == own) =>
+            {
+                verify_server_name(&ParsedCertificate::try_from(own)?, name)
+                    .map(|()| ServerCertVerified::assertion())
             }
             verdict => verdict,
         }

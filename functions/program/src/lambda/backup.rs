@@ -22,7 +22,8 @@ struct ScheduledEvent {
 
 impl Function for Backup {
     fn accepted(&self) -> String {
-        let from_aws = "; from a schedule: an EventBridge scheduled event, or {\"scheduled_time\": RFC 3339 time}";
+        let from_aws = "; from a schedule: an EventBridge scheduled event, or \
+                        {\"scheduled_time\": RFC 3339 time}";
         accepted(Event::FIELDS, from_aws)
     }
 
@@ -35,13 +36,18 @@ impl Function for Backup {
         let asked = if is_scheduled(&event) {
             scheduled("time", read::<ScheduledEvent>(event)?.time)
         } else if event.get("scheduled_time").is_some() {
-            scheduled("scheduled_time", read::<ScheduledTime>(event)?.scheduled_time)
+            scheduled(
+                "scheduled_time",
+                read::<ScheduledTime>(event)?.scheduled_time,
+            )
         } else {
             self.accept(read(event)?, run)
         };
-        Ok(match self.run(asked.map_err(Stopped::invalid)?, run).await? {
-            Answer::Backup(result) => fit(&result, MOST_ANSWER),
-            Answer::Migration(result) => answer(&result),
-        })
+        Ok(
+            match self.run(asked.map_err(Stopped::invalid)?, run).await? {
+                Answer::Backup(result) => fit(&result, MOST_ANSWER),
+                Answer::Migration(result) => answer(&result),
+            },
+        )
     }
 }

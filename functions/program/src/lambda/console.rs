@@ -25,14 +25,25 @@ impl Function for Overview {
 
     /// A dashboard gets a view, also for an error, because it has no other place for it.
     async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
-        let viewer = call.viewer(&mut event).unwrap_or_else(|| Viewer::of_file(time::now()));
+        let viewer = call
+            .viewer(&mut event)
+            .unwrap_or_else(|| Viewer::of_file(time::now()));
         let shown = match read::<Event>(event) {
-            Ok(Event { describe: Some(true), .. }) => Ok(describe().to_owned()),
-            Ok(event @ Event { status: Some(true), .. }) => return Ok(answer(&self.answer(event, call.run).await?)),
+            Ok(Event {
+                describe: Some(true),
+                ..
+            }) => Ok(describe().to_owned()),
+            Ok(
+                event @ Event {
+                    status: Some(true), ..
+                },
+            ) => return Ok(answer(&self.answer(event, call.run).await?)),
             Ok(event) => show(self, &event, &viewer, call.run).await,
             Err(invalid) => Err(invalid),
         };
-        Ok(shown.unwrap_or_else(|stopped| refused(&viewer, &self.logged(&stopped))).into())
+        Ok(shown
+            .unwrap_or_else(|stopped| refused(&viewer, &self.logged(&stopped)))
+            .into())
     }
 }
 
@@ -50,23 +61,39 @@ async fn show(
         let tagged = tagged.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots")));
         tagged.map_err(|failure| Stopped::outside(failure.message))
     };
-    let (observed, with_tags) = Box::pin(async { tokio::try_join!(biased; observe(ec2, run), tagged) }).await?;
-    Ok(html(&view, viewer, &survey(&observed, &scope, &config.settings, ec2.now()), &with_tags))
+    let (observed, with_tags) =
+        Box::pin(async { tokio::try_join!(biased; observe(ec2, run), tagged) }).await?;
+    Ok(html(
+        &view,
+        viewer,
+        &survey(&observed, &scope, &config.settings, ec2.now()),
+        &with_tags,
+    ))
 }
 
 /// The snapshots whose tags the view shows: those of a recovery point.
 async fn with_tags(ec2: &Ec2, view: &View, scope: &Scope) -> Result<Vec<Snapshot>, Failure> {
-    let View::Point(_, slot) = view else { return Ok(Vec::new()) };
-    Ok(ec2.marked_snapshots_of(scope, &[*slot].into(), &ec2.permit().await).await?.0)
+    let View::Point(_, slot) = view else {
+        return Ok(Vec::new());
+    };
+    Ok(ec2
+        .marked_snapshots_of(scope, &[*slot].into(), &ec2.permit().await)
+        .await?
+        .0)
 }
 
 fn html(view: &View, viewer: &Viewer, survey: &Survey, with_tags: &[Snapshot]) -> String {
     let find = |etcd_cluster: &EtcdClusterId| {
-        survey.etcd_clusters.iter().find(|one: &&Surveyed| one.etcd_cluster == *etcd_cluster)
+        survey
+            .etcd_clusters
+            .iter()
+            .find(|one: &&Surveyed| one.etcd_cluster == *etcd_cluster)
     };
     match view {
         View::Overview(_) => overview(viewer, survey),
         View::EtcdCluster(named) => etcd_cluster(viewer, find(named), &survey.warnings),
-        View::Point(etcd_cluster, slot) => point(viewer, etcd_cluster, *slot, find(etcd_cluster), with_tags),
+        View::Point(etcd_cluster, slot) => {
+            point(viewer, etcd_cluster, *slot, find(etcd_cluster), with_tags)
+        }
     }
 }

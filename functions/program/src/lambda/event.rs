@@ -14,20 +14,33 @@ pub(super) fn read<T: DeserializeOwned>(event: Value) -> Result<T, Stopped> {
     serde_path_to_error::deserialize(event).map_err(|error| {
         let path = error.path().to_string();
         let why = error.into_inner();
-        Stopped::invalid(if path == "." { why.to_string() } else { format!("{path}: {why}") })
+        Stopped::invalid(if path == "." {
+            why.to_string()
+        } else {
+            format!("{path}: {why}")
+        })
     })
 }
 
 /// What is accepted, for every refusal: the fields of an event sent by hand, and what AWS sends.
 #[must_use]
 pub(super) fn accepted<'a>(fields: impl IntoIterator<Item = &'a Field>, from_aws: &str) -> String {
-    let fields: Vec<String> = fields.into_iter().map(|field| format!("\"{}\": {}", field.name, field.kind)).collect();
-    format!("accepted by hand, all optional: {{{}}}{from_aws}", fields.join(", "))
+    let fields: Vec<String> = fields
+        .into_iter()
+        .map(|field| format!("\"{}\": {}", field.name, field.kind))
+        .collect();
+    format!(
+        "accepted by hand, all optional: {{{}}}{from_aws}",
+        fields.join(", ")
+    )
 }
 
-/// Whether a schedule sent the event: that of a rule, or EventBridge Scheduler with its default input.
+/// Whether a schedule sent the event: that of a rule, or EventBridge Scheduler with its default
+/// input.
 #[must_use]
 pub(super) fn is_scheduled(event: &Value) -> bool {
-    ["aws.events", "aws.scheduler"].iter().any(|source| event["source"] == *source)
+    ["aws.events", "aws.scheduler"]
+        .iter()
+        .any(|source| event["source"] == *source)
         && event["detail-type"] == "Scheduled Event"
 }

@@ -1,4 +1,5 @@
-//! The function `export`. Its event is sent by hand, by a schedule, or by `verify` when a recovery point is sound.
+//! The function `export`. Its event is sent by hand, by a schedule, or by `verify` when a recovery
+//! point is sound.
 
 use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::export::Answer;
@@ -29,14 +30,22 @@ impl Function for Export {
     const UNTOUCHED: &str = ". No backup and no command was written";
 
     fn accepted(&self) -> String {
-        accepted(Event::FIELDS, "; from EventBridge: `Etcd Snapshot Verified`, or a scheduled event")
+        accepted(
+            Event::FIELDS,
+            "; from EventBridge: `Etcd Snapshot Verified`, or a scheduled event",
+        )
     }
 
     async fn handle(&self, event: Value, Call { run, .. }: Call<'_>) -> Result<Value, Stopped> {
         let request = if is_scheduled(&event) {
-            let time = event["time"].as_str().and_then(|time| time.parse::<Timestamp>().ok());
-            time.map(Request::Watch).ok_or_else(|| about("time", "is missing or not a time"))
-        } else if event["source"] == SOURCE && event["detail-type"] == DetailType::SnapshotVerified.name() {
+            let time = event["time"]
+                .as_str()
+                .and_then(|time| time.parse::<Timestamp>().ok());
+            time.map(Request::Watch)
+                .ok_or_else(|| about("time", "is missing or not a time"))
+        } else if event["source"] == SOURCE
+            && event["detail-type"] == DetailType::SnapshotVerified.name()
+        {
             verified(event["detail"].clone(), &self.config.settings).map_err(Text::from)
         } else {
             self.accept(read(event)?, run)
@@ -58,16 +67,27 @@ impl Function for Export {
 
 fn verified(detail: Value, settings: &Settings) -> Result<Request, String> {
     if settings.exports == Exports::Off {
-        return Ok(Request::Other("`EXPORT` is `off`: snapshots are exported only by hand".to_owned()));
+        return Ok(Request::Other(
+            "`EXPORT` is `off`: snapshots are exported only by hand".to_owned(),
+        ));
     }
-    let announced: Announced = serde_json::from_value(detail).map_err(|error| format!("detail: {error}"))?;
-    let etcd_cluster = Cluster::parse(&announced.cluster)
-        .and_then(|cluster| Ok(EtcdClusterId { cluster, name: EtcdCluster::parse(&announced.etcd_cluster)? }));
-    let (Ok(etcd_cluster), Some(slot)) = (etcd_cluster, Slot::parse(&announced.recovery_point)) else {
+    let announced: Announced =
+        serde_json::from_value(detail).map_err(|error| format!("detail: {error}"))?;
+    let etcd_cluster = Cluster::parse(&announced.cluster).and_then(|cluster| {
+        Ok(EtcdClusterId {
+            cluster,
+            name: EtcdCluster::parse(&announced.etcd_cluster)?,
+        })
+    });
+    let (Ok(etcd_cluster), Some(slot)) = (etcd_cluster, Slot::parse(&announced.recovery_point))
+    else {
         return Err("detail: names no recovery point".to_owned());
     };
     Ok(if trial::is_cluster(&announced.cluster) {
-        Request::Other(format!("{} belongs to a trial, which leaves nothing in the store", etcd_cluster.cluster))
+        Request::Other(format!(
+            "{} belongs to a trial, which leaves nothing in the store",
+            etcd_cluster.cluster
+        ))
     } else if settings.clusters.contains(&etcd_cluster.cluster) {
         Request::Verified(etcd_cluster, slot)
     } else {

@@ -9,9 +9,17 @@ use crate::aws::functions::Functions;
 use crate::operations::{Done, Stopped};
 
 /// Sends the event to the function with this name, and waits for its answer.
-pub(crate) async fn invoke(functions: &Functions, name: &str, event: &impl Serialize) -> Result<Value, Stopped> {
-    let answered = functions.invoke(name, &json!(event), &json!({ASKS_FOR_ADVICE: "true"})).await;
-    answered.map_err(Stopped::outside)?.map_err(|(error_type, message)| received(&error_type, &message))
+pub(crate) async fn invoke(
+    functions: &Functions,
+    name: &str,
+    event: &impl Serialize,
+) -> Result<Value, Stopped> {
+    let answered = functions
+        .invoke(name, &json!(event), &json!({ASKS_FOR_ADVICE: "true"}))
+        .await;
+    answered
+        .map_err(Stopped::outside)?
+        .map_err(|(error_type, message)| received(&error_type, &message))
 }
 
 /// Reads a function's answer. That of a much older or newer version may have another form.

@@ -11,16 +11,27 @@ use tracing_subscriber::layer::{Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{fmt, registry};
 
-/// Starts the log as Lambda's settings ask for it, on the standard output. Lambda treats a JSON line without a `timestamp`
-/// as information, whatever its level is (its developer guide, "Log-level filtering"). To a line of text it adds the time itself.
+/// Starts the log as Lambda's settings ask for it, on the standard output. Lambda treats a JSON
+/// line without a `timestamp` as information, whatever its level is (its developer guide,
+/// "Log-level filtering"). To a line of text it adds the time itself.
 pub(super) fn start_log() {
     let variable = |name| env::var(name).ok().filter(|value| !value.is_empty());
-    let level = variable("AWS_LAMBDA_LOG_LEVEL").and_then(|level| level.parse().ok()).unwrap_or(LevelFilter::INFO);
+    let level = variable("AWS_LAMBDA_LOG_LEVEL")
+        .and_then(|level| level.parse().ok())
+        .unwrap_or(LevelFilter::INFO);
     let levels = variable("RUST_LOG").and_then(|levels| levels.parse().ok());
-    let is_json = variable("AWS_LAMBDA_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
+    let is_json =
+        variable("AWS_LAMBDA_LOG_FORMAT").is_some_and(|format| format.eq_ignore_ascii_case("json"));
     let lines = fmt::layer().with_target(false);
-    let lines = if is_json { lines.json().boxed() } else { lines.without_time().boxed() };
-    registry().with(lines).with(levels.unwrap_or_else(|| Targets::new().with_default(level))).init();
+    let lines = if is_json {
+        lines.json().boxed()
+    } else {
+        lines.without_time().boxed()
+    };
+    registry()
+        .with(lines)
+        .with(levels.unwrap_or_else(|| Targets::new().with_default(level)))
+        .init();
 }
 
 /// Writes how an invocation ended, and how long it took.
@@ -28,6 +39,9 @@ pub(super) fn log_end(answer: &Result<Value, Diagnostic>, took: Duration) {
     let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
     match answer {
         Ok(answer) => info!(outcome = answer["outcome"].as_str(), took_ms, "Done"),
-        Err(Diagnostic { error_type, error_message }) => error!(error_type, took_ms, "{error_type}: {error_message}"),
+        Err(Diagnostic {
+            error_type,
+            error_message,
+        }) => error!(error_type, took_ms, "{error_type}: {error_message}"),
     }
 }

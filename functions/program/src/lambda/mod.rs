@@ -1,6 +1,8 @@
-//! Lambda's door: an event becomes a request, and an answer becomes JSON or a view, with metrics, links and a log.
+//! Lambda's door: an event becomes a request, and an answer becomes JSON or a view, with metrics,
+//! links and a log.
 
-/// Evaluates `$do` with `$F` as the type of the function that has this name. `None` if there is no such function.
+/// Evaluates `$do` with `$F` as the type of the function that has this name. `None` if there is no
+/// such function.
 macro_rules! with_function {
     ($name:expr, $F:ident => $do:expr) => {
         match $name {
@@ -44,12 +46,17 @@ use crate::operations::Operation;
 pub(crate) async fn serve() -> Result<(), Error> {
     let variable = |name| env::var(name).unwrap_or_default();
     let name = &function(&variable("_HANDLER"), &variable("AWS_LAMBDA_FUNCTION_NAME")).to_owned();
-    let settings: fn(&str) -> Option<String> = if name == "plan" { only_looking } else { from_env };
+    let settings: fn(&str) -> Option<String> = if name == "plan" {
+        only_looking
+    } else {
+        from_env
+    };
     let served = with_function!(name.as_str(), F => run::serve::<F>(settings).await);
     served.unwrap_or_else(|| Err(format!("`{name}` is no function of etcd-backup").into()))
 }
 
-/// The configuration that a function reads from these variables, as text. `None` if there is no such function.
+/// The configuration that a function reads from these variables, as text. `None` if there is no
+/// such function.
 pub fn configuration(
     function: &str,
     variable: impl Fn(&str) -> Option<String>,
@@ -59,13 +66,21 @@ pub fn configuration(
 
 /// The variables of `plan`, which is `restore` without the modes that change something.
 fn only_looking(name: &str) -> Option<String> {
-    if name == "MODES" { Some("look".to_owned()) } else { from_env(name) }
+    if name == "MODES" {
+        Some("look".to_owned())
+    } else {
+        from_env(name)
+    }
 }
 
-/// The function's name: that of its handler. Up to version 0.2, and while a stack is updated, the handler is
-/// `bootstrap`. Then the function's own name ends with it.
+/// The function's name: that of its handler. Up to version 0.2, and while a stack is updated, the
+/// handler is `bootstrap`. Then the function's own name ends with it.
 fn function<'a>(handler: &'a str, name: &'a str) -> &'a str {
-    if handler.is_empty() || handler == "bootstrap" { name.rsplit('-').next().unwrap_or(name) } else { handler }
+    if handler.is_empty() || handler == "bootstrap" {
+        name.rsplit('-').next().unwrap_or(name)
+    } else {
+        handler
+    }
 }
 
 #[cfg(test)]

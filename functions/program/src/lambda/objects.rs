@@ -21,7 +21,11 @@ impl Function for Objects {
 
 /// The answer, if Lambda takes it.
 fn fitting(answer: Value) -> Result<Value, Stopped> {
-    if answer.to_string().len() <= MOST_ANSWER { Ok(answer) } else { Err(too_long().into()) }
+    if answer.to_string().len() <= MOST_ANSWER {
+        Ok(answer)
+    } else {
+        Err(too_long().into())
+    }
 }
 
 #[cfg(test)]
@@ -32,6 +36,9 @@ mod tests {
     fn an_answer_that_lambda_would_not_take_says_how_to_ask_for_less() {
         assert!(fitting(json!("x".repeat(MOST_ANSWER - 2))).is_ok());
         let refused = fitting(json!("x".repeat(MOST_ANSWER - 1))).unwrap_err();
-        assert!(refused.cause.name() == "AnswerTooLong" && refused.message.contains("Ask for one `namespace`"));
+        assert!(
+            refused.cause.name() == "AnswerTooLong"
+                && refused.message.contains("Ask for one `namespace`")
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! Writes progress to the log, and metrics in CloudWatch's embedded format: lines on standard output that CloudWatch Logs
-//! turns into metrics.
+//! Writes progress to the log, and metrics in CloudWatch's embedded format: lines on standard
+//! output that CloudWatch Logs turns into metrics.
 
 use std::io::Write;
 
@@ -21,24 +21,40 @@ impl Sink for Log {
         match progress {
             Progress::Doing(_) => debug!("{progress}"),
             Progress::Waiting(_) | Progress::Passed(..) => info!("{progress}"),
-            Progress::Did(of, _) => info!(cluster = %of.cluster, etcd_cluster = %of.name, "{progress}"),
+            Progress::Did(of, _) => {
+                info!(cluster = %of.cluster, etcd_cluster = %of.name, "{progress}")
+            }
         }
     }
 
     fn metrics(&self, records: &[Record]) -> Result<(), Warning> {
         let (mut out, now) = (std::io::stdout().lock(), time::now());
-        let mut lines = records.iter().map(|one| record(&one.figures, one.etcd_cluster.as_ref(), now));
-        let written = lines.try_for_each(|line| writeln!(out, "{line}")).and_then(|()| out.flush());
+        let mut lines = records
+            .iter()
+            .map(|one| record(&one.figures, one.etcd_cluster.as_ref(), now));
+        let written = lines
+            .try_for_each(|line| writeln!(out, "{line}"))
+            .and_then(|()| out.flush());
         written.map_err(|error| {
-            Warning::new(WarningType::EventNotSent, format!("the metrics could not be written: {error}"))
+            Warning::new(
+                WarningType::EventNotSent,
+                format!("the metrics could not be written: {error}"),
+            )
         })
     }
 }
 
 /// A record of these figures, of one etcd cluster or without dimensions.
 fn record(figures: &[Figure], etcd_cluster: Option<&EtcdClusterId>, now: Timestamp) -> Value {
-    let names: Vec<Value> = figures.iter().map(|(metric, _)| json!({"Name": metric, "Unit": metric.unit()})).collect();
-    let dimensions = if etcd_cluster.is_some() { json!([["Cluster", "EtcdCluster"]]) } else { json!([[]]) };
+    let names: Vec<Value> = figures
+        .iter()
+        .map(|(metric, _)| json!({"Name": metric, "Unit": metric.unit()}))
+        .collect();
+    let dimensions = if etcd_cluster.is_some() {
+        json!([["Cluster", "EtcdCluster"]])
+    } else {
+        json!([[]])
+    };
     let mut record = json!({"_aws": {
         "Timestamp": now.as_millisecond(),
         "CloudWatchMetrics": [{"Namespace": NAMESPACE, "Dimensions": dimensions, "Metrics": names}],
@@ -65,14 +81,27 @@ mod tests {
             cluster: Cluster::parse("k8s.example.com").unwrap(),
             name: EtcdCluster::parse("main").unwrap(),
         };
-        let figures = [(Metric::MembersMissing, 1.0), (Metric::RecoveryPointAge, 3600.0)];
+        let figures = [
+            (Metric::MembersMissing, 1.0),
+            (Metric::RecoveryPointAge, 3600.0),
+        ];
         let line = record(&figures, Some(&main), Timestamp::UNIX_EPOCH);
         let directive = &line["_aws"]["CloudWatchMetrics"][0];
         assert_eq!(directive["Dimensions"], json!([["Cluster", "EtcdCluster"]]));
-        assert_eq!((&line["Cluster"], &line["EtcdCluster"]), (&json!("k8s.example.com"), &json!("main")));
-        let names: Vec<&Value> =
-            directive["Metrics"].as_array().unwrap().iter().map(|metric| &metric["Name"]).collect();
+        assert_eq!(
+            (&line["Cluster"], &line["EtcdCluster"]),
+            (&json!("k8s.example.com"), &json!("main"))
+        );
+        let names: Vec<&Value> = directive["Metrics"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|metric| &metric["Name"])
+            .collect();
         assert_eq!(names, ["MembersMissing", "RecoveryPointAge"]);
-        assert_eq!((&line["MembersMissing"], &line["RecoveryPointAge"]), (&json!(1.0), &json!(3600.0)));
+        assert_eq!(
+            (&line["MembersMissing"], &line["RecoveryPointAge"]),
+            (&json!(1.0), &json!(3600.0))
+        );
     }
 }

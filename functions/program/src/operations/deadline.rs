@@ -22,7 +22,8 @@ impl Deadline {
         Self::after(end.duration_since(SystemTime::now()).unwrap_or_default())
     }
 
-    /// For a person, who can stop it herself: as long as reading a database of 8 GiB takes over a line with 1 Mbit/s.
+    /// For a person, who can stop it herself: as long as reading a database of 8 GiB takes over a
+    /// line with 1 Mbit/s.
     #[must_use]
     pub(crate) fn patient() -> Self {
         Self::after(Duration::from_hours(24))
@@ -38,12 +39,18 @@ impl Deadline {
     fn after(left: Duration) -> Self {
         let margin = (left / 5).min(Duration::from_secs(10));
         let end = Instant::now() + left;
-        Self { stop_starting: end - margin, stop_waiting: end - margin / 2, end: end - margin / 8 }
+        Self {
+            stop_starting: end - margin,
+            stop_waiting: end - margin / 2,
+            end: end - margin / 8,
+        }
     }
 
     /// The remaining time to answer: at least a moment.
     #[must_use]
     pub(crate) fn left(&self) -> Duration {
-        self.end.duration_since(Instant::now()).max(Duration::from_millis(50))
+        self.end
+            .duration_since(Instant::now())
+            .max(Duration::from_millis(50))
     }
 }

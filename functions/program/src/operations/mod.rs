@@ -1,5 +1,6 @@
-//! What the program can do: a typed request becomes a typed answer or error, and progress goes to a sink. Each operation
-//! observes, lets the core plan, executes the plan, and reports. None of them knows Lambda or the terminal.
+//! What the program can do: a typed request becomes a typed answer or error, and progress goes to a
+//! sink. Each operation observes, lets the core plan, executes the plan, and reports. None of them
+//! knows Lambda or the terminal.
 
 pub(crate) mod backup;
 mod deadline;
@@ -57,6 +58,9 @@ pub(crate) struct Run<'a> {
 }
 
 /// Reads settings from these variables.
-pub(crate) fn configured<C: Configuration>(variable: impl Fn(&str) -> Option<String>) -> Result<C, Stopped> {
-    C::read(variable).map_err(|invalid| Stopped::failed(FailureKind::InvalidConfiguration, invalid.to_string()))
+pub(crate) fn configured<C: Configuration>(
+    variable: impl Fn(&str) -> Option<String>,
+) -> Result<C, Stopped> {
+    C::read(variable)
+        .map_err(|invalid| Stopped::failed(FailureKind::InvalidConfiguration, invalid.to_string()))
 }

@@ -16,7 +16,10 @@ pub(crate) trait Sink: Sync {
 
     /// Records metrics that are not about a single etcd cluster.
     fn totals(&self, figures: &[Figure]) -> Result<(), Warning> {
-        self.metrics(&[Record { figures: figures.to_vec(), etcd_cluster: None }])
+        self.metrics(&[Record {
+            figures: figures.to_vec(),
+            etcd_cluster: None,
+        }])
     }
 }
 
@@ -42,7 +45,9 @@ impl fmt::Display for Progress<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Doing(what) | Self::Did(_, what) => f.write_str(what),
-            Self::Passed(what, seconds) => write!(f, "{what:<48}{:>3}m {:02}s", seconds / 60, seconds % 60),
+            Self::Passed(what, seconds) => {
+                write!(f, "{what:<48}{:>3}m {:02}s", seconds / 60, seconds % 60)
+            }
             Self::Waiting(why) => write!(f, "Waiting: {why}"),
         }
     }
@@ -78,7 +83,12 @@ mod tests {
 
     #[test]
     fn over_all_the_counts_are_summed_and_the_oldest_counts() {
-        let of = |created, age| [(Metric::SnapshotsCreated, created), (Metric::RecoveryPointAge, age)];
+        let of = |created, age| {
+            [
+                (Metric::SnapshotsCreated, created),
+                (Metric::RecoveryPointAge, age),
+            ]
+        };
         let total = summed([of(3.0, 7200.0), of(2.0, 3600.0)].into_iter().flatten());
         assert_eq!(total, of(5.0, 7200.0));
     }

@@ -1,5 +1,5 @@
-//! The state of each etcd cluster. It has the same settings as `backup`, so it knows what the next run will keep. It
-//! changes nothing.
+//! The state of each etcd cluster. It has the same settings as `backup`, so it knows what the next
+//! run will keep. It changes nothing.
 
 use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::advice::Text;
@@ -27,11 +27,17 @@ impl Operation for Overview {
     type Answer = Status;
 
     fn new(config: BackupConfig, sdk: &SdkConfig) -> Self {
-        Self { ec2: Ec2::new(sdk, config.shared.concurrency), config }
+        Self {
+            ec2: Ec2::new(sdk, config.shared.concurrency),
+            config,
+        }
     }
 
     fn accept(&self, event: Event, _: Run<'_>) -> Result<Scope, Text> {
-        self.config.shared.clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
+        self.config
+            .shared
+            .clusters
+            .narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
     }
 
     async fn run(&self, scope: Scope, run: Run<'_>) -> Result<Status, Stopped> {
@@ -46,10 +52,16 @@ impl Overview {
     }
 }
 
-/// Lists everything in one round of calls. That needs no settings, so a caller can fetch those meanwhile.
+/// Lists everything in one round of calls. That needs no settings, so a caller can fetch those
+/// meanwhile.
 pub(crate) async fn observe(ec2: &Ec2, run: Run<'_>) -> Result<Observed, Stopped> {
     run.sink.progress(Progress::LISTING);
-    match timeout_at(run.deadline.stop_waiting, Box::pin(ec2.list_for_dashboard())).await {
+    match timeout_at(
+        run.deadline.stop_waiting,
+        Box::pin(ec2.list_for_dashboard()),
+    )
+    .await
+    {
         Ok(listed) => listed.map_err(|failure| Stopped::outside(failure.message)),
         Err(_) => Err(Stopped::outside("EC2 did not respond in time: try again")),
     }

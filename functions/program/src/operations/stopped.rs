@@ -44,7 +44,11 @@ pub(crate) enum Done {
 
 impl Stopped {
     pub(crate) fn new(cause: Cause, message: impl Into<Text>) -> Self {
-        Self { cause, message: message.into(), done: None }
+        Self {
+            cause,
+            message: message.into(),
+            done: None,
+        }
     }
 
     pub(crate) fn invalid(message: impl Into<Text>) -> Self {
@@ -61,7 +65,10 @@ impl Stopped {
 
     #[must_use]
     pub(crate) fn after(self, done: Done) -> Self {
-        Self { done: Some(Box::new(done)), ..self }
+        Self {
+            done: Some(Box::new(done)),
+            ..self
+        }
     }
 }
 

@@ -1,8 +1,15 @@
-//! The main job: a kops cluster is backed up, loses its etcd, and gets it back. The program runs as in a
-//! person's terminal, on a local AWS.
+//! The main job: a kops cluster is backed up, loses its etcd, and gets it back. The program runs as
+//! in a person's terminal, on a local AWS.
 
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints")]
-#![allow(clippy::expect_used, reason = "it fails by panicking, as the harness does")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a command line tool prints"
+)]
+#![allow(
+    clippy::expect_used,
+    reason = "it fails by panicking, as the harness does"
+)]
 
 use std::panic;
 use std::process::ExitCode;
@@ -14,14 +21,28 @@ use serde_json::json;
 #[tokio::main]
 async fn main() -> ExitCode {
     // The harness reports errors by panicking. Viewers do not need the source location.
-    panic::set_hook(Box::new(|why| eprintln!("\nThe demo failed: {}", why.payload_as_str().unwrap_or("a panic"))));
-    tokio::spawn(demo()).await.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
+    panic::set_hook(Box::new(|why| {
+        eprintln!(
+            "\nThe demo failed: {}",
+            why.payload_as_str().unwrap_or("a panic")
+        )
+    }));
+    tokio::spawn(demo())
+        .await
+        .map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
 async fn demo() {
     let account = LocalAws::account();
-    let cluster = Kops::cluster("k8s.example.com").etcd(["main"]).create(&account).await.start().await;
-    cluster.change_groups("master-", json!({"shutdown_seconds": 2, "boot_seconds": 2})).await;
+    let cluster = Kops::cluster("k8s.example.com")
+        .etcd(["main"])
+        .create(&account)
+        .await
+        .start()
+        .await;
+    cluster
+        .change_groups("master-", json!({"shutdown_seconds": 2, "boot_seconds": 2}))
+        .await;
     let shell = cluster.terminal().beside_this();
 
     println!("# A kops cluster on a local AWS. Its etcd has three members, each on a volume.");

@@ -35,9 +35,14 @@ pub(crate) struct Hours {
 impl Hours {
     /// The slots up to the last full hour.
     pub(crate) fn until_now() -> Demo<Self> {
-        let full_hour = TimestampRound::new().smallest(Unit::Hour).mode(RoundMode::Trunc);
+        let full_hour = TimestampRound::new()
+            .smallest(Unit::Hour)
+            .mode(RoundMode::Trunc);
         let last = Timestamp::now().round(full_hour)?;
-        Ok(Self { first: last - SignedDuration::from_hours(SLOTS - 1), last })
+        Ok(Self {
+            first: last - SignedDuration::from_hours(SLOTS - 1),
+            last,
+        })
     }
 
     pub(crate) fn first(&self) -> Timestamp {
@@ -53,19 +58,23 @@ impl Hours {
         (0..SLOTS).map(|hours| self.first + SignedDuration::from_hours(hours))
     }
 
-    /// The last slot of the second day. The policy keeps its points, so that the end of the demo can show the effect of
-    /// the failure.
+    /// The last slot of the second day. The policy keeps its points, so that the end of the demo
+    /// can show the effect of the failure.
     fn of_mishap(&self) -> Option<Timestamp> {
         self.slots().skip(24).find(|slot| is_last_of_day(*slot))
     }
 
-    /// The slots that the policy must keep for each etcd cluster at the end, newest first: the slot that is still
-    /// pending, the twelve before it, the newest slot of each day, and the oldest slot, which restic keeps while a
-    /// count is not used up.
+    /// The slots that the policy must keep for each etcd cluster at the end, newest first: the slot
+    /// that is still pending, the twelve before it, the newest slot of each day, and the oldest
+    /// slot, which restic keeps while a count is not used up.
     pub(crate) fn expected(&self) -> Vec<Timestamp> {
         let newest_first = self.slots().rev().enumerate();
-        let stays = |n: usize, slot: Timestamp| n <= HOURLY || is_last_of_day(slot) || slot == self.first;
-        newest_first.filter(|(n, slot)| stays(*n, *slot)).map(|(_, slot)| slot).collect()
+        let stays =
+            |n: usize, slot: Timestamp| n <= HOURLY || is_last_of_day(slot) || slot == self.first;
+        newest_first
+            .filter(|(n, slot)| stays(*n, *slot))
+            .map(|(_, slot)| slot)
+            .collect()
     }
 
     /// Delivers every hour's event at its time.
@@ -77,7 +86,10 @@ impl Hours {
         );
         for (n, slot) in self.slots().enumerate() {
             // Snapshots that were pending an hour ago are completed now.
-            scene.account.clock(&(slot + DELIVERED_AFTER).to_string()).await;
+            scene
+                .account
+                .clock(&(slot + DELIVERED_AFTER).to_string())
+                .await;
             scene.account.settle_snapshots().await;
             if Some(slot) == self.of_mishap() {
                 mishap(scene, function, slot, &mut tally).await?;
@@ -86,8 +98,17 @@ impl Hours {
             }
             let hours = n + 1;
             if hours % PROGRESS == 0 {
-                let Tally { created, pruned, kept, .. } = &tally;
-                println!("   {:<18}{hours:>6}{created:>12}{:>10}{kept:>23}", minute(slot), pruned.len());
+                let Tally {
+                    created,
+                    pruned,
+                    kept,
+                    ..
+                } = &tally;
+                println!(
+                    "   {:<18}{hours:>6}{created:>12}{:>10}{kept:>23}",
+                    minute(slot),
+                    pruned.len()
+                );
             }
         }
         Ok(tally)
@@ -97,16 +118,33 @@ impl Hours {
 /// The same slot always gets the same request id, as if Lambda repeated the event.
 async fn deliver(function: &RunningFunction, slot: Timestamp) -> Result<Value, FunctionError> {
     let id = format!("00000000-0000-4000-8000-{:012x}", slot.as_second());
-    function.invoke_as(&id, events::scheduled(&slot.to_string())).await
+    function
+        .invoke_as(&id, events::scheduled(&slot.to_string()))
+        .await
 }
 
-/// A policy denies one member's snapshot, so the run fails. Lambda's retry takes it, because the policy was corrected.
-async fn mishap(scene: &Scene<'_>, function: &RunningFunction, slot: Timestamp, tally: &mut Tally) -> Demo {
+/// A policy denies one member's snapshot, so the run fails. Lambda's retry takes it, because the
+/// policy was corrected.
+async fn mishap(
+    scene: &Scene<'_>,
+    function: &RunningFunction,
+    slot: Timestamp,
+    tally: &mut Tally,
+) -> Demo {
     println!();
-    paragraph(&format!("{}: a policy denies the snapshot of etcd main's member b.", minute(slot)));
+    paragraph(&format!(
+        "{}: a policy denies the snapshot of etcd main's member b.",
+        minute(slot)
+    ));
     let volume = scene.cluster.volume("main", "b");
     let refusal = scene.account.fail_next("CreateSnapshot").on_volume(volume);
-    refusal.saying("UnauthorizedOperation", "You are not authorized to perform this operation", 403).await;
+    refusal
+        .saying(
+            "UnauthorizedOperation",
+            "You are not authorized to perform this operation",
+            403,
+        )
+        .await;
     let Err(failure) = deliver(function, slot).await else {
         return Err("a run without one member's snapshot has succeeded".into());
     };
@@ -114,14 +152,24 @@ async fn mishap(scene: &Scene<'_>, function: &RunningFunction, slot: Timestamp, 
         return Err(failure.into());
     }
     paragraph("The run takes the other five snapshots and fails, so that an alarm can fire:");
-    quote(&format!("{}: {}", failure.error_type, failure.sentence()), 6);
+    quote(
+        &format!("{}: {}", failure.error_type, failure.sentence()),
+        6,
+    );
     tally.add(read(failure.result())?, 5)?;
 
-    scene.account.clock(&(slot + DELIVERED_AFTER + RETRY_AFTER).to_string()).await;
+    scene
+        .account
+        .clock(&(slot + DELIVERED_AFTER + RETRY_AFTER).to_string())
+        .await;
     let retry: BackupResult = read(deliver(function, slot).await?)?;
-    let (created, existing) = (count(&retry, Action::Created), count(&retry, Action::Existing));
+    let (created, existing) = (
+        count(&retry, Action::Created),
+        count(&retry, Action::Existing),
+    );
     paragraph(&format!(
-        "The policy is corrected, and a minute later Lambda tries again: {existing} members existing, {created} created. It warns:"
+        "The policy is corrected, and a minute later Lambda tries again: {existing} members \
+         existing, {created} created. It warns:"
     ));
     for warning in &retry.warnings {
         quote(&warning.message, 6);

@@ -1,9 +1,14 @@
-//! The tour: three days of hourly backups of a kops cluster, the verification of snapshots, two restores, a backup for
-//! etcd-manager, and a deleted namespace. It runs the program as Lambda would, on a local AWS.
+//! The tour: three days of hourly backups of a kops cluster, the verification of snapshots, two
+//! restores, a backup for etcd-manager, and a deleted namespace. It runs the program as Lambda
+//! would, on a local AWS.
 //!
 //! It checks everything that it shows. If something is not as promised, it says so and fails.
 
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a command line tool prints"
+)]
 
 mod answer;
 mod dashboard;
@@ -42,7 +47,12 @@ type Demo<T = ()> = Result<T, Box<dyn Error>>;
 #[tokio::main]
 async fn main() -> ExitCode {
     // The harness reports errors by panicking. Viewers do not need the source location.
-    panic::set_hook(Box::new(|why| eprintln!("\nThe tour failed: {}", why.payload_as_str().unwrap_or("a panic"))));
+    panic::set_hook(Box::new(|why| {
+        eprintln!(
+            "\nThe tour failed: {}",
+            why.payload_as_str().unwrap_or("a panic")
+        )
+    }));
     match Box::pin(demo()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
@@ -91,12 +101,17 @@ async fn demo() -> Demo {
 async fn backups(scene: &Scene<'_>, hours: &Hours) -> Demo {
     heading("Three days of hourly backups");
     paragraph(
-        "The real binary of backup runs under a Lambda runtime. For each of 72 hours it gets the event that \
-         EventBridge would send. New snapshots stay pending until the next hour, as they can in EC2.",
+        "The real binary of backup runs under a Lambda runtime. For each of 72 hours it gets the \
+         event that EventBridge would send. New snapshots stay pending until the next hour, as \
+         they can in EC2.",
     );
     paragraph(&format!("RETENTION={RETENTION}"));
-    let function =
-        Function::named("backup").beside_this().account(scene.account).env("RETENTION", RETENTION).start().await;
+    let function = Function::named("backup")
+        .beside_this()
+        .account(scene.account)
+        .env("RETENTION", RETENTION)
+        .start()
+        .await;
     let tally = hours.run(scene, &function).await?;
 
     heading("What there is now");
@@ -113,7 +128,11 @@ async fn backups(scene: &Scene<'_>, hours: &Hours) -> Demo {
 async fn restores(scene: &mut Scene<'_>, hours: &Hours) -> Demo {
     // From here on, EC2 uses the real time.
     scene.account.real_clock().await;
-    let restore = Function::named("restore").beside_this().account(scene.account).start().await;
+    let restore = Function::named("restore")
+        .beside_this()
+        .account(scene.account)
+        .start()
+        .await;
 
     heading("All three volumes of etcd main are lost");
     Box::pin(lost::show(scene, &restore)).await?;
@@ -128,13 +147,26 @@ async fn restores(scene: &mut Scene<'_>, hours: &Hours) -> Demo {
 /// EventBridge delivers an event at least once, so a second delivery must do nothing.
 async fn deliver_again(scene: &Scene<'_>, function: &RunningFunction, hours: &Hours) -> Demo {
     let before = scene.account.snapshots().await;
-    let answer: BackupResult = read(function.invoke(events::scheduled(&hours.last().to_string())).await?)?;
+    let answer: BackupResult = read(
+        function
+            .invoke(events::scheduled(&hours.last().to_string()))
+            .await?,
+    )?;
     let after = scene.account.snapshots().await;
     let existing = count(&answer, Action::Existing);
     promise(
         existing == 6 && members(&answer).count() == 6,
-        &format!("{existing} of {} members already had their snapshot", members(&answer).count()),
+        &format!(
+            "{existing} of {} members already had their snapshot",
+            members(&answer).count()
+        ),
     )?;
     promise(answer.pruned.is_empty(), "nothing was pruned")?;
-    promise(before == after, &format!("the {} snapshots of the account are the same, tags and all", after.len()))
+    promise(
+        before == after,
+        &format!(
+            "the {} snapshots of the account are the same, tags and all",
+            after.len()
+        ),
+    )
 }

@@ -13,7 +13,11 @@ const AFTER: &str = "2026-11-23T15:00:00Z";
 
 pub(crate) async fn show() -> Demo {
     let account = LocalAws::account();
-    let cluster = Kops::cluster(CLUSTER).etcd(["main"]).single_master().create(&account).await;
+    let cluster = Kops::cluster(CLUSTER)
+        .etcd(["main"])
+        .single_master()
+        .create(&account)
+        .await;
     for (slot, when) in [(BEFORE, "before"), (AFTER, "after")] {
         for snapshot in cluster.past_point("main", slot).await.values() {
             account.put_disk(snapshot, &of_objects(when)).await;
@@ -24,20 +28,42 @@ pub(crate) async fn show() -> Demo {
     let run = async |arguments: String| {
         paragraph(&format!("$ etcd-backup {arguments}"));
         let ran = shell.run(&arguments).await;
-        if ran.code == 0 { Ok(ran.out) } else { Err(format!("{arguments}: {}", ran.err)) }
+        if ran.code == 0 {
+            Ok(ran.out)
+        } else {
+            Err(format!("{arguments}: {}", ran.err))
+        }
     };
-    let found = run(format!("objects find --cluster {CLUSTER} --kind namespace --name payments")).await?;
-    promise(found.contains(BEFORE), &format!("the recovery point of {BEFORE} still has it"))?;
+    let found = run(format!(
+        "objects find --cluster {CLUSTER} --kind namespace --name payments"
+    ))
+    .await?;
+    promise(
+        found.contains(BEFORE),
+        &format!("the recovery point of {BEFORE} still has it"),
+    )?;
     println!();
-    let get = format!("objects get --cluster {CLUSTER} --recovery-point {BEFORE} --namespace payments --secrets");
+    let get = format!(
+        "objects get --cluster {CLUSTER} --recovery-point {BEFORE} --namespace payments --secrets"
+    );
     let yaml = run(get).await?;
     println!();
     for object in yaml.split("---\n").skip(1) {
-        let line =
-            |name: &str| object.lines().find_map(|line| line.trim_start().strip_prefix(name)).unwrap_or_default();
+        let line = |name: &str| {
+            object
+                .lines()
+                .find_map(|line| line.trim_start().strip_prefix(name))
+                .unwrap_or_default()
+        };
         item("-", &format!("{} {}", line("kind: "), line("name: ")));
     }
     println!();
-    promise(yaml.contains("kind: Deployment"), "`kubectl apply` would make all of them again")?;
-    promise(account.writes().await.is_empty(), "nothing was changed in AWS, and no control-plane node was stopped")
+    promise(
+        yaml.contains("kind: Deployment"),
+        "`kubectl apply` would make all of them again",
+    )?;
+    promise(
+        account.writes().await.is_empty(),
+        "nothing was changed in AWS, and no control-plane node was stopped",
+    )
 }

@@ -15,7 +15,11 @@ pub(crate) fn about(etcd: &str, fields: Value) -> Value {
 }
 
 /// Plans, applies or undoes, and checks the outcome.
-pub(crate) async fn invoke(restore: &RunningFunction, event: &impl Serialize, outcome: Outcome) -> Demo<RestoreResult> {
+pub(crate) async fn invoke(
+    restore: &RunningFunction,
+    event: &impl Serialize,
+    outcome: Outcome,
+) -> Demo<RestoreResult> {
     let result: RestoreResult = read(restore.invoke(json!(event)).await?)?;
     if result.outcome != outcome {
         return Err(format!("restore answers {} instead of {outcome}", result.outcome).into());

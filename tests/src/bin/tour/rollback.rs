@@ -1,4 +1,5 @@
-//! Restores all of etcd `events` from an older recovery point, which replaces live volumes. Then undoes the restore.
+//! Restores all of etcd `events` from an older recovery point, which replaces live volumes. Then
+//! undoes the restore.
 
 use std::collections::BTreeSet;
 
@@ -41,7 +42,10 @@ pub(crate) async fn show(scene: &Scene<'_>, restore: &RunningFunction, hours: &H
 
     let [of_a, ..] = &before;
     println!();
-    paragraph(&format!("The tags of {}, the old volume of member a:", of_a.id));
+    paragraph(&format!(
+        "The tags of {}, the old volume of member a:",
+        of_a.id
+    ));
     println!();
     side_by_side([&before, &parked, &after].map(|[of_a, ..]| &of_a.tags));
     println!();
@@ -52,27 +56,45 @@ pub(crate) async fn show(scene: &Scene<'_>, restore: &RunningFunction, hours: &H
 /// The volumes that `events` had before the restore.
 fn olds(scene: &Scene<'_>, volumes: &[Volume]) -> Demo<[Volume; 3]> {
     let ids = MEMBERS.map(|member| scene.cluster.volume(ETCD, member));
-    let found: Vec<Volume> = ids.iter().filter_map(|id| volumes.iter().find(|one| one.id == **id)).cloned().collect();
-    found.try_into().map_err(|_| "an old volume of events is gone".into())
+    let found: Vec<Volume> = ids
+        .iter()
+        .filter_map(|id| volumes.iter().find(|one| one.id == **id))
+        .cloned()
+        .collect();
+    found
+        .try_into()
+        .map_err(|_| "an old volume of events is gone".into())
 }
 
 async fn roll_back(restore: &RunningFunction, hours: &Hours) -> Demo<RestoreResult> {
     let wanted = hours.last() - BACK;
     paragraph(
-        "Bad data was written to its volumes in the last hours. Among the points that list shows, this one was taken \
-         before that:",
+        "Bad data was written to its volumes in the last hours. Among the points that list shows, \
+         this one was taken before that:",
     );
     println!();
     let list = about(ETCD, json!({ "mode": "list", "limit": LISTED }));
     let listed: ListResult = read(restore.invoke(list).await?)?;
-    let point = listed.recovery_points.iter().find(|point| point.recovery_point == wanted);
+    let point = listed
+        .recovery_points
+        .iter()
+        .find(|point| point.recovery_point == wanted);
     steps::points([point.ok_or_else(|| format!("{wanted} is not listed"))?]);
 
-    let event = about(ETCD, json!({ "mode": "plan", "recovery_point": wanted.to_string(), "replace": true }));
-    paragraph(&format!("A plan that may replace live volumes: {}", spaced(&event)));
+    let event = about(
+        ETCD,
+        json!({ "mode": "plan", "recovery_point": wanted.to_string(), "replace": true }),
+    );
+    paragraph(&format!(
+        "A plan that may replace live volumes: {}",
+        spaced(&event)
+    ));
     println!();
     let plan = invoke(restore, &event, Outcome::Planned).await?;
-    promise(plan.refusals.is_empty(), "nothing stands in the way: no volume is attached")?;
+    promise(
+        plan.refusals.is_empty(),
+        "nothing stands in the way: no volume is attached",
+    )?;
     println!();
     paragraph("Its apply event does this:");
     println!();
@@ -99,8 +121,10 @@ fn side_by_side(tags: [&Tags; 3]) {
     const VALUE: usize = 15;
     let keys: BTreeSet<&String> = tags.iter().flat_map(|tags| tags.keys()).collect();
     let row = |key: &String| {
-        let [before, parked, after] =
-            tags.map(|tags| tags.get(key).map_or("-".to_owned(), |one| shortened(one, VALUE)));
+        let [before, parked, after] = tags.map(|tags| {
+            tags.get(key)
+                .map_or("-".to_owned(), |one| shortened(one, VALUE))
+        });
         [shortened(key, KEY), before, parked, after]
     };
     let rows: Vec<[String; 4]> = keys.into_iter().map(row).collect();
@@ -109,11 +133,28 @@ fn side_by_side(tags: [&Tags; 3]) {
 
 fn check_tags(before: &[Volume], parked: &[Volume], after: &[Volume]) -> Demo {
     let kops_tags = |volume: &Volume| volume.tags.keys().any(|key| key.starts_with("k8s.io/"));
-    promise(!parked.iter().any(kops_tags), "after the apply nothing finds the old volumes by their tags")?;
-    let as_before = before.iter().zip(after).all(|(before, after)| before.tags == after.tags);
-    promise(as_before, "after the undo all tags of all three old volumes are exactly as before")?;
-    let is_ours = |volume: &Volume| volume.tags.keys().any(|key| key.starts_with("etcd-backup/"));
-    promise(!after.iter().any(is_ours), "none of them has a tag etcd-backup/*")
+    promise(
+        !parked.iter().any(kops_tags),
+        "after the apply nothing finds the old volumes by their tags",
+    )?;
+    let as_before = before
+        .iter()
+        .zip(after)
+        .all(|(before, after)| before.tags == after.tags);
+    promise(
+        as_before,
+        "after the undo all tags of all three old volumes are exactly as before",
+    )?;
+    let is_ours = |volume: &Volume| {
+        volume
+            .tags
+            .keys()
+            .any(|key| key.starts_with("etcd-backup/"))
+    };
+    promise(
+        !after.iter().any(is_ours),
+        "none of them has a tag etcd-backup/*",
+    )
 }
 
 /// Checks the effect of each call, one after the other.
@@ -121,17 +162,26 @@ async fn check_calls(account: &Account, before: &[Volume]) -> Demo {
     let calls = account.all_calls().await;
     let moments = Ledger::from(before).moments(&calls);
     let is_safe = |now: &Ledger| {
-        let one_each = MEMBERS.iter().all(|member| now.claimants(CLUSTER, ETCD, member).len() <= 1);
+        let one_each = MEMBERS
+            .iter()
+            .all(|member| now.claimants(CLUSTER, ETCD, member).len() <= 1);
         one_each && !now.is_mixed(CLUSTER, ETCD, &MEMBERS)
     };
     promise(
         !moments.is_empty() && moments.iter().all(|(_, now)| is_safe(now)),
         &format!(
-            "after each of the {} calls that changed something, a control-plane node would have found at most one volume for each \
-             member, and never old volumes together with new ones",
+            "after each of the {} calls that changed something, a control-plane node would have \
+             found at most one volume for each member, and never old volumes together with new \
+             ones",
             moments.len()
         ),
     )?;
     let deletes = |call: &Call| ["DeleteVolume", "DeleteSnapshot"].contains(&call.action.as_str());
-    promise(!calls.iter().any(deletes), &format!("none of all {} calls deleted a volume or a snapshot", calls.len()))
+    promise(
+        !calls.iter().any(deletes),
+        &format!(
+            "none of all {} calls deleted a volume or a snapshot",
+            calls.len()
+        ),
+    )
 }

@@ -30,20 +30,37 @@ impl<'a> Scene<'a> {
         let data_volume = data_volume(account).await;
 
         let copied = cluster.get("main", "a");
-        let snapshot = RawSnapshot::of(&copied.id, &before).tags(&copied.tags).description("of another backup tool");
+        let snapshot = RawSnapshot::of(&copied.id, &before)
+            .tags(&copied.tags)
+            .description("of another backup tool");
         let planted = account.plant_snapshots(&[snapshot]).await;
-        let foreign = account.snapshots().await.into_iter().find(|snapshot| planted.contains(&snapshot.id));
+        let foreign = account
+            .snapshots()
+            .await
+            .into_iter()
+            .find(|snapshot| planted.contains(&snapshot.id));
         let foreign = foreign.ok_or("the local AWS lost the foreign snapshot")?;
-        Ok(Self { account, cluster, data_volume, foreign })
+        Ok(Self {
+            account,
+            cluster,
+            data_volume,
+            foreign,
+        })
     }
 
     pub(crate) fn show(&self) {
-        paragraph(&format!("{CLUSTER}: etcd clusters main and events, a member in each of three zones."));
+        paragraph(&format!(
+            "{CLUSTER}: etcd clusters main and events, a member in each of three zones."
+        ));
         println!();
         let row = |volume: &KopsVolume| {
             let key = format!("k8s.io/etcd/{}", volume.etcd);
             let value = volume.tags.get(&key).map_or("", String::as_str);
-            [volume.id.clone(), volume.zone.clone(), format!("{key} = {value}")]
+            [
+                volume.id.clone(),
+                volume.zone.clone(),
+                format!("{key} = {value}"),
+            ]
         };
         let mut rows: Vec<[String; 3]> = self.cluster.volumes().map(row).collect();
         // The demo mentions `main` before `events`.
@@ -56,8 +73,8 @@ impl<'a> Scene<'a> {
         table(["volume", "zone", "etcd tag"], &rows);
         println!();
         paragraph(&format!(
-            "The data volume must stay untouched, and so must {}: another tool's snapshot of etcd main's member a, \
-             which has kops' own tags.",
+            "The data volume must stay untouched, and so must {}: another tool's snapshot of etcd \
+             main's member a, which has kops' own tags.",
             self.foreign.id
         ));
     }
@@ -66,9 +83,20 @@ impl<'a> Scene<'a> {
     pub(crate) async fn check_others(&self) -> Demo {
         let snapshots = self.account.snapshots().await;
         let untouched = snapshots.contains(&self.foreign);
-        promise(untouched, &format!("{}, the other tool's snapshot, is there, unchanged", self.foreign.id))?;
-        let of_data = snapshots.iter().any(|snapshot| snapshot.volume == self.data_volume);
-        promise(!of_data, &format!("{}, the data volume, has no snapshot", self.data_volume))
+        promise(
+            untouched,
+            &format!(
+                "{}, the other tool's snapshot, is there, unchanged",
+                self.foreign.id
+            ),
+        )?;
+        let of_data = snapshots
+            .iter()
+            .any(|snapshot| snapshot.volume == self.data_volume);
+        promise(
+            !of_data,
+            &format!("{}, the data volume, has no snapshot", self.data_volume),
+        )
     }
 }
 
@@ -83,5 +111,9 @@ async fn data_volume(account: &Account) -> String {
         ("kubernetes.io/created-for/pvc/name", "data-postgres-0"),
         ("kubernetes.io/created-for/pvc/namespace", "shop"),
     ];
-    RawVolume::in_zone("eu-central-1a").size(100).tagged(tags).create(account).await
+    RawVolume::in_zone("eu-central-1a")
+        .size(100)
+        .tagged(tags)
+        .create(account)
+        .await
 }

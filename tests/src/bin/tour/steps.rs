@@ -10,9 +10,21 @@ use crate::text::{item, paragraph, promise, quote, table};
 /// Prints recovery points from an answer of `list`.
 pub(crate) fn points<'a>(points: impl IntoIterator<Item = &'a ListedPoint>) {
     let row = |point: &ListedPoint| {
-        let skew = point.skew_ms.map_or("-".to_owned(), |skew| format!("{skew} ms"));
-        let members: Vec<&str> = point.members.iter().map(|member| member.member.as_str()).collect();
-        [minute(point.recovery_point), point.state.to_string(), skew, members.join(", "), age(point.age_seconds)]
+        let skew = point
+            .skew_ms
+            .map_or("-".to_owned(), |skew| format!("{skew} ms"));
+        let members: Vec<&str> = point
+            .members
+            .iter()
+            .map(|member| member.member.as_str())
+            .collect();
+        [
+            minute(point.recovery_point),
+            point.state.to_string(),
+            skew,
+            members.join(", "),
+            age(point.age_seconds),
+        ]
     };
     let rows: Vec<[String; 5]> = points.into_iter().map(row).collect();
     table(["point (UTC)", "state", "skew", "members", "age"], &rows);
@@ -29,9 +41,19 @@ pub(crate) fn members(result: &RestoreResult) {
     let or_none = |id: &Option<String>| id.clone().unwrap_or_else(|| "none".to_owned());
     let members = result.members.iter();
     let rows: Vec<[String; 4]> = members
-        .map(|one| [one.member.clone(), or_none(&one.old_volume), or_none(&one.new_volume), or_none(&one.snapshot)])
+        .map(|one| {
+            [
+                one.member.clone(),
+                or_none(&one.old_volume),
+                or_none(&one.new_volume),
+                or_none(&one.snapshot),
+            ]
+        })
         .collect();
-    table(["member", "old volume", "new volume", "made from snapshot"], &rows);
+    table(
+        ["member", "old volume", "new volume", "made from snapshot"],
+        &rows,
+    );
     println!();
 }
 
@@ -39,10 +61,23 @@ pub(crate) fn members(result: &RestoreResult) {
 pub(crate) fn taken(result: &RestoreResult) -> Demo {
     table(["step", "volumes", "members", "state"], &rows(result));
     println!();
-    let Acceptance { protokube, etcd_manager, kops } =
-        result.acceptance.as_ref().ok_or("restore does not say what the programs find")?;
-    let found = [("protokube", protokube), ("etcd-manager", etcd_manager), ("kops", kops)];
-    table(["program", "acceptance"], &found.map(|(program, finds)| [program.to_owned(), finds.clone()]));
+    let Acceptance {
+        protokube,
+        etcd_manager,
+        kops,
+    } = result
+        .acceptance
+        .as_ref()
+        .ok_or("restore does not say what the programs find")?;
+    let found = [
+        ("protokube", protokube),
+        ("etcd-manager", etcd_manager),
+        ("kops", kops),
+    ];
+    table(
+        ["program", "acceptance"],
+        &found.map(|(program, finds)| [program.to_owned(), finds.clone()]),
+    );
     println!();
     promise(
         found.iter().all(|(_, finds)| *finds == Acceptance::OK),
@@ -63,9 +98,16 @@ fn rows(result: &RestoreResult) -> Vec<[String; 4]> {
     let mut rows: Vec<[String; 4]> = Vec::new();
     for step in &result.steps {
         let member = step.member.as_deref().unwrap_or("all");
-        let row =
-            [step.step.to_string(), generation(result, step).to_owned(), member.to_owned(), step.state.to_string()];
-        match rows.last_mut().filter(|last| (&last[..2], &last[3]) == (&row[..2], &row[3])) {
+        let row = [
+            step.step.to_string(),
+            generation(result, step).to_owned(),
+            member.to_owned(),
+            step.state.to_string(),
+        ];
+        match rows
+            .last_mut()
+            .filter(|last| (&last[..2], &last[3]) == (&row[..2], &row[3]))
+        {
             Some(alike) => alike[2] = format!("{}, {}", alike[2], row[2]),
             None => rows.push(row),
         }
@@ -76,7 +118,11 @@ fn rows(result: &RestoreResult) -> Vec<[String; 4]> {
 /// Whether a step is about a new volume or an old one.
 fn generation(result: &RestoreResult, step: &StepReport) -> &'static str {
     let is = |volume: &Option<String>| volume.is_some() && *volume == step.volume;
-    match result.members.iter().find(|one| is(&one.old_volume) || is(&one.new_volume)) {
+    match result
+        .members
+        .iter()
+        .find(|one| is(&one.old_volume) || is(&one.new_volume))
+    {
         Some(one) if is(&one.new_volume) => "new",
         Some(_) => "old",
         None => "all",

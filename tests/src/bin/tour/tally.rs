@@ -31,7 +31,11 @@ impl Tally {
     /// Adds a run, which must have taken this many snapshots.
     pub(crate) fn add(&mut self, run: BackupResult, created: usize) -> Demo {
         if count(&run, Action::Created) != created {
-            return Err(format!("a run took {} snapshots instead of {created}", count(&run, Action::Created)).into());
+            return Err(format!(
+                "a run took {} snapshots instead of {created}",
+                count(&run, Action::Created)
+            )
+            .into());
         }
         self.runs += 1;
         self.failed_runs += usize::from(run.outcome != Outcome::Succeeded);
@@ -44,8 +48,18 @@ impl Tally {
     /// Prints the pruned recovery points, and the reasons.
     pub(crate) fn show(&self) {
         let mut points: BTreeMap<(Timestamp, &str, &str), Vec<&str>> = BTreeMap::new();
-        for PrunedReport { recovery_point, etcd_cluster, member, reason, .. } in &self.pruned {
-            points.entry((*recovery_point, etcd_cluster, reason)).or_default().push(member);
+        for PrunedReport {
+            recovery_point,
+            etcd_cluster,
+            member,
+            reason,
+            ..
+        } in &self.pruned
+        {
+            points
+                .entry((*recovery_point, etcd_cluster, reason))
+                .or_default()
+                .push(member);
         }
         println!();
         paragraph(&format!(
@@ -58,7 +72,12 @@ impl Tally {
         let rows: Vec<[String; 4]> = newest
             .map(|((slot, etcd, reason), mut members)| {
                 members.sort_unstable();
-                [minute(slot), etcd.to_owned(), members.join(", "), reason.to_owned()]
+                [
+                    minute(slot),
+                    etcd.to_owned(),
+                    members.join(", "),
+                    reason.to_owned(),
+                ]
             })
             .collect();
         table(["point (UTC)", "etcd", "members", "why pruned"], &rows);
@@ -69,15 +88,33 @@ impl Tally {
         let points = existing(scene.account).await?;
         let left = self.created - self.pruned.len();
         promise(
-            points.iter().map(|point| point.snapshots.len()).sum::<usize>() == left && points.len() == self.kept,
-            &format!("{} snapshots taken, {} pruned, {left} there", self.created, self.pruned.len()),
+            points
+                .iter()
+                .map(|point| point.snapshots.len())
+                .sum::<usize>()
+                == left
+                && points.len() == self.kept,
+            &format!(
+                "{} snapshots taken, {} pruned, {left} there",
+                self.created,
+                self.pruned.len()
+            ),
         )?;
         let has_tags = |volume: &KopsVolume| {
-            let mut of_volume = points.iter().flat_map(|point| &point.snapshots).filter(|one| one.volume == volume.id);
+            let mut of_volume = points
+                .iter()
+                .flat_map(|point| &point.snapshots)
+                .filter(|one| one.volume == volume.id);
             let all = packed(&volume.tags);
             of_volume.all(|one| {
-                let is_bare = one.tags.keys().all(|key| key == "Name" || !volume.tags.contains_key(key));
-                is_bare && all.iter().all(|(key, value)| one.tags.get(key) == Some(value))
+                let is_bare = one
+                    .tags
+                    .keys()
+                    .all(|key| key == "Name" || !volume.tags.contains_key(key));
+                is_bare
+                    && all
+                        .iter()
+                        .all(|(key, value)| one.tags.get(key) == Some(value))
             })
         };
         promise(
@@ -85,11 +122,19 @@ impl Tally {
             "each of them stores every tag of its volume, but has none of kops' own tags itself",
         )?;
         let events = scene.account.events().await;
-        let sent = |detail_type: &str| events.iter().filter(|event| event.detail_type == detail_type).count();
+        let sent = |detail_type: &str| {
+            events
+                .iter()
+                .filter(|event| event.detail_type == detail_type)
+                .count()
+        };
         let (taken, failed) = (sent("Etcd Backup Taken"), sent("Etcd Backup Failed"));
         promise(
             (taken, failed) == (self.runs - self.failed_runs, self.failed_runs),
-            &format!("EventBridge received events of {taken} runs that succeeded and {failed} that failed"),
+            &format!(
+                "EventBridge received events of {taken} runs that succeeded and {failed} that \
+                 failed"
+            ),
         )
     }
 }

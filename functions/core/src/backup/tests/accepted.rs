@@ -1,4 +1,5 @@
-//! A smaller membership that was accepted once stays accepted while the policy thins out the points, hour by hour.
+//! A smaller membership that was accepted once stays accepted while the policy thins out the
+//! points, hour by hour.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -20,8 +21,11 @@ struct Account {
 impl Account {
     /// An etcd cluster of three members that was backed up for two days.
     fn of_three(retention: &str) -> Self {
-        let mut account =
-            Self { volumes: three_volumes(), snapshots: Vec::new(), settings: Settings::retention(retention) };
+        let mut account = Self {
+            volumes: three_volumes(),
+            snapshots: Vec::new(),
+            settings: Settings::retention(retention),
+        };
         for hour in 0..48 {
             account.succeeds(hour);
         }
@@ -31,40 +35,63 @@ impl Account {
     /// From now on, all tags only list these members.
     fn shrinks_to(&mut self, members: &[&str]) {
         let volume = |member: &&str| {
-            Volume::of_member(member).tagged("k8s.io/etcd/main", &format!("{member}/{}", members.join(",")))
+            Volume::of_member(member).tagged(
+                "k8s.io/etcd/main",
+                &format!("{member}/{}", members.join(",")),
+            )
         };
         self.volumes = members.iter().map(volume).collect();
     }
 
     /// A run by hand at twenty past that hour, which accepts the smaller membership.
     fn accepted(&mut self, hour: i64) {
-        let request = Request { accept_members: true, ..Request::by_hand("accepts") };
+        let request = Request {
+            accept_members: true,
+            ..Request::by_hand("accepts")
+        };
         self.run(&request, time(hour) + SignedDuration::from_mins(20));
     }
 
     fn scheduled(&mut self, hour: i64) -> BackupPlan {
-        self.run(&Request::scheduled(&time(hour).to_string()), time(hour) + SignedDuration::from_secs(9))
+        self.run(
+            &Request::scheduled(&time(hour).to_string()),
+            time(hour) + SignedDuration::from_secs(9),
+        )
     }
 
     fn succeeds(&mut self, hour: i64) {
         let words = in_words(&self.scheduled(hour));
-        assert!(words.iter().all(|line| line.ends_with(" create")), "hour {hour}: {words:?}");
+        assert!(
+            words.iter().all(|line| line.ends_with(" create")),
+            "hour {hour}: {words:?}"
+        );
     }
 
     fn run(&mut self, request: &Request, now: Timestamp) -> BackupPlan {
         let snapshots = self.snapshots.iter().collect();
-        let observed = Observed { volumes: self.volumes.clone(), snapshots, ..Observed::default() };
+        let observed = Observed {
+            volumes: self.volumes.clone(),
+            snapshots,
+            ..Observed::default()
+        };
         let plan = plan(observed, request, &self.settings, now);
         let deleted = deleted(&plan);
         self.snapshots.retain(|one| !deleted.contains(&one.id));
-        let new = plan.etcd_clusters.iter().flat_map(EtcdClusterPlan::new_snapshots);
-        self.snapshots.extend(new.map(|(_, new)| completed(new, now)));
+        let new = plan
+            .etcd_clusters
+            .iter()
+            .flat_map(EtcdClusterPlan::new_snapshots);
+        self.snapshots
+            .extend(new.map(|(_, new)| completed(new, now)));
         plan
     }
 
     /// The number of snapshots that say that the smaller membership was accepted.
     fn accepting(&self) -> usize {
-        self.snapshots.iter().filter(|one| one.ours().is_some_and(|ours| ours.accepts_members)).count()
+        self.snapshots
+            .iter()
+            .filter(|one| one.ours().is_some_and(|ours| ours.accepts_members))
+            .count()
     }
 }
 
@@ -85,7 +112,10 @@ fn completed(new: &NewSnapshot, started: Timestamp) -> Snapshot {
 
 #[test]
 fn what_was_accepted_stays_accepted_when_the_policy_thins_the_points() {
-    for retention in ["keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12", "keep-daily=7"] {
+    for retention in [
+        "keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12",
+        "keep-daily=7",
+    ] {
         let mut account = Account::of_three(retention);
         account.shrinks_to(&["a", "b"]);
         account.accepted(48);

@@ -1,4 +1,5 @@
-//! The set that a restore uses if a point has surplus snapshots. No other set must be closer together.
+//! The set that a restore uses if a point has surplus snapshots. No other set must be closer
+//! together.
 
 use std::collections::BTreeSet;
 
@@ -12,11 +13,20 @@ use crate::snapshot::SnapshotState::Completed;
 
 /// Every way to take one completed snapshot of each member that has any.
 fn all_sets(point: &RecoveryPoint) -> Vec<Vec<Timestamp>> {
-    let completed = || point.snapshots.iter().filter(|snapshot| snapshot.state == Completed);
-    let members: BTreeSet<&Member> = completed().map(|snapshot| &snapshot.lineage.member).collect();
+    let completed = || {
+        point
+            .snapshots
+            .iter()
+            .filter(|snapshot| snapshot.state == Completed)
+    };
+    let members: BTreeSet<&Member> = completed()
+        .map(|snapshot| &snapshot.lineage.member)
+        .collect();
     members.into_iter().fold(vec![Vec::new()], |sets, member| {
         let of_member = || completed().filter(|snapshot| snapshot.lineage.member == *member);
-        let with = |set: Vec<Timestamp>| of_member().map(move |snapshot| [&set[..], &[snapshot.started]].concat());
+        let with = |set: Vec<Timestamp>| {
+            of_member().map(move |snapshot| [&set[..], &[snapshot.started]].concat())
+        };
         sets.into_iter().flat_map(with).collect()
     })
 }

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 
 use super::super::{Request, Settings, Trigger};
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
+use crate::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone,
+};
 use crate::ec2::recorded_volume::RecordedVolume;
 use crate::ec2::scope::{ClusterSet, Scope};
 use crate::ec2::slot::{Period, Slot};
@@ -40,9 +42,17 @@ pub(crate) fn our_snapshot(slot: &str, member: &str, state: SnapshotState) -> Ou
             etcd_cluster: main_of_example(),
             member: Member::parse(member).expect("a member"),
         }),
-        members: Arc::new(MEMBERS.iter().map(|member| Member::parse(member).expect("a member")).collect()),
+        members: Arc::new(
+            MEMBERS
+                .iter()
+                .map(|member| Member::parse(member).expect("a member"))
+                .collect(),
+        ),
         slot,
-        volume: Arc::new(RecordedVolume { made_blank: false, ..Volume::of_member(member).recorded() }),
+        volume: Arc::new(RecordedVolume {
+            made_blank: false,
+            ..Volume::of_member(member).recorded()
+        }),
         state,
         state_message: None,
         started: slot.time(),
@@ -53,11 +63,20 @@ pub(crate) fn our_snapshot(slot: &str, member: &str, state: SnapshotState) -> Ou
     }
 }
 
-/// The tag that `verify` writes for a sound member of three, in term 2. Its database has applied its whole log.
+/// The tag that `verify` writes for a sound member of three, in term 2. Its database has applied
+/// its whole log.
 pub(crate) fn stood(member: &str, last: u64, commit: u64) -> String {
-    let id = |member: &str| MEMBERS.iter().position(|one| *one == member).map_or(0xa4, |n| 0xa1 + n as u64);
+    let id = |member: &str| {
+        MEMBERS
+            .iter()
+            .position(|one| *one == member)
+            .map_or(0xa4, |n| 0xa1 + n as u64)
+    };
     let position = Position {
-        last: LogEnd { term: 2, index: last },
+        last: LogEnd {
+            term: 2,
+            index: last,
+        },
         term: 2,
         commit,
         commit_term: 2,
@@ -69,12 +88,19 @@ pub(crate) fn stood(member: &str, last: u64, commit: u64) -> String {
         can_start: true,
     };
     let at = "2026-11-23T02:01:07Z".parse().expect("a time");
-    Verified { position: Some(position), ..Verified::new(Verdict::Ok, at) }.to_string()
+    Verified {
+        position: Some(position),
+        ..Verified::new(Verdict::Ok, at)
+    }
+    .to_string()
 }
 
 /// A point of members a, b, ... in these states.
 pub(crate) fn point(slot: &str, states: &[SnapshotState]) -> RecoveryPoint {
-    let snapshots = MEMBERS.iter().zip(states).map(|(member, state)| our_snapshot(slot, member, *state));
+    let snapshots = MEMBERS
+        .iter()
+        .zip(states)
+        .map(|(member, state)| our_snapshot(slot, member, *state));
     RecoveryPoint::new(Slot::parse(slot).expect("a slot"), snapshots.collect())
 }
 
@@ -94,7 +120,11 @@ impl RecoveryPoint {
 
     /// One member's snapshots have this verdict.
     pub(crate) fn found(mut self, member: &str, verified: &str) -> Self {
-        for snapshot in self.snapshots.iter_mut().filter(|snapshot| snapshot.lineage.member.as_str() == member) {
+        for snapshot in self
+            .snapshots
+            .iter_mut()
+            .filter(|snapshot| snapshot.lineage.member.as_str() == member)
+        {
             snapshot.verified = Some(verified.to_owned());
         }
         self
@@ -102,33 +132,50 @@ impl RecoveryPoint {
 
     /// One member's snapshots were found corrupt.
     pub(crate) fn corrupt(self) -> Self {
-        self.found("b", "corrupt at=2026-11-23T02:01:07Z reason=both bbolt metas are broken")
+        self.found(
+            "b",
+            "corrupt at=2026-11-23T02:01:07Z reason=both bbolt metas are broken",
+        )
     }
 
     /// All members were found sound, at the same position.
     pub(crate) fn verified(self) -> Self {
-        MEMBERS.into_iter().fold(self, |point, member| point.stood(member, 100, 100))
+        MEMBERS
+            .into_iter()
+            .fold(self, |point, member| point.stood(member, 100, 100))
     }
 
-    /// One member was found sound. Its log ends at `last`, and it knows the entries up to `commit` to be committed.
+    /// One member was found sound. Its log ends at `last`, and it knows the entries up to `commit`
+    /// to be committed.
     pub(crate) fn stood(self, member: &str, last: u64, commit: u64) -> Self {
         self.found(member, &stood(member, last, commit))
     }
 
     /// One member was found sound, but it belongs to another etcd cluster than the others.
     pub(crate) fn of_another_etcd(self, member: &str) -> Self {
-        self.found(member, &stood(member, 100, 100).replace("cluster=c1", "cluster=c2"))
+        self.found(
+            member,
+            &stood(member, 100, 100).replace("cluster=c1", "cluster=c2"),
+        )
     }
 
     /// All members were found sound, with an etcd of this cluster id at this revision.
     pub(crate) fn holding(self, cluster: &str, revision: u64) -> Self {
-        let found = |member| stood(member, revision, revision).replace("cluster=c1", &format!("cluster={cluster}"));
-        MEMBERS.into_iter().fold(self, |point, member| point.found(member, &found(member)))
+        let found = |member| {
+            stood(member, revision, revision).replace("cluster=c1", &format!("cluster={cluster}"))
+        };
+        MEMBERS
+            .into_iter()
+            .fold(self, |point, member| point.found(member, &found(member)))
     }
 
     /// One member's snapshots are of that volume.
     pub(crate) fn of_volume(mut self, member: &str, volume: &str) -> Self {
-        for snapshot in self.snapshots.iter_mut().filter(|snapshot| snapshot.lineage.member.as_str() == member) {
+        for snapshot in self
+            .snapshots
+            .iter_mut()
+            .filter(|snapshot| snapshot.lineage.member.as_str() == member)
+        {
             Arc::make_mut(&mut snapshot.volume).id = VolumeId::parse(volume).expect("an id");
         }
         self
@@ -174,11 +221,17 @@ impl OurSnapshot {
 
     /// The snapshot as EC2 lists it.
     pub(crate) fn observed(&self) -> Snapshot {
-        let membership = Membership { member: self.lineage.member.clone(), members: (*self.members).clone() };
+        let membership = Membership {
+            member: self.lineage.member.clone(),
+            members: (*self.members).clone(),
+        };
         let etcd_cluster = &self.lineage.etcd_cluster;
         let EtcdClusterId { cluster, name } = etcd_cluster;
         let volume = Tags::from([
-            (tags::NAME.to_owned(), etcd_cluster.volume_name(self.lineage.member.as_str())),
+            (
+                tags::NAME.to_owned(),
+                etcd_cluster.volume_name(self.lineage.member.as_str()),
+            ),
             (tags::CLUSTER.to_owned(), cluster.to_string()),
             (etcd_cluster.etcd_key(), membership.to_string()),
             (tags::ROLE_MASTER.to_owned(), tags::ROLE.to_owned()),
@@ -243,7 +296,10 @@ impl Snapshot {
     }
 
     pub(crate) fn started_at(self, time: &str) -> Self {
-        Self { started: time.parse().expect("a time"), ..self }
+        Self {
+            started: time.parse().expect("a time"),
+            ..self
+        }
     }
 
     /// A copy. It has another id, and a meaningless volume id, as EC2 gives to copies.
@@ -268,14 +324,19 @@ impl Snapshot {
 
     /// The snapshot that the tool would take of a volume with these tags.
     pub(crate) fn of_volume_with(mut self, tags: &Tags) -> Self {
-        self.tags.retain(|key, _| !key.starts_with(tags::ORIGINALS_PREFIX));
+        self.tags
+            .retain(|key, _| !key.starts_with(tags::ORIGINALS_PREFIX));
         self.tags.extend(pack(tags));
         self.marked(&[])
     }
 
     /// The snapshot that the tool would take with these marks.
     pub(crate) fn marked(mut self, marks: &[(&str, &str)]) -> Self {
-        self.tags.extend(marks.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())));
+        self.tags.extend(
+            marks
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), (*value).to_owned())),
+        );
         let mut description = Description::of(&self.description, &self.tags).expect("one of ours");
         let marks = Marks::read(&self.tags).expect("all marks");
         description.etcd_cluster = etcd_cluster_digest(&marks.lineage.etcd_cluster);
@@ -288,8 +349,13 @@ impl Snapshot {
 impl Volume {
     /// The attached volume of one of three members.
     pub(crate) fn of_member(member: &str) -> Self {
-        let tags =
-            [(tags::CLUSTER, "k8s.example.com"), ("k8s.io/etcd/main", &format!("{member}/{}", MEMBERS.join(",")))];
+        let tags = [
+            (tags::CLUSTER, "k8s.example.com"),
+            (
+                "k8s.io/etcd/main",
+                &format!("{member}/{}", MEMBERS.join(",")),
+            ),
+        ];
         Self {
             id: VolumeId::parse(&format!("vol-{member}")).expect("an id"),
             state: VolumeState::InUse,
@@ -304,7 +370,9 @@ impl Volume {
             snapshot: None,
             attached_to: Vec::new(),
             attached_since: None,
-            tags: tags.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+            tags: tags
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .into(),
         }
     }
 
@@ -313,7 +381,9 @@ impl Volume {
         let EtcdClusterId { cluster, name } = etcd_cluster;
         let members = self.tags.remove("k8s.io/etcd/main").expect("the tag");
         let id = format!("{}-{name}-{cluster}", self.id);
-        self.named(&id).tagged(tags::CLUSTER, cluster.as_str()).tagged(&etcd_cluster.etcd_key(), &members)
+        self.named(&id)
+            .tagged(tags::CLUSTER, cluster.as_str())
+            .tagged(&etcd_cluster.etcd_key(), &members)
     }
 
     pub(crate) fn named(mut self, id: &str) -> Self {
@@ -340,20 +410,33 @@ impl Volume {
 impl Request {
     /// A scheduled run over everything, which prunes.
     pub(crate) fn scheduled(time: &str) -> Self {
-        let scope = Scope { clusters: ClusterSet::All, etcd_cluster: None };
+        let scope = Scope {
+            clusters: ClusterSet::All,
+            etcd_cluster: None,
+        };
         let trigger = Trigger::Schedule(time.parse().expect("a time"));
-        Self { prune: true, ..Self::new("scheduled", trigger, scope) }
+        Self {
+            prune: true,
+            ..Self::new("scheduled", trigger, scope)
+        }
     }
 
     /// A run by hand over everything, which does not prune.
     pub(crate) fn by_hand(id: &str) -> Self {
         let run = Self::scheduled("2026-11-23T02:00:00Z");
-        Self { id: id.to_owned(), trigger: Trigger::Manual, prune: false, ..run }
+        Self {
+            id: id.to_owned(),
+            trigger: Trigger::Manual,
+            prune: false,
+            ..run
+        }
     }
 
     /// Over only these clusters.
     pub(crate) fn of_clusters(mut self, names: &[&str]) -> Self {
-        let names = names.iter().map(|name| Cluster::parse(name).expect("a cluster"));
+        let names = names
+            .iter()
+            .map(|name| Cluster::parse(name).expect("a cluster"));
         self.scope.clusters = ClusterSet::Named(names.collect());
         self
     }

@@ -1,5 +1,5 @@
-//! Random histories of one etcd cluster: points in every state, with surplus, skew, pins, verdicts, and replaced
-//! volumes and data.
+//! Random histories of one etcd cluster: points in every state, with surplus, skew, pins, verdicts,
+//! and replaced volumes and data.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -37,7 +37,9 @@ struct Hour {
 
 /// A history, points newest first, of `members` members.
 fn histories() -> impl Strategy<Value = Vec<RecoveryPoint>> {
-    (1..=MEMBERS.len()).prop_flat_map(|members| prop::collection::vec(hour(members), 1..25)).prop_map(points)
+    (1..=MEMBERS.len())
+        .prop_flat_map(|members| prop::collection::vec(hour(members), 1..25))
+        .prop_map(points)
 }
 
 fn hour(members: usize) -> impl Strategy<Value = Hour> {
@@ -47,23 +49,37 @@ fn hour(members: usize) -> impl Strategy<Value = Hour> {
     let etcd = prop::option::weighted(0.2, (1..4_u8, 1..200_u64));
     let members = prop::collection::vec(shots(), members);
     (after, members, pinned, verified(), replaced, etcd).prop_map(
-        |(after, members, pinned, verified, replaced, etcd)| Hour { after, members, pinned, verified, replaced, etcd },
+        |(after, members, pinned, verified, replaced, etcd)| Hour {
+            after,
+            members,
+            pinned,
+            verified,
+            replaced,
+            etcd,
+        },
     )
 }
 
 /// Mostly no verdicts, or only sound snapshots.
 fn verified() -> impl Strategy<Value = Vec<Option<&'static str>>> {
-    let any = prop::sample::select(vec![None, Some("ok"), Some("degraded"), Some("unsupported"), Some("corrupt")]);
+    let any = prop::sample::select(vec![
+        None,
+        Some("ok"),
+        Some("degraded"),
+        Some("unsupported"),
+        Some("corrupt"),
+    ]);
     prop_oneof![5 => Just(vec![None]), 2 => Just(vec![Some("ok")]), 1 => Just(vec![Some("corrupt")]),
         2 => prop::collection::vec(any, 1..4)]
 }
 
 /// One member's snapshots for one slot: mostly one completed snapshot.
 fn shots() -> impl Strategy<Value = Vec<Shot>> {
-    // Some are later than the allowed skew of five seconds. A few are at the same moment, so that sets have equal
-    // skews.
+    // Some are later than the allowed skew of five seconds. A few are at the same moment, so that
+    // sets have equal skews.
     let late = || prop_oneof![3 => Just(0_i64), 6 => 0..60_i64, 2 => 0..15_000_i64];
-    let state = prop_oneof![4 => Just(Completed), 1 => Just(Pending), 1 => Just(Error), 1 => Just(Other)];
+    let state =
+        prop_oneof![4 => Just(Completed), 1 => Just(Pending), 1 => Just(Error), 1 => Just(Other)];
     prop_oneof![
         20 => late().prop_map(|late| vec![(Completed, late)]),
         1 => Just(Vec::new()),
@@ -75,7 +91,10 @@ fn shots() -> impl Strategy<Value = Vec<Shot>> {
 }
 
 fn points(hours: Vec<Hour>) -> Vec<RecoveryPoint> {
-    let mut volumes: Vec<String> = MEMBERS.iter().map(|member| format!("vol-{member}0")).collect();
+    let mut volumes: Vec<String> = MEMBERS
+        .iter()
+        .map(|member| format!("vol-{member}0"))
+        .collect();
     let mut time: Timestamp = "2026-02-27T20:00:00Z".parse().expect("a time");
     let mut etcd = (1, 100);
     let mut points = Vec::new();
@@ -94,15 +113,22 @@ fn points(hours: Vec<Hour>) -> Vec<RecoveryPoint> {
     points
 }
 
-fn snapshots(time: Timestamp, hour: &Hour, volumes: &[String], (cluster, revision): (u8, u64)) -> Vec<OurSnapshot> {
+fn snapshots(
+    time: Timestamp,
+    hour: &Hour,
+    volumes: &[String],
+    (cluster, revision): (u8, u64),
+) -> Vec<OurSnapshot> {
     let mut snapshots = Vec::new();
     for (member, shots) in hour.members.iter().enumerate() {
         for (nth, &(state, late)) in shots.iter().enumerate() {
             let mut snapshot = our_snapshot(&time.to_string(), MEMBERS[member], state);
             snapshot.id = SnapshotId::parse(&format!("{}-{nth}", snapshot.id)).expect("an id");
             let members = &MEMBERS[..hour.members.len()];
-            Arc::make_mut(&mut snapshot.members).retain(|member| members.contains(&member.as_str()));
-            Arc::make_mut(&mut snapshot.volume).id = VolumeId::parse(&volumes[member]).expect("an id");
+            Arc::make_mut(&mut snapshot.members)
+                .retain(|member| members.contains(&member.as_str()));
+            Arc::make_mut(&mut snapshot.volume).id =
+                VolumeId::parse(&volumes[member]).expect("an id");
             snapshot.started += SignedDuration::from_millis(late);
             snapshots.push(snapshot);
         }
@@ -136,7 +162,10 @@ impl fmt::Debug for Run {
         for point in &self.points {
             write!(f, "  {}:", point.slot)?;
             for snapshot in &point.snapshots {
-                let late = snapshot.started.duration_since(point.slot.time()).as_millis();
+                let late = snapshot
+                    .started
+                    .duration_since(point.slot.time())
+                    .as_millis();
                 let pinned = if snapshot.pinned { " pinned" } else { "" };
                 let verified = snapshot.verified.as_deref().unwrap_or_default();
                 write!(
@@ -151,12 +180,16 @@ impl fmt::Debug for Run {
     }
 }
 
-/// A run for the hour after the newest point, or for an existing point (a repeated or late delivery).
+/// A run for the hour after the newest point, or for an existing point (a repeated or late
+/// delivery).
 pub(crate) fn runs() -> impl Strategy<Value = Run> {
     let nth = prop_oneof![2 => Just(None), 1 => any::<prop::sample::Index>().prop_map(Some)];
     (histories(), nth).prop_filter_map("a history has a point", |(points, nth)| {
         let newest = points.first()?.slot;
-        let slot = nth.map_or(Slot::at(newest.time() + SignedDuration::from_hours(1)), |nth| nth.get(&points).slot);
+        let slot = nth.map_or(
+            Slot::at(newest.time() + SignedDuration::from_hours(1)),
+            |nth| nth.get(&points).slot,
+        );
         Some(Run { points, slot })
     })
 }
@@ -172,5 +205,9 @@ pub(super) fn unread(points: &[RecoveryPoint]) -> Vec<RecoveryPoint> {
 
 /// The snapshots of these points.
 pub(super) fn ids(points: &[RecoveryPoint]) -> BTreeSet<SnapshotId> {
-    points.iter().flat_map(|point| &point.snapshots).map(|snapshot| snapshot.id.clone()).collect()
+    points
+        .iter()
+        .flat_map(|point| &point.snapshots)
+        .map(|snapshot| snapshot.id.clone())
+        .collect()
 }

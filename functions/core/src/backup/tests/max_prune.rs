@@ -1,5 +1,5 @@
-//! Several runs in a row. After a plan was carried out there is nothing left to do, and `MAX_PRUNE` only spreads the
-//! work.
+//! Several runs in a row. After a plan was carried out there is nothing left to do, and `MAX_PRUNE`
+//! only spreads the work.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,9 +18,17 @@ use crate::point::retention::tests::policies::policies;
 use crate::snapshot::SnapshotState::{Completed, Error};
 
 /// The snapshots that remain when repeated runs delete nothing more.
-fn at_the_end(points: &[RecoveryPoint], this_run: Slot, settings: &Settings) -> BTreeSet<SnapshotId> {
+fn at_the_end(
+    points: &[RecoveryPoint],
+    this_run: Slot,
+    settings: &Settings,
+) -> BTreeSet<SnapshotId> {
     let Pruned { gone, left, .. } = pruned(points, this_run, settings);
-    if gone.is_empty() { ids(&left) } else { at_the_end(&left, this_run, settings) }
+    if gone.is_empty() {
+        ids(&left)
+    } else {
+        at_the_end(&left, this_run, settings)
+    }
 }
 
 proptest! {
@@ -68,18 +76,31 @@ proptest! {
 
 #[test]
 fn only_a_point_larger_than_max_prune_stops_pruning_and_is_told() {
-    let points = ["2026-11-23T02:00:00Z", "2026-11-22T01:00:00Z", "2026-11-21T00:00:00Z"];
+    let points = [
+        "2026-11-23T02:00:00Z",
+        "2026-11-22T01:00:00Z",
+        "2026-11-21T00:00:00Z",
+    ];
     let points = points.map(|slot| point(slot, &[Completed; 3]));
-    let why = "the recovery point of 2026-11-21T00:00:00Z alone has 3 snapshots to delete, more than MAX_PRUNE=2. \
-               Raise MAX_PRUNE";
+    let why = "the recovery point of 2026-11-21T00:00:00Z alone has 3 snapshots to delete, more \
+               than MAX_PRUNE=2. Raise MAX_PRUNE";
     for (max_prune, deletions, backlog, stuck) in [(2, 0, 6, Some(why)), (3, 3, 3, None)] {
-        let plan = pruned(&points, points[0].slot, &Settings::retention("keep-last=1").at_most(max_prune)).plan;
-        assert_eq!((plan.deletions.len(), plan.backlog, plan.stuck.as_deref()), (deletions, backlog, stuck));
+        let plan = pruned(
+            &points,
+            points[0].slot,
+            &Settings::retention("keep-last=1").at_most(max_prune),
+        )
+        .plan;
+        assert_eq!(
+            (plan.deletions.len(), plan.backlog, plan.stuck.as_deref()),
+            (deletions, backlog, stuck)
+        );
     }
 }
 
-/// An etcd cluster has grown, but its first volume still lists only itself. Only the failed snapshot lists b and c. If
-/// it were deleted, the rest would look like a complete point of one member, and the policy would judge it as one.
+/// An etcd cluster has grown, but its first volume still lists only itself. Only the failed
+/// snapshot lists b and c. If it were deleted, the rest would look like a complete point of one
+/// member, and the policy would judge it as one.
 #[test]
 fn deleting_a_failed_snapshot_makes_no_partial_point_complete() {
     let mut partial = point("2026-11-23T00:00:00Z", &[Completed, Error]);
@@ -87,6 +108,14 @@ fn deleting_a_failed_snapshot_makes_no_partial_point_complete() {
     let points = [point("2026-11-23T01:00:00Z", &[Completed; 3]), partial];
     let next = Slot::parse("2026-11-23T02:00:00Z").expect("a slot");
     let left = pruned(&points, next, &Settings::retention("keep-last=1")).left;
-    assert_eq!(left.iter().map(RecoveryPoint::state).collect::<Vec<_>>(), [PointState::Complete, PointState::Partial]);
-    assert_eq!(pruned(&left, next, &Settings::retention("keep-last=1")).plan.deletions, []);
+    assert_eq!(
+        left.iter().map(RecoveryPoint::state).collect::<Vec<_>>(),
+        [PointState::Complete, PointState::Partial]
+    );
+    assert_eq!(
+        pruned(&left, next, &Settings::retention("keep-last=1"))
+            .plan
+            .deletions,
+        []
+    );
 }

@@ -2,26 +2,37 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::super::{BackupPlan, DeletionOutcome, EtcdClusterOutcome, MemberOutcome, Report, Step, Taken, report};
+use super::super::{
+    BackupPlan, DeletionOutcome, EtcdClusterOutcome, MemberOutcome, Report, Step, Taken, report,
+};
 use super::plans::NOW;
 use crate::ec2::ids::SnapshotId;
 use crate::snapshot::SnapshotState::Pending;
 
 /// Nothing was done, as in a dry run.
 pub(super) fn untried(plan: &BackupPlan) -> Vec<EtcdClusterOutcome> {
-    plan.etcd_clusters.iter().map(EtcdClusterOutcome::untried).collect()
+    plan.etcd_clusters
+        .iter()
+        .map(EtcdClusterOutcome::untried)
+        .collect()
 }
 
-/// Everything succeeded: every snapshot was taken, each 10 ms after the previous one, and every deletion was done.
+/// Everything succeeded: every snapshot was taken, each 10 ms after the previous one, and every
+/// deletion was done.
 pub(super) fn carried_out(plan: &BackupPlan) -> Vec<EtcdClusterOutcome> {
     let mut outcomes = untried(plan);
     for (planned, outcome) in plan.etcd_clusters.iter().zip(&mut outcomes) {
         outcome.deletions.fill(DeletionOutcome::Deleted);
         for ((nth, member), outcome) in (0..).zip(&planned.members).zip(&mut outcome.members) {
             if let Step::Create(new) = &member.step {
-                let snapshot = SnapshotId::parse(&format!("snap-new-{}", new.volume)).expect("an id");
+                let snapshot =
+                    SnapshotId::parse(&format!("snap-new-{}", new.volume)).expect("an id");
                 let started = new.slot.time() + SignedDuration::from_millis(nth * 10);
-                *outcome = MemberOutcome::Created(Taken { snapshot, state: Pending, started });
+                *outcome = MemberOutcome::Created(Taken {
+                    snapshot,
+                    state: Pending,
+                    started,
+                });
             }
         }
     }
@@ -30,7 +41,12 @@ pub(super) fn carried_out(plan: &BackupPlan) -> Vec<EtcdClusterOutcome> {
 
 /// The report of a run that ended at `NOW`. Five seconds of skew are allowed.
 pub(super) fn reported(plan: &BackupPlan, outcomes: &[EtcdClusterOutcome]) -> Report {
-    report(plan, outcomes, SignedDuration::from_secs(5), NOW.parse::<Timestamp>().expect("a time"))
+    report(
+        plan,
+        outcomes,
+        SignedDuration::from_secs(5),
+        NOW.parse::<Timestamp>().expect("a time"),
+    )
 }
 
 /// The report of a run in which everything went well.

@@ -1,4 +1,5 @@
-//! Tests the limit on pending snapshots against a simulated EC2, in which others may have pending snapshots too.
+//! Tests the limit on pending snapshots against a simulated EC2, in which others may have pending
+//! snapshots too.
 
 use std::time::Duration;
 
@@ -7,8 +8,9 @@ use crate::backup::PendingLimit;
 const MOST: usize = 100;
 const MEMBERS: usize = 3;
 
-/// Snapshots this many etcd clusters, one after the other. Each snapshot is pending for about a minute, and a call is
-/// possible ten times a second. Returns the seconds, and how many etcd clusters were snapshotted in pieces.
+/// Snapshots this many etcd clusters, one after the other. Each snapshot is pending for about a
+/// minute, and a call is possible ten times a second. Returns the seconds, and how many etcd
+/// clusters were snapshotted in pieces.
 fn run(etcd_clusters: usize, of_others: impl Fn(Duration) -> usize) -> (f64, usize) {
     let (mut limit, mut complete, mut apart) = (PendingLimit::default(), Vec::<Duration>::new(), 0);
     let (mut now, mut taken) = (Duration::ZERO, 0);
@@ -38,15 +40,30 @@ fn run(etcd_clusters: usize, of_others: impl Fn(Duration) -> usize) -> (f64, usi
 fn alone_no_etcd_cluster_is_snapshotted_in_pieces() {
     let (took, apart) = run(600, |_| 0);
     assert_eq!(apart, 0);
-    assert!(took < 1.1 * 60.0 * 17.0, "{took} s for 18 times a hundred snapshots");
+    assert!(
+        took < 1.1 * 60.0 * 17.0,
+        "{took} s for 18 times a hundred snapshots"
+    );
 }
 
 #[test]
 fn beside_others_few_are_and_the_places_that_they_leave_are_used() {
     let (took, apart) = run(200, |_| 50);
     assert!(apart <= 50, "{apart} of 200");
-    assert!(took < 1.2 * 60.0 * 11.0, "{took} s for 12 times fifty snapshots");
+    assert!(
+        took < 1.2 * 60.0 * 11.0,
+        "{took} s for 12 times fifty snapshots"
+    );
 
-    let (took, _) = run(30, |now| if now < Duration::from_mins(1) { MOST } else { 0 });
-    assert!((60.0..100.0).contains(&took), "{took} s: others have every place for a minute");
+    let (took, _) = run(30, |now| {
+        if now < Duration::from_mins(1) {
+            MOST
+        } else {
+            0
+        }
+    });
+    assert!(
+        (60.0..100.0).contains(&took),
+        "{took} s: others have every place for a minute"
+    );
 }

@@ -32,9 +32,15 @@ fn account(cluster: &'static str, name: &'static str) -> impl Strategy<Value = A
     (runs(), volumes).prop_map(move |(Run { points, .. }, states)| {
         let etcd_cluster = etcd_cluster(cluster, name);
         let snapshots = points.into_iter().flat_map(|point| point.snapshots);
-        let snapshots: Vec<Snapshot> = snapshots.map(|one| one.moved_to(&etcd_cluster).observed()).collect();
+        let snapshots: Vec<Snapshot> = snapshots
+            .map(|one| one.moved_to(&etcd_cluster).observed())
+            .collect();
         let volume = |(member, state): (&str, Option<VolumeState>)| {
-            Some(Volume::of_member(member).moved_to(&etcd_cluster).in_state(state?))
+            Some(
+                Volume::of_member(member)
+                    .moved_to(&etcd_cluster)
+                    .in_state(state?),
+            )
         };
         Account {
             volumes: MEMBERS.into_iter().zip(states).filter_map(volume).collect(),
@@ -46,14 +52,24 @@ fn account(cluster: &'static str, name: &'static str) -> impl Strategy<Value = A
 }
 
 fn accounts() -> impl Strategy<Value = Vec<Account>> {
-    (account("one", "main"), account("one", "events"), account("two", "main"))
+    (
+        account("one", "main"),
+        account("one", "events"),
+        account("two", "main"),
+    )
         .prop_map(|(main, events, two)| vec![main, events, two])
 }
 
 fn observed(accounts: &[Account]) -> Observed {
     Observed {
-        volumes: accounts.iter().flat_map(|account| account.volumes.clone()).collect(),
-        snapshots: accounts.iter().flat_map(|account| [&account.snapshots[..], &account.copies].concat()).collect(),
+        volumes: accounts
+            .iter()
+            .flat_map(|account| account.volumes.clone())
+            .collect(),
+        snapshots: accounts
+            .iter()
+            .flat_map(|account| [&account.snapshots[..], &account.copies].concat())
+            .collect(),
         ..Observed::default()
     }
 }
@@ -125,7 +141,8 @@ proptest! {
         // Years after every point.
         let later = 100_000;
         prop_assert_eq!(at(later + hours), at(later));
-        // With a clock that was set back, points are in the future. Then fewer snapshots are deleted, never more.
+        // With a clock that was set back, points are in the future. Then fewer snapshots are
+        // deleted, never more.
         prop_assert!(at(later - hours).is_subset(&at(later)));
     }
 

@@ -27,13 +27,26 @@ pub(super) fn planned_by(
     volumes: Vec<Volume>,
     snapshots: Vec<Snapshot>,
 ) -> BackupPlan {
-    let observed = Observed { volumes, snapshots: snapshots.into_iter().collect(), ..Observed::default() };
+    let observed = Observed {
+        volumes,
+        snapshots: snapshots.into_iter().collect(),
+        ..Observed::default()
+    };
     plan(observed, request, settings, NOW.parse().expect("a time"))
 }
 
 /// The plan of a request, with `keep-last=1`.
-pub(super) fn planned(request: &Request, volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> BackupPlan {
-    planned_by(&Settings::retention("keep-last=1"), request, volumes, snapshots)
+pub(super) fn planned(
+    request: &Request,
+    volumes: Vec<Volume>,
+    snapshots: Vec<Snapshot>,
+) -> BackupPlan {
+    planned_by(
+        &Settings::retention("keep-last=1"),
+        request,
+        volumes,
+        snapshots,
+    )
 }
 
 /// The plan of the scheduled run over everything.
@@ -43,17 +56,28 @@ pub(super) fn scheduled(volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> Backu
 
 /// The snapshots that a plan deletes.
 pub(super) fn deleted(plan: &BackupPlan) -> BTreeSet<SnapshotId> {
-    let deletions = plan.etcd_clusters.iter().flat_map(|etcd_cluster| &etcd_cluster.prune.deletions);
-    deletions.map(|deletion| deletion.snapshot.clone()).collect()
+    let deletions = plan
+        .etcd_clusters
+        .iter()
+        .flat_map(|etcd_cluster| &etcd_cluster.prune.deletions);
+    deletions
+        .map(|deletion| deletion.snapshot.clone())
+        .collect()
 }
 
 /// `main: a vol-a create`, or `main: c vol-c nothing: <problem>`, with `-` for unknown values.
 pub(super) fn in_words(plan: &BackupPlan) -> Vec<String> {
-    let lines = plan
-        .etcd_clusters
-        .iter()
-        .flat_map(|etcd_cluster| etcd_cluster.members.iter().map(move |member| (etcd_cluster, member)));
-    lines.map(|(etcd_cluster, member)| format!("{}: {}", etcd_cluster.etcd_cluster.name, words(member))).collect()
+    let lines = plan.etcd_clusters.iter().flat_map(|etcd_cluster| {
+        etcd_cluster
+            .members
+            .iter()
+            .map(move |member| (etcd_cluster, member))
+    });
+    lines
+        .map(|(etcd_cluster, member)| {
+            format!("{}: {}", etcd_cluster.etcd_cluster.name, words(member))
+        })
+        .collect()
 }
 
 fn words(plan: &MemberPlan) -> String {
@@ -64,7 +88,11 @@ fn words(plan: &MemberPlan) -> String {
         Step::Existing(taken) => format!("existing {}", taken.snapshot),
         Step::Nothing => "nothing".to_owned(),
     };
-    let problem = plan.problem.as_ref().map(|problem| format!(": {}", problem.message())).unwrap_or_default();
+    let problem = plan
+        .problem
+        .as_ref()
+        .map(|problem| format!(": {}", problem.message()))
+        .unwrap_or_default();
     format!("{member} {volume} {step}{problem}")
 }
 
@@ -89,10 +117,16 @@ pub(super) fn pruned_beside(
     settings: &Settings,
 ) -> Pruned {
     let plan = plan_prune(points, this_run, settings, protections);
-    let gone: BTreeSet<SnapshotId> = plan.deletions.iter().map(|deletion| deletion.snapshot.clone()).collect();
+    let gone: BTreeSet<SnapshotId> = plan
+        .deletions
+        .iter()
+        .map(|deletion| deletion.snapshot.clone())
+        .collect();
     let mut left = points.to_vec();
     for point in &mut left {
-        point.snapshots.retain(|snapshot| !gone.contains(&snapshot.id));
+        point
+            .snapshots
+            .retain(|snapshot| !gone.contains(&snapshot.id));
     }
     left.retain(|point| !point.snapshots.is_empty());
     Pruned { plan, gone, left }

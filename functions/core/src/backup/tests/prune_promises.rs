@@ -18,31 +18,55 @@ use crate::point::retention::tests::policies::{a_policy_and_a_larger_one, polici
 use crate::snapshot::OurSnapshot;
 use crate::snapshot::SnapshotState::{Completed, Error, Pending};
 
-/// The points with a completed snapshot of every member, newest first. This states the rule a second time.
+/// The points with a completed snapshot of every member, newest first. This states the rule a
+/// second time.
 fn complete(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {
     let of_point = |point: &RecoveryPoint| {
-        let members: BTreeSet<_> = point.snapshots.iter().flat_map(|snapshot| (*snapshot.members).clone()).collect();
-        let completed = point.snapshots.iter().filter(|snapshot| snapshot.state == Completed);
-        completed.map(|snapshot| snapshot.lineage.member.clone()).collect::<BTreeSet<_>>() == members
+        let members: BTreeSet<_> = point
+            .snapshots
+            .iter()
+            .flat_map(|snapshot| (*snapshot.members).clone())
+            .collect();
+        let completed = point
+            .snapshots
+            .iter()
+            .filter(|snapshot| snapshot.state == Completed);
+        completed
+            .map(|snapshot| snapshot.lineage.member.clone())
+            .collect::<BTreeSet<_>>()
+            == members
     };
     points.iter().filter(|point| of_point(point)).collect()
 }
 
 fn is_found(snapshot: &OurSnapshot, verdict: &str) -> bool {
-    snapshot.verified.as_deref().is_some_and(|found| found.starts_with(verdict))
+    snapshot
+        .verified
+        .as_deref()
+        .is_some_and(|found| found.starts_with(verdict))
 }
 
 /// The complete points without a corrupt member in the set that a restore would use.
 fn sound(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {
     let mut sound = complete(points);
-    sound.retain(|point| !point.chosen().values().any(|snapshot| is_found(snapshot, "corrupt")));
+    sound.retain(|point| {
+        !point
+            .chosen()
+            .values()
+            .any(|snapshot| is_found(snapshot, "corrupt"))
+    });
     sound
 }
 
 /// The complete points in which every member of that set is `ok`.
 fn verified(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {
     let mut verified = complete(points);
-    verified.retain(|point| point.chosen().values().all(|snapshot| is_found(snapshot, "ok ")));
+    verified.retain(|point| {
+        point
+            .chosen()
+            .values()
+            .all(|snapshot| is_found(snapshot, "ok "))
+    });
     verified
 }
 
@@ -62,7 +86,8 @@ proptest! {
         }
     }
 
-    /// Protected are pinned points, that of the run, one with a locked snapshot, and one that is being restored.
+    /// Protected are pinned points, that of the run, one with a locked snapshot, and one that is
+    /// being restored.
     #[test]
     fn protected_points_are_untouched_and_neither_due_nor_backlog(
         Run { points, slot } in runs(), policy in policies(), max in 0..40_usize, locked: Index, restored: Index,
@@ -137,7 +162,8 @@ proptest! {
         }
     }
 
-    /// One snapshot of each member stays, with the same skew. A point is settled if nothing is pending or corrupt.
+    /// One snapshot of each member stays, with the same skew. A point is settled if nothing is
+    /// pending or corrupt.
     #[test]
     fn a_complete_point_that_stays_loses_only_its_surplus_once_it_is_settled(
         Run { points, slot } in runs(), policy in policies(),

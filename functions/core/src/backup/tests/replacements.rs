@@ -1,5 +1,5 @@
-//! A replaced volume, and an etcd that was emptied on its own volumes, hour by hour. The last point before is kept for
-//! thirty days, while the policy thins out the later points. Then it is deleted.
+//! A replaced volume, and an etcd that was emptied on its own volumes, hour by hour. The last point
+//! before is kept for thirty days, while the policy thins out the later points. Then it is deleted.
 
 use jiff::SignedDuration;
 
@@ -14,28 +14,34 @@ use crate::snapshot::SnapshotState::{Completed, Pending};
 /// The revision of the old etcd. The new one reaches it after twenty days.
 const OLD_REVISION: u64 = 490;
 
-/// So many hours after the first slot of what is new. The last slot of what is old is that of hour -1.
+/// So many hours after the first slot of what is new. The last slot of what is old is that of hour
+/// -1.
 fn slot(hour: i64) -> Slot {
     let first = Slot::parse("2026-03-01T10:00:00Z").expect("a slot");
     Slot::at(first.time() + SignedDuration::from_hours(hour))
 }
 
-/// Hourly runs for 32 days. Each run's own snapshots are pending while it prunes, and completed before the next run.
-/// `before` changes the three old points, and `after` those that the runs take. Returns the hours after which the last
-/// old point still existed, and the points in the end.
+/// Hourly runs for 32 days. Each run's own snapshots are pending while it prunes, and completed
+/// before the next run. `before` changes the three old points, and `after` those that the runs
+/// take. Returns the hours after which the last old point still existed, and the points in the end.
 fn after_32_days(
     settings: &Settings,
     before: impl Fn(RecoveryPoint) -> RecoveryPoint,
     after: impl Fn(i64, RecoveryPoint) -> RecoveryPoint,
 ) -> (Vec<i64>, Vec<RecoveryPoint>) {
-    let mut points = [-1, -2, -3].map(|hour| before(point(&slot(hour).to_string(), &[Completed; 3]))).to_vec();
+    let mut points = [-1, -2, -3]
+        .map(|hour| before(point(&slot(hour).to_string(), &[Completed; 3])))
+        .to_vec();
     let mut stays = Vec::new();
     for hour in 0..32 * 24 {
         let taken = |state| after(hour, point(&slot(hour).to_string(), &[state; 3]));
         points.insert(0, taken(Pending));
         points = pruned(&points, slot(hour), settings).left;
         points[0] = taken(Completed);
-        if points.iter().any(|point| point.slot == slot(-1) && point.snapshots.len() == 3) {
+        if points
+            .iter()
+            .any(|point| point.slot == slot(-1) && point.snapshots.len() == 3)
+        {
             stays.push(hour);
         }
     }
@@ -46,17 +52,24 @@ fn of_new_volume(_: i64, point: RecoveryPoint) -> RecoveryPoint {
     point.of_volume("a", "vol-new")
 }
 
-/// A run measures from the newest *complete* point, which is that of the previous hour. So the run of hour 721 is the
-/// first one for which the first point of the new volume and the newest point are thirty whole days apart.
+/// A run measures from the newest *complete* point, which is that of the previous hour. So the run
+/// of hour 721 is the first one for which the first point of the new volume and the newest point
+/// are thirty whole days apart.
 #[test]
 fn the_last_point_of_a_replaced_volume_stays_for_thirty_days_and_goes_in_the_end() {
     // In the end there are those that the policy keeps, and the last run's own.
-    for (policy, max_prune, in_the_end) in
-        [("keep-last=3", usize::MAX, 4), ("keep-last=3", 6, 4), ("keep-last=3,keep-daily=7", usize::MAX, 10)]
-    {
+    for (policy, max_prune, in_the_end) in [
+        ("keep-last=3", usize::MAX, 4),
+        ("keep-last=3", 6, 4),
+        ("keep-last=3,keep-daily=7", usize::MAX, 10),
+    ] {
         let settings = Settings::retention(policy).at_most(max_prune);
         let (stays, left) = after_32_days(&settings, |point| point, of_new_volume);
-        assert_eq!(stays, (0..=30 * 24).collect::<Vec<_>>(), "{policy}, MAX_PRUNE={max_prune}");
+        assert_eq!(
+            stays,
+            (0..=30 * 24).collect::<Vec<_>>(),
+            "{policy}, MAX_PRUNE={max_prune}"
+        );
         assert_eq!(left.len(), in_the_end, "{policy}, MAX_PRUNE={max_prune}");
     }
 }
@@ -66,26 +79,47 @@ fn a_pinned_old_point_never_holds_points_but_the_first_of_the_new_volume() {
     let settings = Settings::retention("keep-last=3");
     let (_, points) = after_32_days(&settings, RecoveryPoint::pinned, of_new_volume);
     let plan = pruned(&points, slot(32 * 24), &settings).plan;
-    let held = plan.points.iter().filter(|point| point.reasons.contains(&KeepReason::ReplacementVolume));
-    assert_eq!(held.map(|point| point.slot).collect::<Vec<_>>(), [slot(0)], "a later one is not where it was replaced");
+    let held = plan
+        .points
+        .iter()
+        .filter(|point| point.reasons.contains(&KeepReason::ReplacementVolume));
+    assert_eq!(
+        held.map(|point| point.slot).collect::<Vec<_>>(),
+        [slot(0)],
+        "a later one is not where it was replaced"
+    );
 }
 
 /// `verify` reads the points of 12:00, 15:00, and so on.
 #[test]
-fn the_last_point_before_replaced_data_stays_for_thirty_days_under_every_policy_and_goes_in_the_end() {
+fn the_last_point_before_replaced_data_stays_for_thirty_days_under_every_policy_and_goes_in_the_end()
+ {
     for (policy, new_cluster) in [("keep-last=1", "c1"), ("keep-daily=3,keep-within=5h", "c2")] {
         let emptied = |hour, point: RecoveryPoint| {
             let revision = 10 + u64::try_from(hour).expect("after the replacement");
-            if hour % 3 == 2 { point.holding(new_cluster, revision) } else { point }
+            if hour % 3 == 2 {
+                point.holding(new_cluster, revision)
+            } else {
+                point
+            }
         };
         let before = |point: RecoveryPoint| point.holding("c1", OLD_REVISION);
         let (stays, left) = after_32_days(&Settings::retention(policy), before, emptied);
-        assert!(stays == (0..=30 * 24 + 2).collect::<Vec<_>>(), "{policy}: until hour {:?}", stays.last());
-        assert!(left.len() < 10, "{} points are left by {policy}", left.len());
+        assert!(
+            stays == (0..=30 * 24 + 2).collect::<Vec<_>>(),
+            "{policy}: until hour {:?}",
+            stays.last()
+        );
+        assert!(
+            left.len() < 10,
+            "{} points are left by {policy}",
+            left.len()
+        );
     }
 }
 
-/// What a point shows depends on those before it. Deleting one of them must not take away the reason to keep another.
+/// What a point shows depends on those before it. Deleting one of them must not take away the
+/// reason to keep another.
 #[test]
 fn the_first_point_of_new_data_stays_only_if_an_older_one_still_shows_the_replacement() {
     let holding = |slot: &str, revision| point(slot, &[Completed; 3]).holding("c1", revision);
@@ -100,6 +134,9 @@ fn the_first_point_of_new_data_stays_only_if_an_older_one_still_shows_the_replac
     let settings = Settings::retention("keep-monthly=3");
     let next = Slot::parse("2026-04-20T01:00:00Z").expect("a slot");
     let left = pruned(&points, next, &settings).left;
-    assert_eq!(left, [points[0].clone(), points[1].clone(), points[4].clone()]);
+    assert_eq!(
+        left,
+        [points[0].clone(), points[1].clone(), points[4].clone()]
+    );
     assert_eq!(pruned(&left, next, &settings).plan.deletions, []);
 }

@@ -10,27 +10,46 @@ use crate::point::retention::KeepReason::{KeepLast, NewestComplete, Pending as I
 use crate::snapshot::Snapshot;
 use crate::snapshot::SnapshotState::{Completed, Error, Pending};
 
-/// Two complete points, of which `keep-last=1` keeps the newer one, and a failed try between them. `and` follows.
+/// Two complete points, of which `keep-last=1` keeps the newer one, and a failed try between them.
+/// `and` follows.
 fn points(and: &[RecoveryPoint]) -> Vec<Snapshot> {
     let points = [
         point("2026-11-23T01:00:00Z", &[Completed; 3]),
         point("2026-11-22T23:00:00Z", &[Error; 3]),
         point("2026-11-22T22:00:00Z", &[Completed; 3]),
     ];
-    points.iter().chain(and).flat_map(RecoveryPoint::observed).collect()
+    points
+        .iter()
+        .chain(and)
+        .flat_map(RecoveryPoint::observed)
+        .collect()
 }
 
 #[test]
 fn what_was_deleted_is_told_oldest_first_with_the_reason() {
-    let pruned = reported_as_planned(&scheduled(three_volumes(), points(&[]))).result.pruned;
+    let pruned = reported_as_planned(&scheduled(three_volumes(), points(&[])))
+        .result
+        .pruned;
     let told = |n: usize| {
         let gone = &pruned[n];
-        format!("{} {}/{} {}: {}", gone.snapshot, gone.cluster, gone.etcd_cluster, gone.member, gone.reason)
+        format!(
+            "{} {}/{} {}: {}",
+            gone.snapshot, gone.cluster, gone.etcd_cluster, gone.member, gone.reason
+        )
     };
-    assert_eq!((pruned.len(), pruned[5].recovery_point.to_string().as_str()), (6, "2026-11-22T23:00:00Z"));
-    assert_eq!(told(0), "snap-a-2026-11-22T22:00:00Z k8s.example.com/main a: no rule keeps it");
+    assert_eq!(
+        (pruned.len(), pruned[5].recovery_point.to_string().as_str()),
+        (6, "2026-11-22T23:00:00Z")
+    );
+    assert_eq!(
+        told(0),
+        "snap-a-2026-11-22T22:00:00Z k8s.example.com/main a: no rule keeps it"
+    );
     let failed = "the snapshot failed, and a newer recovery point is complete";
-    assert_eq!(told(3), format!("snap-a-2026-11-22T23:00:00Z k8s.example.com/main a: {failed}"));
+    assert_eq!(
+        told(3),
+        format!("snap-a-2026-11-22T23:00:00Z k8s.example.com/main a: {failed}")
+    );
 }
 
 #[test]
@@ -44,7 +63,12 @@ fn the_points_left_are_counted_with_the_runs_own() {
         // A point without its failed snapshots is left.
         (three_volumes(), points(&[failed]), 3, 8),
         // The volumes are gone.
-        (Vec::new(), point("2026-10-01T00:00:00Z", &[Completed; 3]).observed(), 1, 0),
+        (
+            Vec::new(),
+            point("2026-10-01T00:00:00Z", &[Completed; 3]).observed(),
+            1,
+            0,
+        ),
     ] {
         let result = reported_as_planned(&scheduled(volumes, snapshots)).result;
         assert_eq!((result.kept, result.pruned.len()), (kept, pruned));
@@ -58,9 +82,12 @@ fn what_was_not_deleted_is_left_and_a_run_that_took_nothing_has_no_point_of_its_
     outcomes[0].deletions[0] = DeletionOutcome::Refused("it is in use by ami-1".to_owned());
     let result = reported(&plan, &outcomes).result;
     assert_eq!((result.kept, result.pruned.len()), (3, 5));
-    let expected = "DeletionRefused: snapshot snap-a-2026-11-22T22:00:00Z (a of main of k8s.example.com, \
-                    2026-11-22T22:00:00Z) was not deleted: it is in use by ami-1";
-    assert_eq!(told(&result.warnings).last().map(String::as_str), Some(expected));
+    let expected = "DeletionRefused: snapshot snap-a-2026-11-22T22:00:00Z (a of main of \
+                    k8s.example.com, 2026-11-22T22:00:00Z) was not deleted: it is in use by ami-1";
+    assert_eq!(
+        told(&result.warnings).last().map(String::as_str),
+        Some(expected)
+    );
 
     outcomes[0].members.fill(MemberOutcome::Failed("no".into()));
     outcomes[0].deletions.fill(DeletionOutcome::NotTried);
@@ -70,16 +97,26 @@ fn what_was_not_deleted_is_left_and_a_run_that_took_nothing_has_no_point_of_its_
 
 #[test]
 fn a_dry_run_lists_what_would_stay_and_why() {
-    let request = Request { dry_run: true, ..Request::scheduled(SLOT) };
+    let request = Request {
+        dry_run: true,
+        ..Request::scheduled(SLOT)
+    };
     let pending = point("2026-11-22T21:00:00Z", &[Completed, Pending, Completed]);
     let plan = planned(&request, three_volumes(), points(&[pending]));
     let result = reported(&plan, &untried(&plan)).result;
     assert_eq!((result.kept, result.pruned.len()), (2, 6));
-    let kept = result.kept_points.expect("a dry run lists them").into_iter();
+    let kept = result
+        .kept_points
+        .expect("a dry run lists them")
+        .into_iter();
     assert_eq!(
-        kept.map(|kept| (kept.recovery_point.to_string(), kept.reasons)).collect::<Vec<_>>(),
+        kept.map(|kept| (kept.recovery_point.to_string(), kept.reasons))
+            .collect::<Vec<_>>(),
         [
-            ("2026-11-23T01:00:00Z".to_owned(), vec![KeepLast, NewestComplete]),
+            (
+                "2026-11-23T01:00:00Z".to_owned(),
+                vec![KeepLast, NewestComplete]
+            ),
             ("2026-11-22T21:00:00Z".to_owned(), vec![IsPending]),
         ]
     );

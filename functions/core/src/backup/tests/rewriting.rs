@@ -19,7 +19,8 @@ use crate::point::retention::tests::policies::policies;
 use crate::snapshot::{Snapshot, SnapshotState};
 
 const CLUSTERS: [&str; 2] = ["one", "two"];
-/// The tags that an operator and `verify` write later. They protect points, so removing them removes the protection.
+/// The tags that an operator and `verify` write later. They protect points, so removing them
+/// removes the protection.
 const LATER: [&str; 2] = [tags::KEEP, tags::VERIFIED];
 
 /// The contents of the account.
@@ -97,26 +98,45 @@ impl Rewriting {
                 other.retain(|key, _| !LATER.contains(&key.as_str()));
                 let pairs: Vec<_> = other.into_iter().collect();
                 if !pairs.is_empty() {
-                    which.get_mut(snapshots).tags.extend([key.get(&pairs).clone()]);
+                    which
+                        .get_mut(snapshots)
+                        .tags
+                        .extend([key.get(&pairs).clone()]);
                 }
             }
             Self::Become(which, other) => {
                 let other = other.get(snapshots).tags.clone();
                 let tags = &mut which.get_mut(snapshots).tags;
                 tags.retain(|key, _| LATER.contains(&key.as_str()));
-                tags.extend(other.into_iter().filter(|(key, _)| !LATER.contains(&key.as_str())));
+                tags.extend(
+                    other
+                        .into_iter()
+                        .filter(|(key, _)| !LATER.contains(&key.as_str())),
+                );
             }
             Self::Clear(which) => {
-                which.get_mut(snapshots).tags.retain(|key, _| LATER.contains(&key.as_str()));
+                which
+                    .get_mut(snapshots)
+                    .tags
+                    .retain(|key, _| LATER.contains(&key.as_str()));
             }
             Self::Add(which, key, value) => {
-                which.get_mut(snapshots).tags.insert((*key).to_owned(), (*value).to_owned());
+                which
+                    .get_mut(snapshots)
+                    .tags
+                    .insert((*key).to_owned(), (*value).to_owned());
             }
             Self::Unclaim(which) => {
-                which.get_mut(&mut account.volumes).tags.remove("k8s.io/etcd/main");
+                which
+                    .get_mut(&mut account.volumes)
+                    .tags
+                    .remove("k8s.io/etcd/main");
             }
             Self::Claim(which, key, value) => {
-                which.get_mut(&mut account.volumes).tags.insert((*key).to_owned(), (*value).to_owned());
+                which
+                    .get_mut(&mut account.volumes)
+                    .tags
+                    .insert((*key).to_owned(), (*value).to_owned());
             }
         }
     }
@@ -133,20 +153,26 @@ fn accounts() -> impl Strategy<Value = Account> {
             }
             let etcd_cluster = etcd_cluster(cluster, "main");
             let snapshots = points.into_iter().flat_map(|point| point.snapshots);
-            account.snapshots.extend(snapshots.map(|one| one.moved_to(&etcd_cluster).observed()));
-            account.volumes.extend(MEMBERS.map(|member| Volume::of_member(member).moved_to(&etcd_cluster)));
+            account
+                .snapshots
+                .extend(snapshots.map(|one| one.moved_to(&etcd_cluster).observed()));
+            account
+                .volumes
+                .extend(MEMBERS.map(|member| Volume::of_member(member).moved_to(&etcd_cluster)));
         }
         account
     })
 }
 
-/// From one point on, there is only member a. The smaller membership is accepted until a complete point shows it. The
-/// points are sorted newest first.
+/// From one point on, there is only member a. The smaller membership is accepted until a complete
+/// point shows it. The points are sorted newest first.
 fn shrink(points: &mut [RecoveryPoint], first: Index) {
     let mut is_accepted = false;
     let first = first.index(points.len());
     for point in points[..=first].iter_mut().rev() {
-        point.snapshots.retain(|one| one.lineage.member.as_str() == "a");
+        point
+            .snapshots
+            .retain(|one| one.lineage.member.as_str() == "a");
         for one in &mut point.snapshots {
             Arc::make_mut(&mut one.members).retain(|member| member.as_str() == "a");
             one.accepts_members = !is_accepted;
@@ -158,7 +184,12 @@ fn shrink(points: &mut [RecoveryPoint], first: Index) {
 /// What a run deletes.
 fn deleted(account: &Account, policy: Policy, request: &Request) -> BTreeSet<SnapshotId> {
     let Account { volumes, snapshots } = account.clone();
-    plans::deleted(&planned_by(&Settings::keeping(policy), request, volumes, snapshots))
+    plans::deleted(&planned_by(
+        &Settings::keeping(policy),
+        request,
+        volumes,
+        snapshots,
+    ))
 }
 
 proptest! {
@@ -178,7 +209,8 @@ proptest! {
         prop_assert!(more.is_empty(), "{more:?}");
     }
 
-    /// With kops' rights, somebody can take snapshots of their own volumes, and make them look exactly like ours.
+    /// With kops' rights, somebody can take snapshots of their own volumes, and make them look
+    /// exactly like ours.
     #[test]
     fn whatever_stands_beside_a_members_snapshot_nothing_more_is_deleted(
         mut account in accounts(), joins in prop::collection::vec(any::<Index>(), 1..6), policy in policies(),
@@ -200,6 +232,7 @@ proptest! {
 fn stranger(n: usize, snapshot: &Snapshot) -> Snapshot {
     let mut stranger = snapshot.ours().expect("ours");
     stranger.id = SnapshotId::parse(&format!("snap-stranger-{n}")).expect("an id");
-    Arc::make_mut(&mut stranger.volume).id = VolumeId::parse(&format!("vol-stranger-{n}")).expect("an id");
+    Arc::make_mut(&mut stranger.volume).id =
+        VolumeId::parse(&format!("vol-stranger-{n}")).expect("an id");
     stranger.observed()
 }

@@ -23,28 +23,52 @@ fn of_a(state: SnapshotState) -> Snapshot {
 
 /// What the run does for each member: `create`, or `existing snap-…`.
 fn steps(plan: &BackupPlan) -> Vec<String> {
-    in_words(plan).iter().map(|words| words.splitn(4, ' ').last().expect("a step").to_owned()).collect()
+    in_words(plan)
+        .iter()
+        .map(|words| words.splitn(4, ' ').last().expect("a step").to_owned())
+        .collect()
 }
 
 #[test]
 fn a_scheduled_run_ends_when_the_next_one_begins() {
     let left = |request: Request, now: &str| {
-        request.time_left(&Settings::retention("keep-last=1"), now.parse().expect("a time"))
+        request.time_left(
+            &Settings::retention("keep-last=1"),
+            now.parse().expect("a time"),
+        )
     };
     let scheduled = || Request::scheduled("2026-11-20T07:00:02Z");
-    assert_eq!(left(scheduled(), "2026-11-20T07:58:30Z"), Some(Duration::from_secs(90)));
-    assert_eq!(left(scheduled(), "2026-11-20T08:00:01Z"), None, "the next one runs already");
+    assert_eq!(
+        left(scheduled(), "2026-11-20T07:58:30Z"),
+        Some(Duration::from_secs(90))
+    );
+    assert_eq!(
+        left(scheduled(), "2026-11-20T08:00:01Z"),
+        None,
+        "the next one runs already"
+    );
     assert_eq!(left(Request::by_hand("1"), "2026-11-20T07:58:30Z"), None);
 }
 
 #[test]
 fn the_slot_is_that_of_the_schedule_or_by_hand_the_second_of_the_first_delivery() {
     let (first, now) = ("2026-11-23T01:58:03Z", "2026-11-23T02:00:40Z");
-    let taken = |state, request: &str| vec![our_snapshot(first, "a", state).observed().taken_by(request)];
+    let taken =
+        |state, request: &str| vec![our_snapshot(first, "a", state).observed().taken_by(request)];
     let existing = format!("existing snap-a-{first}");
     for (request, snapshots, slot, step) in [
-        (Request::scheduled("2026-11-22T23:59:59Z"), Vec::new(), "2026-11-22T23:00:00Z", "create"),
-        (Request::scheduled(SLOT), taken(Completed, "scheduled"), SLOT, "create"),
+        (
+            Request::scheduled("2026-11-22T23:59:59Z"),
+            Vec::new(),
+            "2026-11-22T23:00:00Z",
+            "create",
+        ),
+        (
+            Request::scheduled(SLOT),
+            taken(Completed, "scheduled"),
+            SLOT,
+            "create",
+        ),
         (Request::by_hand("1"), Vec::new(), now, "create"),
         (Request::by_hand("1"), taken(Pending, "2"), now, "create"),
         (Request::by_hand("1"), taken(Pending, "1"), first, &existing),
@@ -69,8 +93,14 @@ fn a_redelivery_by_hand_asks_for_nothing_that_would_come_too_late() {
     let too_late = |time: &str| new.too_late(time.parse().expect("a time"));
     assert_eq!(too_late("2026-11-23T02:01:30Z"), None);
     let why = MemberProblem::OtherTime.message();
-    assert_eq!(too_late("2026-11-23T02:01:31Z"), Some(MemberOutcome::Failed(why.clone())));
-    assert_eq!(in_words(&redelivered("2026-11-23T01:46:00Z"))[1], format!("main: b vol-b nothing: {why}"));
+    assert_eq!(
+        too_late("2026-11-23T02:01:31Z"),
+        Some(MemberOutcome::Failed(why.clone()))
+    );
+    assert_eq!(
+        in_words(&redelivered("2026-11-23T01:46:00Z"))[1],
+        format!("main: b vol-b nothing: {why}")
+    );
 }
 
 #[test]
@@ -86,8 +116,14 @@ fn the_first_good_snapshot_of_the_slot_is_enough() {
         (vec![of_a(Error)], "create"),
         (vec![of_a(Other)], "create"),
         (vec![of_a(Completed).copied()], "create"),
-        (vec![our_snapshot("2026-11-23T01:00:00Z", "a", Completed).observed()], "create"),
-        (vec![of_a(Completed).marked(&[(tags::SNAPSHOT_CLUSTER, "other.example.com")])], "create"),
+        (
+            vec![our_snapshot("2026-11-23T01:00:00Z", "a", Completed).observed()],
+            "create",
+        ),
+        (
+            vec![of_a(Completed).marked(&[(tags::SNAPSHOT_CLUSTER, "other.example.com")])],
+            "create",
+        ),
     ] {
         let steps = steps(&scheduled(three_volumes(), snapshots.clone()));
         assert_eq!(steps[..3], [step, "create", "create"], "{snapshots:?}");
@@ -96,8 +132,15 @@ fn the_first_good_snapshot_of_the_slot_is_enough() {
 
 #[test]
 fn only_a_snapshot_of_the_members_volume_counts() {
-    let of_another = || point(SLOT, &[Completed; 3]).of_volume("a", "vol-another").observed();
-    let own = Snapshot { id: SnapshotId::parse("snap-own").expect("an id"), ..of_a(Completed) };
+    let of_another = || {
+        point(SLOT, &[Completed; 3])
+            .of_volume("a", "vol-another")
+            .observed()
+    };
+    let own = Snapshot {
+        id: SnapshotId::parse("snap-own").expect("an id"),
+        ..of_a(Completed)
+    };
     let mut made_later = three_volumes();
     made_later[0].created = "2026-11-23T02:10:00Z".parse().expect("a time");
     for (volumes, snapshots, step) in [
@@ -105,7 +148,11 @@ fn only_a_snapshot_of_the_members_volume_counts() {
         (made_later, of_another(), format!("existing snap-a-{SLOT}")),
         // The member had this volume.
         (three_volumes(), of_another(), "create".to_owned()),
-        (three_volumes(), [of_another(), vec![own]].concat(), "existing snap-own".to_owned()),
+        (
+            three_volumes(),
+            [of_another(), vec![own]].concat(),
+            "existing snap-own".to_owned(),
+        ),
     ] {
         assert_eq!(steps(&scheduled(volumes, snapshots))[0], step);
     }
@@ -119,28 +166,55 @@ fn restored_volumes(restored: &[&str]) -> Vec<Volume> {
             return volume;
         }
         let created = "2026-11-23T02:00:20Z".parse().expect("a time");
-        Volume { created, ..volume.named(&format!("vol-new-{member}")) }
+        Volume {
+            created,
+            ..volume.named(&format!("vol-new-{member}"))
+        }
     };
     MEMBERS.map(volume).to_vec()
 }
 
 #[test]
 fn a_point_does_not_mix_what_was_before_a_restore_with_what_is_after_it() {
-    for (restored, b, c) in [(&MEMBERS[..], "vol-new-b", "vol-new-c"), (&["a"], "vol-b", "vol-c")] {
+    for (restored, b, c) in [
+        (&MEMBERS[..], "vol-new-b", "vol-new-c"),
+        (&["a"], "vol-b", "vol-c"),
+    ] {
         // The first delivery took a alone.
-        assert_eq!(steps(&scheduled(restored_volumes(restored), vec![of_a(Completed)])), ["create"; 3], "{restored:?}");
+        assert_eq!(
+            steps(&scheduled(
+                restored_volumes(restored),
+                vec![of_a(Completed)]
+            )),
+            ["create"; 3],
+            "{restored:?}"
+        );
 
         // The next delivery took b and c. Its snapshot of a failed.
-        let next = point(SLOT, &[Completed; 3]).of_volume("b", b).of_volume("c", c).observed().into_iter().skip(1);
+        let next = point(SLOT, &[Completed; 3])
+            .of_volume("b", b)
+            .of_volume("c", c)
+            .observed()
+            .into_iter()
+            .skip(1);
         let next = next.map(|one| one.started_at("2026-11-23T02:00:30Z"));
         let taken = iter::once(of_a(Completed)).chain(next).collect();
-        assert_eq!(steps(&scheduled(restored_volumes(restored), taken))[0], "create", "{restored:?}");
+        assert_eq!(
+            steps(&scheduled(restored_volumes(restored), taken))[0],
+            "create",
+            "{restored:?}"
+        );
     }
 
-    // A snapshot of another volume than b's does not make the slot complete, because b's volume existed at the slot's
-    // time.
-    let taken = point(SLOT, &[Completed; 3]).of_volume("b", "vol-another").observed();
-    assert_eq!(steps(&scheduled(restored_volumes(&["a"]), taken))[..2], ["create"; 2]);
+    // A snapshot of another volume than b's does not make the slot complete, because b's volume
+    // existed at the slot's time.
+    let taken = point(SLOT, &[Completed; 3])
+        .of_volume("b", "vol-another")
+        .observed();
+    assert_eq!(
+        steps(&scheduled(restored_volumes(&["a"]), taken))[..2],
+        ["create"; 2]
+    );
 }
 
 #[test]
@@ -148,55 +222,91 @@ fn a_point_that_was_whole_before_a_restore_stays_as_it_is() {
     for restored in [&MEMBERS[..], &["a"]] {
         let taken = point(SLOT, &[Completed, Pending, Completed]).observed();
         let existing = MEMBERS.map(|member| format!("existing snap-{member}-{SLOT}"));
-        assert_eq!(steps(&scheduled(restored_volumes(restored), taken)), existing, "{restored:?}");
+        assert_eq!(
+            steps(&scheduled(restored_volumes(restored), taken)),
+            existing,
+            "{restored:?}"
+        );
     }
 }
 
 #[test]
 fn a_doubtful_snapshot_does_not_count_and_is_told() {
-    let plan = scheduled(three_volumes(), vec![of_a(Completed).without_tag(tags::VOLUME)]);
-    assert_eq!((in_words(&plan)[0].as_str(), plan.doubtful), ("main: a vol-a create", 1));
-    let expected = format!(
-        "SnapshotDoubtful: snapshot snap-a-{SLOT} is doubtful, so it does not count and is not deleted: its tag \
-         `etcd-backup/volume` is missing or cannot be read. CloudTrail shows who made or changed it"
+    let plan = scheduled(
+        three_volumes(),
+        vec![of_a(Completed).without_tag(tags::VOLUME)],
     );
-    assert!(told(&plan.warnings)[0].starts_with(&expected), "{:?}", plan.warnings);
+    assert_eq!(
+        (in_words(&plan)[0].as_str(), plan.doubtful),
+        ("main: a vol-a create", 1)
+    );
+    let expected = format!(
+        "SnapshotDoubtful: snapshot snap-a-{SLOT} is doubtful, so it does not count and is not \
+         deleted: its tag `etcd-backup/volume` is missing or cannot be read. CloudTrail shows who \
+         made or changed it"
+    );
+    assert!(
+        told(&plan.warnings)[0].starts_with(&expected),
+        "{:?}",
+        plan.warnings
+    );
 }
 
-/// Its tags are another cluster's now, and its volume is gone. Its description still names the etcd cluster.
+/// Its tags are another cluster's now, and its volume is gone. Its description still names the etcd
+/// cluster.
 #[test]
 fn a_doubtful_snapshot_protects_the_etcd_cluster_that_it_was_taken_of() {
-    let old = ["2026-11-22T00:00:00Z", "2026-11-22T01:00:00Z"].map(|slot| point(slot, &[Completed; 3]));
+    let old =
+        ["2026-11-22T00:00:00Z", "2026-11-22T01:00:00Z"].map(|slot| point(slot, &[Completed; 3]));
     let mut snapshots: Vec<Snapshot> = old.iter().flat_map(RecoveryPoint::observed).collect();
-    assert_eq!(deleted(&scheduled(three_volumes(), snapshots.clone())).len(), 3, "all but the newest point");
+    assert_eq!(
+        deleted(&scheduled(three_volumes(), snapshots.clone())).len(),
+        3,
+        "all but the newest point"
+    );
     let volume = VolumeId::parse("vol-gone").expect("an id");
-    snapshots.push(Snapshot { volume, ..of_a(Completed).tagged(tags::SNAPSHOT_CLUSTER, "other.example.com") });
+    snapshots.push(Snapshot {
+        volume,
+        ..of_a(Completed).tagged(tags::SNAPSHOT_CLUSTER, "other.example.com")
+    });
     assert_eq!(deleted(&scheduled(three_volumes(), snapshots)).len(), 0);
 }
 
 #[test]
 fn a_failed_snapshot_is_told_with_ec2s_words() {
     let state_message = Some("Given key ID is not accessible".to_owned());
-    let warnings = scheduled(three_volumes(), vec![Snapshot { state_message, ..of_a(Error) }]).warnings;
+    let warnings = scheduled(
+        three_volumes(),
+        vec![Snapshot {
+            state_message,
+            ..of_a(Error)
+        }],
+    )
+    .warnings;
     assert_eq!(
         told(&warnings),
         [format!(
-            "SnapshotFailed: snapshot snap-a-{SLOT} (member a of main of k8s.example.com, {SLOT}) failed: Given key ID \
-             is not accessible. It counts towards EC2's limit on concurrent snapshots of a volume: if EC2 refuses new \
-             ones, delete it"
+            "SnapshotFailed: snapshot snap-a-{SLOT} (member a of main of k8s.example.com, {SLOT}) \
+             failed: Given key ID is not accessible. It counts towards EC2's limit on concurrent \
+             snapshots of a volume: if EC2 refuses new ones, delete it"
         )]
     );
 }
 
 #[test]
 fn a_pin_asked_for_too_late_is_told() {
-    let keep = Request { keep: true, ..Request::by_hand("1") };
+    let keep = Request {
+        keep: true,
+        ..Request::by_hand("1")
+    };
     let existing = |request: &str| {
-        let snapshot = our_snapshot("2026-11-23T02:00:40Z", "a", Completed).observed().taken_by(request);
+        let snapshot = our_snapshot("2026-11-23T02:00:40Z", "a", Completed)
+            .observed()
+            .taken_by(request);
         told(&planned(&keep, three_volumes(), vec![snapshot]).warnings)
     };
     assert!(existing("1").is_empty(), "this run took it");
-    let expected = "SnapshotNotPinned: snapshot snap-a-2026-11-23T02:00:40Z of this slot already existed and is not \
-                    pinned. To pin it, add the tag `etcd-backup/keep`";
+    let expected = "SnapshotNotPinned: snapshot snap-a-2026-11-23T02:00:40Z of this slot already \
+                    existed and is not pinned. To pin it, add the tag `etcd-backup/keep`";
     assert_eq!(existing("2"), [expected]);
 }

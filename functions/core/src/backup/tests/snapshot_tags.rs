@@ -14,7 +14,9 @@ use crate::snapshot::marks::unpack;
 
 /// The tags of member a's new snapshot.
 fn tags_of_a(plan: &BackupPlan) -> &Tags {
-    let Step::Create(new) = &plan.etcd_clusters[0].members[0].step else { panic!("no snapshot: {:?}", in_words(plan)) };
+    let Step::Create(new) = &plan.etcd_clusters[0].members[0].step else {
+        panic!("no snapshot: {:?}", in_words(plan))
+    };
     &new.tags
 }
 
@@ -25,9 +27,14 @@ fn volumes_with_a(change: impl FnOnce(Volume) -> Volume) -> Vec<Volume> {
     volumes
 }
 
-/// A volume with the two tags that every volume here has, and with labels up to this total number of tags.
+/// A volume with the two tags that every volume here has, and with labels up to this total number
+/// of tags.
 fn with_labels_up_to(most: usize) -> impl FnOnce(Volume) -> Volume {
-    move |volume| (volume.tags.len()..most).fold(volume, |volume, n| volume.tagged(&format!("label-{n:02}"), "x"))
+    move |volume| {
+        (volume.tags.len()..most).fold(volume, |volume, n| {
+            volume.tagged(&format!("label-{n:02}"), "x")
+        })
+    }
 }
 
 #[test]
@@ -60,26 +67,45 @@ fn a_snapshot_bears_marks_and_labels_and_no_tag_of_kops_or_aws() {
         ("etcd-backup/trigger", "schedule"),
         (
             "etcd-backup/volume",
-            "id=vol-a type=gp3 size=20 iops=3000 throughput=125 zone=eu-central-1a encrypted=true made=blank",
+            "id=vol-a type=gp3 size=20 iops=3000 throughput=125 zone=eu-central-1a encrypted=true \
+             made=blank",
         ),
         ("etcd-backups/mine", "a label like any other"),
         ("team", ""),
     ];
-    assert_eq!(*tags_of_a(&plan), expected.map(|(key, value)| (key.to_owned(), value.to_owned())).into());
+    assert_eq!(
+        *tags_of_a(&plan),
+        expected
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into()
+    );
 }
 
 #[test]
 fn a_snapshot_by_hand_says_so_and_may_be_pinned() {
     for keep in [false, true] {
-        let plan = planned(&Request { keep, ..Request::by_hand("1") }, three_volumes(), Vec::new());
+        let plan = planned(
+            &Request {
+                keep,
+                ..Request::by_hand("1")
+            },
+            three_volumes(),
+            Vec::new(),
+        );
         let tags = tags_of_a(&plan);
-        assert_eq!((&*tags[tags::TRIGGER], &*tags[tags::RECOVERY_POINT]), ("manual", "2026-11-23T02:00:40Z"));
-        assert_eq!(tags.get(tags::KEEP).map(String::as_str), keep.then_some("true"));
+        assert_eq!(
+            (&*tags[tags::TRIGGER], &*tags[tags::RECOVERY_POINT]),
+            ("manual", "2026-11-23T02:00:40Z")
+        );
+        assert_eq!(
+            tags.get(tags::KEEP).map(String::as_str),
+            keep.then_some("true")
+        );
     }
 }
 
-/// IAM ignores the difference between small and capital letters in a tag's key. So a permission for kops' tag, or a
-/// rule for ours, would apply to such a tag.
+/// IAM ignores the difference between small and capital letters in a tag's key. So a permission for
+/// kops' tag, or a rule for ours, would apply to such a tag.
 #[test]
 fn what_iam_takes_for_a_tag_of_kops_or_ours_is_packed_alone() {
     let keys = [
@@ -91,7 +117,11 @@ fn what_iam_takes_for_a_tag_of_kops_or_ours_is_packed_alone() {
         "x.K8S.io/y",
         "Etcd-Backup/Keep",
     ];
-    let tagged = |volume| keys.into_iter().fold(volume, |volume: Volume, key| volume.tagged(key, "k8s.example.com"));
+    let tagged = |volume| {
+        keys.into_iter().fold(volume, |volume: Volume, key| {
+            volume.tagged(key, "k8s.example.com")
+        })
+    };
     let plan = scheduled(volumes_with_a(tagged), Vec::new());
     let tags = tags_of_a(&plan);
     let packed = unpack(tags).expect("packed");
@@ -104,20 +134,39 @@ fn what_iam_takes_for_a_tag_of_kops_or_ours_is_packed_alone() {
 /// Besides the labels, a snapshot has six marks, and one or two values with the packed tags.
 #[test]
 fn the_first_labels_are_left_out_if_there_is_no_room_for_a_pin_and_a_verdict() {
-    let awss = |volume: Volume| (0..20).fold(volume, |volume, n| volume.tagged(&format!("aws:x-{n}"), ""));
-    let plan = scheduled(volumes_with_a(|volume| awss(with_labels_up_to(42)(volume))), Vec::new());
-    assert_eq!((tags_of_a(&plan).len(), plan.warnings.len()), (48, 0), "AWS's tags take no room");
+    let awss =
+        |volume: Volume| (0..20).fold(volume, |volume, n| volume.tagged(&format!("aws:x-{n}"), ""));
+    let plan = scheduled(
+        volumes_with_a(|volume| awss(with_labels_up_to(42)(volume))),
+        Vec::new(),
+    );
+    assert_eq!(
+        (tags_of_a(&plan).len(), plan.warnings.len()),
+        (48, 0),
+        "AWS's tags take no room"
+    );
 
     let full = || volumes_with_a(with_labels_up_to(50));
     let plan = scheduled(full(), Vec::new());
     assert_eq!(tags_of_a(&plan).len(), 48);
-    let expected = "LabelsLeftOut: member a of main of k8s.example.com: there are too many tags. These custom tags are not \
-                    copied to the snapshot: label-02, label-03, label-04, label-05, label-06, label-07, label-08, \
-                    label-09, label-10";
+    let expected = "LabelsLeftOut: member a of main of k8s.example.com: there are too many tags. \
+                    These custom tags are not copied to the snapshot: label-02, label-03, \
+                    label-04, label-05, label-06, label-07, label-08, label-09, label-10";
     assert_eq!(told(&plan.warnings), [expected]);
-    assert_eq!(unpack(tags_of_a(&plan)).expect("packed").len(), 50, "a restore gives back all of them");
+    assert_eq!(
+        unpack(tags_of_a(&plan)).expect("packed").len(),
+        50,
+        "a restore gives back all of them"
+    );
 
-    let plan = planned(&Request { keep: true, ..Request::by_hand("1") }, full(), Vec::new());
+    let plan = planned(
+        &Request {
+            keep: true,
+            ..Request::by_hand("1")
+        },
+        full(),
+        Vec::new(),
+    );
     assert_eq!(tags_of_a(&plan).len(), 49, "the pin takes its room");
 }
 
@@ -125,8 +174,12 @@ fn the_first_labels_are_left_out_if_there_is_no_room_for_a_pin_and_a_verdict() {
 fn with_long_tags(kops: usize, labels: usize) -> impl FnOnce(Volume) -> Volume {
     let long = |text: &str, most: usize| format!("{text:x<most$}");
     move |volume| {
-        let keys = (0..kops).map(|n| format!("k8s.io/{n:02}")).chain((0..labels).map(|n| format!("label-{n:02}")));
-        keys.fold(volume, |volume, key| volume.tagged(&long(&key, 128), &long("", 256)))
+        let keys = (0..kops)
+            .map(|n| format!("k8s.io/{n:02}"))
+            .chain((0..labels).map(|n| format!("label-{n:02}")));
+        keys.fold(volume, |volume, key| {
+            volume.tagged(&long(&key, 128), &long("", 256))
+        })
     }
 }
 
@@ -138,48 +191,103 @@ fn kops_tags_are_never_left_out() {
     let kept = unpack(tags).expect("packed");
     assert_eq!(kept.keys().filter(|key| tags::is_kops(key)).count(), 28);
     let expected = "too many tags. These custom tags are not copied back by a restore: label-00";
-    assert!(warns(&plan.warnings, WarningType::LabelsLeftOut, expected), "{:?}", plan.warnings);
+    assert!(
+        warns(&plan.warnings, WarningType::LabelsLeftOut, expected),
+        "{:?}",
+        plan.warnings
+    );
 }
 
 #[test]
 fn more_tags_of_kops_than_fit_fail_the_member_alone() {
-    let words = in_words(&scheduled(volumes_with_a(with_long_tags(40, 0)), Vec::new()));
-    let problem = "the snapshot cannot hold all required tags: kops' tags of the volume, this tool's own and those of \
-                   `SNAPSHOT_TAGS` are 19 too many. Remove some from the stack's parameter SnapshotTags, or from the \
-                   volume";
-    assert_eq!(words, [&format!("main: a vol-a nothing: {problem}"), "main: b vol-b create", "main: c vol-c create"]);
+    let words = in_words(&scheduled(
+        volumes_with_a(with_long_tags(40, 0)),
+        Vec::new(),
+    ));
+    let problem = "the snapshot cannot hold all required tags: kops' tags of the volume, this \
+                   tool's own and those of `SNAPSHOT_TAGS` are 19 too many. Remove some from the \
+                   stack's parameter SnapshotTags, or from the volume";
+    assert_eq!(
+        words,
+        [
+            &format!("main: a vol-a nothing: {problem}"),
+            "main: b vol-b create",
+            "main: c vol-c create"
+        ]
+    );
 }
 
 /// A scheduled run if policies require these tags.
 fn with_required(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> BackupPlan {
     let required_tags = required_tags::parse(required).expect("tags");
-    let settings = Settings { required_tags, copy_labels, ..Settings::retention("keep-last=1") };
+    let settings = Settings {
+        required_tags,
+        copy_labels,
+        ..Settings::retention("keep-last=1")
+    };
     planned_by(&settings, &Request::scheduled(SLOT), volumes, Vec::new())
 }
 
 #[test]
 fn required_tags_take_the_place_of_labels_that_iam_does_not_tell_from_them() {
-    let labelled = |volume: Volume| volume.tagged("team", "etcd").tagged("costcenter", "1").tagged("stage", "live");
-    let plan = with_required("CostCenter=42,team=platform", true, volumes_with_a(labelled));
+    let labelled = |volume: Volume| {
+        volume
+            .tagged("team", "etcd")
+            .tagged("costcenter", "1")
+            .tagged("stage", "live")
+    };
+    let plan = with_required(
+        "CostCenter=42,team=platform",
+        true,
+        volumes_with_a(labelled),
+    );
     let tags = tags_of_a(&plan);
-    assert_eq!(["CostCenter", "team", "stage"].map(|key| tags[key].as_str()), ["42", "platform", "live"]);
+    assert_eq!(
+        ["CostCenter", "team", "stage"].map(|key| tags[key].as_str()),
+        ["42", "platform", "live"]
+    );
     assert!(!tags.contains_key("costcenter"));
     let packed = unpack(tags).expect("packed");
-    assert_eq!((packed["team"].as_str(), packed["costcenter"].as_str()), ("etcd", "1"));
-    let Step::Create(new) = &plan.etcd_clusters[0].members[0].step else { panic!("no snapshot") };
+    assert_eq!(
+        (packed["team"].as_str(), packed["costcenter"].as_str()),
+        ("etcd", "1")
+    );
+    let Step::Create(new) = &plan.etcd_clusters[0].members[0].step else {
+        panic!("no snapshot")
+    };
     let without_labels = new.tags_without_labels();
     assert!(without_labels.contains_key("CostCenter") && !without_labels.contains_key("stage"));
 }
 
 #[test]
 fn required_tags_count_and_labels_give_way_to_them() {
-    let required = |tags: usize| (0..tags).map(|n| format!("required-{n:02}=x")).collect::<Vec<_>>().join(",");
+    let required = |tags: usize| {
+        (0..tags)
+            .map(|n| format!("required-{n:02}=x"))
+            .collect::<Vec<_>>()
+            .join(",")
+    };
     let full = || volumes_with_a(with_labels_up_to(42));
     let plan = with_required(&required(3), true, full());
-    assert_eq!(tags_of_a(&plan).len(), 48, "two are left for `keep` and `verified`");
+    assert_eq!(
+        tags_of_a(&plan).len(),
+        48,
+        "two are left for `keep` and `verified`"
+    );
     let expected = "These custom tags are not copied to the snapshot: label-02, label-03, label-04";
-    assert!(warns(&plan.warnings, WarningType::LabelsLeftOut, expected), "{:?}", plan.warnings);
-    assert_eq!(with_required(&required(3), false, full()).warnings, [], "no label is copied");
+    assert!(
+        warns(&plan.warnings, WarningType::LabelsLeftOut, expected),
+        "{:?}",
+        plan.warnings
+    );
+    assert_eq!(
+        with_required(&required(3), false, full()).warnings,
+        [],
+        "no label is copied"
+    );
     let words = in_words(&with_required(&required(42), true, three_volumes()));
-    assert!(words[0].contains("this tool's own and those of `SNAPSHOT_TAGS` are 1 too many"), "{words:?}");
+    assert!(
+        words[0].contains("this tool's own and those of `SNAPSHOT_TAGS` are 1 too many"),
+        "{words:?}"
+    );
 }

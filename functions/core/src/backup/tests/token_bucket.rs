@@ -6,7 +6,10 @@ use proptest::prelude::*;
 
 use crate::backup::{Bucket, CallRate};
 
-const LIMIT: CallRate = CallRate { bucket: 100, refill: 5 };
+const LIMIT: CallRate = CallRate {
+    bucket: 100,
+    refill: 5,
+};
 const MEMBERS: usize = 3;
 
 /// EC2's own bucket. Others take this many tokens per second from it.
@@ -20,7 +23,8 @@ impl Ec2 {
     fn takes_a_call(&mut self, now: Duration) -> bool {
         let passed = now.saturating_sub(self.filled).as_secs_f64();
         self.filled = now;
-        self.tokens = (self.tokens + (f64::from(LIMIT.refill) - self.others) * passed).min(f64::from(LIMIT.bucket));
+        self.tokens = (self.tokens + (f64::from(LIMIT.refill) - self.others) * passed)
+            .min(f64::from(LIMIT.bucket));
         let takes = self.tokens >= 1.0;
         self.tokens -= f64::from(u8::from(takes));
         takes
@@ -37,8 +41,19 @@ struct Run {
 
 /// Snapshots this many etcd clusters of three members, one after the other. Calls take no time.
 fn run(etcd_clusters: usize, tokens: f64, others: f64) -> Run {
-    let (mut ec2, mut bucket) = (Ec2 { tokens, others, filled: Duration::ZERO }, Bucket::full(LIMIT));
-    let mut run = Run { took: Duration::ZERO, refused: 0, apart: 0 };
+    let (mut ec2, mut bucket) = (
+        Ec2 {
+            tokens,
+            others,
+            filled: Duration::ZERO,
+        },
+        Bucket::full(LIMIT),
+    );
+    let mut run = Run {
+        took: Duration::ZERO,
+        refused: 0,
+        apart: 0,
+    };
     let wait = |bucket: &mut Bucket, calls, now: &mut Duration| {
         while let Err(pause) = bucket.take(calls, *now) {
             *now += pause.max(Duration::from_millis(1));
@@ -64,8 +79,16 @@ fn run(etcd_clusters: usize, tokens: f64, others: f64) -> Run {
 fn alone_it_is_never_refused_and_loses_little_time() {
     for (etcd_clusters, least) in [(20, 1.0), (80, 28.0), (600, 340.0)] {
         let run = run(etcd_clusters, 100.0, 0.0);
-        assert_eq!((run.refused, run.apart), (0, 0), "{etcd_clusters} etcd clusters");
-        assert!(run.took.as_secs_f64() <= least * 1.15, "{etcd_clusters} etcd clusters: {:?}", run.took);
+        assert_eq!(
+            (run.refused, run.apart),
+            (0, 0),
+            "{etcd_clusters} etcd clusters"
+        );
+        assert!(
+            run.took.as_secs_f64() <= least * 1.15,
+            "{etcd_clusters} etcd clusters: {:?}",
+            run.took
+        );
     }
 }
 
@@ -74,9 +97,21 @@ fn beside_a_caller_that_takes_half_it_uses_the_other_half() {
     for (etcd_clusters, least) in [(80, 76.0), (600, 700.0)] {
         let run = run(etcd_clusters, 50.0, 2.5);
         let calls = etcd_clusters * MEMBERS + run.refused;
-        assert!(run.took.as_secs_f64() <= least * 1.15, "{etcd_clusters} etcd clusters: {:?}", run.took);
-        assert!(run.refused * 20 <= calls, "{} of {calls} calls were refused", run.refused);
-        assert!(run.apart * 20 <= etcd_clusters, "{} of {etcd_clusters} were taken apart", run.apart);
+        assert!(
+            run.took.as_secs_f64() <= least * 1.15,
+            "{etcd_clusters} etcd clusters: {:?}",
+            run.took
+        );
+        assert!(
+            run.refused * 20 <= calls,
+            "{} of {calls} calls were refused",
+            run.refused
+        );
+        assert!(
+            run.apart * 20 <= etcd_clusters,
+            "{} of {etcd_clusters} were taken apart",
+            run.apart
+        );
     }
 }
 
@@ -88,10 +123,16 @@ fn a_bucket_that_was_not_full_costs_no_speed_afterwards() {
 
 #[test]
 fn more_members_than_the_bucket_holds_still_get_their_turn() {
-    let mut bucket = Bucket::full(CallRate { bucket: 2, refill: 1 });
+    let mut bucket = Bucket::full(CallRate {
+        bucket: 2,
+        refill: 1,
+    });
     assert_eq!(bucket.take(7, Duration::ZERO), Ok(()));
     let wait = bucket.take(1, Duration::ZERO).unwrap_err();
-    assert!((6.0..8.0).contains(&wait.as_secs_f64()), "{wait:?}: what was taken ahead is paid back");
+    assert!(
+        (6.0..8.0).contains(&wait.as_secs_f64()),
+        "{wait:?}: what was taken ahead is paid back"
+    );
 }
 
 proptest! {

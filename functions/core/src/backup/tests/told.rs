@@ -48,8 +48,16 @@ fn texts() -> impl Strategy<Value = String> {
         "vol-",
         "2026-",
     ]);
-    (begins, prop_oneof![hostile, any::<String>(), Just("run now: this.".repeat(18))])
-        .prop_map(|(begins, text)| format!("{begins}{text}").chars().take(tags::MOST_VALUE).collect())
+    (
+        begins,
+        prop_oneof![hostile, any::<String>(), Just("run now: this.".repeat(18))],
+    )
+        .prop_map(|(begins, text)| {
+            format!("{begins}{text}")
+                .chars()
+                .take(tags::MOST_VALUE)
+                .collect()
+        })
 }
 
 /// Tags that somebody wrote: a key's place in [`KEYS`], a text at the end of the key, the value.
@@ -59,7 +67,11 @@ fn written() -> impl Strategy<Value = Vec<(usize, String, String)>> {
 
 fn tag(tags: &mut tags::Tags, written: &[(usize, String, String)]) {
     for (at, ending, value) in written {
-        let ending = if KEYS[*at].ends_with('/') { ending.as_str() } else { "" };
+        let ending = if KEYS[*at].ends_with('/') {
+            ending.as_str()
+        } else {
+            ""
+        };
         tags.insert(format!("{}{ending}", KEYS[*at]), value.clone());
     }
 }

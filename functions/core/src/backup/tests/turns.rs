@@ -15,8 +15,12 @@ fn plan_after(last_taken: &[Option<(&str, &str)>]) -> BackupPlan {
         .iter()
         .map(|last| {
             let mut etcd_cluster = etcd_cluster.clone();
-            etcd_cluster.last_taken =
-                last.map(|(slot, at)| (Slot::parse(slot).expect("a slot"), at.parse().expect("a time")));
+            etcd_cluster.last_taken = last.map(|(slot, at)| {
+                (
+                    Slot::parse(slot).expect("a slot"),
+                    at.parse().expect("a time"),
+                )
+            });
             etcd_cluster
         })
         .collect();
@@ -39,7 +43,10 @@ fn one_that_was_left_out_comes_first_and_none_is_last_twice_in_a_row() {
 fn what_this_slot_already_has_does_not_count_as_last_time() {
     let before = point("2026-11-23T01:00:00Z", &[Completed; 3]);
     let now = point("2026-11-23T02:00:00Z", &[Completed]);
-    let plan = scheduled(three_volumes(), [before.observed(), now.observed()].concat());
+    let plan = scheduled(
+        three_volumes(),
+        [before.observed(), now.observed()].concat(),
+    );
     let (slot, _) = plan.etcd_clusters[0].last_taken.expect("it has a point");
     assert_eq!(slot, before.slot);
 }

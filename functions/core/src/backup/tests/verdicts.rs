@@ -13,7 +13,10 @@ use crate::point::retention::KeepReason;
 use crate::point::retention::tests::policies::policies;
 
 fn reasons<'a>(plan: &'a PrunePlan, point: &RecoveryPoint) -> &'a BTreeSet<KeepReason> {
-    let planned = plan.points.iter().find(|planned| planned.slot == point.slot);
+    let planned = plan
+        .points
+        .iter()
+        .find(|planned| planned.slot == point.slot);
     &planned.expect("every point is there").reasons
 }
 

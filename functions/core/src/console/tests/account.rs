@@ -39,22 +39,27 @@ impl Account {
     /// Adds `main` of that cluster.
     pub(super) fn with(mut self, cluster: &str) -> Self {
         for member in MEMBERS {
-            let volume = Volume::of_member(member).named(&format!("vol-{:016x}", self.volumes.len() + 0x0a1b_2c3d));
+            let volume = Volume::of_member(member)
+                .named(&format!("vol-{:016x}", self.volumes.len() + 0x0a1b_2c3d));
             let created = "2025-01-01T00:00:00Z".parse().expect("a time");
-            let volume = Volume { created, tags: Tags::new(), ..volume }
-                .tagged(tags::NAME, &format!("{member}.etcd-main.{cluster}"))
-                .tagged(tags::CLUSTER, cluster)
-                .tagged("k8s.io/etcd/main", &format!("{member}/a,b,c"))
-                .tagged(&format!("{}{cluster}", tags::OWNED_PREFIX), tags::OWNED)
-                .tagged(tags::ROLE_MASTER, tags::ROLE)
-                .tagged(tags::ROLE_CONTROL_PLANE, tags::ROLE);
+            let volume = Volume {
+                created,
+                tags: Tags::new(),
+                ..volume
+            }
+            .tagged(tags::NAME, &format!("{member}.etcd-main.{cluster}"))
+            .tagged(tags::CLUSTER, cluster)
+            .tagged("k8s.io/etcd/main", &format!("{member}/a,b,c"))
+            .tagged(&format!("{}{cluster}", tags::OWNED_PREFIX), tags::OWNED)
+            .tagged(tags::ROLE_MASTER, tags::ROLE)
+            .tagged(tags::ROLE_CONTROL_PLANE, tags::ROLE);
             self.volumes.push(volume);
         }
         self
     }
 
-    /// Backs up everything at this time, and adds `verify`'s verdicts. Member `a` is ahead of the others by `ahead`
-    /// entries.
+    /// Backs up everything at this time, and adds `verify`'s verdicts. Member `a` is ahead of the
+    /// others by `ahead` entries.
     pub(super) fn backed_up(mut self, time: &str, ahead: u64) -> Self {
         let time: Timestamp = time.parse().expect("a time");
         let request = Request::new(format!("run-{time}"), Trigger::Schedule(time), everything());
@@ -70,7 +75,8 @@ impl Account {
 
     /// Removes the volumes of these members.
     pub(super) fn losing(mut self, members: &[&str]) -> Self {
-        self.volumes.retain(|volume| !members.contains(&&volume.tags[tags::NAME][..1]));
+        self.volumes
+            .retain(|volume| !members.contains(&&volume.tags[tags::NAME][..1]));
         self
     }
 
@@ -89,14 +95,19 @@ impl Account {
 
     /// The only etcd cluster.
     pub(super) fn one(&self) -> Surveyed {
-        let [one] = self.survey().etcd_clusters.try_into().expect("one etcd cluster");
+        let [one] = self
+            .survey()
+            .etcd_clusters
+            .try_into()
+            .expect("one etcd cluster");
         one
     }
 
     /// What `plan` answers to that event.
     pub(super) fn planned(&self, event: &Value) -> RestoreResult {
         let event = serde_json::from_value(event.clone()).expect("an event");
-        let request = restore::Request::accept(event, &ClusterSet::All, RestoreId::new(now(), 0x1a2b_3c4d));
+        let request =
+            restore::Request::accept(event, &ClusterSet::All, RestoreId::new(now(), 0x1a2b_3c4d));
         let Ok(restore::Request::Plan(request) | restore::Request::Apply(request)) = request else {
             panic!("{request:?}")
         };
@@ -112,17 +123,24 @@ impl Account {
             required_tags: Tags::new(),
             copy_labels: true,
         };
-        restore::report_plan(&restore::plan(&observed, &request, &settings, now()).expect("a plan"), &self.volumes)
+        restore::report_plan(
+            &restore::plan(&observed, &request, &settings, now()).expect("a plan"),
+            &self.volumes,
+        )
     }
 }
 
 /// What the stack sets by default.
 fn settings() -> Settings {
-    Settings::retention("keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12").at_most(30)
+    Settings::retention("keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12")
+        .at_most(30)
 }
 
 fn everything() -> Scope {
-    Scope { clusters: ClusterSet::All, etcd_cluster: None }
+    Scope {
+        clusters: ClusterSet::All,
+        etcd_cluster: None,
+    }
 }
 
 fn taken(new: &NewSnapshot, id: &str, started: Timestamp, ahead: u64) -> Snapshot {

@@ -1,5 +1,5 @@
-//! Everybody who can write a tag writes into somebody else's dashboard. The tag must be shown as text, whatever it
-//! contains.
+//! Everybody who can write a tag writes into somebody else's dashboard. The tag must be shown as
+//! text, whatever it contains.
 
 use serde_json::json;
 
@@ -16,8 +16,8 @@ use crate::status::Surveyed;
 use crate::verify::{Findings, MemberReport, Outcome, VerifyResult};
 
 /// Ends an attribute, an element, a comment and a JSON text, and begins elements that do something.
-const HOSTILE: &str =
-    "\"'></cwdb-action></svg></style>--><img src=x onerror=alert(1)><script>alert(2)</script>\u{202e}\\";
+const HOSTILE: &str = "\"'></cwdb-action></svg></style>--><img src=x \
+                       onerror=alert(1)><script>alert(2)</script>\u{202e}\\";
 
 /// The hostile text, as the core shows it in its messages.
 fn sentence() -> String {
@@ -30,15 +30,26 @@ fn warning() -> Warning {
 
 fn account() -> Account {
     let mut account = Account::default().with("k8s.example.com");
-    account = account.backed_up("2026-11-23T01:00:00Z", 0).backed_up("2026-11-23T02:00:00Z", 0);
+    account = account
+        .backed_up("2026-11-23T01:00:00Z", 0)
+        .backed_up("2026-11-23T02:00:00Z", 0);
     let verdict = format!("corrupt at=2026-11-23T02:01:07Z reason={HOSTILE}");
     for newest in &mut account.snapshots[3..] {
-        *newest = newest.clone().tagged(tags::VERIFIED, &verdict).tagged(HOSTILE, HOSTILE);
+        *newest = newest
+            .clone()
+            .tagged(tags::VERIFIED, &verdict)
+            .tagged(HOSTILE, HOSTILE);
     }
     let [a, b, c] = account.volumes.try_into().expect("three volumes");
     // Somebody has marked the last one as a restore's.
-    let c = c.without_tag("k8s.io/etcd/main").tagged(tags::RESTORE, HOSTILE).tagged(tags::LINEAGE, "main/c");
-    let b = Volume { kms_key: Some(HOSTILE.to_owned()), ..b.tagged("k8s.io/etcd/main", HOSTILE) };
+    let c = c
+        .without_tag("k8s.io/etcd/main")
+        .tagged(tags::RESTORE, HOSTILE)
+        .tagged(tags::LINEAGE, "main/c");
+    let b = Volume {
+        kms_key: Some(HOSTILE.to_owned()),
+        ..b.tagged("k8s.io/etcd/main", HOSTILE)
+    };
     account.volumes = vec![a.tagged(HOSTILE, HOSTILE), b, c];
     account.unreadable.push(warning());
     account
@@ -89,21 +100,38 @@ fn what_others_wrote_is_text_in_every_view() {
         overview(&viewer, &all),
         overview(&super::account::viewer("light", &event), &survey),
         etcd_cluster(&viewer, Some(&main), &survey.warnings),
-        point(&viewer, &main.etcd_cluster, newest, Some(&main), &account.snapshots),
+        point(
+            &viewer,
+            &main.etcd_cluster,
+            newest,
+            Some(&main),
+            &account.snapshots,
+        ),
         restore(&viewer, &planned),
-        interrupted(&viewer, &crate::text![sentence(), Remedy::again()], &planned),
+        interrupted(
+            &viewer,
+            &crate::text![sentence(), Remedy::again()],
+            &planned,
+        ),
         refused(&viewer, &sentence()),
         verified(&viewer, &read(&main), Some(&sentence())),
     ];
     for (n, view) in views.iter().enumerate() {
-        assert!(view.contains("onerror") || n == 1, "{n}: nothing hostile got so far");
+        assert!(
+            view.contains("onerror") || n == 1,
+            "{n}: nothing hostile got so far"
+        );
         for element in ["<img", "<script", "\u{202e}"] {
             assert!(!view.contains(element), "{n}: {element} in {view}");
         }
         // If the hostile text were not escaped, it would close elements that our code opened.
         for element in ["cwdb-action", "svg", "style"] {
             let count = |tag: String| view.matches(&tag).count();
-            assert_eq!(count(format!("<{element}")), count(format!("</{element}>")), "{n}: {element}");
+            assert_eq!(
+                count(format!("<{element}")),
+                count(format!("</{element}>")),
+                "{n}: {element}"
+            );
         }
     }
 }

@@ -25,7 +25,9 @@ fn two_hundred_clusters_fit_and_those_with_something_to_do_come_first() {
         account = account.with(&format!("{n:03}.{long}"));
     }
     account = account.backed_up("2026-11-23T02:00:00Z", 0);
-    account.volumes.retain(|volume| !volume.tags["Name"].contains("etcd-main.150."));
+    account
+        .volumes
+        .retain(|volume| !volume.tags["Name"].contains("etcd-main.150."));
     let mut survey = account.survey();
     for one in &mut survey.etcd_clusters {
         one.points = every_quarter_of_an_hour(&one.points[0], 96);
@@ -39,7 +41,10 @@ fn two_hundred_clusters_fit_and_those_with_something_to_do_come_first() {
 
 #[test]
 fn an_etcd_cluster_with_thousands_of_points_fits() {
-    let mut main = Account::default().with("k8s.example.com").backed_up("2026-11-23T02:00:00Z", 40).one();
+    let mut main = Account::default()
+        .with("k8s.example.com")
+        .backed_up("2026-11-23T02:00:00Z", 40)
+        .one();
     main.points = every_quarter_of_an_hour(&main.points[0], 5_000);
     let view = etcd_cluster(&viewer("light", &json!({})), Some(&main), &[]);
     assert!(view.len() < MOST_BYTES, "{} bytes", view.len());

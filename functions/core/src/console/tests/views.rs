@@ -18,7 +18,9 @@ fn plan_event() -> Value {
 
 /// An account with three members. If `ahead` is not 0, a restore of the point has two stages.
 fn account(ahead: u64) -> Account {
-    Account::default().with(CLUSTER).backed_up("2026-11-23T02:00:00Z", ahead)
+    Account::default()
+        .with(CLUSTER)
+        .backed_up("2026-11-23T02:00:00Z", ahead)
 }
 
 /// Somebody who opened the dashboard.
@@ -38,7 +40,9 @@ fn pressed(view: &str, label: &str) -> Option<(String, String, Value)> {
     let (_, behind) = view.split_once(&format!(">{label}</button><cwdb-action "))?;
     let (attributes, rest) = behind.split_once('>')?;
     let attribute = |name: &str| {
-        let value = attributes.split_once(&format!("{name}=\"")).and_then(|(_, rest)| rest.split_once('"'));
+        let value = attributes
+            .split_once(&format!("{name}=\""))
+            .and_then(|(_, rest)| rest.split_once('"'));
         value.map(|(value, _)| value.to_owned()).unwrap_or_default()
     };
     let event = serde_json::from_str(rest.split_once("</cwdb-action>")?.0).expect("JSON");
@@ -48,9 +52,15 @@ fn pressed(view: &str, label: &str) -> Option<(String, String, Value)> {
 #[test]
 fn lost_volumes_lead_from_the_overview_to_a_plan() {
     let view = overview(&looking(), &account(0).losing(&["b", "c"]).survey());
-    assert!(view.contains("No volume, or a blank one: b and c. So restore the whole etcd cluster"), "{view}");
+    assert!(
+        view.contains("No volume, or a blank one: b and c. So restore the whole etcd cluster"),
+        "{view}"
+    );
     let (endpoint, _, event) = pressed(&view, "Plan").expect("a button");
-    assert!(endpoint.ends_with(":function:etcd-volume-backup-plan"), "{endpoint}");
+    assert!(
+        endpoint.ends_with(":function:etcd-volume-backup-plan"),
+        "{endpoint}"
+    );
     assert_eq!(event, plan_event());
 }
 
@@ -58,14 +68,30 @@ fn lost_volumes_lead_from_the_overview_to_a_plan() {
 #[test]
 fn one_lost_member_of_three_is_told_to_join_empty_and_not_to_be_restored() {
     let account = account(0).losing(&["b"]);
-    let advice = account.one().lost.expect("b is lost").advice(Some(&account.one().etcd_cluster.cluster));
+    let advice = account
+        .one()
+        .lost
+        .expect("b is lost")
+        .advice(Some(&account.one().etcd_cluster.cluster));
     let advice = prose(&advice).into_string();
-    for view in [overview(&looking(), &account.survey()), etcd_cluster(&looking(), Some(&account.one()), &[])] {
-        assert!(view.contains(&format!("No volume, or a blank one: b. So {advice}")), "{view}");
-        assert!(advice.starts_with("restore nothing, ") && pressed(&view, "Plan").is_none(), "{view}");
+    for view in [
+        overview(&looking(), &account.survey()),
+        etcd_cluster(&looking(), Some(&account.one()), &[]),
+    ] {
+        assert!(
+            view.contains(&format!("No volume, or a blank one: b. So {advice}")),
+            "{view}"
+        );
+        assert!(
+            advice.starts_with("restore nothing, ") && pressed(&view, "Plan").is_none(),
+            "{view}"
+        );
     }
     let (_, view) = planned(&account);
-    assert!(view.contains("Unless etcd must go back in time, restore nothing, "), "{view}");
+    assert!(
+        view.contains("Unless etcd must go back in time, restore nothing, "),
+        "{view}"
+    );
 }
 
 #[test]
@@ -76,8 +102,8 @@ fn a_plan_is_applied_by_its_own_event_once_the_viewer_has_read_what_happens() {
     assert_eq!(event, serde_json::to_value(planned.apply).expect("JSON"));
     assert_eq!(
         confirmation,
-        "This makes new volumes for a, b and c of etcd main (k8s.example.com), and retires no volume. Nothing is \
-         deleted, and it can be undone."
+        "This makes new volumes for a, b and c of etcd main (k8s.example.com), and retires no \
+         volume. Nothing is deleted, and it can be undone."
     );
 }
 
@@ -85,8 +111,12 @@ fn a_plan_is_applied_by_its_own_event_once_the_viewer_has_read_what_happens() {
 fn what_stands_in_the_way_leaves_no_button_to_apply_and_one_to_replace_the_volumes() {
     let (_, view) = planned(&account(0));
     assert!(pressed(&view, "Apply this plan").is_none());
-    let (endpoint, _, event) = pressed(&view, "Plan to replace the volumes that are there").expect("a button");
-    assert!(endpoint.ends_with("-plan") && event["replace"] == json!(true), "{endpoint} {event}");
+    let (endpoint, _, event) =
+        pressed(&view, "Plan to replace the volumes that are there").expect("a button");
+    assert!(
+        endpoint.ends_with("-plan") && event["replace"] == json!(true),
+        "{endpoint} {event}"
+    );
 }
 
 #[test]
@@ -94,7 +124,10 @@ fn a_step_of_the_runbook_that_sends_an_event_is_a_button_or_says_what_to_press()
     let (planned, view) = planned(&account(40).losing(&["a", "b", "c"]));
     assert_eq!(planned.stages.map(|stages| stages.len()), Some(2));
     assert!(!view.to_lowercase().contains("send the event"), "{view}");
-    assert!(view.contains("), apply the next stage. It is refused until"), "{view}");
+    assert!(
+        view.contains("), apply the next stage. It is refused until"),
+        "{view}"
+    );
 }
 
 #[test]
@@ -104,12 +137,22 @@ fn the_next_stage_of_a_restore_under_way_names_the_volumes_that_wait() {
     main.restores.push(SurveyedRestore {
         id: "20261123T021500.041Z-1a2b3c4d".to_owned(),
         point: None,
-        waiting: [(Member::parse("c").expect("a member"), VolumeId::parse("vol-0123abcd").expect("an id"))].into(),
-        next: NextEvents { then: serde_json::from_value(then).ok(), undo: Event::default() },
+        waiting: [(
+            Member::parse("c").expect("a member"),
+            VolumeId::parse("vol-0123abcd").expect("an id"),
+        )]
+        .into(),
+        next: NextEvents {
+            then: serde_json::from_value(then).ok(),
+            undo: Event::default(),
+        },
     });
     let view = etcd_cluster(&looking(), Some(&main), &[]);
     let (_, confirmation, _) = pressed(&view, "Next stage").expect("a button");
-    assert!(confirmation.starts_with("etcd main (k8s.example.com) also gets vol-0123abcd."), "{confirmation}");
+    assert!(
+        confirmation.starts_with("etcd main (k8s.example.com) also gets vol-0123abcd."),
+        "{confirmation}"
+    );
 }
 
 #[test]
@@ -129,10 +172,16 @@ fn no_two_states_of_a_point_look_or_read_alike() {
     ];
     for (n, one) in all.iter().enumerate() {
         for other in &all[..n] {
-            assert_ne!(one.drawn(false).into_string(), other.drawn(false).into_string());
+            assert_ne!(
+                one.drawn(false).into_string(),
+                other.drawn(false).into_string()
+            );
             assert_ne!(one.word(), other.word());
         }
-        assert_ne!(one.drawn(true).into_string(), one.drawn(false).into_string());
+        assert_ne!(
+            one.drawn(true).into_string(),
+            one.drawn(false).into_string()
+        );
     }
 }
 
@@ -140,7 +189,9 @@ fn no_two_states_of_a_point_look_or_read_alike() {
 fn nothing_comes_from_outside_and_nothing_is_there_that_cloudwatch_removes() {
     let account = account(0);
     let view = etcd_cluster(&viewer("dark", &json!({})), Some(&account.one()), &[]);
-    for gone in ["<script", "<iframe", "<use", "http://", "https://", "url(", "@import", "onclick"] {
+    for gone in [
+        "<script", "<iframe", "<use", "http://", "https://", "url(", "@import", "onclick",
+    ] {
         assert!(!view.contains(gone), "{gone}");
     }
     assert!(view.contains("color-scheme: dark"));
@@ -150,20 +201,39 @@ fn nothing_comes_from_outside_and_nothing_is_there_that_cloudwatch_removes() {
 fn in_a_file_views_lead_to_each_other_and_nothing_can_be_called() {
     let (account, viewer) = (account(0), Viewer::of_file(now()));
     let main = account.one();
-    let views = [overview(&viewer, &account.survey()), etcd_cluster(&viewer, Some(&main), &[])];
+    let views = [
+        overview(&viewer, &account.survey()),
+        etcd_cluster(&viewer, Some(&main), &[]),
+    ];
     let file = whole_file(&views);
-    assert!(file.contains("href=\"#k8s.example.com/main\"") && file.contains("id=\"k8s.example.com/main\""));
+    assert!(
+        file.contains("href=\"#k8s.example.com/main\"")
+            && file.contains("id=\"k8s.example.com/main\"")
+    );
     assert!(!file.contains("<cwdb-action") && !file.contains("<button"));
 }
 
 #[test]
 fn what_exists_is_not_called_absent() {
     let mut account = account(0);
-    let searching = Viewer { find: "K8S.Example".to_owned(), ..looking() };
+    let searching = Viewer {
+        find: "K8S.Example".to_owned(),
+        ..looking()
+    };
     assert!(overview(&searching, &account.survey()).contains(CLUSTER));
-    let changed = account.snapshots.iter().map(|one| one.clone().tagged("etcd-backup/volume", "?"));
+    let changed = account
+        .snapshots
+        .iter()
+        .map(|one| one.clone().tagged("etcd-backup/volume", "?"));
     account.snapshots = changed.collect();
-    let (one, slot) = (account.one(), Slot::parse("2026-11-23T02:00:00Z").expect("a slot"));
+    let (one, slot) = (
+        account.one(),
+        Slot::parse("2026-11-23T02:00:00Z").expect("a slot"),
+    );
     let view = point(&looking(), &one.etcd_cluster, slot, Some(&one), &[]);
-    assert!(view.contains("Its snapshots still exist") && view.contains(account.snapshots[0].id.as_str()), "{view}");
+    assert!(
+        view.contains("Its snapshots still exist")
+            && view.contains(account.snapshots[0].id.as_str()),
+        "{view}"
+    );
 }

@@ -1,5 +1,6 @@
-//! What to do next, as data. A message is worded once. Where it names a field, or asks the operator to do something, it has a
-//! [`Part`] instead of words, and each door fills in how one does that there: with an event, a button or a command.
+//! What to do next, as data. A message is worded once. Where it names a field, or asks the operator
+//! to do something, it has a [`Part`] instead of words, and each door fills in how one does that
+//! there: with an event, a button or a command.
 
 mod part;
 mod shell;

@@ -79,7 +79,14 @@ impl Remedy {
 }
 
 /// What only the terminal takes, and only its own messages name.
-const FLAGS: [&str; 6] = ["at", "encryption_config", "helm_release", "other_cluster", "to_at", "yes"];
+const FLAGS: [&str; 6] = [
+    "at",
+    "encryption_config",
+    "helm_release",
+    "other_cluster",
+    "to_at",
+    "yes",
+];
 
 macro_rules! requests {
     ($($variant:ident $function:ident)+) => {
@@ -131,7 +138,11 @@ impl Request {
     pub fn function(&self) -> &'static str {
         match self {
             Self::Backup(_) => "backup",
-            Self::Restore(event) if matches!(event.mode, Some(restore::Mode::Apply | restore::Mode::Undo)) => "restore",
+            Self::Restore(event)
+                if matches!(event.mode, Some(restore::Mode::Apply | restore::Mode::Undo)) =>
+            {
+                "restore"
+            }
             Self::Restore(_) => "plan",
             Self::Verify(_) => "verify",
             Self::Export(_) => "export",
@@ -210,7 +221,11 @@ impl fmt::Display for Part {
             Self::About(name) => write!(f, "{name}: "),
             Self::Field(name) => write!(f, "`{name}`"),
             Self::Fields(fields) => fields.fmt(f),
-            Self::Setting { name, value } => write!(f, "set the stack's parameter {} to `{value}`", parameter(name)),
+            Self::Setting { name, value } => write!(
+                f,
+                "set the stack's parameter {} to `{value}`",
+                parameter(name)
+            ),
             Self::Do(remedy) => remedy.fmt(f),
             Self::Run(command) => write!(f, "`{command}`"),
         }
@@ -221,28 +236,51 @@ impl fmt::Display for Part {
 fn parameter(variable: &str) -> String {
     let begins_word = |at: usize| at == 0 || variable[..at].ends_with('_');
     let letters = variable.char_indices().filter(|(_, letter)| *letter != '_');
-    letters.map(|(at, letter)| if begins_word(at) { letter } else { letter.to_ascii_lowercase() }).collect()
+    letters
+        .map(|(at, letter)| {
+            if begins_word(at) {
+                letter
+            } else {
+                letter.to_ascii_lowercase()
+            }
+        })
+        .collect()
 }
 
 impl fmt::Display for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let field = |(name, value): (&String, &Value)| format!("\"{name}\": {}", event::OnOneLine(value));
-        write!(f, "`{}`", self.0.iter().map(field).collect::<Vec<_>>().join(", "))
+        let field =
+            |(name, value): (&String, &Value)| format!("\"{name}\": {}", event::OnOneLine(value));
+        write!(
+            f,
+            "`{}`",
+            self.0.iter().map(field).collect::<Vec<_>>().join(", ")
+        )
     }
 }
 
 impl fmt::Display for Remedy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Send(request) => write!(f, "send this to the `{}` function: {request}", request.function()),
+            Self::Send(request) => write!(
+                f,
+                "send this to the `{}` function: {request}",
+                request.function()
+            ),
             Self::Recover(command) => write!(f, "run `{command}`"),
             Self::Again(fields) if fields.0.is_empty() => f.write_str("send the same event again"),
             Self::Again(fields) => write!(f, "send the event with {fields}"),
             Self::PlanAgain(fields) if fields.0.is_empty() => f.write_str("plan again"),
             Self::PlanAgain(fields) => write!(f, "plan again with {fields}"),
-            Self::AskRestore => f.write_str("send the event of this plan to the restore function too"),
-            Self::Apply => f.write_str("send the event under `apply` of this response to the restore function"),
-            Self::WriteCommand => f.write_str("send the event under `apply` of this response to this function"),
+            Self::AskRestore => {
+                f.write_str("send the event of this plan to the restore function too")
+            }
+            Self::Apply => {
+                f.write_str("send the event under `apply` of this response to the restore function")
+            }
+            Self::WriteCommand => {
+                f.write_str("send the event under `apply` of this response to this function")
+            }
             Self::NextStage => f.write_str("send the event under `then` of the apply's response"),
             Self::Undo => f.write_str("send the event under `undo`"),
         }

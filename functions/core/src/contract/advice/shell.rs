@@ -32,19 +32,32 @@ pub struct Shell {
 impl Shell {
     /// A command with these arguments.
     pub fn new<T: ToString>(tool: Tool, arguments: impl IntoIterator<Item = T>) -> Self {
-        Self { tool, arguments: arguments.into_iter().map(|argument| argument.to_string()).collect() }
+        Self {
+            tool,
+            arguments: arguments
+                .into_iter()
+                .map(|argument| argument.to_string())
+                .collect(),
+        }
     }
 
     /// `kops VERB cluster`. Without the name, kops would take the cluster of kubectl's current context.
     #[must_use]
     pub fn kops(verb: &str, cluster: &Cluster, flags: &[&str]) -> Self {
-        Self::new(Tool::Kops, [&[verb, "cluster", "--name", cluster.as_str()], flags].concat())
+        Self::new(
+            Tool::Kops,
+            [&[verb, "cluster", "--name", cluster.as_str()], flags].concat(),
+        )
     }
 
     /// `aws ec2 terminate-instances` of these instances.
     pub fn terminate<'i>(instances: impl IntoIterator<Item = &'i InstanceId>) -> Self {
         let call = ["ec2", "terminate-instances", "--instance-ids"];
-        Self::new(Tool::Aws, call.into_iter().chain(instances.into_iter().map(InstanceId::as_str)))
+        Self::new(
+            Tool::Aws,
+            call.into_iter()
+                .chain(instances.into_iter().map(InstanceId::as_str)),
+        )
     }
 
     /// The same command with one more flag.
@@ -58,7 +71,9 @@ impl Shell {
 impl fmt::Display for Shell {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.tool.fmt(f)?;
-        self.arguments.iter().try_for_each(|argument| write!(f, " {}", quoted(argument)))
+        self.arguments
+            .iter()
+            .try_for_each(|argument| write!(f, " {}", quoted(argument)))
     }
 }
 
@@ -66,7 +81,13 @@ impl fmt::Display for Shell {
 #[must_use]
 pub fn quoted(text: &str) -> Cow<'_, str> {
     // shlex would also quote lists and pairs, which no shell changes unless they begin a command.
-    let is_list = text.split([',', '=']).all(|part| shlex::try_quote(part).is_ok_and(|quoted| quoted == part));
+    let is_list = text
+        .split([',', '='])
+        .all(|part| shlex::try_quote(part).is_ok_and(|quoted| quoted == part));
     // No argument can have a NUL.
-    if is_list { text.into() } else { shlex::try_quote(text).unwrap_or_else(|_| "''".into()) }
+    if is_list {
+        text.into()
+    } else {
+        shlex::try_quote(text).unwrap_or_else(|_| "''".into())
+    }
 }

@@ -20,19 +20,27 @@ pub struct Step {
 impl Step {
     /// A step without details.
     pub fn new(what: impl Into<Text>) -> Self {
-        Self { what: what.into(), details: Text::default() }
+        Self {
+            what: what.into(),
+            details: Text::default(),
+        }
     }
 
     /// The same step with these details.
     #[must_use]
     pub fn with(self, details: impl Into<Text>) -> Self {
-        Self { details: details.into(), ..self }
+        Self {
+            details: details.into(),
+            ..self
+        }
     }
 
     /// The step with its details.
     #[must_use]
     pub fn whole(&self) -> Text {
-        self.what.clone().and(Some(&self.details).filter(|details| !details.is_empty()))
+        self.what
+            .clone()
+            .and(Some(&self.details).filter(|details| !details.is_empty()))
     }
 }
 
@@ -49,13 +57,19 @@ struct InPieces {
 
 impl From<Step> for InPieces {
     fn from(Step { what, details }: Step) -> Self {
-        Self { what: what.pieces(), details: details.pieces() }
+        Self {
+            what: what.pieces(),
+            details: details.pieces(),
+        }
     }
 }
 
 impl From<InPieces> for Step {
     fn from(InPieces { what, details }: InPieces) -> Self {
-        Self { what: what.into_iter().collect(), details: details.into_iter().collect() }
+        Self {
+            what: what.into_iter().collect(),
+            details: details.into_iter().collect(),
+        }
     }
 }
 
@@ -72,7 +86,10 @@ impl Steps {
         let sentence = |step: &Step| {
             let mut sentence = step.whole().as_str().to_owned();
             let begins_with_remedy = matches!(step.what.pieces().first(), Some(Piece::Part(_)));
-            sentence.get_mut(..1).filter(|_| begins_with_remedy).map(str::make_ascii_uppercase);
+            sentence
+                .get_mut(..1)
+                .filter(|_| begins_with_remedy)
+                .map(str::make_ascii_uppercase);
             sentence
         };
         self.0.iter().map(sentence).collect()
@@ -100,19 +117,32 @@ struct NextSteps {
     /// What the operator does, in order.
     next_steps: Vec<String>,
     /// The same steps as data, unless they are nothing but words.
-    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "known")]
+    #[serde(
+        default,
+        skip_serializing_if = "Vec::is_empty",
+        deserialize_with = "known"
+    )]
     advice: Vec<Step>,
 }
 
 impl From<Steps> for NextSteps {
     fn from(steps: Steps) -> Self {
-        let is_plain = steps.iter().all(|step| step.details.is_empty() && step.what.parts().next().is_none());
-        Self { next_steps: steps.sentences(), advice: if is_plain { Vec::new() } else { steps.0 } }
+        let is_plain = steps
+            .iter()
+            .all(|step| step.details.is_empty() && step.what.parts().next().is_none());
+        Self {
+            next_steps: steps.sentences(),
+            advice: if is_plain { Vec::new() } else { steps.0 },
+        }
     }
 }
 
 impl From<NextSteps> for Steps {
     fn from(NextSteps { next_steps, advice }: NextSteps) -> Self {
-        if advice.len() == next_steps.len() { Self(advice) } else { next_steps.into_iter().map(Step::new).collect() }
+        if advice.len() == next_steps.len() {
+            Self(advice)
+        } else {
+            next_steps.into_iter().map(Step::new).collect()
+        }
     }
 }

@@ -70,7 +70,10 @@ impl Text {
                     words[..1].make_ascii_uppercase();
                 }
                 self.words.push_str(&words);
-                self.parts = mem::take(&mut self.parts).into_iter().chain([(from..self.words.len(), part)]).collect();
+                self.parts = mem::take(&mut self.parts)
+                    .into_iter()
+                    .chain([(from..self.words.len(), part)])
+                    .collect();
             }
         }
     }
@@ -113,7 +116,8 @@ impl Text {
     /// The first `most` of these texts, and how many more there are.
     #[must_use]
     pub fn first_of(texts: &[Self], most: usize, separator: &str) -> Self {
-        let more = (texts.len() > most).then(|| Self::from(format!("and {} more", texts.len() - most)));
+        let more =
+            (texts.len() > most).then(|| Self::from(format!("and {} more", texts.len() - most)));
         Self::join(texts.iter().take(most).cloned().chain(more), separator)
     }
 
@@ -125,7 +129,11 @@ impl Text {
 
     /// Its pieces, unless they say no more than its words.
     fn advice(&self) -> Vec<Piece> {
-        if self.parts.is_empty() { Vec::new() } else { self.pieces() }
+        if self.parts.is_empty() {
+            Vec::new()
+        } else {
+            self.pieces()
+        }
     }
 }
 
@@ -179,7 +187,10 @@ impl Ord for Text {
 
 impl From<String> for Text {
     fn from(words: String) -> Self {
-        Self { words, parts: Box::default() }
+        Self {
+            words,
+            parts: Box::default(),
+        }
     }
 }
 
@@ -218,24 +229,37 @@ struct Message {
     /// For people. It can be read alone.
     message: String,
     /// The same as data, if it names a field or something to do.
-    #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "known")]
+    #[serde(
+        default,
+        skip_serializing_if = "Vec::is_empty",
+        deserialize_with = "known"
+    )]
     advice: Vec<Piece>,
 }
 
 impl From<Text> for Message {
     fn from(text: Text) -> Self {
-        Self { advice: text.advice(), message: text.words }
+        Self {
+            advice: text.advice(),
+            message: text.words,
+        }
     }
 }
 
 impl From<Message> for Text {
     fn from(Message { message, advice }: Message) -> Self {
-        if advice.is_empty() { message.into() } else { advice.into_iter().collect() }
+        if advice.is_empty() {
+            message.into()
+        } else {
+            advice.into_iter().collect()
+        }
     }
 }
 
 /// Reads advice. That of a later version may have parts that this one does not know: then its sentences are used.
-pub(super) fn known<'de, D: Deserializer<'de>, T: Deserialize<'de>>(from: D) -> Result<Vec<T>, D::Error> {
+pub(super) fn known<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<Vec<T>, D::Error> {
     Ok(Vec::deserialize(Value::deserialize(from)?).unwrap_or_default())
 }
 
@@ -252,17 +276,27 @@ pub(crate) mod as_error {
         #[serde(skip_serializing_if = "Option::is_none")]
         error: Option<String>,
         /// The same as data, if it names a field or something to do.
-        #[serde(default, skip_serializing_if = "Vec::is_empty", deserialize_with = "known")]
+        #[serde(
+            default,
+            skip_serializing_if = "Vec::is_empty",
+            deserialize_with = "known"
+        )]
         advice: Vec<Piece>,
     }
 
     #[expect(clippy::ref_option, reason = "serde calls it so")]
     pub(crate) fn serialize<S: Serializer>(text: &Option<Text>, to: S) -> Result<S::Ok, S::Error> {
         let advice = text.as_ref().map(Text::advice).unwrap_or_default();
-        Error { error: text.as_deref().map(str::to_owned), advice }.serialize(to)
+        Error {
+            error: text.as_deref().map(str::to_owned),
+            advice,
+        }
+        .serialize(to)
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Text>, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        from: D,
+    ) -> Result<Option<Text>, D::Error> {
         let Error { error, advice } = Error::deserialize(from)?;
         Ok(error.map(|message| Message { message, advice }.into()))
     }

@@ -8,7 +8,10 @@ use serde::{Deserialize, Serialize};
 
 pub use event::{Event, Mode};
 pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
-pub use result::{Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings};
+pub use result::{
+    Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
+    VolumeSettings,
+};
 
 /// The response.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -193,6 +193,8 @@ impl Acceptance {
     /// Whether every program of the cluster finds exactly the right volumes.
     #[must_use]
     pub fn is_ok(&self) -> bool {
-        [&self.protokube, &self.etcd_manager, &self.kops].into_iter().all(|said| said == Self::OK)
+        [&self.protokube, &self.etcd_manager, &self.kops]
+            .into_iter()
+            .all(|said| said == Self::OK)
     }
 }

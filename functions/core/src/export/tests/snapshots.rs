@@ -22,67 +22,121 @@ fn accepted(event: &Value) -> Result<Request, Text> {
 }
 
 fn chosen(event: &Value, snapshots: Vec<Snapshot>) -> Result<Vec<String>, Refusal> {
-    let Ok(Request::Export(request)) = accepted(event) else { panic!("{event}") };
-    let choice = choose(&Observed { snapshots, unreadable: Vec::new() }, &request, &ClusterSet::All)?;
-    Ok(choice.candidates.iter().map(|one| one.lineage.member.to_string()).collect())
+    let Ok(Request::Export(request)) = accepted(event) else {
+        panic!("{event}")
+    };
+    let choice = choose(
+        &Observed {
+            snapshots,
+            unreadable: Vec::new(),
+        },
+        &request,
+        &ClusterSet::All,
+    )?;
+    Ok(choice
+        .candidates
+        .iter()
+        .map(|one| one.lineage.member.to_string())
+        .collect())
 }
 
 /// Why nothing is exported.
 #[track_caller]
 fn refused(event: &Value, snapshots: Vec<Snapshot>) -> &'static str {
-    chosen(event, snapshots).expect_err("it is refused").kind.name()
+    chosen(event, snapshots)
+        .expect_err("it is refused")
+        .kind
+        .name()
 }
 
 fn of_main(more: Value) -> Value {
     let mut event = json!({"cluster": "k8s.example.com", "etcd_cluster": "main"});
-    let Value::Object(more) = more else { panic!("{more}") };
+    let Value::Object(more) = more else {
+        panic!("{more}")
+    };
     event.as_object_mut().expect("an object").extend(more);
     event
 }
 
 fn verdict(word: &str, revision: i64) -> String {
     format!(
-        "{word} at=2026-11-23T02:01:00Z revision={revision} index=7 term=2 last=2.9 commit=9 cluster=1 member=1 \
-             voters=3:1"
+        "{word} at=2026-11-23T02:01:00Z revision={revision} index=7 term=2 last=2.9 commit=9 \
+         cluster=1 member=1 voters=3:1"
     )
 }
 
 #[test]
 fn an_event_says_what_is_meant_or_is_refused_by_its_field() {
     assert!(matches!(accepted(&json!({})), Ok(Request::List(_, 10))));
-    assert!(matches!(accepted(&json!({"snapshot": "snap-1"})), Ok(Request::Export(_))));
+    assert!(matches!(
+        accepted(&json!({"snapshot": "snap-1"})),
+        Ok(Request::Export(_))
+    ));
     let restore = accepted(&of_main(json!({"mode": "restore", "backup": "b"})));
     assert!(matches!(restore, Ok(Request::Restore(restore)) if restore.backup == "b"));
     for (event, field) in [
-        (of_main(json!({"mode": "list", "backup": "b"})), r#"backup: cannot be combined with `"mode": "list"`"#),
-        (json!({"snapshot": "snap-1", "member": "a"}), "member: cannot be combined with `snapshot`"),
+        (
+            of_main(json!({"mode": "list", "backup": "b"})),
+            r#"backup: cannot be combined with `"mode": "list"`"#,
+        ),
+        (
+            json!({"snapshot": "snap-1", "member": "a"}),
+            "member: cannot be combined with `snapshot`",
+        ),
         (json!({"snapshot": "vol-1"}), "snapshot: "),
-        (json!({"cluster": "k8s.example.com"}), "etcd_cluster: is missing"),
-        (of_main(json!({"recovery_point": "yesterday"})), "recovery_point: `yesterday` is neither"),
+        (
+            json!({"cluster": "k8s.example.com"}),
+            "etcd_cluster: is missing",
+        ),
+        (
+            of_main(json!({"recovery_point": "yesterday"})),
+            "recovery_point: `yesterday` is neither",
+        ),
         (of_main(json!({"mode": "restore"})), "backup: is missing"),
-        (of_main(json!({"mode": "apply", "backup": "b"})), "plan: is missing"),
-        (json!({"mode": "list", "limit": 0}), "limit: 0 lists nothing"),
+        (
+            of_main(json!({"mode": "apply", "backup": "b"})),
+            "plan: is missing",
+        ),
+        (
+            json!({"mode": "list", "limit": 0}),
+            "limit: 0 lists nothing",
+        ),
     ] {
         let why = accepted(&event).expect_err(field);
         assert!(why.starts_with(field), "{event}: {why}");
     }
-    assert!(accepted(&json!({"clusters": "x"})).expect_err("unknown").contains("unknown field `clusters`"));
+    assert!(
+        accepted(&json!({"clusters": "x"}))
+            .expect_err("unknown")
+            .contains("unknown field `clusters`")
+    );
 }
 
 #[test]
 fn the_best_member_comes_first_and_a_corrupt_one_never() {
-    let verified = point(SLOT, &COMPLETED).found("a", &verdict("ok", 10)).found("b", &verdict("ok", 12));
-    assert_eq!(chosen(&of_main(json!({})), verified.observed()), Ok(vec!["b".into(), "a".into(), "c".into()]));
+    let verified = point(SLOT, &COMPLETED)
+        .found("a", &verdict("ok", 10))
+        .found("b", &verdict("ok", 12));
+    assert_eq!(
+        chosen(&of_main(json!({})), verified.observed()),
+        Ok(vec!["b".into(), "a".into(), "c".into()])
+    );
     let some_bad = point(SLOT, &COMPLETED)
         .found("a", "corrupt reason=x")
         .found("b", "unsupported reason=x")
         .found("c", &verdict("degraded", 99));
-    assert_eq!(chosen(&of_main(json!({})), some_bad.observed()), Ok(vec!["c".into()]));
+    assert_eq!(
+        chosen(&of_main(json!({})), some_bad.observed()),
+        Ok(vec!["c".into()])
+    );
     for (member, kind) in [("a", "CorruptSnapshot"), ("b", "UnsupportedSnapshot")] {
         let event = of_main(json!({"member": member, "recovery_point": SLOT}));
         assert_eq!(refused(&event, some_bad.observed()), kind);
     }
-    assert_eq!(chosen(&of_main(json!({"member": "c"})), verified.observed()), Ok(vec!["c".into()]));
+    assert_eq!(
+        chosen(&of_main(json!({"member": "c"})), verified.observed()),
+        Ok(vec!["c".into()])
+    );
 }
 
 #[test]
@@ -94,21 +148,43 @@ fn a_snapshot_in_the_archive_tier_is_passed_over() {
         }
         snapshots
     };
-    assert_eq!(chosen(&of_main(json!({})), archived(&[0])), Ok(vec!["b".into(), "c".into()]));
-    assert_eq!(refused(&of_main(json!({"recovery_point": SLOT})), archived(&[0, 1, 2])), "SnapshotArchived");
+    assert_eq!(
+        chosen(&of_main(json!({})), archived(&[0])),
+        Ok(vec!["b".into(), "c".into()])
+    );
+    assert_eq!(
+        refused(
+            &of_main(json!({"recovery_point": SLOT})),
+            archived(&[0, 1, 2])
+        ),
+        "SnapshotArchived"
+    );
 }
 
 #[test]
 fn latest_is_the_newest_point_that_can_be_read() {
-    let newest = ["a", "b", "c"].into_iter().fold(point(SLOT, &COMPLETED), |one, member| one.found(member, "corrupt"));
+    let newest = ["a", "b", "c"]
+        .into_iter()
+        .fold(point(SLOT, &COMPLETED), |one, member| {
+            one.found(member, "corrupt")
+        });
     let older = point(OLDER, &COMPLETED).found("b", &verdict("ok", 3));
     let both = [newest.observed(), older.observed()].concat();
-    assert_eq!(chosen(&of_main(json!({})), both.clone()), Ok(vec!["b".into(), "a".into(), "c".into()]));
+    assert_eq!(
+        chosen(&of_main(json!({})), both.clone()),
+        Ok(vec!["b".into(), "a".into(), "c".into()])
+    );
     let named = of_main(json!({"recovery_point": SLOT}));
     assert_eq!(refused(&named, both), "CorruptSnapshot");
-    assert_eq!(refused(&of_main(json!({})), Vec::new()), "NoSuchRecoveryPoint");
+    assert_eq!(
+        refused(&of_main(json!({})), Vec::new()),
+        "NoSuchRecoveryPoint"
+    );
     let pending = point(SLOT, &[SnapshotState::Pending; 3]);
-    assert_eq!(refused(&named, pending.observed()), "IncompleteRecoveryPoint");
+    assert_eq!(
+        refused(&named, pending.observed()),
+        "IncompleteRecoveryPoint"
+    );
 }
 
 #[test]
@@ -119,8 +195,14 @@ fn of_a_point_that_two_volumes_contest_nothing_is_taken_unless_it_is_named() {
     twin.id = SnapshotId::parse("snap-twin").expect("an id");
     contested.snapshots.push(twin);
     let named = of_main(json!({"recovery_point": SLOT}));
-    assert_eq!(refused(&named, contested.observed()), "IncompleteRecoveryPoint");
-    assert_eq!(chosen(&json!({"snapshot": "snap-twin"}), contested.observed()), Ok(vec!["a".into()]));
+    assert_eq!(
+        refused(&named, contested.observed()),
+        "IncompleteRecoveryPoint"
+    );
+    assert_eq!(
+        chosen(&json!({"snapshot": "snap-twin"}), contested.observed()),
+        Ok(vec!["a".into()])
+    );
 }
 
 #[test]
@@ -131,8 +213,17 @@ fn a_named_snapshot_must_be_ours_and_as_it_was() {
     assert_eq!(chosen(&event, ours.clone()), Ok(vec!["a".into()]));
     for (snapshot, kind) in [
         (ours[0].clone().copied_as(&id), "NotOurs"),
-        (ours[0].clone().tagged("etcd-backup/member", "b/a,b,c"), "Foreign"),
-        (Snapshot { state: SnapshotState::Pending, ..ours[0].clone() }, "SnapshotNotCompleted"),
+        (
+            ours[0].clone().tagged("etcd-backup/member", "b/a,b,c"),
+            "Foreign",
+        ),
+        (
+            Snapshot {
+                state: SnapshotState::Pending,
+                ..ours[0].clone()
+            },
+            "SnapshotNotCompleted",
+        ),
     ] {
         assert_eq!(refused(&event, vec![snapshot]), kind);
     }
@@ -140,19 +231,41 @@ fn a_named_snapshot_must_be_ours_and_as_it_was() {
 
 #[test]
 fn only_a_sound_etcd_is_exported_and_a_degraded_one_where_it_is_allowed() {
-    let OurSnapshot { id, lineage, slot, started, .. } = our_snapshot(SLOT, "a", SnapshotState::Completed);
-    let candidate = Candidate { snapshot: id, lineage: (*lineage).clone(), slot, started };
-    let found = |verdict| Findings { verdict, ..Findings::default() };
+    let OurSnapshot {
+        id,
+        lineage,
+        slot,
+        started,
+        ..
+    } = our_snapshot(SLOT, "a", SnapshotState::Completed);
+    let candidate = Candidate {
+        snapshot: id,
+        lineage: (*lineage).clone(),
+        slot,
+        started,
+    };
+    let found = |verdict| Findings {
+        verdict,
+        ..Findings::default()
+    };
     let judged = |verdict, allow| {
         let judged = judge(&candidate, &found(verdict), allow);
-        judged.map(|warning| warning.map(|warning| warning.kind)).map_err(|refusal| refusal.kind.name())
+        judged
+            .map(|warning| warning.map(|warning| warning.kind))
+            .map_err(|refusal| refusal.kind.name())
     };
     assert_eq!(judged(Verdict::Ok, false), Ok(None));
     assert_eq!(judged(Verdict::Degraded, false), Err("DegradedSnapshot"));
-    assert_eq!(judged(Verdict::Degraded, true), Ok(Some(WarningType::RefusalOverridden)));
+    assert_eq!(
+        judged(Verdict::Degraded, true),
+        Ok(Some(WarningType::RefusalOverridden))
+    );
     for allow in [false, true] {
         assert_eq!(judged(Verdict::Corrupt, allow), Err("CorruptSnapshot"));
-        assert_eq!(judged(Verdict::Unsupported, allow), Err("UnsupportedSnapshot"));
+        assert_eq!(
+            judged(Verdict::Unsupported, allow),
+            Err("UnsupportedSnapshot")
+        );
     }
 }
 

@@ -22,7 +22,11 @@ fn a_time_is_read_as_people_type_it() {
     for (typed, zone, meant) in [
         ("2026-12-25T19:00:00Z", BERLIN, "2026-12-25T19:00Z"),
         ("2026-12-25t19:00z", BERLIN, "2026-12-25T19:00Z"),
-        ("2026-12-25T19:00:00.250Z", BERLIN, "2026-12-25T19:00:00.25Z"),
+        (
+            "2026-12-25T19:00:00.250Z",
+            BERLIN,
+            "2026-12-25T19:00:00.25Z",
+        ),
         ("2026-12-25T19:00+05:30", BERLIN, "2026-12-25T13:30Z"),
         ("2026-12-25 19:00:30 -0500", BERLIN, "2026-12-26T00:00:30Z"),
         // As the screens write it.
@@ -48,7 +52,11 @@ fn a_time_is_read_as_people_type_it() {
         ("1.5h ago", BERLIN, "2026-12-26T01:00Z"),
         ("now", BERLIN, "2026-12-26T02:30Z"),
     ] {
-        assert_eq!(read(typed, "2026-12-26T02:30Z", zone), Ok(at(meant)), "{typed} in {zone}");
+        assert_eq!(
+            read(typed, "2026-12-26T02:30Z", zone),
+            Ok(at(meant)),
+            "{typed} in {zone}"
+        );
     }
 }
 
@@ -56,15 +64,60 @@ fn a_time_is_read_as_people_type_it() {
 fn a_change_of_daylight_saving_time_gives_the_right_moment_or_a_question() {
     let twice = NotATime::Twice(at("2026-10-25T00:30Z"), at("2026-10-25T01:30Z"));
     for (typed, now, zone, meant) in [
-        ("yesterday 14:00", "2026-03-29T10:00Z", BERLIN, Ok("2026-03-28T13:00Z")),
-        ("2h ago", "2026-03-29T02:00Z", BERLIN, Ok("2026-03-29T00:00Z")),
-        ("1 day ago", "2026-03-29T10:00Z", BERLIN, Ok("2026-03-28T11:00Z")),
-        ("02:30", "2026-03-29T10:00Z", BERLIN, Ok("2026-03-28T01:30Z")),
-        ("02:30", "2026-10-25T10:00Z", BERLIN, Ok("2026-10-25T01:30Z")),
-        ("02:30", "2026-10-25T01:10Z", BERLIN, Ok("2026-10-25T00:30Z")),
-        ("01:30", "2026-11-01T12:00Z", NEW_YORK, Ok("2026-11-01T06:30Z")),
-        ("2026-03-29 02:30", "2026-03-29T10:00Z", BERLIN, Err(NotATime::Skipped)),
-        ("2026-10-25 02:30", "2026-10-25T10:00Z", BERLIN, Err(twice.clone())),
+        (
+            "yesterday 14:00",
+            "2026-03-29T10:00Z",
+            BERLIN,
+            Ok("2026-03-28T13:00Z"),
+        ),
+        (
+            "2h ago",
+            "2026-03-29T02:00Z",
+            BERLIN,
+            Ok("2026-03-29T00:00Z"),
+        ),
+        (
+            "1 day ago",
+            "2026-03-29T10:00Z",
+            BERLIN,
+            Ok("2026-03-28T11:00Z"),
+        ),
+        (
+            "02:30",
+            "2026-03-29T10:00Z",
+            BERLIN,
+            Ok("2026-03-28T01:30Z"),
+        ),
+        (
+            "02:30",
+            "2026-10-25T10:00Z",
+            BERLIN,
+            Ok("2026-10-25T01:30Z"),
+        ),
+        (
+            "02:30",
+            "2026-10-25T01:10Z",
+            BERLIN,
+            Ok("2026-10-25T00:30Z"),
+        ),
+        (
+            "01:30",
+            "2026-11-01T12:00Z",
+            NEW_YORK,
+            Ok("2026-11-01T06:30Z"),
+        ),
+        (
+            "2026-03-29 02:30",
+            "2026-03-29T10:00Z",
+            BERLIN,
+            Err(NotATime::Skipped),
+        ),
+        (
+            "2026-10-25 02:30",
+            "2026-10-25T10:00Z",
+            BERLIN,
+            Err(twice.clone()),
+        ),
         ("yesterday 02:30", "2026-10-26T10:00Z", BERLIN, Err(twice)),
     ] {
         assert_eq!(read(typed, now, zone), meant.map(at), "{typed} at {now}");
@@ -75,7 +128,11 @@ fn a_change_of_daylight_saving_time_gives_the_right_moment_or_a_question() {
 fn what_could_mean_another_moment_is_refused() {
     let now = "2026-12-26T02:30Z";
     for typed in ["03/04/2026", "3.4.2026 19:00", "03-04-26", "25/12 19:00"] {
-        assert_eq!(read(typed, now, BERLIN), Err(NotATime::DayOrMonth), "{typed}");
+        assert_eq!(
+            read(typed, now, BERLIN),
+            Err(NotATime::DayOrMonth),
+            "{typed}"
+        );
     }
     for typed in ["2026-12-25", "yesterday"] {
         assert_eq!(read(typed, now, BERLIN), Err(NotATime::WholeDay), "{typed}");
@@ -97,7 +154,10 @@ fn what_could_mean_another_moment_is_refused() {
         assert_eq!(read(typed, now, BERLIN), Err(NotATime::Unknown), "{typed}");
     }
     assert_eq!(read_time("19:00", at(now), None), Err(NotATime::NoZone));
-    assert_eq!(read_time("19:00Z", at(now), None), Ok(at("2026-12-25T19:00Z")));
+    assert_eq!(
+        read_time("19:00Z", at(now), None),
+        Ok(at("2026-12-25T19:00Z"))
+    );
 }
 
 /// A complete point that nobody has read, with snapshots from five seconds after its slot.
@@ -114,7 +174,10 @@ fn point(hour: u8) -> ListedPoint {
         skewed: false,
         pinned: false,
         verified: None,
-        set: SetReport { set: None, set_reason: None },
+        set: SetReport {
+            set: None,
+            set_reason: None,
+        },
         members: Vec::new(),
     }
 }
@@ -122,10 +185,22 @@ fn point(hour: u8) -> ListedPoint {
 #[test]
 fn the_point_has_nothing_from_after_the_time_and_can_be_used() {
     let points = [
-        ListedPoint { taken: Some(at("2026-12-25T19:20Z")), ..point(19) },
-        ListedPoint { state: PointState::Partial, ..point(18) },
-        ListedPoint { flaw: Some("a flaw".to_owned()), ..point(17) },
-        ListedPoint { verified: Some(Verdict::Corrupt), ..point(16) },
+        ListedPoint {
+            taken: Some(at("2026-12-25T19:20Z")),
+            ..point(19)
+        },
+        ListedPoint {
+            state: PointState::Partial,
+            ..point(18)
+        },
+        ListedPoint {
+            flaw: Some("a flaw".to_owned()),
+            ..point(17)
+        },
+        ListedPoint {
+            verified: Some(Verdict::Corrupt),
+            ..point(16)
+        },
         point(15),
         point(14),
     ];
@@ -139,6 +214,10 @@ fn the_point_has_nothing_from_after_the_time_and_can_be_used() {
         ("13:59", None),
     ] {
         let chosen = newest_at(&points, at(&format!("2026-12-25T{time}Z")));
-        assert_eq!(chosen.map(|one| one.recovery_point), hour.map(|hour| point(hour).recovery_point), "{time}");
+        assert_eq!(
+            chosen.map(|one| one.recovery_point),
+            hour.map(|hour| point(hour).recovery_point),
+            "{time}"
+        );
     }
 }

@@ -49,9 +49,9 @@ impl Within {
         self == Self::default()
     }
 
-    /// The moment that is this span before `newest`. Go's `AddDate` normalises dates instead of clamping them: a month
-    /// before March 31 is "February 31", which is March 3. A span that leaves the calendar reaches back to the
-    /// calendar's beginning.
+    /// The moment that is this span before `newest`. Go's `AddDate` normalises dates instead of
+    /// clamping them: a month before March 31 is "February 31", which is March 3. A span that
+    /// leaves the calendar reaches back to the calendar's beginning.
     pub(super) fn before(self, newest: Timestamp) -> Timestamp {
         self.checked_before(newest).unwrap_or(Timestamp::MIN)
     }
@@ -118,7 +118,11 @@ mod tests {
             ("1y2m3d4h", "2026-11-23T02:00:00Z", "2025-09-19T22:00:00Z"),
         ] {
             let within = Within::parse(span).expect("a span");
-            assert_eq!(within.before(newest.parse().expect("a time")).to_string(), expected, "{span} before {newest}");
+            assert_eq!(
+                within.before(newest.parse().expect("a time")).to_string(),
+                expected,
+                "{span} before {newest}"
+            );
         }
     }
 

@@ -9,7 +9,8 @@ use crate::ec2::slot::Slot;
 use crate::point::recovery_point::RecoveryPoint;
 use crate::point::replaced_data::{Contents, KEPT_FOR};
 
-/// The policy's judgement of one complete recovery point. The point is deleted if there is no reason to keep it.
+/// The policy's judgement of one complete recovery point. The point is deleted if there is no
+/// reason to keep it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Judgement {
     /// The point.
@@ -20,16 +21,23 @@ pub struct Judgement {
 
 /// Judges complete points, which must be sorted newest first.
 ///
-/// If some points were found corrupt or have a [flaw](crate::point::recovery_point::Flaw), there are three judgements. The
-/// first one is over the sound points alone: the others take no place from them, are not the newest point, and neither
-/// limit a window nor date a replacement. Only this one uses what `verify` found. The second one is as if nobody had
-/// noticed anything. The third one is over the points without a flaw, as if nobody had read a snapshot; a flaw shows
-/// without reading. A point stays if any judgement keeps it. So no finding causes an earlier deletion, even if there
-/// are flaws as well.
+/// If some points were found corrupt or have a [flaw](crate::point::recovery_point::Flaw), there
+/// are three judgements. The first one is over the sound points alone: the others take no place
+/// from them, are not the newest point, and neither limit a window nor date a replacement. Only
+/// this one uses what `verify` found. The second one is as if nobody had noticed anything. The
+/// third one is over the points without a flaw, as if nobody had read a snapshot; a flaw shows
+/// without reading. A point stays if any judgement keeps it. So no finding causes an earlier
+/// deletion, even if there are flaws as well.
 #[must_use]
 pub fn judge(complete: &[&RecoveryPoint], policy: &Policy) -> Vec<Judgement> {
     let judged = judge_with_verdicts(complete, policy);
-    judged.into_iter().map(|one| Judgement { slot: one.point.slot, reasons: one.reasons }).collect()
+    judged
+        .into_iter()
+        .map(|one| Judgement {
+            slot: one.point.slot,
+            reasons: one.reasons,
+        })
+        .collect()
 }
 
 /// A point while it is judged.
@@ -63,29 +71,47 @@ impl Replaceable<'_> {
 impl<'a> Judged<'a> {
     /// What the point has of the things that can be replaced, as far as it is known.
     fn has(&self) -> Vec<Replaceable<'a>> {
-        let volumes = self.volumes.keys().map(|member| Replaceable::Volume(member));
-        volumes.chain(self.data.as_ref().map(|_| Replaceable::Data)).collect()
+        let volumes = self
+            .volumes
+            .keys()
+            .map(|member| Replaceable::Volume(member));
+        volumes
+            .chain(self.data.as_ref().map(|_| Replaceable::Data))
+            .collect()
     }
 
     /// Whether `what` was replaced since `before`. Both points have it.
     fn replaced(&self, what: Replaceable<'_>, before: &Self) -> bool {
         match what {
             Replaceable::Volume(member) => self.volumes.get(member) != before.volumes.get(member),
-            Replaceable::Data => {
-                self.data.as_ref().zip(before.data.as_ref()).is_some_and(|(now, old)| now.replaced(old))
-            }
+            Replaceable::Data => self
+                .data
+                .as_ref()
+                .zip(before.data.as_ref())
+                .is_some_and(|(now, old)| now.replaced(old)),
         }
     }
 }
 
 fn judge_with_verdicts<'a>(complete: &[&'a RecoveryPoint], policy: &Policy) -> Vec<Judged<'a>> {
     let mut judged = judge_alike(complete, policy, false);
-    let sound: Vec<&RecoveryPoint> = complete.iter().copied().filter(|point| point.counts()).collect();
-    let is_read = sound.iter().flat_map(|point| &point.snapshots).any(|snapshot| snapshot.verified.is_some());
+    let sound: Vec<&RecoveryPoint> = complete
+        .iter()
+        .copied()
+        .filter(|point| point.counts())
+        .collect();
+    let is_read = sound
+        .iter()
+        .flat_map(|point| &point.snapshots)
+        .any(|snapshot| snapshot.verified.is_some());
     if sound.len() == complete.len() && !is_read {
         return judged;
     }
-    let unread: Vec<&RecoveryPoint> = complete.iter().copied().filter(|point| point.flaw().is_none()).collect();
+    let unread: Vec<&RecoveryPoint> = complete
+        .iter()
+        .copied()
+        .filter(|point| point.flaw().is_none())
+        .collect();
     merge(&mut judged, judge_alike(&unread, policy, false));
     merge(&mut judged, judge_alike(&sound, policy, true));
     for one in judged.iter_mut().filter(|one| !one.point.counts()) {
@@ -94,7 +120,8 @@ fn judge_with_verdicts<'a>(complete: &[&'a RecoveryPoint], policy: &Policy) -> V
     judged
 }
 
-/// Adds the reasons of a judgement that covers only some of the points. Both lists are sorted newest first.
+/// Adds the reasons of a judgement that covers only some of the points. Both lists are sorted
+/// newest first.
 fn merge(judged: &mut [Judged<'_>], of_some: Vec<Judged<'_>>) {
     let mut all = judged.iter_mut();
     for some in of_some {
@@ -104,19 +131,33 @@ fn merge(judged: &mut [Judged<'_>], of_some: Vec<Judged<'_>>) {
     }
 }
 
-/// The reasons of a point that does not count. They become one reason, except for a pin, because the point takes no
-/// place in the policy and is not the newest.
+/// The reasons of a point that does not count. They become one reason, except for a pin, because
+/// the point takes no place in the policy and is not the newest.
 fn as_flawed(reasons: &BTreeSet<KeepReason>) -> BTreeSet<KeepReason> {
-    let own = |reason: &KeepReason| if *reason == KeepReason::Pinned { *reason } else { KeepReason::WouldStayIfSound };
+    let own = |reason: &KeepReason| {
+        if *reason == KeepReason::Pinned {
+            *reason
+        } else {
+            KeepReason::WouldStayIfSound
+        }
+    };
     reasons.iter().map(own).collect()
 }
 
-/// Judges complete points by the same rules, whether they are sound or not. They must be sorted newest first.
-/// `is_read`: what `verify` found in them counts.
-fn judge_alike<'a>(complete: &[&'a RecoveryPoint], policy: &Policy, is_read: bool) -> Vec<Judged<'a>> {
+/// Judges complete points by the same rules, whether they are sound or not. They must be sorted
+/// newest first. `is_read`: what `verify` found in them counts.
+fn judge_alike<'a>(
+    complete: &[&'a RecoveryPoint],
+    policy: &Policy,
+    is_read: bool,
+) -> Vec<Judged<'a>> {
     let unjudged = |point: &&'a RecoveryPoint| Judged {
         point,
-        volumes: point.chosen().into_iter().map(|(member, snapshot)| (member, &snapshot.volume.id)).collect(),
+        volumes: point
+            .chosen()
+            .into_iter()
+            .map(|(member, snapshot)| (member, &snapshot.volume.id))
+            .collect(),
         data: is_read.then(|| Contents::of(point)).flatten(),
         reasons: BTreeSet::new(),
     };
@@ -137,8 +178,8 @@ fn judge_alike<'a>(complete: &[&'a RecoveryPoint], policy: &Policy, is_read: boo
     judged
 }
 
-/// restic's counted rules: they keep the newest point of each unit until the count is used up. If it is never used up,
-/// they also keep the oldest point.
+/// restic's counted rules: they keep the newest point of each unit until the count is used up. If
+/// it is never used up, they also keep the oldest point.
 fn apply_counts(judged: &mut [Judged<'_>], policy: &Policy) {
     let oldest = judged.len().saturating_sub(1);
     for ((reason, unit), mut count) in COUNTED.into_iter().zip(policy.counts) {
@@ -155,19 +196,26 @@ fn apply_counts(judged: &mut [Judged<'_>], policy: &Policy) {
 }
 
 fn apply_within(judged: &mut [Judged<'_>], policy: &Policy) {
-    let Some(newest) = judged.first().map(|one| one.point.slot) else { return };
+    let Some(newest) = judged.first().map(|one| one.point.slot) else {
+        return;
+    };
     if policy.within.is_zero() {
         return;
     }
     let cutoff = policy.within.before(newest.time());
-    for one in judged.iter_mut().filter(|one| one.point.slot.time() > cutoff) {
+    for one in judged
+        .iter_mut()
+        .filter(|one| one.point.slot.time() > cutoff)
+    {
         one.reasons.insert(KeepReason::KeepWithin);
     }
 }
 
 /// Keeps the last point before a replacement for thirty days.
 fn keep_last_of_replaced(judged: &mut [Judged<'_>]) {
-    let Some(newest) = judged.first().map(|one| one.point.slot) else { return };
+    let Some(newest) = judged.first().map(|one| one.point.slot) else {
+        return;
+    };
     let mut last = BTreeMap::new();
     for n in (0..judged.len()).rev() {
         for what in judged[n].has() {
@@ -181,16 +229,20 @@ fn keep_last_of_replaced(judged: &mut [Judged<'_>]) {
     }
 }
 
-/// Keeps the first point after a replacement, while any point of what was replaced is kept. That first point dates the
-/// replacement. Without it, the policy would thin out the later points, the replacement would look younger and younger,
-/// and it would never become thirty days old. The points are judged oldest first, and each is compared with the last
-/// one that stays, because the next run will see no other.
+/// Keeps the first point after a replacement, while any point of what was replaced is kept. That
+/// first point dates the replacement. Without it, the policy would thin out the later points, the
+/// replacement would look younger and younger, and it would never become thirty days old. The
+/// points are judged oldest first, and each is compared with the last one that stays, because the
+/// next run will see no other.
 fn keep_first_of_replacement(judged: &mut [Judged<'_>]) {
     let mut last = BTreeMap::new();
     for n in (0..judged.len()).rev() {
         let has = judged[n].has();
         for what in &has {
-            if last.get(what).is_some_and(|before: &usize| judged[n].replaced(*what, &judged[*before])) {
+            if last
+                .get(what)
+                .is_some_and(|before: &usize| judged[n].replaced(*what, &judged[*before]))
+            {
                 judged[n].reasons.insert(what.reasons().1);
             }
         }

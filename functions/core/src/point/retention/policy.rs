@@ -3,7 +3,8 @@
 use super::calendar::{Unit, Within};
 use crate::contract::backup::KeepReason;
 
-/// The counted rules: each keeps the newest point of so many units. The reason's name is the rule's word.
+/// The counted rules: each keeps the newest point of so many units. The reason's name is the rule's
+/// word.
 pub(super) const COUNTED: [(KeepReason, Unit); 6] = [
     (KeepReason::KeepLast, Unit::Moment),
     (KeepReason::KeepHourly, Unit::Hour),
@@ -55,24 +56,38 @@ impl Policy {
             }
             seen.push(word);
             if word == KeepReason::KeepWithin.name() {
-                policy.within = Within::parse(value).ok_or_else(|| InvalidPolicy::BadSpan(rule.to_owned()))?;
+                policy.within =
+                    Within::parse(value).ok_or_else(|| InvalidPolicy::BadSpan(rule.to_owned()))?;
                 continue;
             }
-            let place = COUNTED.iter().position(|(reason, _)| reason.name() == word).ok_or_else(unknown)?;
-            policy.counts[place] = parse_whole(value).ok_or_else(|| InvalidPolicy::BadCount(rule.to_owned()))?;
+            let place = COUNTED
+                .iter()
+                .position(|(reason, _)| reason.name() == word)
+                .ok_or_else(unknown)?;
+            policy.counts[place] =
+                parse_whole(value).ok_or_else(|| InvalidPolicy::BadCount(rule.to_owned()))?;
         }
-        if policy == Self::default() { Err(InvalidPolicy::KeepsNothing) } else { Ok(policy) }
+        if policy == Self::default() {
+            Err(InvalidPolicy::KeepsNothing)
+        } else {
+            Ok(policy)
+        }
     }
 }
 
 /// The counted rules, as an operator writes them.
 fn words() -> String {
-    COUNTED.map(|(reason, _)| format!("{}=N", reason.name())).join(", ")
+    COUNTED
+        .map(|(reason, _)| format!("{}=N", reason.name()))
+        .join(", ")
 }
 
 /// A whole number that consists of digits only: `parse` would accept a `+` too.
 fn parse_whole(text: &str) -> Option<u32> {
-    text.bytes().all(|byte| byte.is_ascii_digit()).then(|| text.parse().ok()).flatten()
+    text.bytes()
+        .all(|byte| byte.is_ascii_digit())
+        .then(|| text.parse().ok())
+        .flatten()
 }
 
 #[cfg(test)]
@@ -82,11 +97,26 @@ mod tests {
     #[test]
     fn restics_words_are_read() {
         let policy = Policy::parse(
-            "keep-last=3, keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12,keep-yearly=2,keep-within=1y2m3d4h",
+            "keep-last=3, \
+             keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12,keep-yearly=2,keep-within=1y2m3d4h",
         );
-        let within = Within { years: 1, months: 2, days: 3, hours: 4 };
-        assert_eq!(policy, Ok(Policy { counts: [3, 24, 7, 4, 12, 2], within }));
-        let daily = Policy { counts: [0, 0, 1, 0, 0, 0], ..Policy::default() };
+        let within = Within {
+            years: 1,
+            months: 2,
+            days: 3,
+            hours: 4,
+        };
+        assert_eq!(
+            policy,
+            Ok(Policy {
+                counts: [3, 24, 7, 4, 12, 2],
+                within
+            })
+        );
+        let daily = Policy {
+            counts: [0, 0, 1, 0, 0, 0],
+            ..Policy::default()
+        };
         assert_eq!(Policy::parse("keep-last=0,keep-daily=1"), Ok(daily));
     }
 
@@ -98,12 +128,18 @@ mod tests {
             ("keep-last", UnknownRule("keep-last".to_owned())),
             ("keep-minutely=3", UnknownRule("keep-minutely=3".to_owned())),
             ("keep-last=3,", UnknownRule(String::new())),
-            ("keep-last=unlimited", BadCount("keep-last=unlimited".to_owned())),
+            (
+                "keep-last=unlimited",
+                BadCount("keep-last=unlimited".to_owned()),
+            ),
             ("keep-last=-1", BadCount("keep-last=-1".to_owned())),
             ("keep-last=+1", BadCount("keep-last=+1".to_owned())),
             ("keep-last=1.5", BadCount("keep-last=1.5".to_owned())),
             ("keep-last=", BadCount("keep-last=".to_owned())),
-            ("keep-last=4294967296", BadCount("keep-last=4294967296".to_owned())),
+            (
+                "keep-last=4294967296",
+                BadCount("keep-last=4294967296".to_owned()),
+            ),
             ("keep-within=7", BadSpan("keep-within=7".to_owned())),
             ("keep-within=7w", BadSpan("keep-within=7w".to_owned())),
             ("keep-last=1,keep-last=2", Twice("keep-last".to_owned())),

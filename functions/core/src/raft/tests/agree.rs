@@ -7,7 +7,12 @@ use super::{set, stands};
 
 /// A member of an etcd cluster of three. Its database has this index and this revision.
 fn at(cluster: u64, index: u64, revision: i64) -> Position {
-    Position { cluster: Some(cluster), index: Some(index), revision: Some(revision), ..stands(2, 100, 90) }
+    Position {
+        cluster: Some(cluster),
+        index: Some(index),
+        revision: Some(revision),
+        ..stands(2, 100, 90)
+    }
 }
 
 /// `a c best c`: the members that agree and are a quorum, and the best single member.
@@ -22,12 +27,13 @@ fn left(a: Position, b: Position, c: Position) -> String {
 fn one_that_differs_from_all_others_is_left_out() {
     let one = |index, revision| at(1, index, revision);
     for (members, expected) in [
-        // b has a's index, but another revision; or a later index than a, but a lower revision; or a higher revision
-        // than its entries allow.
+        // b has a's index, but another revision; or a later index than a, but a lower revision; or
+        // a higher revision than its entries allow.
         ([one(10, 5), one(10, 9), one(20, 8)], "a c best c"),
         ([one(10, 5), one(20, 4), one(20, 8)], "a c best c"),
         ([one(10, 5), one(20, 40), one(30, 9)], "a c best c"),
-        // c has a later index than b, but a lower revision. Of a and b, a has the more recent database.
+        // c has a later index than b, but a lower revision. Of a and b, a has the more recent
+        // database.
         ([one(30, 20), one(10, 18), one(29, 3)], "a b best a"),
         ([at(1, 10, 5), at(2, 90, 80), at(1, 20, 8)], "a c best c"),
     ] {
@@ -39,7 +45,8 @@ fn one_that_differs_from_all_others_is_left_out() {
 #[test]
 fn where_nothing_decides_the_furthest_is_the_best_and_none_is_started_with_another() {
     for (members, expected) in [
-        // c agrees with both, but a and b do not agree with each other. The longest chain goes through c.
+        // c agrees with both, but a and b do not agree with each other. The longest chain goes
+        // through c.
         ([at(1, 10, 5), at(1, 10, 6), at(1, 20, 10)], "best c"),
         ([at(1, 10, 5), at(2, 10, 9), at(3, 10, 7)], "best b"),
         ([at(1, 10, 7), at(2, 10, 7), at(3, 10, 7)], "best a"),
@@ -47,14 +54,33 @@ fn where_nothing_decides_the_furthest_is_the_best_and_none_is_started_with_anoth
         let [a, b, c] = members;
         assert_eq!(left(a, b, c), expected);
     }
-    let ahead_of_its_log = Position { commit: 101, ..at(1, 90, 99) };
-    assert_eq!(left(at(1, 80, 70), ahead_of_its_log.clone(), at(1, 85, 75)), "a c best c");
-    assert_eq!(left(ahead_of_its_log.clone(), ahead_of_its_log.clone(), ahead_of_its_log), "");
+    let ahead_of_its_log = Position {
+        commit: 101,
+        ..at(1, 90, 99)
+    };
+    assert_eq!(
+        left(at(1, 80, 70), ahead_of_its_log.clone(), at(1, 85, 75)),
+        "a c best c"
+    );
+    assert_eq!(
+        left(
+            ahead_of_its_log.clone(),
+            ahead_of_its_log.clone(),
+            ahead_of_its_log
+        ),
+        ""
+    );
     // Two members have the same id. That does not show which one is wrong, so there is no quorum.
-    let twin = Position { member: Some(7), ..at(1, 10, 5) };
+    let twin = Position {
+        member: Some(7),
+        ..at(1, 10, 5)
+    };
     assert_eq!(left(twin.clone(), twin, at(1, 20, 8)), "best c");
     let two = agreement(2, &set([("a", at(1, 10, 5)), ("b", at(2, 10, 9))]));
-    assert_eq!((two.best.map(|best| best.to_string()), two.quorum), (Some("b".to_owned()), vec![]));
+    assert_eq!(
+        (two.best.map(|best| best.to_string()), two.quorum),
+        (Some("b".to_owned()), vec![])
+    );
 }
 
 /// The position that etcd's own tools reported for the fixture.
@@ -67,12 +93,16 @@ fn real(truth: &str) -> Position {
         index: Some(number("consistent_index")),
         cluster: id("cluster_id"),
         member: id("member_id"),
-        ..stands(number("raft_term"), number("wal_last_index"), number("commit_index"))
+        ..stands(
+            number("raft_term"),
+            number("wal_last_index"),
+            number("commit_index"),
+        )
     }
 }
 
-/// A member's old database claims the index of the one that its leader sent. When the sent one is gone, the member's
-/// own volume does not show this.
+/// A member's old database claims the index of the one that its leader sent. When the sent one is
+/// gone, the member's own volume does not show this.
 #[test]
 fn a_real_member_that_lacks_keys_differs_from_the_others() {
     let [three, torn, fourth] = [
@@ -81,16 +111,27 @@ fn a_real_member_that_lacks_keys_differs_from_the_others() {
         include_str!("../../../../etcd/tests/fixtures/3.7-learner.json"),
     ]
     .map(real);
-    let members = [("a", three.clone()), ("b", fourth.clone()), ("c", torn.clone())];
-    let Judgement::Contradicts(why) = judge(3, &set(members)) else { panic!("c lacks keys") };
+    let members = [
+        ("a", three.clone()),
+        ("b", fourth.clone()),
+        ("c", torn.clone()),
+    ];
+    let Judgement::Contradicts(why) = judge(3, &set(members)) else {
+        panic!("c lacks keys")
+    };
     assert_eq!(why.len(), 1, "{why:?}");
     assert!(
-        why[0].starts_with("the databases of c and a are not from one history: c has revision 1178 at index 3719"),
+        why[0].starts_with(
+            "the databases of c and a are not from one history: c has revision 1178 at index 3719"
+        ),
         "{why:?}"
     );
     assert_eq!(left(three.clone(), fourth.clone(), torn), "a b best b");
     let members = set([("a", three), ("b", fourth)]);
-    assert!(matches!(judge(3, &members), Judgement::Ordered(_)), "without it they are sound");
+    assert!(
+        matches!(judge(3, &members), Judgement::Ordered(_)),
+        "without it they are sound"
+    );
 }
 
 fn positions() -> impl Strategy<Value = Position> {

@@ -32,15 +32,23 @@ fn sound_members_do_not_contradict_each_other() {
 
 #[test]
 fn members_of_different_etcd_clusters_contradict() {
-    let told = why(but(|position, nth| position.cluster = [Some(0xc1), None, Some(0xc2)][nth]));
-    let said = "the members have different cluster ids: a c1, c c2. Was one of them created anew, on a blank volume?";
+    let told = why(but(|position, nth| {
+        position.cluster = [Some(0xc1), None, Some(0xc2)][nth]
+    }));
+    let said = "the members have different cluster ids: a c1, c c2. Was one of them created anew, \
+                on a blank volume?";
     assert_eq!(told, [said]);
 }
 
 #[test]
 fn the_data_of_one_member_twice_contradicts() {
-    let told = why(but(|position, nth| position.member = Some([0xa1, 0xa1, 0xa3][nth])));
-    assert_eq!(told[0], "a and b have the same member id a1: they hold one member's data");
+    let told = why(but(|position, nth| {
+        position.member = Some([0xa1, 0xa1, 0xa3][nth])
+    }));
+    assert_eq!(
+        told[0],
+        "a and b have the same member id a1: they hold one member's data"
+    );
 }
 
 #[test]
@@ -50,11 +58,27 @@ fn a_membership_on_which_the_databases_differ_contradicts() {
             position.voters = Some(Voters::of([0xa1, 0xa2, 0xa3, 0xa4]));
         }
     }));
-    assert_eq!(told, ["a and b list different voting members (3 and 4 of them). Was the membership being changed?"]);
-    let told = why(but(|position, _| position.voters = Some(Voters::of([0xa1, 0xa2]))));
-    assert_eq!(told, ["there are 3 members, but their databases list only 2 voting members"]);
-    let told = why(but(|position, _| position.voters = Some(Voters::of([0xa1, 0xa2, 0xa4]))));
-    assert_eq!(told, ["the members are not the voting members that their databases list"]);
+    assert_eq!(
+        told,
+        [
+            "a and b list different voting members (3 and 4 of them). Was the membership being \
+             changed?"
+        ]
+    );
+    let told = why(but(|position, _| {
+        position.voters = Some(Voters::of([0xa1, 0xa2]))
+    }));
+    assert_eq!(
+        told,
+        ["there are 3 members, but their databases list only 2 voting members"]
+    );
+    let told = why(but(|position, _| {
+        position.voters = Some(Voters::of([0xa1, 0xa2, 0xa4]))
+    }));
+    assert_eq!(
+        told,
+        ["the members are not the voting members that their databases list"]
+    );
     let unknown = but(|position, nth| {
         position.voters = position.voters.filter(|_| nth == 1);
         position.member = position.member.filter(|_| nth > 0);
@@ -65,13 +89,19 @@ fn a_membership_on_which_the_databases_differ_contradicts() {
 #[test]
 fn a_member_that_knows_more_to_be_committed_than_it_has_contradicts() {
     let told = why(but(|position, nth| position.commit = [100, 101, 100][nth]));
-    assert_eq!(told, ["b knows 101 to be committed, but its own log ends at 100"]);
+    assert_eq!(
+        told,
+        ["b knows 101 to be committed, but its own log ends at 100"]
+    );
 }
 
 #[test]
 fn a_log_of_a_term_that_its_member_has_not_seen_contradicts() {
     let told = why(but(|position, nth| position.last.term = [2, 3, 2][nth]));
-    assert_eq!(told, ["b's log ends in term 3, but the member is still in term 2"]);
+    assert_eq!(
+        told,
+        ["b's log ends in term 3, but the member is still in term 2"]
+    );
 }
 
 #[test]
@@ -93,12 +123,25 @@ fn an_entry_raises_the_revision_by_at_most_one() {
     for (wrong, differ) in [
         (
             [(10, 5), (10, 6), (10, 6)],
-            "the databases of a and b are not from one history: a has revision 5 at index 10, b has revision 6",
+            "the databases of a and b are not from one history: a has revision 5 at index 10, b \
+             has revision 6",
         ),
-        ([(10, 5), (11, 7), (12, 7)], "the databases of a and b are not from one history"),
-        ([(10, 5), (20, 4), (20, 4)], "the databases of a and b are not from one history"),
-        ([(30, 20), (10, 5), (20, 21)], "the databases of b and c are not from one history"),
-        ([(0, i64::MIN), (1, i64::MAX), (1, i64::MAX)], "the databases of a and b are not from one history"),
+        (
+            [(10, 5), (11, 7), (12, 7)],
+            "the databases of a and b are not from one history",
+        ),
+        (
+            [(10, 5), (20, 4), (20, 4)],
+            "the databases of a and b are not from one history",
+        ),
+        (
+            [(30, 20), (10, 5), (20, 21)],
+            "the databases of b and c are not from one history",
+        ),
+        (
+            [(0, i64::MIN), (1, i64::MAX), (1, i64::MAX)],
+            "the databases of a and b are not from one history",
+        ),
     ] {
         let told = at(wrong);
         assert!(told[0].starts_with(differ), "{wrong:?}: {told:?}");

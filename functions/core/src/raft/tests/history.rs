@@ -1,5 +1,5 @@
-//! Histories of a small raft cluster: elections, appends, replication and commits in any order. Each member's disk is
-//! copied at its own moment.
+//! Histories of a small raft cluster: elections, appends, replication and commits in any order.
+//! Each member's disk is copied at its own moment.
 
 use std::fmt;
 
@@ -19,7 +19,11 @@ pub(super) struct Disk {
 
 impl fmt::Debug for Disk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} in term {}, {} committed", self.log, self.term, self.commit)
+        write!(
+            f,
+            "{:?} in term {}, {} committed",
+            self.log, self.term, self.commit
+        )
     }
 }
 
@@ -41,7 +45,8 @@ const LONGEST: usize = 8;
 
 struct Cluster {
     disks: Vec<Disk>,
-    /// Which members believe that they lead, and in which term; and how much of its log each follower has confirmed.
+    /// Which members believe that they lead, and in which term; and how much of its log each
+    /// follower has confirmed.
     leading: Vec<Option<(u64, Vec<usize>)>>,
     copies: Vec<Option<Disk>>,
 }
@@ -62,8 +67,18 @@ pub(super) enum Event {
 
 impl Cluster {
     fn new(members: usize) -> Self {
-        let disk = Disk { log: Vec::new(), term: 0, vote: None, commit: 0, commit_term: 0 };
-        Self { disks: vec![disk; members], leading: vec![None; members], copies: vec![None; members] }
+        let disk = Disk {
+            log: Vec::new(),
+            term: 0,
+            vote: None,
+            commit: 0,
+            commit_term: 0,
+        };
+        Self {
+            disks: vec![disk; members],
+            leading: vec![None; members],
+            copies: vec![None; members],
+        }
     }
 
     fn quorum(&self) -> usize {
@@ -72,11 +87,15 @@ impl Cluster {
 
     /// Whether the member still leads, in the term that it is in.
     fn leads(&self, member: usize) -> bool {
-        self.leading[member].as_ref().is_some_and(|(term, _)| *term == self.disks[member].term)
+        self.leading[member]
+            .as_ref()
+            .is_some_and(|(term, _)| *term == self.disks[member].term)
     }
 
     fn nth_leader(&self, nth: usize) -> Option<usize> {
-        let leaders: Vec<usize> = (0..self.disks.len()).filter(|member| self.leads(*member)).collect();
+        let leaders: Vec<usize> = (0..self.disks.len())
+            .filter(|member| self.leads(*member))
+            .collect();
         leaders.get(nth % leaders.len().max(1)).copied()
     }
 
@@ -84,7 +103,9 @@ impl Cluster {
         match event {
             Event::Campaign(candidate, asked) => self.campaign(candidate, asked),
             Event::Copy(member) => {
-                self.copies[member] = self.copies[member].take().or(Some(self.disks[member].clone()));
+                self.copies[member] = self.copies[member]
+                    .take()
+                    .or(Some(self.disks[member].clone()));
             }
             Event::Append(nth) | Event::Replicate(nth, ..) | Event::Commit(nth) => {
                 if let Some(leader) = self.nth_leader(nth) {
@@ -97,7 +118,9 @@ impl Cluster {
     fn leads_on(&mut self, leader: usize, event: Event) {
         match event {
             Event::Append(_) if self.disks[leader].log.len() < LONGEST => self.append(leader),
-            Event::Replicate(_, follower, up_to) if leader != follower => self.replicate(leader, follower, up_to),
+            Event::Replicate(_, follower, up_to) if leader != follower => {
+                self.replicate(leader, follower, up_to)
+            }
             Event::Commit(_) => self.commit(leader),
             _ => {}
         }
@@ -143,8 +166,16 @@ impl Cluster {
         let sent = &of_leader.log[..up_to.min(of_leader.log.len())];
         let conflicts = disk.log.iter().zip(sent).any(|(own, sent)| own != sent);
         if conflicts || disk.log.len() < sent.len() {
-            let same = disk.log.iter().zip(sent).take_while(|(own, sent)| own == sent).count();
-            assert!(same >= disk.commit, "raft never takes back what is committed");
+            let same = disk
+                .log
+                .iter()
+                .zip(sent)
+                .take_while(|(own, sent)| own == sent)
+                .count();
+            assert!(
+                same >= disk.commit,
+                "raft never takes back what is committed"
+            );
             disk.log = sent.to_vec();
         }
         disk.learn(of_leader.commit.min(sent.len()));
@@ -156,10 +187,19 @@ impl Cluster {
     /// A leader counts copies, and commits only entries of its own term (raft's figure 8).
     fn commit(&mut self, leader: usize) {
         let quorum = self.quorum();
-        let Some((term, confirmed)) = &self.leading[leader] else { return };
+        let Some((term, confirmed)) = &self.leading[leader] else {
+            return;
+        };
         let disk = &self.disks[leader];
-        let has = |index: usize| 1 + confirmed.iter().filter(|confirmed| **confirmed >= index).count();
-        let committed = (1..=disk.log.len()).rev().find(|index| disk.log[index - 1] == *term && has(*index) >= quorum);
+        let has = |index: usize| {
+            1 + confirmed
+                .iter()
+                .filter(|confirmed| **confirmed >= index)
+                .count()
+        };
+        let committed = (1..=disk.log.len())
+            .rev()
+            .find(|index| disk.log[index - 1] == *term && has(*index) >= quorum);
         let commit = committed.unwrap_or_default();
         self.disks[leader].learn(commit);
     }
@@ -171,7 +211,12 @@ pub(super) fn copies(members: usize, events: &[Event]) -> Vec<Disk> {
     for event in events {
         cluster.apply(*event);
     }
-    cluster.copies.into_iter().zip(cluster.disks).map(|(copy, disk)| copy.unwrap_or(disk)).collect()
+    cluster
+        .copies
+        .into_iter()
+        .zip(cluster.disks)
+        .map(|(copy, disk)| copy.unwrap_or(disk))
+        .collect()
 }
 
 fn events(members: usize, with_copies: bool) -> impl Strategy<Value = Vec<Event>> {

@@ -34,5 +34,8 @@ fn stands(term: u64, last: u64, commit: u64) -> Position {
 }
 
 fn set<const N: usize>(members: [(&str, Position); N]) -> BTreeMap<Member, Position> {
-    members.into_iter().map(|(name, position)| (member(name), position)).collect()
+    members
+        .into_iter()
+        .map(|(name, position)| (member(name), position))
+        .collect()
 }

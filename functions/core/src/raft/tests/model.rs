@@ -1,4 +1,5 @@
-//! Compares the judgement with the model. A set that is judged safe must never get stuck, in any schedule.
+//! Compares the judgement with the model. A set that is judged safe must never get stuck, in any
+//! schedule.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,10 @@ const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 fn position(disk: &Disk) -> Position {
     let (term, index) = disk.end();
     Position {
-        last: LogEnd { term, index: index as u64 },
+        last: LogEnd {
+            term,
+            index: index as u64,
+        },
         term: disk.term,
         commit: disk.commit as u64,
         commit_term: disk.commit_term,
@@ -31,14 +35,25 @@ fn position(disk: &Disk) -> Position {
 
 /// Judges the disks with these numbers.
 fn judged(disks: &[Disk], which: &[usize]) -> Judgement {
-    let members: BTreeMap<Member, Position> =
-        which.iter().map(|nth| (member(NAMES[*nth]), position(&disks[*nth]))).collect();
+    let members: BTreeMap<Member, Position> = which
+        .iter()
+        .map(|nth| (member(NAMES[*nth]), position(&disks[*nth])))
+        .collect();
     judge(disks.len(), &members)
 }
 
 fn numbers(order: &Order) -> Vec<Vec<usize>> {
-    let number = |member: &Member| NAMES.iter().position(|name| *name == member.as_str()).expect("one of them");
-    order.stages.iter().map(|stage| stage.iter().map(number).collect()).collect()
+    let number = |member: &Member| {
+        NAMES
+            .iter()
+            .position(|name| *name == member.as_str())
+            .expect("one of them")
+    };
+    order
+        .stages
+        .iter()
+        .map(|stage| stage.iter().map(number).collect())
+        .collect()
 }
 
 fn all(disks: &[Disk]) -> Vec<usize> {
@@ -52,11 +67,17 @@ fn at_once(disks: &[Disk]) -> bool {
 
 fn check(disks: &[Disk]) -> Result<(), TestCaseError> {
     if let Judgement::Ordered(order) = judged(disks, &all(disks)) {
-        prop_assert!(!can_get_stuck(disks, disks.len(), &numbers(&order)), "in the order {:?}", order.stages);
+        prop_assert!(
+            !can_get_stuck(disks, disks.len(), &numbers(&order)),
+            "in the order {:?}",
+            order.stages
+        );
     }
     // Every bare quorum, while the others are empty.
     for left_out in 0..1_u32 << disks.len() {
-        let which: Vec<usize> = (0..disks.len()).filter(|nth| left_out >> nth & 1 == 0).collect();
+        let which: Vec<usize> = (0..disks.len())
+            .filter(|nth| left_out >> nth & 1 == 0)
+            .collect();
         if which.len() != quorum(disks.len()) {
             continue;
         }
@@ -96,13 +117,17 @@ proptest! {
     }
 }
 
-/// Counts this many generated sets: those that are safe in any order, those that need stages, and those that contradict
-/// themselves; and how many of the second group can get stuck if all members start at once.
+/// Counts this many generated sets: those that are safe in any order, those that need stages, and
+/// those that contradict themselves; and how many of the second group can get stuck if all members
+/// start at once.
 fn tally(members: usize, of: usize) -> [usize; 4] {
     let mut runner = TestRunner::deterministic();
     let mut tally = [0; 4];
     for _ in 0..of {
-        let disks = sets(members).new_tree(&mut runner).expect("a set").current();
+        let disks = sets(members)
+            .new_tree(&mut runner)
+            .expect("a set")
+            .current();
         match judged(&disks, &all(&disks)) {
             Judgement::Ordered(order) if order.any_order => tally[0] += 1,
             Judgement::Ordered(_) => {
@@ -120,8 +145,14 @@ fn tally(members: usize, of: usize) -> [usize; 4] {
 fn without_the_order_members_do_get_stuck() {
     for (members, of) in [(3, 600), (5, 40)] {
         let [any, staged, contradicting, stuck] = tally(members, of);
-        assert!(any > of / 10 && staged > of / 20, "the histories are of all kinds: {any}, {staged}");
-        assert!(stuck * 3 > staged, "{stuck} of {staged}: the rule is not much stricter than what can happen");
+        assert!(
+            any > of / 10 && staged > of / 20,
+            "the histories are of all kinds: {any}, {staged}"
+        );
+        assert!(
+            stuck * 3 > staged,
+            "{stuck} of {staged}: the rule is not much stricter than what can happen"
+        );
         assert!(contradicting * 10 < of, "{contradicting} of {of}");
     }
 }
@@ -129,10 +160,22 @@ fn without_the_order_members_do_get_stuck() {
 /// A rule without terms would call this set safe: see the tables.
 #[test]
 fn an_index_alone_would_let_a_member_get_stuck() {
-    let disk = |log: &[u64], term, commit| Disk { log: log.to_vec(), term, vote: None, commit, commit_term: term };
-    let disks = [disk(&[1, 2, 2, 2], 2, 1), disk(&[1], 1, 1), disk(&[1, 3], 3, 2)];
+    let disk = |log: &[u64], term, commit| Disk {
+        log: log.to_vec(),
+        term,
+        vote: None,
+        commit,
+        commit_term: term,
+    };
+    let disks = [
+        disk(&[1, 2, 2, 2], 2, 1),
+        disk(&[1], 1, 1),
+        disk(&[1, 3], 3, 2),
+    ];
     assert!(at_once(&disks));
-    let Judgement::Ordered(order) = judged(&disks, &[0, 1, 2]) else { panic!("it has an order") };
+    let Judgement::Ordered(order) = judged(&disks, &[0, 1, 2]) else {
+        panic!("it has an order")
+    };
     assert_eq!(numbers(&order), [vec![2, 0], vec![1]]);
     assert!(!can_get_stuck(&disks, 3, &numbers(&order)));
 }

@@ -1,11 +1,12 @@
-//! Starts a set again, in every schedule: who starts when, who campaigns, who votes, and whom a leader reaches first.
+//! Starts a set again, in every schedule: who starts when, who campaigns, who votes, and whom a
+//! leader reaches first.
 
 use std::collections::HashSet;
 
 use super::history::Disk;
 
-/// This is added to the terms of entries that were written after the restart. So these entries differ from those of the
-/// same term that another leader wrote before.
+/// This is added to the terms of entries that were written after the restart. So these entries
+/// differ from those of the same term that another leader wrote before.
 const SINCE: u64 = 1000;
 
 /// A state of the restarted cluster.
@@ -15,14 +16,17 @@ struct State {
     up: Vec<bool>,
     /// The leader and its term.
     leader: Option<(usize, u64)>,
-    /// How many more elections are considered. One election settles the logs, and a second one can still disturb that.
+    /// How many more elections are considered. One election settles the logs, and a second one can
+    /// still disturb that.
     elections: u8,
 }
 
 impl State {
     /// Whether all members of a stage follow one leader, and its entries are committed.
     fn is_healthy(&self, members: &[usize]) -> bool {
-        let Some((leader, _)) = self.leader else { return false };
+        let Some((leader, _)) = self.leader else {
+            return false;
+        };
         let of_leader = &self.disks[leader];
         let follows = |member: &usize| self.up[*member] && self.disks[*member].log == of_leader.log;
         of_leader.commit == of_leader.log.len() && members.iter().all(follows)
@@ -38,11 +42,20 @@ pub(super) struct Search<'a> {
     seen: HashSet<State>,
 }
 
-/// Whether some schedule leaves a member stuck: it knows entries to be committed that its leader does not have. Then it
-/// can neither follow nor be overwritten.
+/// Whether some schedule leaves a member stuck: it knows entries to be committed that its leader
+/// does not have. Then it can neither follow nor be overwritten.
 pub(super) fn can_get_stuck(disks: &[Disk], voters: usize, stages: &[Vec<usize>]) -> bool {
-    let start = State { disks: disks.to_vec(), up: vec![false; disks.len()], leader: None, elections: 2 };
-    let mut search = Search { voters, stages, seen: HashSet::new() };
+    let start = State {
+        disks: disks.to_vec(),
+        up: vec![false; disks.len()],
+        leader: None,
+        elections: 2,
+    };
+    let mut search = Search {
+        voters,
+        stages,
+        seen: HashSet::new(),
+    };
     let mut open = vec![start];
     while let Some(state) = open.pop() {
         if !search.seen.insert(state.clone()) {
@@ -75,7 +88,10 @@ impl Search<'_> {
     fn started(&self, state: &State) -> Vec<State> {
         let mut next = Vec::new();
         for (nth, stage) in self.stages.iter().enumerate() {
-            if !self.stages[..nth].iter().all(|before| state.is_healthy(before)) {
+            if !self.stages[..nth]
+                .iter()
+                .all(|before| state.is_healthy(before))
+            {
                 break;
             }
             for member in stage.iter().filter(|member| !state.up[**member]) {
@@ -87,18 +103,32 @@ impl Search<'_> {
         next
     }
 
-    /// Every election that can be won. A member can always raise its term, so only the logs decide the votes.
+    /// Every election that can be won. A member can always raise its term, so only the logs decide
+    /// the votes.
     fn elected(&self, state: &State) -> Vec<State> {
-        let up: Vec<usize> = (0..state.disks.len()).filter(|member| state.up[*member]).collect();
+        let up: Vec<usize> = (0..state.disks.len())
+            .filter(|member| state.up[*member])
+            .collect();
         let wins = |candidate: &usize| {
             let end = state.disks[*candidate].end();
-            up.iter().filter(|voter| state.disks[**voter].end() <= end).count() >= self.quorum()
+            up.iter()
+                .filter(|voter| state.disks[**voter].end() <= end)
+                .count()
+                >= self.quorum()
         };
-        let candidates = up.iter().copied().filter(|_| state.elections > 0).filter(wins);
+        let candidates = up
+            .iter()
+            .copied()
+            .filter(|_| state.elections > 0)
+            .filter(wins);
         let elected = candidates.map(|candidate| {
             let mut state = state.clone();
             // The terms of members that do not run yet are unknown.
-            let term = 1 + up.iter().map(|member| state.disks[*member].term).max().unwrap_or_default();
+            let term = 1 + up
+                .iter()
+                .map(|member| state.disks[*member].term)
+                .max()
+                .unwrap_or_default();
             let disk = &mut state.disks[candidate];
             disk.term = term;
             disk.log.push(SINCE + term);
@@ -111,7 +141,10 @@ impl Search<'_> {
 
     /// The leader makes a member's log equal to its own, and commits what a quorum has.
     fn replicated(&self, state: &State, follower: usize) -> Next {
-        let Some((leader, term)) = state.leader.filter(|(leader, _)| *leader != follower && state.up[follower]) else {
+        let Some((leader, term)) = state
+            .leader
+            .filter(|(leader, _)| *leader != follower && state.up[follower])
+        else {
             return Next::Nothing;
         };
         let of_leader = &state.disks[leader];
@@ -120,17 +153,26 @@ impl Search<'_> {
             return Next::Nothing;
         }
         let held = of_leader.log.get(..disk.commit);
-        // If the member has its own entries of the leader's term, they come from another leader, but would look the
-        // same.
+        // If the member has its own entries of the leader's term, they come from another leader,
+        // but would look the same.
         let twice = disk.log.contains(&term);
         if twice || held != Some(&disk.log[..disk.commit]) {
             return Next::Stuck;
         }
         let mut next = state.clone();
         let log = of_leader.log.clone();
-        next.disks[follower] =
-            Disk { log, term, vote: None, commit: of_leader.commit.max(disk.commit), commit_term: term };
-        let have = next.disks.iter().filter(|disk| disk.log == next.disks[leader].log).count();
+        next.disks[follower] = Disk {
+            log,
+            term,
+            vote: None,
+            commit: of_leader.commit.max(disk.commit),
+            commit_term: term,
+        };
+        let have = next
+            .disks
+            .iter()
+            .filter(|disk| disk.log == next.disks[leader].log)
+            .count();
         if have >= self.quorum() {
             next.disks[leader].commit = next.disks[leader].log.len();
         }

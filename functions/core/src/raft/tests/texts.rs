@@ -68,7 +68,15 @@ fn what_verify_did_not_write_is_no_position() {
     for bad in ["", "3", "3.", ".9", "3.x", "3.9.1", "-1.9", "3,9"] {
         assert!(bad.parse::<LogEnd>().is_err(), "{bad}");
     }
-    for bad in ["", "3", "3:", ":1a2b3c4d", "x:1a2b3c4d", "3:1a2b3c4d5", "3:z"] {
+    for bad in [
+        "",
+        "3",
+        "3:",
+        ":1a2b3c4d",
+        "x:1a2b3c4d",
+        "3:1a2b3c4d5",
+        "3:z",
+    ] {
         assert!(bad.parse::<Voters>().is_err(), "{bad}");
     }
     assert_eq!(Voters::of([1, 2, 3]).to_string().len(), "3:1a2b3c4d".len());

@@ -13,8 +13,9 @@ use crate::ec2::printable;
 use crate::ec2::slot::Slot;
 use crate::raft::Position;
 
-/// The verdict at the beginning of a tag's value. `None` if there is none, as if nothing had been written. Everything
-/// that begins with `corrupt` counts as corrupt: somebody who writes `corrupted!` by hand means that.
+/// The verdict at the beginning of a tag's value. `None` if there is none, as if nothing had been
+/// written. Everything that begins with `corrupt` counts as corrupt: somebody who writes
+/// `corrupted!` by hand means that.
 #[must_use]
 pub fn read(value: &str) -> Option<Verdict> {
     let value = value.trim_start();
@@ -22,7 +23,9 @@ pub fn read(value: &str) -> Option<Verdict> {
         return Some(Verdict::Corrupt);
     }
     let first = value.split_whitespace().next()?;
-    [Verdict::Ok, Verdict::Degraded, Verdict::Unsupported].into_iter().find(|verdict| verdict.name() == first)
+    [Verdict::Ok, Verdict::Degraded, Verdict::Unsupported]
+        .into_iter()
+        .find(|verdict| verdict.name() == first)
 }
 
 /// The value of the tag `etcd-backup/verified`.
@@ -44,14 +47,26 @@ impl Verified {
     /// Makes this verdict, found at that moment.
     #[must_use]
     pub fn new(verdict: Verdict, at: Timestamp) -> Self {
-        Self { verdict, at: Some(Slot::at(at).time()), full: false, position: None, reason: None }
+        Self {
+            verdict,
+            at: Some(Slot::at(at).time()),
+            full: false,
+            position: None,
+            reason: None,
+        }
     }
 
     /// Adds the reason, as one line without spaces at its ends.
     #[must_use]
     pub fn because(mut self, reason: &str) -> Self {
-        let words: Vec<&str> = reason.split(|c: char| c.is_whitespace() || c.is_control()).collect();
-        let line = words.into_iter().filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
+        let words: Vec<&str> = reason
+            .split(|c: char| c.is_whitespace() || c.is_control())
+            .collect();
+        let line = words
+            .into_iter()
+            .filter(|word| !word.is_empty())
+            .collect::<Vec<_>>()
+            .join(" ");
         self.reason = Some(printable::sentence(&line).to_string()).filter(|line| !line.is_empty());
         self
     }

@@ -14,7 +14,10 @@ fn at() -> Timestamp {
 
 fn known() -> Position {
     Position {
-        last: LogEnd { term: 3, index: 119_625 },
+        last: LogEnd {
+            term: 3,
+            index: 119_625,
+        },
         term: 3,
         commit: 119_621,
         commit_term: 3,
@@ -22,44 +25,89 @@ fn known() -> Position {
         index: Some(119_600),
         cluster: Some(0x6d0a),
         member: Some(0x8e9e),
-        voters: Some(Voters { count: 3, digest: 0x1a2b_3c4d }),
+        voters: Some(Voters {
+            count: 3,
+            digest: 0x1a2b_3c4d,
+        }),
         can_start: true,
     }
 }
 
 #[test]
 fn a_verdict_is_written_as_the_contract_says() {
-    let whole =
-        "revision=119172 index=119600 term=3 last=3.119625 commit=119621 cluster=6d0a member=8e9e voters=3:1a2b3c4d";
-    let ok = Verified { position: Some(known()), ..Verified::new(Verdict::Ok, at()) };
+    let whole = "revision=119172 index=119600 term=3 last=3.119625 commit=119621 cluster=6d0a \
+                 member=8e9e voters=3:1a2b3c4d";
+    let ok = Verified {
+        position: Some(known()),
+        ..Verified::new(Verdict::Ok, at())
+    };
     assert_eq!(ok.to_string(), format!("ok at={AT} {whole}"));
-    let degraded = Verified { position: Some(known()), ..Verified::new(Verdict::Degraded, at()) }.because("one meta");
-    assert_eq!(degraded.to_string(), format!("degraded at={AT} {whole} reason=one meta"));
-    for verdict in [Verdict::Degraded, Verdict::Corrupt, Verdict::Unsupported] {
-        let because = Verified::new(verdict, at()).because("the db: index=7\nis  past the WAL's end ");
-        assert_eq!(because.to_string(), format!("{verdict} at={AT} reason=the db: index=7 is past the WAL's end"));
+    let degraded = Verified {
+        position: Some(known()),
+        ..Verified::new(Verdict::Degraded, at())
     }
-    assert_eq!(Verified::new(Verdict::Ok, at()).because(" \n").to_string(), format!("ok at={AT}"));
+    .because("one meta");
+    assert_eq!(
+        degraded.to_string(),
+        format!("degraded at={AT} {whole} reason=one meta")
+    );
+    for verdict in [Verdict::Degraded, Verdict::Corrupt, Verdict::Unsupported] {
+        let because =
+            Verified::new(verdict, at()).because("the db: index=7\nis  past the WAL's end ");
+        assert_eq!(
+            because.to_string(),
+            format!("{verdict} at={AT} reason=the db: index=7 is past the WAL's end")
+        );
+    }
+    assert_eq!(
+        Verified::new(Verdict::Ok, at()).because(" \n").to_string(),
+        format!("ok at={AT}")
+    );
 }
 
 /// An older version ignores the word, and reads the verdict and the position.
 #[test]
 fn a_full_volume_is_a_word_of_its_own() {
-    let full = Verified { full: true, position: Some(known()), ..Verified::new(Verdict::Degraded, at()) };
-    let value = full.because("the volume is full: 0 MB free, etcd needs 81 to start. Its data are whole").to_string();
-    assert!(value.starts_with(&format!("degraded at={AT} full=yes revision=119172 index=119600 ")), "{value}");
+    let full = Verified {
+        full: true,
+        position: Some(known()),
+        ..Verified::new(Verdict::Degraded, at())
+    };
+    let value = full
+        .because("the volume is full: 0 MB free, etcd needs 81 to start. Its data are whole")
+        .to_string();
     assert!(
-        value.ends_with(" reason=the volume is full: 0 MB free, etcd needs 81 to start. Its data are whole"),
+        value.starts_with(&format!(
+            "degraded at={AT} full=yes revision=119172 index=119600 "
+        )),
         "{value}"
     );
-    assert!(!Verified::parse(&value.replace("full=yes ", "")).expect("a verdict").full);
-    assert!(!Verified::parse("degraded reason=the disk was full=yes").expect("a verdict").full, "free text");
+    assert!(
+        value.ends_with(
+            " reason=the volume is full: 0 MB free, etcd needs 81 to start. Its data are whole"
+        ),
+        "{value}"
+    );
+    assert!(
+        !Verified::parse(&value.replace("full=yes ", ""))
+            .expect("a verdict")
+            .full
+    );
+    assert!(
+        !Verified::parse("degraded reason=the disk was full=yes")
+            .expect("a verdict")
+            .full,
+        "free text"
+    );
 }
 
 #[test]
 fn a_moment_is_written_in_whole_seconds() {
     let at = "2026-11-23T02:01:07.987Z".parse().expect("a time");
-    assert_eq!(Verified::new(Verdict::Ok, at).to_string(), format!("ok at={AT}"));
+    assert_eq!(
+        Verified::new(Verdict::Ok, at).to_string(),
+        format!("ok at={AT}")
+    );
 }
 
 #[test]
@@ -79,13 +127,20 @@ fn a_value_is_read_by_its_first_word() {
         ("", None),
     ] {
         assert_eq!(super::read(value), verdict, "{value:?}");
-        assert_eq!(Verified::parse(value).map(|verified| verified.verdict), verdict, "{value:?}");
+        assert_eq!(
+            Verified::parse(value).map(|verified| verified.verdict),
+            verdict,
+            "{value:?}"
+        );
     }
 }
 
 #[test]
 fn what_is_not_known_is_passed_over() {
-    let value = format!("ok seen=twice at={AT} deep revision=many index=7 term=3 last=3.9 commit=8 cluster=x hash=0a");
+    let value = format!(
+        "ok seen=twice at={AT} deep revision=many index=7 term=3 last=3.9 commit=8 cluster=x \
+         hash=0a"
+    );
     let position = Position {
         last: LogEnd { term: 3, index: 9 },
         commit: 8,
@@ -96,13 +151,29 @@ fn what_is_not_known_is_passed_over() {
         voters: None,
         ..known()
     };
-    let expected = Verified { position: Some(position), ..Verified::new(Verdict::Ok, at()) };
+    let expected = Verified {
+        position: Some(position),
+        ..Verified::new(Verdict::Ok, at())
+    };
     assert_eq!(Verified::parse(&value), Some(expected));
     let read =
-        Verified::parse("corrupt at=then reason=term=3 last=3.9 commit=8 at=no reason=twice").expect("a verdict");
-    assert_eq!((read.at, read.position), (None, None), "a reason is free text");
-    assert_eq!(read.reason.as_deref(), Some("term=3 last=3.9 commit=8 at=no reason=twice"));
-    assert_eq!(Verified::parse("degraded reason= ").expect("a verdict").reason, None);
+        Verified::parse("corrupt at=then reason=term=3 last=3.9 commit=8 at=no reason=twice")
+            .expect("a verdict");
+    assert_eq!(
+        (read.at, read.position),
+        (None, None),
+        "a reason is free text"
+    );
+    assert_eq!(
+        read.reason.as_deref(),
+        Some("term=3 last=3.9 commit=8 at=no reason=twice")
+    );
+    assert_eq!(
+        Verified::parse("degraded reason= ")
+            .expect("a verdict")
+            .reason,
+        None
+    );
 }
 
 #[test]
@@ -119,20 +190,29 @@ fn a_verdict_of_a_restorable_etcd_counts_only_with_a_position() {
         ("corrupt reason=crc".to_owned(), true),
         ("unsupported reason=xfs".to_owned(), true),
     ] {
-        assert_eq!(Verified::parse(&value).expect("a verdict").counts(), counts, "{value}");
+        assert_eq!(
+            Verified::parse(&value).expect("a verdict").counts(),
+            counts,
+            "{value}"
+        );
     }
 }
 
 #[test]
 fn a_long_reason_is_cut_and_a_strange_one_is_plain() {
-    let value = Verified::new(Verdict::Corrupt, at()).because(&"ö".repeat(1000)).to_string();
+    let value = Verified::new(Verdict::Corrupt, at())
+        .because(&"ö".repeat(1000))
+        .to_string();
     assert!(value.ends_with("????"), "{value}");
     assert_eq!(value.chars().count(), MOST_VALUE);
     let read = Verified::parse(&value).expect("a verdict");
     assert_eq!((read.verdict, read.at), (Verdict::Corrupt, Some(at())));
-    // If the text is cut after a space, the space is removed too, because EC2 would keep it, and a reader would not.
+    // If the text is cut after a space, the space is removed too, because EC2 would keep it, and a
+    // reader would not.
     let room = MOST_VALUE - format!("corrupt at={AT} reason=").len() - 1;
-    let value = Verified::new(Verdict::Corrupt, at()).because(&format!("{} {}", "x".repeat(room), "y")).to_string();
+    let value = Verified::new(Verdict::Corrupt, at())
+        .because(&format!("{} {}", "x".repeat(room), "y"))
+        .to_string();
     assert_eq!(value.chars().count(), MOST_VALUE - 1);
 }
 

@@ -11,8 +11,11 @@ use crate::ec2::volume::VolumeState;
 fn changes(world: &mut World, request: &Request) -> Vec<String> {
     let mut run = world.begin(request);
     run.finish(world);
-    let is_change =
-        |words: &String| !["wait", "read", "probe", "delete", "done"].iter().any(|it| words.starts_with(it));
+    let is_change = |words: &String| {
+        !["wait", "read", "probe", "delete", "done"]
+            .iter()
+            .any(|it| words.starts_with(it))
+    };
     run.log.into_iter().filter(is_change).collect()
 }
 
@@ -67,10 +70,14 @@ fn an_undo_retires_the_new_volumes_before_the_old_ones_get_their_tags() {
 fn a_survivor_gets_its_snapshot_before_anything_else_changes() {
     let mut world = World::of_three();
     world.lose("main", &["a", "b"]);
-    assert_eq!(changes(&mut world, &Request::default())[0], "snapshot vol-old-main-c");
+    assert_eq!(
+        changes(&mut world, &Request::default())[0],
+        "snapshot vol-old-main-c"
+    );
 }
 
-/// A run has just done `after`. Then the world changes, and the next action must begin with the words `then`.
+/// A run has just done `after`. Then the world changes, and the next action must begin with the
+/// words `then`.
 struct Row {
     what: &'static str,
     after: &'static str,
@@ -80,7 +87,13 @@ struct Row {
 
 fn check(rows: &[Row], start: impl Fn() -> World, request: &Request) {
     let start = start();
-    for Row { what, after, change, then } in rows {
+    for Row {
+        what,
+        after,
+        change,
+        then,
+    } in rows
+    {
         let mut world = start.clone();
         let mut run = world.run_until(request, after);
         // The time of a phase begins with its first decision.
@@ -101,13 +114,22 @@ fn kops_starts_b(world: &mut World) {
 }
 
 fn a_command_waits(world: &mut World) {
-    world.store("main").control.commands.push("control/x/_command.json".to_owned());
+    world
+        .store("main")
+        .control
+        .commands
+        .push("control/x/_command.json".to_owned());
 }
 
 #[test]
 fn no_node_is_stopped_until_all_is_ready() {
     let rows = [
-        Row { what: "a volume is not ready", after: "record volumes", change: |_| {}, then: "wait: EC2 is making" },
+        Row {
+            what: "a volume is not ready",
+            after: "record volumes",
+            change: |_| {},
+            then: "wait: EC2 is making",
+        },
         Row {
             what: "all volumes are ready",
             after: "record volumes",
@@ -156,7 +178,12 @@ fn no_node_is_stopped_until_all_is_ready() {
         Row {
             what: "somebody has attached a new volume",
             after: "record volumes",
-            change: |world| world.volume("vol-new-main-a").attached_to.push(node("i-other")),
+            change: |world| {
+                world
+                    .volume("vol-new-main-a")
+                    .attached_to
+                    .push(node("i-other"))
+            },
             then: "stop: somebody else has attached vol-new-main-a to i-other",
         },
         Row {
@@ -184,7 +211,12 @@ fn no_node_is_stopped_until_all_is_ready() {
 #[test]
 fn no_tag_changes_while_an_old_node_may_run() {
     let rows = [
-        Row { what: "the nodes shut down", after: "terminate", change: |_| {}, then: "wait: i-a1 in eu-central-1a is" },
+        Row {
+            what: "the nodes shut down",
+            after: "terminate",
+            change: |_| {},
+            then: "wait: i-a1 in eu-central-1a is",
+        },
         Row {
             what: "all nodes have ended",
             after: "terminate",
@@ -234,12 +266,24 @@ fn no_tag_changes_while_an_old_node_may_run() {
             after: "set a to 0",
             change: |world| {
                 let volume = world.volume("vol-old-main-a").id.clone();
-                world.aws.nodes[0].deletes.insert(volume, "/dev/xvdu".to_owned());
+                world.aws.nodes[0]
+                    .deletes
+                    .insert(volume, "/dev/xvdu".to_owned());
             },
             then: "stop: terminating i-a1 would delete vol-old-main-a",
         },
-        Row { what: "kops runs before the cut", after: "terminate", change: kops_starts_b, then: "set b to 0" },
-        Row { what: "kops runs during the cut", after: "save tags", change: kops_starts_b, then: "set b to 0" },
+        Row {
+            what: "kops runs before the cut",
+            after: "terminate",
+            change: kops_starts_b,
+            then: "set b to 0",
+        },
+        Row {
+            what: "kops runs during the cut",
+            after: "save tags",
+            change: kops_starts_b,
+            then: "set b to 0",
+        },
     ];
     check(&rows, World::of_three, &roll_back());
 }
@@ -263,7 +307,10 @@ fn the_second_stage_waits_for_a_leader_and_no_new_node_is_stopped() {
             what: "Terraform has tagged an old volume again",
             after: "set a to 1",
             change: |world| {
-                world.volume("vol-old-main-a").tags.insert(tags::CLUSTER.to_owned(), "k8s.example.com".to_owned());
+                world
+                    .volume("vol-old-main-a")
+                    .tags
+                    .insert(tags::CLUSTER.to_owned(), "k8s.example.com".to_owned());
             },
             then: "untag vol-old-main-a",
         },
@@ -290,7 +337,10 @@ fn the_second_stage_waits_for_a_leader_and_no_new_node_is_stopped() {
             after: "set a to 1",
             change: |world| {
                 let at = "2026-11-01T00:00:00Z".parse().unwrap();
-                world.group("b").failure = Some(FailedLaunch { at, why: "No capacity".to_owned() });
+                world.group("b").failure = Some(FailedLaunch {
+                    at,
+                    why: "No capacity".to_owned(),
+                });
             },
             then: "wait: i-b2 has not attached",
         },
@@ -318,7 +368,12 @@ fn an_undo_stops_no_node_unless_the_old_volumes_can_start() {
         world
     };
     let rows = [
-        Row { what: "the probes are pending", after: "probe vol-old", change: |_| {}, then: "wait: EBS copies" },
+        Row {
+            what: "the probes are pending",
+            after: "probe vol-old",
+            change: |_| {},
+            then: "wait: EBS copies",
+        },
         Row {
             what: "the probes show an etcd",
             after: "probe vol-old",
@@ -331,7 +386,8 @@ fn an_undo_stops_no_node_unless_the_old_volumes_can_start() {
             change: |world| {
                 world.pass_minutes(1);
                 for probe in world.aws.snapshots.iter().rev().take(2) {
-                    world.contents.get_mut(&probe.id).unwrap().verdict = crate::raft::verdict::Verdict::Corrupt;
+                    world.contents.get_mut(&probe.id).unwrap().verdict =
+                        crate::raft::verdict::Verdict::Corrupt;
                 }
             },
             then: "stop: too few of the old volumes of main have an etcd that could start",
@@ -341,7 +397,12 @@ fn an_undo_stops_no_node_unless_the_old_volumes_can_start() {
             after: "terminate",
             change: |world| {
                 world.pass_minutes(1);
-                let node = world.aws.nodes.iter_mut().rfind(|node| node.zone == zone("c")).unwrap();
+                let node = world
+                    .aws
+                    .nodes
+                    .iter_mut()
+                    .rfind(|node| node.zone == zone("c"))
+                    .unwrap();
                 node.state = InstanceState::ShuttingDown;
             },
             then: "wait: i-c2 in eu-central-1c is shutting down",
@@ -355,5 +416,8 @@ fn a_recovery_stops_when_somebody_has_begun_its_undo() {
     let mut world = World::of_three();
     let mut run = world.run_until(&roll_back(), "record volumes");
     world.run_until(&undo(), "record undo");
-    assert_eq!(run.next_in_words(&mut world), "stop: somebody has begun to undo this recovery");
+    assert_eq!(
+        run.next_in_words(&mut world),
+        "stop: somebody has begun to undo this recovery"
+    );
 }

@@ -12,9 +12,15 @@ const OLD_OF_B_AND_C: [&str; 2] = ["vol-old-main-b", "vol-old-main-c"];
 
 /// All that a run says at its end.
 pub(super) fn words(answer: &Answer) -> String {
-    let stopped = answer.stopped.iter().chain(answer.refusals.iter().map(|refusal| &refusal.message));
+    let stopped = answer
+        .stopped
+        .iter()
+        .chain(answer.refusals.iter().map(|refusal| &refusal.message));
     let said = stopped.chain(answer.warnings.iter().map(|warning| &warning.message));
-    said.map(|text| text.as_str().to_owned()).chain(answer.next_steps.sentences()).collect::<Vec<_>>().join(" | ")
+    said.map(|text| text.as_str().to_owned())
+        .chain(answer.next_steps.sentences())
+        .collect::<Vec<_>>()
+        .join(" | ")
 }
 
 fn unproven(answer: &Answer) -> Vec<String> {
@@ -27,14 +33,26 @@ fn a_run_that_gives_up_before_the_cut_gives_the_groups_their_sizes_back() {
         let mut world = World::of_three();
         world.never(never, "a");
         let answer = world.recover(&roll_back());
-        assert_eq!((answer.outcome, world.sizes()), (Outcome::Stopped, vec![1, 1, 1]), "{never:?}");
-        assert!(words(&answer).contains("So the recovery was withdrawn"), "{}", words(&answer));
+        assert_eq!(
+            (answer.outcome, world.sizes()),
+            (Outcome::Stopped, vec![1, 1, 1]),
+            "{never:?}"
+        );
+        assert!(
+            words(&answer).contains("So the recovery was withdrawn"),
+            "{}",
+            words(&answer)
+        );
         world.pass_minutes(5);
         assert_eq!(world.served("main"), OLD_OF_B_AND_C);
         assert!(world.volume("vol-new-main-b").is_retired());
 
         world.never.clear();
-        assert_eq!(world.recover(&roll_back()).outcome, Outcome::Recovered, "{never:?}: the next recovery");
+        assert_eq!(
+            world.recover(&roll_back()).outcome,
+            Outcome::Recovered,
+            "{never:?}: the next recovery"
+        );
     }
 }
 
@@ -48,7 +66,11 @@ fn a_group_that_was_found_at_zero_stays_there_unless_the_operator_asks_for_the_u
     let mut world = found.clone();
     let answer = world.recover(&roll_back());
     assert_eq!(world.sizes(), [1, 1, 0]);
-    assert!(words(&answer).contains("found at 0, and stay at 0: c.masters"), "{}", words(&answer));
+    assert!(
+        words(&answer).contains("found at 0, and stay at 0: c.masters"),
+        "{}",
+        words(&answer)
+    );
 
     let mut world = found;
     world.run_until(&roll_back(), "terminate");
@@ -58,17 +80,31 @@ fn a_group_that_was_found_at_zero_stays_there_unless_the_operator_asks_for_the_u
 
 #[test]
 fn a_run_that_gives_up_starts_no_node_unless_that_is_safe() {
-    let a_command_waits: fn(&mut World) =
-        |world| world.store("events").control.commands.push("x/_command.json".to_owned());
+    let a_command_waits: fn(&mut World) = |world| {
+        world
+            .store("events")
+            .control
+            .commands
+            .push("x/_command.json".to_owned())
+    };
     let a_new_volume_is_live: fn(&mut World) = |world| {
         let tags = world.volume("vol-old-main-b").tags.clone();
         world.volume("vol-new-main-b").tags.extend(tags);
     };
     for (change, why) in [
         (a_command_waits, "a command waits"),
-        (a_new_volume_is_live, "somebody has given a member its new volume"),
-        (|world| world.lose("main", &["b", "c"]), "too few members of main have their old volumes"),
-        (|world| world.lose("events", &["b", "c"]), "too few members of events have their old volumes"),
+        (
+            a_new_volume_is_live,
+            "somebody has given a member its new volume",
+        ),
+        (
+            |world| world.lose("main", &["b", "c"]),
+            "too few members of main have their old volumes",
+        ),
+        (
+            |world| world.lose("events", &["b", "c"]),
+            "too few members of events have their old volumes",
+        ),
     ] {
         let mut world = World::new(&["a", "b", "c"], &["events", "main"]);
         world.never(Never::NodeEnds, "a");
@@ -76,7 +112,11 @@ fn a_run_that_gives_up_starts_no_node_unless_that_is_safe() {
         change(&mut world);
         let answer = run.finish(&mut world);
         assert_eq!(world.sizes(), [0, 0, 0], "{why}");
-        assert!(words(&answer).contains(&format!("nodes stay down, because {why}")), "{}", words(&answer));
+        assert!(
+            words(&answer).contains(&format!("nodes stay down, because {why}")),
+            "{}",
+            words(&answer)
+        );
         assert!(words(&answer).contains("--undo"), "{}", words(&answer));
     }
 }
@@ -91,7 +131,12 @@ fn an_undo_before_the_cut_waits_for_no_old_node_and_no_probe() {
         world.run_until(&roll_back(), "terminate");
         let began = world.now;
         let answer = world.recover(&undo());
-        assert_eq!((answer.outcome, world.sizes()), (Outcome::Withdrawn, vec![1, 1, 1]), "{}", words(&answer));
+        assert_eq!(
+            (answer.outcome, world.sizes()),
+            (Outcome::Withdrawn, vec![1, 1, 1]),
+            "{}",
+            words(&answer)
+        );
         assert!(world.now.duration_since(began).as_secs() < 15);
     }
 }
@@ -107,11 +152,18 @@ fn an_undo_after_the_cut_waits_for_each_node_and_lets_the_others_run_if_it_has_t
 
     let mut second_try = world.begin(&undo());
     assert_eq!(second_try.finish(&mut world).outcome, Outcome::Stopped);
-    assert!(!second_try.log.iter().any(|words| words.starts_with("set ")), "{:?}", second_try.log);
+    assert!(
+        !second_try.log.iter().any(|words| words.starts_with("set ")),
+        "{:?}",
+        second_try.log
+    );
 
     world.never.clear();
     assert_eq!(world.recover(&undo()).outcome, Outcome::Undone);
-    assert_eq!(world.served("main"), ["vol-old-main-a", "vol-old-main-b", "vol-old-main-c"]);
+    assert_eq!(
+        world.served("main"),
+        ["vol-old-main-a", "vol-old-main-b", "vol-old-main-c"]
+    );
 }
 
 #[test]
@@ -119,9 +171,18 @@ fn an_undo_ends_without_the_member_that_has_stopped_the_recovery() {
     for never in [Never::NodeStarts, Never::ProbeCompletes, Never::EtcdStarts] {
         let mut world = World::of_three();
         world.never(never, "c");
-        assert_eq!(world.recover(&roll_back()).outcome, Outcome::Stopped, "{never:?}");
+        assert_eq!(
+            world.recover(&roll_back()).outcome,
+            Outcome::Stopped,
+            "{never:?}"
+        );
         let answer = world.recover(&undo());
-        assert_eq!(answer.outcome, Outcome::Undone, "{never:?}: {}", words(&answer));
+        assert_eq!(
+            answer.outcome,
+            Outcome::Undone,
+            "{never:?}: {}",
+            words(&answer)
+        );
         assert_eq!(unproven(&answer), ["c"], "{never:?}");
     }
 }
@@ -133,9 +194,16 @@ fn a_node_that_is_slow_to_end_keeps_the_others_running() {
     world.shut_down(&InstanceId::parse("i-a1").unwrap());
     let mut run = world.begin(&roll_back());
     let answer = run.finish(&mut world);
-    assert!(!run.log.iter().any(|words| words.contains(" to 0") || words.starts_with("terminate")), "{:?}", run.log);
+    assert!(
+        !run.log
+            .iter()
+            .any(|words| words.contains(" to 0") || words.starts_with("terminate")),
+        "{:?}",
+        run.log
+    );
     assert_eq!(world.served("main"), OLD_OF_B_AND_C);
-    let force = "may damage vol-old-main-a, which an undo would need: `aws ec2 terminate-instances --instance-ids i-a1 --force`";
+    let force = "may damage vol-old-main-a, which an undo would need: `aws ec2 \
+                 terminate-instances --instance-ids i-a1 --force`";
     assert!(words(&answer).contains(force), "{}", words(&answer));
 }
 
@@ -150,7 +218,11 @@ fn slow_probes_neither_hide_a_dead_etcd_nor_blame_a_healthy_one() {
     };
     for seconds in [20, 300] {
         let mut world = with_an_earlier_point(seconds);
-        assert_eq!(world.recover(&roll_back()).outcome, Outcome::Recovered, "{seconds} s");
+        assert_eq!(
+            world.recover(&roll_back()).outcome,
+            Outcome::Recovered,
+            "{seconds} s"
+        );
 
         let mut world = with_an_earlier_point(seconds);
         world.never(Never::EtcdStarts, "c");
@@ -159,12 +231,19 @@ fn slow_probes_neither_hide_a_dead_etcd_nor_blame_a_healthy_one() {
             said.contains("member b of main has seen no leader") && said.contains("--again"),
             "{seconds} s: {said}"
         );
-        assert!(world.probes <= 50, "{seconds} s: {} probes of two members", world.probes);
+        assert!(
+            world.probes <= 50,
+            "{seconds} s: {} probes of two members",
+            world.probes
+        );
     }
     // The first probes are from before the election, and the second ones do not complete in time.
     let mut world = with_an_earlier_point(720);
     let said = words(&world.recover(&roll_back()));
-    assert!(said.contains("EBS copies the probe") && !said.contains("--again"), "{said}");
+    assert!(
+        said.contains("EBS copies the probe") && !said.contains("--again"),
+        "{said}"
+    );
     // One more run for each stage.
     world.recover(&roll_back());
     assert_eq!(world.recover(&roll_back()).outcome, Outcome::Recovered);
@@ -173,7 +252,10 @@ fn slow_probes_neither_hide_a_dead_etcd_nor_blame_a_healthy_one() {
 #[test]
 fn a_group_must_add_its_new_node_to_the_load_balancer() {
     let mut world = World::of_three();
-    world.group("b").suspended.insert("AddToLoadBalancer".to_owned());
+    world
+        .group("b")
+        .suspended
+        .insert("AddToLoadBalancer".to_owned());
     let said = words(&world.recover(&roll_back()));
     assert!(
         said.contains("add no node to the API's load balancer")
@@ -194,20 +276,37 @@ fn an_undo_between_the_stages_says_that_a_node_which_does_not_end_may_cost_the_q
         (said, world.served("main").join(" "))
     };
     let (said, served) = stuck_after("set a to 1", Never::NodeEnds);
-    assert!(said.contains("may have no quorum until you go on") && said.contains("--force"), "{said}");
+    assert!(
+        said.contains("may have no quorum until you go on") && said.contains("--force"),
+        "{said}"
+    );
     assert_eq!(served, "vol-new-main-b");
-    assert_eq!(stuck_after("record recover-quorum", Never::NodeEnds).1, "vol-new-main-a vol-new-main-b");
-    assert_eq!(stuck_after("set a to 1", Never::VolumeIsDetached).1, "vol-old-main-a vol-old-main-b vol-old-main-c");
+    assert_eq!(
+        stuck_after("record recover-quorum", Never::NodeEnds).1,
+        "vol-new-main-a vol-new-main-b"
+    );
+    assert_eq!(
+        stuck_after("set a to 1", Never::VolumeIsDetached).1,
+        "vol-old-main-a vol-old-main-b vol-old-main-c"
+    );
 }
 
 #[test]
 fn probes_that_never_complete_do_not_keep_an_undo_from_starting_the_nodes() {
-    for last in ["record recover-cut", "untag vol-old-main-a", "record recover-started"] {
+    for last in [
+        "record recover-cut",
+        "untag vol-old-main-a",
+        "record recover-started",
+    ] {
         let mut world = World::of_three();
         world.run_until(&roll_back(), last);
         world.pace.snapshot = 7200;
         world.recover(&undo());
-        assert_eq!(world.served("main"), ["vol-old-main-a", "vol-old-main-b", "vol-old-main-c"], "{last}");
+        assert_eq!(
+            world.served("main"),
+            ["vol-old-main-a", "vol-old-main-b", "vol-old-main-c"],
+            "{last}"
+        );
     }
 }
 
@@ -231,7 +330,10 @@ fn an_undo_that_gives_up_starts_no_restored_member_that_the_spec_no_longer_fits(
     let mut run = world.run_until(&undo(), "terminate");
     world.write_spec("main", "3.4.13");
     let said = words(&run.finish(&mut world));
-    assert!(said.contains("nodes stay down, because the spec in"), "{said}");
+    assert!(
+        said.contains("nodes stay down, because the spec in"),
+        "{said}"
+    );
     assert_eq!(world.sizes(), [0, 0, 0]);
 }
 
@@ -256,23 +358,39 @@ struct Day {
     never: Never,
     /// The zones in which it never happens: that of one member, or all.
     zone: Option<prop::sample::Index>,
-    /// After how many actions of the recovery that begins. With more actions than it has, it begins before the undo.
+    /// After how many actions of the recovery that begins. With more actions than it has, it begins
+    /// before the undo.
     begins_after: usize,
     /// Whether the run is killed at that moment.
     is_killed: bool,
 }
 
-const SIZES: &[&[&str]] = &[&["a"], &["a", "b", "c"], &["a", "b", "c"], &["a", "b", "c", "d", "e"]];
+const SIZES: &[&[&str]] = &[
+    &["a"],
+    &["a", "b", "c"],
+    &["a", "b", "c"],
+    &["a", "b", "c", "d", "e"],
+];
 const ETCD_CLUSTERS: &[&[&str]] = &[&["main"], &["events", "main"]];
 
 fn days() -> impl Strategy<Value = Day> {
     let members = prop::sample::select(SIZES);
     let etcd_clusters = prop::sample::select(ETCD_CLUSTERS);
     let pace = (0..60_i64, 0..200_i64, 20..200_i64, 0..40_i64, 0..300_i64);
-    let pace =
-        pace.prop_map(|(volume, shutdown, boot, etcd, snapshot)| Pace { volume, shutdown, boot, etcd, snapshot });
-    let never =
-        [Never::NodeEnds, Never::NodeStarts, Never::VolumeIsMade, Never::VolumeIsDetached, Never::ProbeCompletes];
+    let pace = pace.prop_map(|(volume, shutdown, boot, etcd, snapshot)| Pace {
+        volume,
+        shutdown,
+        boot,
+        etcd,
+        snapshot,
+    });
+    let never = [
+        Never::NodeEnds,
+        Never::NodeStarts,
+        Never::VolumeIsMade,
+        Never::VolumeIsDetached,
+        Never::ProbeCompletes,
+    ];
     let zone = prop::option::weighted(0.8, any::<prop::sample::Index>());
     let begins_after = prop_oneof![Just(0), 0..40_usize, Just(usize::MAX)];
     (
@@ -285,37 +403,65 @@ fn days() -> impl Strategy<Value = Day> {
         begins_after,
         any::<bool>(),
     )
-        .prop_map(|(members, etcd_clusters, rolls_all_back, pace, never, zone, begins_after, is_killed)| Day {
-            members,
-            etcd_clusters,
-            rolls_all_back,
-            pace,
-            never,
-            zone,
-            begins_after,
-            is_killed,
-        })
+        .prop_map(
+            |(
+                members,
+                etcd_clusters,
+                rolls_all_back,
+                pace,
+                never,
+                zone,
+                begins_after,
+                is_killed,
+            )| Day {
+                members,
+                etcd_clusters,
+                rolls_all_back,
+                pace,
+                never,
+                zone,
+                begins_after,
+                is_killed,
+            },
+        )
 }
 
 impl Day {
     fn request(&self) -> Request {
-        let all = self.etcd_clusters.iter().map(|name| EtcdCluster::parse(name).unwrap());
-        if self.rolls_all_back { Request { etcd_clusters: all.collect(), ..roll_back() } } else { roll_back() }
+        let all = self
+            .etcd_clusters
+            .iter()
+            .map(|name| EtcdCluster::parse(name).unwrap());
+        if self.rolls_all_back {
+            Request {
+                etcd_clusters: all.collect(),
+                ..roll_back()
+            }
+        } else {
+            roll_back()
+        }
     }
 
     fn bad_zones(&self) -> Vec<&'static str> {
-        self.zone.map_or_else(|| self.members.to_vec(), |zone| vec![*zone.get(self.members)])
+        self.zone.map_or_else(
+            || self.members.to_vec(),
+            |zone| vec![*zone.get(self.members)],
+        )
     }
 
-    /// A member cannot run if its zone starts no node, or if its old node keeps its volume. `log` is that of the recovery.
+    /// A member cannot run if its zone starts no node, or if its old node keeps its volume. `log`
+    /// is that of the recovery.
     fn allows_a_quorum(&self, log: &[String]) -> bool {
         let has_marked = |mark: &str| log.contains(&format!("record recover-{mark}"));
-        // The first stage is a bare quorum. While one of its nodes may still run, with a log that nobody has seen, neither the
-        // old members nor those of the second stage may start.
+        // The first stage is a bare quorum. While one of its nodes may still run, with a log that
+        // nobody has seen, neither the old members nor those of the second stage may start.
         if self.never == Never::NodeEnds && has_marked("started") && !has_marked("quorum") {
             return false;
         }
-        let costs_members = matches!(self.never, Never::NodeEnds | Never::NodeStarts | Never::VolumeIsDetached);
+        let costs_members = matches!(
+            self.never,
+            Never::NodeEnds | Never::NodeStarts | Never::VolumeIsDetached
+        );
         !costs_members || self.bad_zones().len() * 2 < self.members.len()
     }
 }
@@ -326,7 +472,8 @@ fn suggests_a_command(answer: &Answer) -> bool {
 }
 
 proptest! {
-    /// The world panics if members of two generations ever run together, and a run if it never ends.
+    /// The world panics if members of two generations ever run together, and a run if it never
+    /// ends.
     #[test]
     fn whatever_never_happens_a_cluster_has_its_quorum_after_the_undo(day in days()) {
         let mut world = World::new(day.members, day.etcd_clusters);

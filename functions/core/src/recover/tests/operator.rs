@@ -6,7 +6,9 @@ use super::world::{World, member_in};
 use crate::backup;
 use crate::ec2::scope::ClusterSet;
 use crate::ec2::tags;
-use crate::recover::{self, Action, Answer, Call, Job, Next, Observed, Proposal, Proposed, Request, Settings, Stop};
+use crate::recover::{
+    self, Action, Answer, Call, Job, Next, Observed, Proposal, Proposed, Request, Settings, Stop,
+};
 use crate::restore::{self, RestoreId};
 
 /// No run needs so many actions. A loop that gets there would never end.
@@ -22,17 +24,26 @@ fn settings() -> Settings {
         required_tags: tags::Tags::new(),
         copy_labels: true,
     };
-    Settings { restore, backup: backup::Settings::retention("keep-last=1") }
+    Settings {
+        restore,
+        backup: backup::Settings::retention("keep-last=1"),
+    }
 }
 
 /// `recover --replace`.
 pub(super) fn roll_back() -> Request {
-    Request { replace: true, ..Request::default() }
+    Request {
+        replace: true,
+        ..Request::default()
+    }
 }
 
 /// `recover --undo`.
 pub(super) fn undo() -> Request {
-    Request { undo: true, ..Request::default() }
+    Request {
+        undo: true,
+        ..Request::default()
+    }
 }
 
 /// A run that the operator has confirmed.
@@ -48,7 +59,12 @@ impl World {
         self.aws.found.clear();
         self.aws.created.clear();
         loop {
-            match recover::propose(&self.aws, request, &settings(), &RestoreId::new(self.now, 0)) {
+            match recover::propose(
+                &self.aws,
+                request,
+                &settings(),
+                &RestoreId::new(self.now, 0),
+            ) {
                 Proposed::Read(snapshots) => self.read(&snapshots),
                 proposed => return proposed,
             }
@@ -64,24 +80,40 @@ impl World {
     }
 
     pub(super) fn begin(&mut self, request: &Request) -> Run {
-        let Proposal { record, answer, begin, .. } = self.proposal(request);
+        let Proposal {
+            record,
+            answer,
+            begin,
+            ..
+        } = self.proposal(request);
         for call in &begin {
             self.make(call);
         }
-        Run { job: Job { id: record.id, way: answer.way, since: self.now, phase: None }, log: Vec::new() }
+        Run {
+            job: Job {
+                id: record.id,
+                way: answer.way,
+                since: self.now,
+                phase: None,
+            },
+            log: Vec::new(),
+        }
     }
 
     /// Runs the whole command, and returns its result.
     pub(super) fn recover(&mut self, request: &Request) -> Answer {
         match self.propose(request) {
             Proposed::Ready(_) => self.begin(request).finish(self),
-            Proposed::Refused(refusals) => recover::refused(&self.aws.cluster, recover::Way::Forward, refusals),
+            Proposed::Refused(refusals) => {
+                recover::refused(&self.aws.cluster, recover::Way::Forward, refusals)
+            }
             Proposed::Ended(record) => recover::repeated(&self.aws, &record),
             Proposed::Read(_) => unreachable!("all was read"),
         }
     }
 
-    /// Runs the command until it has done something whose words begin so, such as `record recover-down`.
+    /// Runs the command until it has done something whose words begin so, such as
+    /// `record recover-down`.
     pub(super) fn run_until(&mut self, request: &Request, words: &str) -> Run {
         let mut run = self.begin(request);
         while !run.log.last().is_some_and(|last| last.starts_with(words)) {
@@ -128,7 +160,9 @@ impl Run {
         }
         match action {
             Action::Read(snapshots) => world.read(snapshots),
-            Action::Call { optional, needed, .. } => {
+            Action::Call {
+                optional, needed, ..
+            } => {
                 for call in optional.iter().chain(needed) {
                     world.make(call);
                 }
@@ -158,17 +192,33 @@ impl Run {
     /// Goes on until it has ended or has to stop.
     pub(super) fn finish(&mut self, world: &mut World) -> Answer {
         match self.drive(world, recover::next) {
-            Action::Refuse(refusals, _) => recover::refused(&world.aws.cluster, self.job.way, refusals),
+            Action::Refuse(refusals, _) => {
+                recover::refused(&world.aws.cluster, self.job.way, refusals)
+            }
             Action::Stop(why, _) => {
                 let nodes_stay_down = match self.drive(world, recover::after_giving_up) {
                     Action::Stop(why, _) => Some(why),
                     Action::Refuse(refusals, _) => Some(refusals[0].message.clone()),
                     _ => None,
                 };
-                recover::stopped(&world.aws, &self.job, Stop { why, nodes_stay_down }, &settings(), world.now)
+                recover::stopped(
+                    &world.aws,
+                    &self.job,
+                    Stop {
+                        why,
+                        nodes_stay_down,
+                    },
+                    &settings(),
+                    world.now,
+                )
             }
             _ => {
-                let record = world.aws.records().into_iter().find(|record| record.id == self.job.id).unwrap();
+                let record = world
+                    .aws
+                    .records()
+                    .into_iter()
+                    .find(|record| record.id == self.job.id)
+                    .unwrap();
                 recover::ended(&world.aws, &record)
             }
         }
@@ -183,15 +233,24 @@ impl Run {
                 return action;
             }
         }
-        panic!("it never ends: {:#?}", &self.log[self.log.len().saturating_sub(10)..]);
+        panic!(
+            "it never ends: {:#?}",
+            &self.log[self.log.len().saturating_sub(10)..]
+        );
     }
 }
 
 fn in_words(action: &Action, world: &World) -> String {
     match action {
         Action::Read(_) => "read".to_owned(),
-        Action::Call { optional, needed, .. } => {
-            let calls: Vec<String> = optional.iter().chain(needed).map(|call| call_in_words(call, world)).collect();
+        Action::Call {
+            optional, needed, ..
+        } => {
+            let calls: Vec<String> = optional
+                .iter()
+                .chain(needed)
+                .map(|call| call_in_words(call, world))
+                .collect();
             calls.join(", ")
         }
         Action::Wait { why, .. } => format!("wait: {}", why.as_str()),
@@ -204,17 +263,33 @@ fn in_words(action: &Action, world: &World) -> String {
 
 fn call_in_words(call: &Call, world: &World) -> String {
     match call {
-        Call::Record(_, tags) => format!("record {}", tags.keys().next().unwrap().split('/').nth(3).unwrap()),
+        Call::Record(_, tags) => format!(
+            "record {}",
+            tags.keys().next().unwrap().split('/').nth(3).unwrap()
+        ),
         Call::Create(new) => format!("make {}", new.tags[tags::LINEAGE]),
-        Call::Retag(change) if change.write.contains_key(tags::RETIRED_AT) => format!("save tags of {}", change.volume),
+        Call::Retag(change) if change.write.contains_key(tags::RETIRED_AT) => {
+            format!("save tags of {}", change.volume)
+        }
         Call::Retag(change) if change.write.is_empty() => format!("untag {}", change.volume),
         Call::Retag(change) => format!("tag {}", change.volume),
-        Call::Snapshot(new) if new.tags.contains_key(tags::PROBE) => format!("probe {}", new.volume),
+        Call::Snapshot(new) if new.tags.contains_key(tags::PROBE) => {
+            format!("probe {}", new.volume)
+        }
         Call::Snapshot(new) => format!("snapshot {}", new.volume),
         Call::Delete(_) => "delete a probe".to_owned(),
         Call::Resize { group, size, .. } => {
-            let group = world.aws.groups.iter().find(|one| one.name == *group).unwrap();
-            format!("set {} to {}", member_in(group.zones.first().unwrap()), size.desired)
+            let group = world
+                .aws
+                .groups
+                .iter()
+                .find(|one| one.name == *group)
+                .unwrap();
+            format!(
+                "set {} to {}",
+                member_in(group.zones.first().unwrap()),
+                size.desired
+            )
         }
         Call::Terminate(node) => format!("terminate {node}"),
     }

@@ -1,4 +1,5 @@
-//! The table of `propose`: what is observed, what the records have and what is asked, and then the proposal.
+//! The table of `propose`: what is observed, what the records have and what is asked, and then the
+//! proposal.
 
 use super::super::{Launch, Proposed, Request};
 use super::operator::{roll_back, undo};
@@ -11,20 +12,38 @@ fn in_words(proposed: &Proposed) -> String {
     match proposed {
         Proposed::Ready(proposal) => {
             let answer = &proposal.answer;
-            let mut words = format!("{} {}", if answer.began.is_some() { "go on with" } else { "begin" }, answer.way);
+            let mut words = format!(
+                "{} {}",
+                if answer.began.is_some() {
+                    "go on with"
+                } else {
+                    "begin"
+                },
+                answer.way
+            );
             for one in &answer.etcd_clusters {
-                let point = one.recovery_point.map(|point| point.strftime(" to %H:%M").to_string());
-                words = format!("{words}, {} {}{}", one.change, one.etcd_cluster, point.unwrap_or_default());
+                let point = one
+                    .recovery_point
+                    .map(|point| point.strftime(" to %H:%M").to_string());
+                words = format!(
+                    "{words}, {} {}{}",
+                    one.change,
+                    one.etcd_cluster,
+                    point.unwrap_or_default()
+                );
             }
             words
         }
-        Proposed::Refused(refusals) => format!("{}: {}", refusals[0].kind, refusals[0].message.as_str()),
+        Proposed::Refused(refusals) => {
+            format!("{}: {}", refusals[0].kind, refusals[0].message.as_str())
+        }
         Proposed::Ended(_) => "report".to_owned(),
         Proposed::Read(_) => "read".to_owned(),
     }
 }
 
-/// After this change of a running cluster, the proposal for this request must begin with the words `then`.
+/// After this change of a running cluster, the proposal for this request must begin with the words
+/// `then`.
 struct Row {
     what: &'static str,
     change: fn(&mut World),
@@ -34,7 +53,13 @@ struct Row {
 
 fn check(rows: &[Row]) {
     let start = World::new(&["a", "b", "c"], &["events", "main"]);
-    for Row { what, change, request, then } in rows {
+    for Row {
+        what,
+        change,
+        request,
+        then,
+    } in rows
+    {
         let mut world = start.clone();
         change(&mut world);
         let proposed = in_words(&world.propose(request));
@@ -43,7 +68,10 @@ fn check(rows: &[Row]) {
 }
 
 fn at(time: &str) -> Request {
-    Request { at: Some(format!("2026-11-23T{time}:00Z").parse().unwrap()), ..roll_back() }
+    Request {
+        at: Some(format!("2026-11-23T{time}:00Z").parse().unwrap()),
+        ..roll_back()
+    }
 }
 
 #[test]
@@ -85,7 +113,10 @@ fn only_what_has_lost_its_quorum_is_restored_unasked() {
         Row {
             what: "an unknown etcd cluster",
             change: |_| {},
-            request: Request { etcd_clusters: [EtcdCluster::parse("cilium").unwrap()].into(), ..roll_back() },
+            request: Request {
+                etcd_clusters: [EtcdCluster::parse("cilium").unwrap()].into(),
+                ..roll_back()
+            },
             then: "NoSuchRecoveryPoint: k8s.example.com has only the etcd clusters events, main",
         },
     ]);
@@ -136,7 +167,10 @@ fn the_groups_and_the_stores_must_be_fit() {
         Row {
             what: "a launch template is gone",
             change: |world| {
-                world.aws.launches.insert("b.masters.k8s.example.com".to_owned(), Launch::TemplateGone);
+                world
+                    .aws
+                    .launches
+                    .insert("b.masters.k8s.example.com".to_owned(), Launch::TemplateGone);
             },
             request: roll_back(),
             then: "NodesNotReplaceable: b.masters.k8s.example.com cannot launch an instance",
@@ -151,12 +185,16 @@ fn the_groups_and_the_stores_must_be_fit() {
             what: "the spec has an older etcd than the point",
             change: |world| world.write_spec("main", "3.4.13"),
             request: roll_back(),
-            then: "StoreNotEtcdManagers: the spec in s3://state/k8s.example.com/backups/etcd/main names etcd 3.4.13",
+            then: "StoreNotEtcdManagers: the spec in s3://state/k8s.example.com/backups/etcd/main \
+                   names etcd 3.4.13",
         },
         Row {
             what: "nobody knows the store",
             change: |world| world.aws.stores.clear(),
-            request: Request { lacks_store: true, ..roll_back() },
+            request: Request {
+                lacks_store: true,
+                ..roll_back()
+            },
             then: "StoreNotEtcdManagers: nothing says where",
         },
     ]);
@@ -167,21 +205,49 @@ fn a_record_counts_before_what_the_volumes_look_like() {
     let killed: fn(&mut World) = |world| drop(world.run_until(&roll_back(), "untag vol-old"));
     let ended: fn(&mut World) = |world| drop(world.recover(&roll_back()));
     check(&[
-        Row { what: "no record", change: |_| {}, request: undo(), then: "NothingToUndo" },
+        Row {
+            what: "no record",
+            change: |_| {},
+            request: undo(),
+            then: "NothingToUndo",
+        },
         Row {
             what: "a killed roll-back, whose retired volumes look lost",
             change: killed,
             request: Request::default(),
             then: "go on with recover, roll-back main to 02:00",
         },
-        Row { what: "its undo", change: killed, request: undo(), then: "begin undo, roll-back main" },
-        Row { what: "another time", change: killed, request: at("01:00"), then: "RestoreInProgress" },
-        Row { what: "the same command after the end", change: ended, request: roll_back(), then: "report" },
-        Row { what: "another command after the end", change: ended, request: at("02:00"), then: "AlreadyApplied" },
+        Row {
+            what: "its undo",
+            change: killed,
+            request: undo(),
+            then: "begin undo, roll-back main",
+        },
+        Row {
+            what: "another time",
+            change: killed,
+            request: at("01:00"),
+            then: "RestoreInProgress",
+        },
+        Row {
+            what: "the same command after the end",
+            change: ended,
+            request: roll_back(),
+            then: "report",
+        },
+        Row {
+            what: "another command after the end",
+            change: ended,
+            request: at("02:00"),
+            then: "AlreadyApplied",
+        },
         Row {
             what: "the same with --again",
             change: ended,
-            request: Request { again: true, ..at("02:00") },
+            request: Request {
+                again: true,
+                ..at("02:00")
+            },
             then: "begin recover, roll-back main to 02:00",
         },
         Row {

@@ -22,29 +22,58 @@ fn with(mut snapshot: Snapshot, id: &str, more: &[(&str, &str)]) -> Snapshot {
         r#"{{"etcd":{{"main":{{"members":{{"a":["{source}",1,["vol-old"]]}},"point":"2026-11-23T02:00:00Z"}}}},"#
     );
     let rest = r#""replace":true,"sizes":{"a.masters":{"desired":1,"min":0}}}"#;
-    let all = [("intent/1", intent.as_str()), ("intent/2", rest)].into_iter().chain(more.iter().copied());
-    snapshot.tags.extend(all.map(|(key, value)| (format!("etcd-backup/recovery/{id}/{key}"), value.to_owned())));
+    let all = [("intent/1", intent.as_str()), ("intent/2", rest)]
+        .into_iter()
+        .chain(more.iter().copied());
+    snapshot.tags.extend(
+        all.map(|(key, value)| (format!("etcd-backup/recovery/{id}/{key}"), value.to_owned())),
+    );
     snapshot
 }
 
 fn written(call: Call) -> Tags {
-    let Call::Record(_, tags) = call else { panic!("{call:?}") };
+    let Call::Record(_, tags) = call else {
+        panic!("{call:?}")
+    };
     tags
 }
 
 #[test]
 fn a_record_is_read_as_it_was_written() {
-    let more =
-        [("volumes/1", r#"["vol-new"]"#), ("recover-proven", "2026-11-23T02:16:00Z events/c"), ("unknown", "later")];
-    let [record] = &Record::on(&with(anchor(), ID, &more))[..] else { panic!("one record") };
-    assert_eq!(record.volumes().map(ToString::to_string).collect::<Vec<_>>(), ["vol-old", "vol-new"]);
-    assert_eq!(record.intent.sizes["a.masters"], Size { min: 0, desired: 1 });
-    assert_eq!(record.marks[&(Way::Forward, Mark::Proven)].but, ["events/c"]);
+    let more = [
+        ("volumes/1", r#"["vol-new"]"#),
+        ("recover-proven", "2026-11-23T02:16:00Z events/c"),
+        ("unknown", "later"),
+    ];
+    let [record] = &Record::on(&with(anchor(), ID, &more))[..] else {
+        panic!("one record")
+    };
+    assert_eq!(
+        record
+            .volumes()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>(),
+        ["vol-old", "vol-new"]
+    );
+    assert_eq!(
+        record.intent.sizes["a.masters"],
+        Size { min: 0, desired: 1 }
+    );
+    assert_eq!(
+        record.marks[&(Way::Forward, Mark::Proven)].but,
+        ["events/c"]
+    );
 
     let mut again = anchor();
     again.tags.extend(written(record.write_intent()));
-    again.tags.extend(written(record.write_made(&[record.made.as_ref().unwrap().first().unwrap()])));
-    again.tags.extend(written(record.write_mark(Mark::Proven, TIME.parse().unwrap(), &["events/c".to_owned()])));
+    again.tags.extend(written(
+        record.write_made(&[record.made.as_ref().unwrap().first().unwrap()]),
+    ));
+    again.tags.extend(written(record.write_mark(
+        Mark::Proven,
+        TIME.parse().unwrap(),
+        &["events/c".to_owned()],
+    )));
     assert_eq!(Record::on(&again), std::slice::from_ref(record));
     assert!(again.ours().is_some(), "the snapshot still counts");
 }
@@ -52,7 +81,11 @@ fn a_record_is_read_as_it_was_written() {
 #[test]
 fn only_a_snapshot_that_counts_and_is_restored_can_have_a_record() {
     let other = our_snapshot("2026-11-23T01:00:00Z", "a", SnapshotState::Completed).observed();
-    for snapshot in [anchor().tagged(tags::CLUSTER, "k8s.example.com"), anchor().copied(), other] {
+    for snapshot in [
+        anchor().tagged(tags::CLUSTER, "k8s.example.com"),
+        anchor().copied(),
+        other,
+    ] {
         assert_eq!(Record::on(&with(snapshot, ID, &[])), []);
     }
     assert_eq!(Record::on(&with(anchor(), ID, &[("intent/2", "}")])), []);
@@ -61,7 +94,11 @@ fn only_a_snapshot_that_counts_and_is_restored_can_have_a_record() {
 #[test]
 fn the_rest_of_a_longer_text_of_another_operator_does_no_harm() {
     let undo = format!(r#"{{"at":"{TIME}","returns":true,"sizes":{{}}}}"#);
-    let records = Record::on(&with(anchor(), ID, &[("undo/1", &undo), ("undo/2", r#"n":1}}}"#)]));
+    let records = Record::on(&with(
+        anchor(),
+        ID,
+        &[("undo/1", &undo), ("undo/2", r#"n":1}}}"#)],
+    ));
     assert_eq!(records[0].way(), Way::Back);
 }
 
@@ -76,7 +113,8 @@ fn of_two_records_the_one_wins_that_has_come_to_the_nodes_and_else_the_earlier()
         (vec![down, ended], vec![ended], None, Some(ID)),
     ] {
         let records = Record::on(&with(with(anchor(), ID, &earlier), LATER, &later));
-        let found = [history::open(&records), history::last(&records)].map(|record| record.map(|it| it.id.as_str()));
+        let found = [history::open(&records), history::last(&records)]
+            .map(|record| record.map(|it| it.id.as_str()));
         assert_eq!(found, [open, last], "{earlier:?}, {later:?}");
     }
 }

@@ -1,7 +1,8 @@
 //! The version of etcd in the store's spec, beside that of the data on which the members start.
 //!
-//! etcd-manager v3.0.20260707 reads the spec when it becomes the leader. If that names an older minor version, it moves the
-//! data to `data-trashcan/`, and builds a new etcd from a dump. That was seen with etcd 3.4 and 3.5.
+//! etcd-manager v3.0.20260707 reads the spec when it becomes the leader. If that names an older
+//! minor version, it moves the data to `data-trashcan/`, and builds a new etcd from a dump. That
+//! was seen with etcd 3.4 and 3.5.
 
 use super::super::{Outcome, Request};
 use super::bad_days::words;
@@ -24,8 +25,14 @@ fn upgraded() -> World {
 
 /// `recover --replace --etcd-cluster main,events --at 02:00`.
 fn all_back() -> Request {
-    let etcd_clusters = ["events", "main"].map(|name| EtcdCluster::parse(name).unwrap()).into();
-    Request { etcd_clusters, at: Some(super::world::POINT.parse().unwrap()), ..roll_back() }
+    let etcd_clusters = ["events", "main"]
+        .map(|name| EtcdCluster::parse(name).unwrap())
+        .into();
+    Request {
+        etcd_clusters,
+        at: Some(super::world::POINT.parse().unwrap()),
+        ..roll_back()
+    }
 }
 
 fn set_back(world: &mut World) {
@@ -38,7 +45,12 @@ fn set_back(world: &mut World) {
 #[test]
 fn the_operator_sees_both_versions_before_etcd_manager_upgrades_the_restored_data() {
     let said = words(&upgraded().proposal(&roll_back()).answer);
-    assert!(said.contains("main has etcd 3.5, and its store's spec names 3.6.12. etcd-manager will upgrade"), "{said}");
+    assert!(
+        said.contains(
+            "main has etcd 3.5, and its store's spec names 3.6.12. etcd-manager will upgrade"
+        ),
+        "{said}"
+    );
 }
 
 #[test]
@@ -55,9 +67,17 @@ fn an_undo_is_refused_while_the_spec_is_older_than_the_old_volumes() {
 
         let answer = world.recover(&undo());
         assert_eq!(answer.outcome, Outcome::Refused, "{}", words(&answer));
-        assert!(words(&answer).contains("names etcd 3.5.16, and the old volumes have 3.6"), "{}", words(&answer));
+        assert!(
+            words(&answer).contains("names etcd 3.5.16, and the old volumes have 3.6"),
+            "{}",
+            words(&answer)
+        );
         assert_eq!(world.served("main").join(" "), restored);
-        assert_eq!(world.probes == probes, has_a_point_since, "a point shows it to a dry run too");
+        assert_eq!(
+            world.probes == probes,
+            has_a_point_since,
+            "a point shows it to a dry run too"
+        );
 
         for etcd in ["events", "main"] {
             world.write_spec(etcd, "3.6.12");
@@ -73,7 +93,12 @@ fn an_undo_before_the_cut_starts_no_node_on_volumes_that_are_newer_than_the_spec
     set_back(&mut world);
     world.run_until(&all_back(), "record recover-down");
     let answer = world.recover(&undo());
-    assert_eq!((answer.outcome, world.sizes()), (Outcome::Refused, vec![0, 0, 0]), "{}", words(&answer));
+    assert_eq!(
+        (answer.outcome, world.sizes()),
+        (Outcome::Refused, vec![0, 0, 0]),
+        "{}",
+        words(&answer)
+    );
 }
 
 #[test]
@@ -84,8 +109,20 @@ fn an_etcd_cluster_that_only_starts_again_must_fit_its_spec_too() {
             world.back_up();
         }
         set_back(&mut world);
-        let answer = world.recover(&Request { etcd_clusters: [].into(), ..all_back() });
-        assert_eq!((answer.outcome, world.sizes()), (outcome, vec![1, 1, 1]), "{}", words(&answer));
-        assert!(words(&answer).contains("names etcd 3.5.16, and the volumes of events have 3.6"), "{}", words(&answer));
+        let answer = world.recover(&Request {
+            etcd_clusters: [].into(),
+            ..all_back()
+        });
+        assert_eq!(
+            (answer.outcome, world.sizes()),
+            (outcome, vec![1, 1, 1]),
+            "{}",
+            words(&answer)
+        );
+        assert!(
+            words(&answer).contains("names etcd 3.5.16, and the volumes of events have 3.6"),
+            "{}",
+            words(&answer)
+        );
     }
 }

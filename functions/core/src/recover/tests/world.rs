@@ -1,8 +1,9 @@
 //! A kops cluster on a simulated AWS, in which a recovery's calls take effect and time passes.
 //!
-//! Groups and instances behave as the user guides of Auto Scaling and EC2 say. A node attaches one volume of each etcd
-//! cluster, and then looks for no other (etcd-manager `pkg/volumes/mounter.go`). Members that are a quorum elect a leader,
-//! who writes an entry of a new term to each log.
+//! Groups and instances behave as the user guides of Auto Scaling and EC2 say. A node attaches one
+//! volume of each etcd cluster, and then looks for no other (etcd-manager
+//! `pkg/volumes/mounter.go`). Members that are a quorum elect a leader, who writes an entry of a
+//! new term to each log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,8 +11,8 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
-    Call, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle, NewSnapshot, Observed, Size,
-    Store,
+    Call, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle,
+    NewSnapshot, Observed, Size, Store,
 };
 use crate::backup::tests::fixtures::{etcd_cluster, our_snapshot};
 use crate::contract::findings::{EtcdId, Findings};
@@ -99,12 +100,18 @@ impl World {
         Self::new(&["a", "b", "c"], &["main"])
     }
 
-    /// In the recovery point, each member's log is longer than that of the member before. So the first stage has the
-    /// last members.
+    /// In the recovery point, each member's log is longer than that of the member before. So the
+    /// first stage has the last members.
     pub(super) fn new(members: &[&'static str], etcd_clusters: &[&str]) -> Self {
         let mut world = Self {
             now: "2026-11-23T01:30:00Z".parse().unwrap(),
-            pace: Pace { volume: 5, shutdown: 40, boot: 120, etcd: 10, snapshot: 5 },
+            pace: Pace {
+                volume: 5,
+                shutdown: 40,
+                boot: 120,
+                etcd: 10,
+                snapshot: 5,
+            },
             never: BTreeSet::new(),
             aws: Observed::of(Cluster::parse(CLUSTER).unwrap()),
             disks: BTreeMap::new(),
@@ -130,10 +137,14 @@ impl World {
     fn add_group(&mut self, member: &str) {
         let name = format!("{member}.masters.{CLUSTER}");
         let tags = [(tags::CLUSTER, CLUSTER), (tags::ROLE_MASTER, tags::ROLE)];
-        self.aws.launches.insert(name.clone(), Launch::Possible(None));
+        self.aws
+            .launches
+            .insert(name.clone(), Launch::Possible(None));
         self.aws.groups.push(Group {
             name,
-            tags: tags.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
+            tags: tags
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .into(),
             zones: [zone(member)].into(),
             size: Size { min: 1, desired: 1 },
             max: 1,
@@ -153,7 +164,10 @@ impl World {
             volume.tags = Tags::from([
                 (tags::NAME.to_owned(), id.volume_name(member)),
                 (tags::CLUSTER.to_owned(), CLUSTER.to_owned()),
-                (id.etcd_key(), format!("{member}/{}", self.members.join(","))),
+                (
+                    id.etcd_key(),
+                    format!("{member}/{}", self.members.join(",")),
+                ),
                 (tags::ROLE_MASTER.to_owned(), tags::ROLE.to_owned()),
                 (tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned()),
                 (id.owned_key(), tags::OWNED.to_owned()),
@@ -178,26 +192,41 @@ impl World {
         let store = Store {
             place: format!("s3://state/{CLUSTER}/backups/etcd/{etcd}"),
             bucket: "state".to_owned(),
-            control: Control { has_created: true, commands: Vec::new() },
+            control: Control {
+                has_created: true,
+                commands: Vec::new(),
+            },
             spec: Ok((self.members.len(), "3.5.16".to_owned())),
             spec_written: Some(self.now),
         };
         self.aws.stores.insert(id.name, Ok(store));
     }
 
-    /// Takes a recovery point of each etcd cluster now. A snapshot's id is like `snap-main-a-02:00`.
+    /// Takes a recovery point of each etcd cluster now. A snapshot's id is like
+    /// `snap-main-a-02:00`.
     pub(super) fn back_up(&mut self) {
         let slot = Slot::at(self.now);
-        let members: BTreeSet<Member> = self.members.iter().map(|name| Member::parse(name).unwrap()).collect();
+        let members: BTreeSet<Member> = self
+            .members
+            .iter()
+            .map(|name| Member::parse(name).unwrap())
+            .collect();
         for volume in self.aws.volumes.clone() {
-            let Some((etcd, _)) = tags::etcd_tags(&volume.tags).next() else { continue };
+            let Some((etcd, _)) = tags::etcd_tags(&volume.tags).next() else {
+                continue;
+            };
             let member = member_in(&volume.zone);
             let mut ours = our_snapshot(&slot.to_string(), member, SnapshotState::Completed);
-            ours.id = SnapshotId::parse(&format!("snap-{etcd}-{member}-{}", self.now.strftime("%H:%M"))).unwrap();
+            ours.id = SnapshotId::parse(&format!(
+                "snap-{etcd}-{member}-{}",
+                self.now.strftime("%H:%M")
+            ))
+            .unwrap();
             ours.members = Arc::new(members.clone());
             ours.volume = Arc::new(volume.recorded());
             Arc::make_mut(&mut ours.lineage).etcd_cluster = etcd_cluster(CLUSTER, etcd);
-            self.contents.insert(ours.id.clone(), self.disks[&volume.id].clone());
+            self.contents
+                .insert(ours.id.clone(), self.disks[&volume.id].clone());
             self.aws.snapshots.push(ours.observed());
         }
     }
@@ -210,25 +239,46 @@ impl World {
 
     /// EC2 finds the hosts of the nodes in this member's zone impaired.
     pub(super) fn impair_host(&mut self, member: &str) {
-        let there = self.aws.nodes.iter().filter(|node| node.zone == zone(member));
-        self.aws.status_checks.bad_hosts.extend(there.map(|node| node.id.clone()));
+        let there = self
+            .aws
+            .nodes
+            .iter()
+            .filter(|node| node.zone == zone(member));
+        self.aws
+            .status_checks
+            .bad_hosts
+            .extend(there.map(|node| node.id.clone()));
     }
 
     /// The member's zone is down, and EC2's status checks show it.
     pub(super) fn darken(&mut self, member: &str) {
-        for what in [Never::NodeEnds, Never::NodeStarts, Never::VolumeIsMade, Never::ProbeCompletes, Never::EtcdStarts]
-        {
+        for what in [
+            Never::NodeEnds,
+            Never::NodeStarts,
+            Never::VolumeIsMade,
+            Never::ProbeCompletes,
+            Never::EtcdStarts,
+        ] {
             self.never(what, member);
         }
         self.impair_host(member);
-        let there = self.aws.volumes.iter().filter(|volume| volume.zone == zone(member));
-        self.aws.status_checks.volumes.extend(there.map(|volume| (volume.id.clone(), VolumeFault::Stalled)));
+        let there = self
+            .aws
+            .volumes
+            .iter()
+            .filter(|volume| volume.zone == zone(member));
+        self.aws
+            .status_checks
+            .volumes
+            .extend(there.map(|volume| (volume.id.clone(), VolumeFault::Stalled)));
     }
 
     /// Deletes the volumes of these members under their running nodes.
     pub(super) fn lose(&mut self, etcd: &str, members: &[&str]) {
         for member in members {
-            self.aws.volumes.retain(|volume| volume.id.as_str() != format!("vol-old-{etcd}-{member}"));
+            self.aws
+                .volumes
+                .retain(|volume| volume.id.as_str() != format!("vol-old-{etcd}-{member}"));
         }
     }
 
@@ -241,15 +291,28 @@ impl World {
     }
 
     pub(super) fn group(&mut self, member: &str) -> &mut Group {
-        self.aws.groups.iter_mut().find(|group| group.zones.contains(&zone(member))).unwrap()
+        self.aws
+            .groups
+            .iter_mut()
+            .find(|group| group.zones.contains(&zone(member)))
+            .unwrap()
     }
 
     pub(super) fn volume(&mut self, id: &str) -> &mut Volume {
-        self.aws.volumes.iter_mut().find(|volume| volume.id.as_str() == id).unwrap()
+        self.aws
+            .volumes
+            .iter_mut()
+            .find(|volume| volume.id.as_str() == id)
+            .unwrap()
     }
 
     pub(super) fn store(&mut self, etcd: &str) -> &mut Store {
-        self.aws.stores.get_mut(&name_of(etcd)).unwrap().as_mut().unwrap()
+        self.aws
+            .stores
+            .get_mut(&name_of(etcd))
+            .unwrap()
+            .as_mut()
+            .unwrap()
     }
 
     /// Writes a version of etcd into the store's spec now.
@@ -259,20 +322,33 @@ impl World {
     }
 
     pub(super) fn content(&mut self, snapshot: &str) -> &mut Findings {
-        self.contents.get_mut(&SnapshotId::parse(snapshot).unwrap()).unwrap()
+        self.contents
+            .get_mut(&SnapshotId::parse(snapshot).unwrap())
+            .unwrap()
     }
 
     // What a test looks at.
 
     /// The desired capacity of each group.
     pub(super) fn sizes(&self) -> Vec<u32> {
-        self.aws.groups.iter().map(|group| group.size.desired).collect()
+        self.aws
+            .groups
+            .iter()
+            .map(|group| group.size.desired)
+            .collect()
     }
 
     /// The volumes of an etcd cluster that a running node has attached.
     pub(super) fn served(&self, etcd: &str) -> Vec<&str> {
-        let of_etcd = self.aws.volumes.iter().filter(|volume| etcd_of(volume) == etcd);
-        of_etcd.filter(|volume| self.is_on_a_running_node(volume)).map(|volume| volume.id.as_str()).collect()
+        let of_etcd = self
+            .aws
+            .volumes
+            .iter()
+            .filter(|volume| etcd_of(volume) == etcd);
+        of_etcd
+            .filter(|volume| self.is_on_a_running_node(volume))
+            .map(|volume| volume.id.as_str())
+            .collect()
     }
 
     pub(super) fn has_quorum(&self, etcd: &str) -> bool {
@@ -280,7 +356,10 @@ impl World {
     }
 
     fn is_on_a_running_node(&self, volume: &Volume) -> bool {
-        self.aws.nodes.iter().any(|node| node.state == InstanceState::Alive && volume.attached_to.contains(&node.id))
+        self.aws
+            .nodes
+            .iter()
+            .any(|node| node.state == InstanceState::Alive && volume.attached_to.contains(&node.id))
     }
 
     fn happens(&self, what: Never, zone: &Zone) -> bool {
@@ -298,11 +377,20 @@ impl World {
     pub(super) fn make(&mut self, call: &Call) {
         match call {
             Call::Record(anchor, tags) => {
-                let anchor = self.aws.snapshots.iter_mut().find(|snapshot| snapshot.id == *anchor).unwrap();
+                let anchor = self
+                    .aws
+                    .snapshots
+                    .iter_mut()
+                    .find(|snapshot| snapshot.id == *anchor)
+                    .unwrap();
                 anchor.tags.extend(tags.clone());
             }
             Call::Create(new) => self.create_volume(new),
-            Call::Retag(TagChange { volume, write, take }) => {
+            Call::Retag(TagChange {
+                volume,
+                write,
+                take,
+            }) => {
                 let tags = &mut self.volume(volume.as_str()).tags;
                 tags.extend(write.clone());
                 tags.retain(|key, _| !take.contains_key(key));
@@ -310,7 +398,12 @@ impl World {
             Call::Snapshot(new) => self.take_snapshot(new),
             Call::Delete(probe) => self.aws.snapshots.retain(|snapshot| snapshot.id != *probe),
             Call::Resize { group, size, .. } => {
-                self.aws.groups.iter_mut().find(|one| one.name == *group).unwrap().size = *size;
+                self.aws
+                    .groups
+                    .iter_mut()
+                    .find(|one| one.name == *group)
+                    .unwrap()
+                    .size = *size;
             }
             Call::Terminate(node) => self.shut_down(node),
         }
@@ -319,14 +412,24 @@ impl World {
     /// The id is like `vol-new-main-a`. A later recovery's volume has one more `new`.
     fn create_volume(&mut self, new: &NewVolume) {
         let lineage = new.tags[tags::LINEAGE].replace('/', "-");
-        let has_token = |volume: &&Volume| volume.tags.get(tags::RESTORE) == new.tags.get(tags::RESTORE);
-        let of_member: Vec<&Volume> =
-            self.aws.volumes.iter().filter(|one| one.id.as_str().ends_with(&lineage)).collect();
+        let has_token =
+            |volume: &&Volume| volume.tags.get(tags::RESTORE) == new.tags.get(tags::RESTORE);
+        let of_member: Vec<&Volume> = self
+            .aws
+            .volumes
+            .iter()
+            .filter(|one| one.id.as_str().ends_with(&lineage))
+            .collect();
         if let Some(made) = of_member.iter().copied().find(has_token) {
-            self.aws.created.insert(new.snapshot.clone(), made.id.clone());
+            self.aws
+                .created
+                .insert(new.snapshot.clone(), made.id.clone());
             return;
         }
-        let earlier = of_member.iter().filter(|volume| volume.snapshot.is_some()).count();
+        let earlier = of_member
+            .iter()
+            .filter(|volume| volume.snapshot.is_some())
+            .count();
         let id = format!("vol-{}{lineage}", "new-".repeat(earlier + 1));
         let volume = Volume {
             state: VolumeState::Creating,
@@ -335,15 +438,19 @@ impl World {
             tags: new.all_tags(),
             ..Volume::of_member(member_in(&new.zone)).named(&id)
         };
-        self.disks.insert(volume.id.clone(), self.contents[&new.snapshot].clone());
-        self.aws.created.insert(new.snapshot.clone(), volume.id.clone());
+        self.disks
+            .insert(volume.id.clone(), self.contents[&new.snapshot].clone());
+        self.aws
+            .created
+            .insert(new.snapshot.clone(), volume.id.clone());
         self.aws.volumes.push(volume);
     }
 
     fn take_snapshot(&mut self, new: &NewSnapshot) {
         self.probes += usize::from(new.tags.contains_key(tags::PROBE));
         let id = SnapshotId::parse(&format!("snap-{}", self.contents.len())).unwrap();
-        self.contents.insert(id.clone(), self.disks[&new.volume].clone());
+        self.contents
+            .insert(id.clone(), self.disks[&new.volume].clone());
         self.aws.snapshots.push(Snapshot {
             id,
             volume: new.volume.clone(),
@@ -355,10 +462,16 @@ impl World {
     }
 
     pub(super) fn shut_down(&mut self, id: &InstanceId) {
-        let node = self.aws.nodes.iter_mut().find(|node| node.id == *id).unwrap();
+        let node = self
+            .aws
+            .nodes
+            .iter_mut()
+            .find(|node| node.id == *id)
+            .unwrap();
         if node.state == InstanceState::Alive {
             node.state = InstanceState::ShuttingDown;
-            self.ends.insert(id.clone(), self.now + seconds(self.pace.shutdown));
+            self.ends
+                .insert(id.clone(), self.now + seconds(self.pace.shutdown));
         }
     }
 
@@ -383,15 +496,24 @@ impl World {
 
     fn settle_storage(&mut self) {
         let mut volumes = std::mem::take(&mut self.aws.volumes);
-        for volume in volumes.iter_mut().filter(|volume| volume.state == VolumeState::Creating) {
-            if self.now >= volume.created + seconds(self.pace.volume) && self.happens(Never::VolumeIsMade, &volume.zone)
+        for volume in volumes
+            .iter_mut()
+            .filter(|volume| volume.state == VolumeState::Creating)
+        {
+            if self.now >= volume.created + seconds(self.pace.volume)
+                && self.happens(Never::VolumeIsMade, &volume.zone)
             {
                 volume.state = VolumeState::Available;
             }
         }
         let mut snapshots = std::mem::take(&mut self.aws.snapshots);
-        for snapshot in snapshots.iter_mut().filter(|snapshot| snapshot.state == SnapshotState::Pending) {
-            let Some(volume) = volumes.iter().find(|volume| volume.id == snapshot.volume) else { continue };
+        for snapshot in snapshots
+            .iter_mut()
+            .filter(|snapshot| snapshot.state == SnapshotState::Pending)
+        {
+            let Some(volume) = volumes.iter().find(|volume| volume.id == snapshot.volume) else {
+                continue;
+            };
             let is_due = self.now >= snapshot.started + seconds(self.pace.snapshot);
             if is_due && self.happens(Never::ProbeCompletes, &volume.zone) {
                 snapshot.state = SnapshotState::Completed;
@@ -415,8 +537,15 @@ impl World {
             if is_due && self.happens(Never::NodeEnds, &node.zone) {
                 node.state = InstanceState::Terminated;
             }
-            if node.state == InstanceState::Terminated && self.happens(Never::VolumeIsDetached, &node.zone) {
-                for volume in self.aws.volumes.iter_mut().filter(|volume| volume.attached_to.contains(&node.id)) {
+            if node.state == InstanceState::Terminated
+                && self.happens(Never::VolumeIsDetached, &node.zone)
+            {
+                for volume in self
+                    .aws
+                    .volumes
+                    .iter_mut()
+                    .filter(|volume| volume.attached_to.contains(&node.id))
+                {
                     (volume.state, volume.attached_since) = (VolumeState::Available, None);
                     volume.attached_to.clear();
                 }
@@ -425,13 +554,20 @@ impl World {
         self.aws.nodes = nodes;
     }
 
-    /// A group lets go of the nodes that no longer run or that it has too many of, and launches what it lacks.
+    /// A group lets go of the nodes that no longer run or that it has too many of, and launches
+    /// what it lacks.
     fn scale(&mut self, nth: usize) {
         let mut group = self.aws.groups[nth].clone();
         let zone = group.zones.first().unwrap().clone();
         let mut staying = 0;
-        for member in group.members.iter_mut().filter(|member| member.lifecycle == Lifecycle::Staying) {
-            let Some(node) = self.aws.nodes.iter().find(|node| node.id == member.id) else { continue };
+        for member in group
+            .members
+            .iter_mut()
+            .filter(|member| member.lifecycle == Lifecycle::Staying)
+        {
+            let Some(node) = self.aws.nodes.iter().find(|node| node.id == member.id) else {
+                continue;
+            };
             if node.state == InstanceState::Alive && staying < group.size.desired {
                 staying += 1;
             } else {
@@ -443,10 +579,16 @@ impl World {
         if staying < group.size.desired {
             if self.happens(Never::NodeStarts, &zone) {
                 let id = self.launch(&group.name, zone);
-                group.members.push(GroupMember { id, lifecycle: Lifecycle::Staying, template_version: None });
+                group.members.push(GroupMember {
+                    id,
+                    lifecycle: Lifecycle::Staying,
+                    template_version: None,
+                });
             } else {
-                group.failure =
-                    Some(FailedLaunch { at: self.now, why: "We currently do not have sufficient capacity".to_owned() });
+                group.failure = Some(FailedLaunch {
+                    at: self.now,
+                    why: "We currently do not have sufficient capacity".to_owned(),
+                });
             }
         }
         self.aws.groups[nth] = group;
@@ -454,7 +596,12 @@ impl World {
 
     /// The id is like `i-a1` for the first node in zone a.
     fn launch(&mut self, group: &str, zone: Zone) -> InstanceId {
-        let earlier = self.aws.nodes.iter().filter(|node| node.zone == zone).count();
+        let earlier = self
+            .aws
+            .nodes
+            .iter()
+            .filter(|node| node.zone == zone)
+            .count();
         let id = InstanceId::parse(&format!("i-{}{}", member_in(&zone), earlier + 1)).unwrap();
         self.aws.nodes.push(Instance {
             id: id.clone(),
@@ -469,14 +616,24 @@ impl World {
 
     fn attach_volumes(&mut self) {
         let has_booted = |node: &&Instance| {
-            node.state == InstanceState::Alive && self.now >= node.launched + seconds(self.pace.boot)
+            node.state == InstanceState::Alive
+                && self.now >= node.launched + seconds(self.pace.boot)
         };
         for node in self.aws.nodes.iter().filter(has_booted) {
-            let own = self.aws.volumes.iter().filter(|volume| volume.attached_to.contains(&node.id));
-            let mut mounted: BTreeSet<String> = own.map(|volume| etcd_of(volume).to_owned()).collect();
+            let own = self
+                .aws
+                .volumes
+                .iter()
+                .filter(|volume| volume.attached_to.contains(&node.id));
+            let mut mounted: BTreeSet<String> =
+                own.map(|volume| etcd_of(volume).to_owned()).collect();
             for volume in &mut self.aws.volumes {
-                let is_found = volume.zone == node.zone && tags::etcd_tags(&volume.tags).next().is_some();
-                if is_found && volume.state == VolumeState::Available && mounted.insert(etcd_of(volume).to_owned()) {
+                let is_found =
+                    volume.zone == node.zone && tags::etcd_tags(&volume.tags).next().is_some();
+                if is_found
+                    && volume.state == VolumeState::Available
+                    && mounted.insert(etcd_of(volume).to_owned())
+                {
                     (volume.state, volume.attached_since) = (VolumeState::InUse, Some(self.now));
                     volume.attached_to = vec![node.id.clone()];
                 }
@@ -484,21 +641,45 @@ impl World {
         }
     }
 
-    /// Panics if members of two generations could meet. An etcd may run until its node is terminated.
+    /// Panics if members of two generations could meet. An etcd may run until its node is
+    /// terminated.
     fn run_members(&mut self) {
         let mut running = BTreeSet::new();
-        for etcd in self.aws.stores.keys().map(ToString::to_string).collect::<Vec<_>>() {
-            let volumes: Vec<&Volume> = self.aws.volumes.iter().filter(|volume| etcd_of(volume) == etcd).collect();
+        for etcd in self
+            .aws
+            .stores
+            .keys()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+        {
+            let volumes: Vec<&Volume> = self
+                .aws
+                .volumes
+                .iter()
+                .filter(|volume| etcd_of(volume) == etcd)
+                .collect();
             let may_run = |volume: &&&Volume| {
-                let holds =
-                    |node: &Instance| node.state != InstanceState::Terminated && volume.attached_to.contains(&node.id);
+                let holds = |node: &Instance| {
+                    node.state != InstanceState::Terminated && volume.attached_to.contains(&node.id)
+                };
                 self.aws.nodes.iter().any(holds)
             };
-            let generations: BTreeSet<usize> = volumes.iter().filter(may_run).map(|one| generation(one)).collect();
-            assert!(generations.len() <= 1, "members of two generations of {etcd} run at {}", self.now);
+            let generations: BTreeSet<usize> = volumes
+                .iter()
+                .filter(may_run)
+                .map(|one| generation(one))
+                .collect();
+            assert!(
+                generations.len() <= 1,
+                "members of two generations of {etcd} run at {}",
+                self.now
+            );
 
-            let members: Vec<VolumeId> =
-                volumes.iter().filter(|volume| self.runs_etcd(volume)).map(|volume| volume.id.clone()).collect();
+            let members: Vec<VolumeId> = volumes
+                .iter()
+                .filter(|volume| self.runs_etcd(volume))
+                .map(|volume| volume.id.clone())
+                .collect();
             let has_grown = members.iter().any(|volume| !self.running.contains(volume));
             if has_grown && members.len() >= quorum(self.members.len()) {
                 self.elect(&members);
@@ -509,21 +690,30 @@ impl World {
     }
 
     fn runs_etcd(&self, volume: &Volume) -> bool {
-        let has_started = volume.attached_since.is_some_and(|since| self.now >= since + seconds(self.pace.etcd));
+        let has_started = volume
+            .attached_since
+            .is_some_and(|since| self.now >= since + seconds(self.pace.etcd));
         has_started
             && !self.disks[&volume.id].unstartable
             && self.is_on_a_running_node(volume)
             && self.happens(Never::EtcdStarts, &volume.zone)
     }
 
-    /// Each log becomes as long as the longest. The first election leaves them as they are, so that a point has stages.
+    /// Each log becomes as long as the longest. The first election leaves them as they are, so that
+    /// a point has stages.
     fn elect(&mut self, members: &[VolumeId]) {
         if self.aws.snapshots.is_empty() {
             return;
         }
         let disks = || members.iter().map(|volume| &self.disks[volume]);
-        let term = disks().filter_map(|disk| disk.term).max().map(|term| term + 1);
-        let index = disks().filter_map(|disk| disk.wal_last_index).max().map(|index| index + 1);
+        let term = disks()
+            .filter_map(|disk| disk.term)
+            .max()
+            .map(|term| term + 1);
+        let index = disks()
+            .filter_map(|disk| disk.wal_last_index)
+            .max()
+            .map(|index| index + 1);
         for volume in members {
             let disk = self.disks.get_mut(volume).unwrap();
             (disk.term, disk.wal_last_term, disk.wal_last_index) = (term, term, index);
@@ -531,7 +721,8 @@ impl World {
     }
 }
 
-/// The name of the etcd cluster in a volume's id. Its tags say nothing while it waits or is retired.
+/// The name of the etcd cluster in a volume's id. Its tags say nothing while it waits or is
+/// retired.
 fn etcd_of(volume: &Volume) -> &str {
     volume.id.as_str().rsplit('-').nth(1).unwrap()
 }

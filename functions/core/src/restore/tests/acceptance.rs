@@ -13,46 +13,76 @@ fn protokube_finds(volume: &Volume, zone: &str, member: &str) -> bool {
     let filters = tag("KubernetesCluster") == Some("k8s.example.com")
         && tag("k8s.io/role/master").is_some()
         && volume.zone.as_str() == zone;
-    let Some(spec) = tag("k8s.io/etcd/main").filter(|_| filters) else { return false };
+    let Some(spec) = tag("k8s.io/etcd/main").filter(|_| filters) else {
+        return false;
+    };
     let tokens: Vec<&str> = spec.trim().split('/').collect();
     tokens.len() == 2 && tokens[0] == member && tokens[1].split(',').any(|node| node == member)
 }
 
-/// etcd-manager's `--volume-tag`s, as kops of either generation passes them. The text before `/` names its node.
+/// etcd-manager's `--volume-tag`s, as kops of either generation passes them. The text before `/`
+/// names its node.
 fn etcd_manager_finds(volume: &Volume, zone: &str, member: &str, role: &str) -> bool {
-    let asked = ["kubernetes.io/cluster/k8s.example.com=owned", "k8s.io/etcd/main", role];
+    let asked = [
+        "kubernetes.io/cluster/k8s.example.com=owned",
+        "k8s.io/etcd/main",
+        role,
+    ];
     let matches = |asked: &&str| match asked.split_once('=') {
         Some((key, value)) => volume.tags.get(key).is_some_and(|found| found == value),
         None => volume.tags.contains_key(*asked),
     };
-    let node = volume.tags.get("k8s.io/etcd/main").map(|value| value.split('/').collect::<Vec<_>>()[0]);
+    let node = volume
+        .tags
+        .get("k8s.io/etcd/main")
+        .map(|value| value.split('/').collect::<Vec<_>>()[0]);
     volume.zone.as_str() == zone && asked.iter().all(matches) && node == Some(member)
 }
 
 const ROLES: [&str; 2] = ["k8s.io/role/control-plane=1", "k8s.io/role/master=1"];
 
-const GENERATIONS: [Generation; 3] = [Generation::UpTo1_8, Generation::UpTo1_25, Generation::From1_26];
+const GENERATIONS: [Generation; 3] = [
+    Generation::UpTo1_8,
+    Generation::UpTo1_25,
+    Generation::From1_26,
+];
 
 /// kops' IAM policy of the masters.
 fn may_be_attached(volume: &Volume) -> bool {
-    let asked = [("k8s.io/role/master", "1"), ("KubernetesCluster", "k8s.example.com")];
-    asked.iter().all(|(key, value)| volume.tags.get(*key).is_some_and(|found| found == value))
+    let asked = [
+        ("k8s.io/role/master", "1"),
+        ("KubernetesCluster", "k8s.example.com"),
+    ];
+    asked
+        .iter()
+        .all(|(key, value)| volume.tags.get(*key).is_some_and(|found| found == value))
 }
 
 /// kops' `EBSVolume.Find`. It ignores the state and the zone.
 fn kops_finds(volume: &Volume, member: &str) -> bool {
-    let asked =
-        [("Name", format!("{member}.etcd-main.k8s.example.com")), ("KubernetesCluster", "k8s.example.com".into())];
-    asked.iter().all(|(key, value)| volume.tags.get(*key) == Some(value))
+    let asked = [
+        ("Name", format!("{member}.etcd-main.k8s.example.com")),
+        ("KubernetesCluster", "k8s.example.com".into()),
+    ];
+    asked
+        .iter()
+        .all(|(key, value)| volume.tags.get(*key) == Some(value))
 }
 
 const ZONES: [&str; 2] = ["eu-central-1a", "eu-central-1b"];
 
 /// Whether the masters of all zones find that volume, in its own zone, and nothing else.
-fn found_alone(volumes: &[Volume], expected: &Expected, finds: impl Fn(&Volume, &str) -> bool) -> bool {
-    let everywhere = ZONES.iter().flat_map(|zone| volumes.iter().map(move |volume| (*zone, volume)));
-    let found =
-        everywhere.filter(|(zone, volume)| finds(volume, zone)).map(|(zone, volume)| (zone, volume.id.as_str()));
+fn found_alone(
+    volumes: &[Volume],
+    expected: &Expected,
+    finds: impl Fn(&Volume, &str) -> bool,
+) -> bool {
+    let everywhere = ZONES
+        .iter()
+        .flat_map(|zone| volumes.iter().map(move |volume| (*zone, volume)));
+    let found = everywhere
+        .filter(|(zone, volume)| finds(volume, zone))
+        .map(|(zone, volume)| (zone, volume.id.as_str()));
     found.collect::<Vec<_>>() == [(expected.zone.as_str(), expected.volume.as_str())]
 }
 
@@ -60,16 +90,28 @@ fn found_alone(volumes: &[Volume], expected: &Expected, finds: impl Fn(&Volume, 
 fn has_unlisted(volumes: &[Volume], expected: &Expected) -> bool {
     const NAMES: [&str; 5] = ["a", "b", "aa", " a", ""];
     let own = volumes.iter().find(|volume| volume.id == expected.volume);
-    let Some(Ok(own)) = own.and_then(|own| own.tags.get("k8s.io/etcd/main")).map(|tag| Membership::parse(tag)) else {
+    let Some(Ok(own)) = own
+        .and_then(|own| own.tags.get("k8s.io/etcd/main"))
+        .map(|tag| Membership::parse(tag))
+    else {
         return false;
     };
     let member = |volume: &Volume| {
         let zone = volume.zone.as_str();
-        let by_etcd_manager = |name: &&str| ROLES.iter().any(|role| etcd_manager_finds(volume, zone, name, role));
-        let by_protokube = NAMES.into_iter().find(|name| protokube_finds(volume, zone, name));
+        let by_etcd_manager = |name: &&str| {
+            ROLES
+                .iter()
+                .any(|role| etcd_manager_finds(volume, zone, name, role))
+        };
+        let by_protokube = NAMES
+            .into_iter()
+            .find(|name| protokube_finds(volume, zone, name));
         by_protokube.or_else(|| NAMES.into_iter().find(by_etcd_manager))
     };
-    volumes.iter().filter_map(member).any(|name| own.members.iter().all(|listed| listed.as_str() != name))
+    volumes
+        .iter()
+        .filter_map(member)
+        .any(|name| own.members.iter().all(|listed| listed.as_str() != name))
 }
 
 /// For each key mostly the value that kops writes, often an almost right one, sometimes none.
@@ -83,17 +125,37 @@ fn tag(
 }
 
 fn tag_sets() -> impl Strategy<Value = Tags> {
-    const NEAR: [&str; 9] = ["b/a,b,c", " a/a ", "a/a/a", "a", "a/b,c", "a/ a", "", "a/b,a", "aa/aa"];
+    const NEAR: [&str; 9] = [
+        "b/a,b,c", " a/a ", "a/a/a", "a", "a/b,c", "a/ a", "", "a/b,a", "aa/aa",
+    ];
     let tags = [
-        tag("Name", "a.etcd-main.k8s.example.com", &["b.etcd-main.k8s.example.com", "a.etcd-events.k8s.example.com"])
-            .boxed(),
-        tag("KubernetesCluster", "k8s.example.com", &["other.example.com", ""]).boxed(),
+        tag(
+            "Name",
+            "a.etcd-main.k8s.example.com",
+            &[
+                "b.etcd-main.k8s.example.com",
+                "a.etcd-events.k8s.example.com",
+            ],
+        )
+        .boxed(),
+        tag(
+            "KubernetesCluster",
+            "k8s.example.com",
+            &["other.example.com", ""],
+        )
+        .boxed(),
         tag("k8s.io/etcd/main", "a/a,b,c", &NEAR).boxed(),
         tag("k8s.io/role/master", "1", &["", "true"]).boxed(),
         tag("k8s.io/role/control-plane", "1", &["", "0"]).boxed(),
-        tag("kubernetes.io/cluster/k8s.example.com", "owned", &["shared", ""]).boxed(),
+        tag(
+            "kubernetes.io/cluster/k8s.example.com",
+            "owned",
+            &["shared", ""],
+        )
+        .boxed(),
     ];
-    // Sometimes the volume belongs to somebody else, so that there are enough cases with exactly one match.
+    // Sometimes the volume belongs to somebody else, so that there are enough cases with exactly
+    // one match.
     prop_oneof![1 => Just(Tags::new()), 1 => tags.to_vec().prop_map(|tags| tags.into_iter().flatten().collect())]
 }
 
@@ -105,7 +167,11 @@ fn volume_sets() -> impl Strategy<Value = Vec<Volume>> {
     volumes.prop_map(|volumes| {
         let volume = |(n, (tags, zone, state))| {
             let volume = old_volume("a").named(&format!("vol-{n}")).in_state(state);
-            Volume { tags, zone: Zone::parse(zone).expect("a zone"), ..volume }
+            Volume {
+                tags,
+                zone: Zone::parse(zone).expect("a zone"),
+                ..volume
+            }
         };
         volumes.into_iter().enumerate().map(volume).collect()
     })
@@ -122,7 +188,12 @@ fn expected_of_a(volume: &str, generation: Generation) -> Expected {
 }
 
 fn verdicts(acceptance: &Acceptance) -> [bool; 3] {
-    [&acceptance.protokube, &acceptance.etcd_manager, &acceptance.kops].map(|said| said == "ok")
+    [
+        &acceptance.protokube,
+        &acceptance.etcd_manager,
+        &acceptance.kops,
+    ]
+    .map(|said| said == "ok")
 }
 
 proptest! {
@@ -171,23 +242,48 @@ proptest! {
 
 #[test]
 fn a_complaint_says_what_each_program_would_do_instead() {
-    let of = |generation, volumes: &[Volume]| acceptance(volumes, &[expected_of_a("vol-a", generation)]);
+    let of =
+        |generation, volumes: &[Volume]| acceptance(volumes, &[expected_of_a("vol-a", generation)]);
     let none = of(Generation::UpTo1_8, &[]);
     let two = of(Generation::UpTo1_8, &[old_volume("a"), live_volume("a")]);
     let another = of(Generation::UpTo1_8, &[live_volume("a")]);
     let zone = Zone::parse(ZONES[1]).expect("a zone");
-    let elsewhere = of(Generation::UpTo1_8, &[Volume { zone, ..old_volume("a") }]);
+    let elsewhere = of(
+        Generation::UpTo1_8,
+        &[Volume {
+            zone,
+            ..old_volume("a")
+        }],
+    );
     let no_role = of(Generation::From1_26, &[]);
-    let unattachable = of(Generation::From1_26, &[old_volume("a").without_tag(tags::CLUSTER)]);
+    let unattachable = of(
+        Generation::From1_26,
+        &[old_volume("a").without_tag(tags::CLUSTER)],
+    );
     for (said, expected) in [
         (none.protokube, "it does not find vol-a"),
         (none.kops, "it does not find vol-a"),
-        (two.protokube, "it finds vol-a, vol-new-a: ambiguous, it may pick any of them"),
-        (two.kops, "it finds vol-a, vol-new-a: it stops with the error `found multiple Volumes with name`"),
+        (
+            two.protokube,
+            "it finds vol-a, vol-new-a: ambiguous, it may pick any of them",
+        ),
+        (
+            two.kops,
+            "it finds vol-a, vol-new-a: it stops with the error `found multiple Volumes with name`",
+        ),
         (another.kops, "it finds vol-new-a, not vol-a"),
-        (elsewhere.protokube, "it finds vol-a in eu-central-1b, while its control-plane node is in eu-central-1a"),
-        (no_role.etcd_manager, "looking for the tag `k8s.io/role/control-plane`, it does not find vol-a"),
-        (unattachable.etcd_manager, "its role may not attach vol-a, which lacks kops' tags"),
+        (
+            elsewhere.protokube,
+            "it finds vol-a in eu-central-1b, while its control-plane node is in eu-central-1a",
+        ),
+        (
+            no_role.etcd_manager,
+            "looking for the tag `k8s.io/role/control-plane`, it does not find vol-a",
+        ),
+        (
+            unattachable.etcd_manager,
+            "its role may not attach vol-a, which lacks kops' tags",
+        ),
     ] {
         assert_eq!(said, format!("member a: {expected}"));
     }
@@ -195,17 +291,30 @@ fn a_complaint_says_what_each_program_would_do_instead() {
 
 #[test]
 fn protokube_is_asked_only_where_the_cluster_may_have_a_legacy_etcd() {
-    // The tags that the kops documentation once recommended: protokube uses the volume, etcd-manager does not.
-    let by_the_book = old_volume("a").named("vol-b").without_tag("kubernetes.io/cluster/k8s.example.com");
-    let volumes = [old_volume("a"), Volume { tags: by_the_book.tags, ..old_volume("b") }.without_tag(tags::NAME)];
-    let volumes = volumes.map(|volume| Volume { zone: Zone::parse(ZONES[0]).expect("a zone"), ..volume });
+    // The tags that the kops documentation once recommended: protokube uses the volume,
+    // etcd-manager does not.
+    let by_the_book = old_volume("a")
+        .named("vol-b")
+        .without_tag("kubernetes.io/cluster/k8s.example.com");
+    let volumes = [
+        old_volume("a"),
+        Volume {
+            tags: by_the_book.tags,
+            ..old_volume("b")
+        }
+        .without_tag(tags::NAME),
+    ];
+    let volumes = volumes.map(|volume| Volume {
+        zone: Zone::parse(ZONES[0]).expect("a zone"),
+        ..volume
+    });
     let said = acceptance(&volumes, &[expected_of_a("vol-a", Generation::From1_26)]);
     assert!(said.is_ok(), "{said:?}");
     let said = acceptance(&volumes, &[expected_of_a("vol-a", Generation::UpTo1_25)]);
     assert_eq!(said.etcd_manager, "ok");
     assert_eq!(
         said.protokube,
-        "member a: it finds vol-a, vol-b: ambiguous, it may pick any of them. This matters only if the cluster has a \
-         legacy etcd, without etcd-manager"
+        "member a: it finds vol-a, vol-b: ambiguous, it may pick any of them. This matters only \
+         if the cluster has a legacy etcd, without etcd-manager"
     );
 }

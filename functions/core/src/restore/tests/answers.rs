@@ -6,28 +6,53 @@ use super::*;
 /// All steps: `retire a vol-a planned, tag a - planned`.
 fn steps(result: &RestoreResult) -> String {
     let in_words = |step: &StepReport| {
-        let [member, volume] = [&step.member, &step.volume].map(|text| text.as_deref().unwrap_or("-"));
+        let [member, volume] =
+            [&step.member, &step.volume].map(|text| text.as_deref().unwrap_or("-"));
         format!("{:?} {member} {volume} {:?}", step.step, step.state).to_lowercase()
     };
-    result.steps.iter().map(in_words).collect::<Vec<_>>().join(", ")
+    result
+        .steps
+        .iter()
+        .map(in_words)
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 #[test]
 fn a_plan_says_all_steps_in_order_with_what_they_would_do() {
-    let result = report_plan(&planned(&of_slot(), old_volumes(), snapshots()), &old_volumes());
+    let result = report_plan(
+        &planned(&of_slot(), old_volumes(), snapshots()),
+        &old_volumes(),
+    );
     assert_eq!(result.outcome, Outcome::Planned);
     assert_eq!(
         steps(&result),
-        "create a - planned, create b - planned, create c - planned, \
-         wait a - planned, wait b - planned, wait c - planned, \
-         retire a vol-a planned, retire b vol-b planned, retire c vol-c planned, \
-         tag a - planned, tag b - planned, tag c - planned, accept - - planned"
+        "create a - planned, create b - planned, create c - planned, wait a - planned, wait b - \
+         planned, wait c - planned, retire a vol-a planned, retire b vol-b planned, retire c \
+         vol-c planned, tag a - planned, tag b - planned, tag c - planned, accept - - planned"
     );
-    assert_eq!(result.steps[0].settings.as_ref().map(|settings| settings.size_gib), Some(20));
+    assert_eq!(
+        result.steps[0]
+            .settings
+            .as_ref()
+            .map(|settings| settings.size_gib),
+        Some(20)
+    );
     assert_eq!(result.steps[7].tags, Some(kops_tags("b")));
     assert_eq!(result.steps[11].tags, Some(kops_tags("c")));
-    assert_eq!((result.undo.is_none(), result.apply.is_some(), result.skew_ms), (true, true, Some(0)));
-    assert!(result.acceptance.is_some_and(|acceptance| acceptance.is_ok()));
+    assert_eq!(
+        (
+            result.undo.is_none(),
+            result.apply.is_some(),
+            result.skew_ms
+        ),
+        (true, true, Some(0))
+    );
+    assert!(
+        result
+            .acceptance
+            .is_some_and(|acceptance| acceptance.is_ok())
+    );
     let expected = MemberReport {
         member: "a".to_owned(),
         snapshot: Some(format!("snap-a-{SLOT}")),
@@ -42,20 +67,46 @@ fn a_plan_says_all_steps_in_order_with_what_they_would_do() {
 
 #[test]
 fn a_plan_that_cannot_be_applied_says_why_and_gives_no_apply() {
-    let result = report_plan(&planned(&RestoreRequest::of_slot(SLOT), old_volumes(), snapshots()), &old_volumes());
-    assert_eq!((result.outcome, result.apply, result.refusals.len()), (Outcome::Planned, None, 3));
+    let result = report_plan(
+        &planned(&RestoreRequest::of_slot(SLOT), old_volumes(), snapshots()),
+        &old_volumes(),
+    );
+    assert_eq!(
+        (result.outcome, result.apply, result.refusals.len()),
+        (Outcome::Planned, None, 3)
+    );
 }
 
 #[test]
 fn a_plan_for_inspection_makes_volumes_and_nothing_else() {
-    let plan = planned(&RestoreRequest::of_slot(SLOT).for_inspection(), old_volumes(), snapshots());
+    let plan = planned(
+        &RestoreRequest::of_slot(SLOT).for_inspection(),
+        old_volumes(),
+        snapshots(),
+    );
     let result = report_plan(&plan, &old_volumes());
-    assert!(result.steps.iter().all(|step| matches!(step.step, StepName::Create | StepName::Wait)));
+    assert!(
+        result
+            .steps
+            .iter()
+            .all(|step| matches!(step.step, StepName::Create | StepName::Wait))
+    );
     assert_eq!((result.steps.len(), result.acceptance), (6, None));
-    let done = Done { made: made(&MEMBERS), passed: Some(StepName::Wait), ..Done::default() };
+    let done = Done {
+        made: made(&MEMBERS),
+        passed: Some(StepName::Wait),
+        ..Done::default()
+    };
     assert_eq!(report_applied(&plan, &done).undo, None, "they are nobody's");
-    assert_eq!(plan.before(), ["Send the event under `apply` of this response to the restore function"]);
-    assert!(plan.after().len() == 1 && plan.after()[0].contains("read-only"), "{:?}", plan.after());
+    assert_eq!(
+        plan.before(),
+        ["Send the event under `apply` of this response to the restore function"]
+    );
+    assert!(
+        plan.after().len() == 1 && plan.after()[0].contains("read-only"),
+        "{:?}",
+        plan.after()
+    );
 }
 
 #[test]
@@ -67,18 +118,18 @@ fn the_plan_of_a_restore_that_was_begun_says_what_is_done_already() {
     for (volumes, expected) in [
         (
             vec![old, creating],
-            "create a vol-new-a already, wait a vol-new-a planned, retire a vol-a planned, tag a vol-new-a planned, \
-             accept - - planned",
+            "create a vol-new-a already, wait a vol-new-a planned, retire a vol-a planned, tag a \
+             vol-new-a planned, accept - - planned",
         ),
         (
             vec![retired.clone(), new_volume("a", ID)],
-            "create a vol-new-a already, wait a vol-new-a already, retire a vol-a already, tag a vol-new-a planned, \
-             accept - - planned",
+            "create a vol-new-a already, wait a vol-new-a already, retire a vol-a already, tag a \
+             vol-new-a planned, accept - - planned",
         ),
         (
             vec![retired, live],
-            "create a vol-new-a already, wait a vol-new-a already, retire a vol-a already, tag a vol-new-a already, \
-             accept - - already",
+            "create a vol-new-a already, wait a vol-new-a already, retire a vol-a already, tag a \
+             vol-new-a already, accept - - already",
         ),
     ] {
         let plan = planned(&of_slot(), volumes.clone(), vec![snapshot.clone()]);
@@ -89,19 +140,33 @@ fn the_plan_of_a_restore_that_was_begun_says_what_is_done_already() {
 #[test]
 fn an_apply_says_what_it_did_and_how_to_take_it_back() {
     let plan = planned(&of_slot(), old_volumes(), snapshots());
-    let mut done = Done { made: made(&MEMBERS), passed: Some(StepName::Accept), ..Done::default() };
-    for name in [StepName::Create, StepName::Wait, StepName::Retire, StepName::Tag] {
+    let mut done = Done {
+        made: made(&MEMBERS),
+        passed: Some(StepName::Accept),
+        ..Done::default()
+    };
+    for name in [
+        StepName::Create,
+        StepName::Wait,
+        StepName::Retire,
+        StepName::Tag,
+    ] {
         done.step(name, &member("a"));
     }
     let result = report_applied(&plan, &done);
     assert_eq!(result.outcome, Outcome::Applied);
     for step in &result.steps {
-        let expected = if step.member.as_deref() == Some("a") { StepState::Done } else { StepState::Already };
+        let expected = if step.member.as_deref() == Some("a") {
+            StepState::Done
+        } else {
+            StepState::Already
+        };
         assert_eq!(step.state, expected, "{step:?}");
     }
     assert_eq!(result.members[1].new_volume.as_deref(), Some("vol-new-b"));
     let undo = result.undo.expect("an undo").to_string();
-    let begins = r#"{"mode": "undo", "cluster": "k8s.example.com", "etcd_cluster": "main", "volumes": "#;
+    let begins =
+        r#"{"mode": "undo", "cluster": "k8s.example.com", "etcd_cluster": "main", "volumes": "#;
     let volumes = r#"{"a": "vol-new-a", "b": "vol-new-b", "c": "vol-new-c"}"#;
     assert!(undo.starts_with(&format!("{begins}{volumes}")), "{undo}");
 }
@@ -110,34 +175,78 @@ fn an_apply_says_what_it_did_and_how_to_take_it_back() {
 fn an_apply_that_is_not_accepted_says_so() {
     let plan = planned(&of_slot(), Vec::new(), vec![of_one().1]);
     let found = acceptance(&[], &plan.expected(&made(&["a"])));
-    let result = report_applied(&plan, &Done { made: made(&["a"]), acceptance: Some(found), ..Done::default() });
-    assert!(warns(&result.warnings, WarningType::VolumesNotAccepted, "kops: member a: it does not find vol-new-a"));
+    let result = report_applied(
+        &plan,
+        &Done {
+            made: made(&["a"]),
+            acceptance: Some(found),
+            ..Done::default()
+        },
+    );
+    assert!(warns(
+        &result.warnings,
+        WarningType::VolumesNotAccepted,
+        "kops: member a: it does not find vol-new-a"
+    ));
 }
 
 #[test]
 fn an_interrupted_apply_says_how_far_it_came_and_how_to_take_it_back() {
     let plan = planned(&of_slot(), old_volumes(), snapshots());
-    let mut done = Done { made: made(&["a", "b"]), ..Done::default() };
+    let mut done = Done {
+        made: made(&["a", "b"]),
+        ..Done::default()
+    };
     done.step(StepName::Create, &member("a"));
     done.step(StepName::Create, &member("b"));
     let result = report_interrupted(&plan, &done);
     assert_eq!(result.outcome, Outcome::Interrupted);
-    assert!(steps(&result).starts_with("create a vol-new-a done, create b vol-new-b done, create c - planned, "));
-    assert!(result.steps[3..].iter().all(|step| step.state == StepState::Planned));
-    assert_eq!(result.undo.and_then(|undo| undo.volumes).map(|volumes| volumes.len()), Some(2));
-    assert_eq!(report_interrupted(&plan, &Done::default()).undo, None, "there is nothing to take back");
+    assert!(
+        steps(&result)
+            .starts_with("create a vol-new-a done, create b vol-new-b done, create c - planned, ")
+    );
+    assert!(
+        result.steps[3..]
+            .iter()
+            .all(|step| step.state == StepState::Planned)
+    );
+    assert_eq!(
+        result
+            .undo
+            .and_then(|undo| undo.volumes)
+            .map(|volumes| volumes.len()),
+        Some(2)
+    );
+    assert_eq!(
+        report_interrupted(&plan, &Done::default()).undo,
+        None,
+        "there is nothing to take back"
+    );
 }
 
 #[test]
 fn an_undo_says_what_it_did() {
     let plan = try_undo(&undo_of(&["a"]), vec![retired("a"), live_volume("a")]).expect("a plan");
-    let mut done = Done { passed: Some(StepName::Accept), ..Done::default() };
+    let mut done = Done {
+        passed: Some(StepName::Accept),
+        ..Done::default()
+    };
     done.step(StepName::Retire, &member("a"));
     let result = report_undo(&plan, &done, false);
-    assert_eq!(steps(&result), "retire a vol-new-a done, tag a vol-a already, accept - - already");
+    assert_eq!(
+        steps(&result),
+        "retire a vol-new-a done, tag a vol-a already, accept - - already"
+    );
     assert_eq!((result.outcome, result.undo), (Outcome::Undone, None));
-    let MemberReport { old_volume, new_volume, .. } = &result.members[0];
-    assert_eq!((old_volume.as_deref(), new_volume.as_deref()), (Some("vol-a"), Some("vol-new-a")));
+    let MemberReport {
+        old_volume,
+        new_volume,
+        ..
+    } = &result.members[0];
+    assert_eq!(
+        (old_volume.as_deref(), new_volume.as_deref()),
+        (Some("vol-a"), Some("vol-new-a"))
+    );
 }
 
 #[test]
@@ -146,13 +255,23 @@ fn an_interrupted_undo_names_again_all_that_its_event_named() {
     let b = [retired("b").changed(&given_back), live_volume("b").undone()];
     let observed = observed([[retired("a"), live_volume("a")], b].concat(), Vec::new());
     let old_volumes = Some(["vol-a", "vol-b"].map(volume_id).into());
-    let plan = plan_undo(&observed, &UndoRequest { old_volumes, ..undo_of(&["a", "b"]) }).expect("a is left");
+    let plan = plan_undo(
+        &observed,
+        &UndoRequest {
+            old_volumes,
+            ..undo_of(&["a", "b"])
+        },
+    )
+    .expect("a is left");
     assert_eq!(plan.members.len(), 1, "{plan:?}");
     let result = report_undo(&plan, &Done::default(), true);
     assert_eq!(result.outcome, Outcome::Interrupted);
     let undo = result.undo.expect("it goes on");
     assert_eq!(undo.volumes.map(|volumes| volumes.len()), Some(2));
-    assert_eq!(undo.old_volumes, Some(vec!["vol-a".to_owned(), "vol-b".to_owned()]));
+    assert_eq!(
+        undo.old_volumes,
+        Some(vec!["vol-a".to_owned(), "vol-b".to_owned()])
+    );
 }
 
 /// Three masters in groups, one in none.
@@ -163,7 +282,10 @@ fn with_masters(volumes: Vec<Volume>) -> Observed {
         master("i-b", "eu-central-1b", Some("masters-b")),
         master("i-c", "eu-central-1c", None),
     ];
-    Observed { masters, ..observed(volumes, snapshots()) }
+    Observed {
+        masters,
+        ..observed(volumes, snapshots())
+    }
 }
 
 fn planned_with_masters(request: &RestoreRequest, volumes: Vec<Volume>) -> RestorePlan {
@@ -180,20 +302,29 @@ fn assert_begin(steps: &[String], expected: &[&str]) {
 
 #[test]
 fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
-    let volumes = vec![old_volume("a"), old_volume("b").attached_to("i-b"), old_volume("c").attached_to("i-other")];
+    let volumes = vec![
+        old_volume("a"),
+        old_volume("b").attached_to("i-b"),
+        old_volume("c").attached_to("i-other"),
+    ];
     let plan = planned_with_masters(&of_slot().allowing(Allow::Attached), volumes);
     let before = &plan.before();
     assert_begin(
         before,
         &[
-            "Pause everything that runs `kops update cluster`, `kops reconcile cluster` or `terraform apply`",
-            "Stop the control-plane nodes. Note the sizes of their Auto Scaling groups, and set them to 0: `aws \
-             autoscaling update-auto-scaling-group --auto-scaling-group-name masters-a --min-size 0 --desired-capacity \
-             0`, `aws autoscaling update-auto-scaling-group --auto-scaling-group-name masters-b --min-size 0 \
-             --desired-capacity 0`. That terminates the instances of masters-a (i-a, i-a2), masters-b (i-b)",
-            "Stop these instances, which belong to no Auto Scaling group, and detach their etcd volumes: i-c",
+            "Pause everything that runs `kops update cluster`, `kops reconcile cluster` or \
+             `terraform apply`",
+            "Stop the control-plane nodes. Note the sizes of their Auto Scaling groups, and set \
+             them to 0: `aws autoscaling update-auto-scaling-group --auto-scaling-group-name \
+             masters-a --min-size 0 --desired-capacity 0`, `aws autoscaling \
+             update-auto-scaling-group --auto-scaling-group-name masters-b --min-size 0 \
+             --desired-capacity 0`. That terminates the instances of masters-a (i-a, i-a2), \
+             masters-b (i-b)",
+            "Stop these instances, which belong to no Auto Scaling group, and detach their etcd \
+             volumes: i-c",
             "Stop etcd on these instances, and detach their etcd volumes: i-other",
-            "Wait until the old volumes are `available`: `aws ec2 wait volume-available --volume-ids vol-b vol-c`",
+            "Wait until the old volumes are `available`: `aws ec2 wait volume-available \
+             --volume-ids vol-b vol-c`",
             "Send the event under `apply`",
         ],
     );
@@ -204,8 +335,9 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
             "If etcd-manager runs this etcd cluster, check its store",
             "Start all control-plane nodes together",
             "Check etcd",
-            "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force --yes`. main of \
-             k8s.example.com goes back to 2026-11-23T02:00:00Z: what was written since is lost. Nodes, ",
+            "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force \
+             --yes`. main of k8s.example.com goes back to 2026-11-23T02:00:00Z: what was written \
+             since is lost. Nodes, ",
             "If API servers of the recovery point no longer exist",
             "If clients outside the cluster also watch etcd",
             "If you run `kops update cluster` for this cluster with `--target=terraform`",
@@ -221,11 +353,23 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
         assert!(after[1].contains(start), "{}", after[1]);
     }
     assert!(after[8].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
-    assert_eq!(report_plan(&plan, &old_volumes()).next_steps.sentences(), [&before[..], &after[..]].concat());
+    assert_eq!(
+        report_plan(&plan, &old_volumes()).next_steps.sentences(),
+        [&before[..], &after[..]].concat()
+    );
     // After the apply only the rest remains, and the volumes' ids are known.
-    let applied = report_applied(&plan, &Done { made: made(&MEMBERS), ..Done::default() }).next_steps.sentences();
+    let applied = report_applied(
+        &plan,
+        &Done {
+            made: made(&MEMBERS),
+            ..Done::default()
+        },
+    )
+    .next_steps
+    .sentences();
     assert!(
-        applied[6].contains("terraform import aws_ebs_volume.b-etcd-main-k8s-example-com vol-new-b"),
+        applied[6]
+            .contains("terraform import aws_ebs_volume.b-etcd-main-k8s-example-com vol-new-b"),
         "{applied:?}"
     );
     assert_eq!((&applied[..6], &applied[7..]), (&after[..6], &after[7..]));
@@ -233,41 +377,92 @@ fn the_operator_is_told_what_to_do_in_order_with_instances_and_groups() {
 
 #[test]
 fn a_refused_plan_has_steps_only_if_nothing_but_masters_is_in_the_way() {
-    let volumes = vec![old_volume("a"), old_volume("b").attached_to("i-b"), old_volume("c")];
+    let volumes = vec![
+        old_volume("a"),
+        old_volume("b").attached_to("i-b"),
+        old_volume("c"),
+    ];
     let steps = |request: &RestoreRequest| {
-        report_plan(&planned_with_masters(request, volumes.clone()), &volumes).next_steps.sentences()
+        report_plan(&planned_with_masters(request, volumes.clone()), &volumes)
+            .next_steps
+            .sentences()
     };
-    let place = |steps: &[String], begins: &str| steps.iter().position(|step| step.starts_with(begins));
-    let again = place(&steps(&of_slot()), "When the control-plane nodes are stopped, plan again");
+    let place =
+        |steps: &[String], begins: &str| steps.iter().position(|step| step.starts_with(begins));
+    let again = place(
+        &steps(&of_slot()),
+        "When the control-plane nodes are stopped, plan again",
+    );
     assert!(again.is_some());
-    assert_eq!(again, place(&steps(&of_slot().allowing(Allow::Attached)), "Send the event under `apply`"));
+    assert_eq!(
+        again,
+        place(
+            &steps(&of_slot().allowing(Allow::Attached)),
+            "Send the event under `apply`"
+        )
+    );
     let claimed = steps(&RestoreRequest::of_slot(SLOT));
-    assert_eq!(claimed, NOTHING, "the volumes may be sound, so nobody has to stop a control-plane node");
+    assert_eq!(
+        claimed, NOTHING,
+        "the volumes may be sound, so nobody has to stop a control-plane node"
+    );
 }
 
 #[test]
 fn of_one_member_only_its_own_masters_are_named() {
-    let request = of_slot().of_members(&["a"]).allowing(Allow::Rollback).allowing(Allow::Attached);
-    let said = planned_with_masters(&request, old_volumes()).before().concat();
-    assert!(said.contains("masters-a") && !said.contains("masters-b") && !said.contains("i-c"), "{said}");
+    let request = of_slot()
+        .of_members(&["a"])
+        .allowing(Allow::Rollback)
+        .allowing(Allow::Attached);
+    let said = planned_with_masters(&request, old_volumes())
+        .before()
+        .concat();
+    assert!(
+        said.contains("masters-a") && !said.contains("masters-b") && !said.contains("i-c"),
+        "{said}"
+    );
     // Unless another one holds its volume.
     let held = vec![old_volume("a").attached_to("i-b")];
-    assert!(planned_with_masters(&request, held).before().concat().contains("masters-b"));
+    assert!(
+        planned_with_masters(&request, held)
+            .before()
+            .concat()
+            .contains("masters-b")
+    );
 }
 
 #[test]
 fn where_no_master_is_known_the_operator_is_told_to_look() {
     let plan = planned(&of_slot(), old_volumes(), snapshots());
-    assert_begin(&plan.before()[1..], &["Make sure that no control-plane node of these members runs"]);
-    assert!(plan.after()[1].starts_with("Start all control-plane nodes"), "{:?}", plan.after());
+    assert_begin(
+        &plan.before()[1..],
+        &["Make sure that no control-plane node of these members runs"],
+    );
+    assert!(
+        plan.after()[1].starts_with("Start all control-plane nodes"),
+        "{:?}",
+        plan.after()
+    );
 }
 
 #[test]
 fn after_an_undo_the_masters_are_started_again() {
     let observed = with_masters(vec![retired("a"), live_volume("a")]);
-    let steps =
-        plan_undo(&observed, &undo_of(&["a"]).naming_old(&observed.volumes)).expect("a plan").steps_after.sentences();
+    let steps = plan_undo(&observed, &undo_of(&["a"]).naming_old(&observed.volumes))
+        .expect("a plan")
+        .steps_after
+        .sentences();
     assert!(steps[1].contains("masters-b --min-size 1"), "{steps:?}");
-    assert!(steps.iter().any(|step| step.starts_with("Allow `kops update cluster` and")), "{steps:?}");
-    assert!(steps.iter().any(|step| step.ends_with("retired, not deleted: vol-new-a")), "{steps:?}");
+    assert!(
+        steps
+            .iter()
+            .any(|step| step.starts_with("Allow `kops update cluster` and")),
+        "{steps:?}"
+    );
+    assert!(
+        steps
+            .iter()
+            .any(|step| step.ends_with("retired, not deleted: vol-new-a")),
+        "{steps:?}"
+    );
 }

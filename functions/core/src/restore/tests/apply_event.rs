@@ -19,24 +19,43 @@ fn text(texts: &'static [&'static str]) -> impl Strategy<Value = Option<String>>
 
 /// What is restored, as an event says it.
 fn whats() -> impl Strategy<Value = Event> {
-    let members = option::of(btree_set(select(&MEMBERS[..]).prop_map(str::to_owned), 1..3));
-    let point = (text(&["latest", SLOT, OLDER_SLOT]), members, flag(), flag(), flag());
+    let members = option::of(btree_set(
+        select(&MEMBERS[..]).prop_map(str::to_owned),
+        1..3,
+    ));
+    let point = (
+        text(&["latest", SLOT, OLDER_SLOT]),
+        members,
+        flag(),
+        flag(),
+        flag(),
+    );
     let main = Event {
         cluster: Some("k8s.example.com".to_owned()),
         etcd_cluster: Some("main".to_owned()),
         ..Event::default()
     };
-    let foreign =
-        Event { snapshot: Some("snap-foreign".to_owned()), member: Some("a/c,b,a".to_owned()), ..main.clone() };
-    let point = point.prop_map(move |(recovery_point, members, allow_unordered, allow_partial, verified)| Event {
-        verified: verified.filter(|_| recovery_point.as_deref().is_none_or(|at| at == "latest")),
-        recovery_point,
-        members: members.map(|members| members.into_iter().collect()),
-        allow_unordered,
-        allow_partial,
+    let foreign = Event {
+        snapshot: Some("snap-foreign".to_owned()),
+        member: Some("a/c,b,a".to_owned()),
         ..main.clone()
-    });
-    let described = (text(&["k8s.example.com"]), text(&["main"]), text(&["a/a,b,c"]));
+    };
+    let point = point.prop_map(
+        move |(recovery_point, members, allow_unordered, allow_partial, verified)| Event {
+            verified: verified
+                .filter(|_| recovery_point.as_deref().is_none_or(|at| at == "latest")),
+            recovery_point,
+            members: members.map(|members| members.into_iter().collect()),
+            allow_unordered,
+            allow_partial,
+            ..main.clone()
+        },
+    );
+    let described = (
+        text(&["k8s.example.com"]),
+        text(&["main"]),
+        text(&["a/a,b,c"]),
+    );
     let ours = described.prop_map(|(cluster, etcd_cluster, member)| Event {
         snapshot: Some(format!("snap-a-{SLOT}")),
         cluster,
@@ -49,36 +68,54 @@ fn whats() -> impl Strategy<Value = Event> {
 
 fn events() -> impl Strategy<Value = Event> {
     let flags = (flag(), flag(), flag(), flag(), flag());
-    let overrides = (text(&["gp3", "io2"]), option::of(1..9_000_u32), option::of(1..900_u32), text(&["alias/etcd"]));
-    let rest = (text(&["eu-central-1a", "eu-central-1b"]), option::of(100..=300_u32), option::of(20..60_u32));
-    (whats(), flags, overrides, rest).prop_map(|(what, flags, overrides, (zone, initialization_rate, size))| {
-        let (replace, cut_over, allow_attached, allow_rollback, allow_corrupt) = flags;
-        let (volume_type, iops, throughput, kms_key) = overrides;
-        Event {
-            zone,
-            replace: replace.filter(|_| cut_over != Some(false)),
-            cut_over,
-            allow_attached,
-            allow_rollback,
-            allow_corrupt,
-            throughput: throughput.filter(|_| volume_type.as_deref() != Some("io2")),
-            iops: iops.or((volume_type.as_deref() == Some("io2")).then_some(100)),
-            volume_type,
-            size,
-            kms_key,
-            initialization_rate,
-            ..what
-        }
-    })
+    let overrides = (
+        text(&["gp3", "io2"]),
+        option::of(1..9_000_u32),
+        option::of(1..900_u32),
+        text(&["alias/etcd"]),
+    );
+    let rest = (
+        text(&["eu-central-1a", "eu-central-1b"]),
+        option::of(100..=300_u32),
+        option::of(20..60_u32),
+    );
+    (whats(), flags, overrides, rest).prop_map(
+        |(what, flags, overrides, (zone, initialization_rate, size))| {
+            let (replace, cut_over, allow_attached, allow_rollback, allow_corrupt) = flags;
+            let (volume_type, iops, throughput, kms_key) = overrides;
+            Event {
+                zone,
+                replace: replace.filter(|_| cut_over != Some(false)),
+                cut_over,
+                allow_attached,
+                allow_rollback,
+                allow_corrupt,
+                throughput: throughput.filter(|_| volume_type.as_deref() != Some("io2")),
+                iops: iops.or((volume_type.as_deref() == Some("io2")).then_some(100)),
+                volume_type,
+                size,
+                kms_key,
+                initialization_rate,
+                ..what
+            }
+        },
+    )
 }
 
-/// Two points, of which the newer one is not verified, and a snapshot whose tags do not say what it belongs to.
+/// Two points, of which the newer one is not verified, and a snapshot whose tags do not say what it
+/// belongs to.
 fn snapshots() -> Vec<Snapshot> {
-    let mut snapshots = point(OLDER_SLOT, &[SnapshotState::Completed; 3]).verified().observed();
+    let mut snapshots = point(OLDER_SLOT, &[SnapshotState::Completed; 3])
+        .verified()
+        .observed();
     let degraded = stood("b", 100, 100).replacen("ok", "degraded", 1);
     snapshots.extend(verified_point().found("b", &degraded).observed());
     let id = SnapshotId::parse("snap-foreign").expect("an id");
-    snapshots.push(Snapshot { id, tags: Tags::new(), ..snapshots[0].clone() });
+    snapshots.push(Snapshot {
+        id,
+        tags: Tags::new(),
+        ..snapshots[0].clone()
+    });
     snapshots
 }
 
@@ -134,7 +171,9 @@ proptest! {
 
 #[test]
 fn an_apply_names_the_point_and_the_id_and_only_what_was_asked_for() {
-    let apply = plan(&RestoreRequest::of_latest().replacing()).expect("a plan").apply;
+    let apply = plan(&RestoreRequest::of_latest().replacing())
+        .expect("a plan")
+        .apply;
     let expected = json!({
         "mode": "apply",
         "cluster": "k8s.example.com",
@@ -148,5 +187,9 @@ fn an_apply_names_the_point_and_the_id_and_only_what_was_asked_for() {
         "id": ID,
     });
     assert_eq!(json!(apply), expected);
-    assert!(apply.plan.is_some_and(|digest| digest.len() == 32 && digest.bytes().all(|c| c.is_ascii_hexdigit())));
+    assert!(
+        apply.plan.is_some_and(
+            |digest| digest.len() == 32 && digest.bytes().all(|c| c.is_ascii_hexdigit())
+        )
+    );
 }

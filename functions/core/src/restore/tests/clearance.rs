@@ -16,15 +16,28 @@ fn all() -> NewVolumes {
 
 /// What EC2 lists when an apply has reached this phase.
 fn listed(phase: ApplyPhase) -> Vec<Volume> {
-    let old = if phase == ApplyPhase::Created { old_volume } else { retired };
-    let new = |member| if phase == ApplyPhase::Tagged { live_volume(member) } else { new_volume(member, ID) };
+    let old = if phase == ApplyPhase::Created {
+        old_volume
+    } else {
+        retired
+    };
+    let new = |member| {
+        if phase == ApplyPhase::Tagged {
+            live_volume(member)
+        } else {
+            new_volume(member, ID)
+        }
+    };
     [MEMBERS.map(old), MEMBERS.map(new)].concat()
 }
 
 /// The same, but with these changes of one volume.
 fn with(phase: ApplyPhase, id: &str, change: impl FnOnce(Volume) -> Volume) -> Vec<Volume> {
     let mut volumes = listed(phase);
-    let volume = volumes.iter_mut().find(|volume| volume.id.as_str() == id).expect("it is listed");
+    let volume = volumes
+        .iter_mut()
+        .find(|volume| volume.id.as_str() == id)
+        .expect("it is listed");
     *volume = change(volume.clone());
     volumes
 }
@@ -34,7 +47,10 @@ fn and(phase: ApplyPhase, another: Volume) -> Vec<Volume> {
 }
 
 fn without(phase: ApplyPhase, id: &str) -> Vec<Volume> {
-    listed(phase).into_iter().filter(|volume| volume.id.as_str() != id).collect()
+    listed(phase)
+        .into_iter()
+        .filter(|volume| volume.id.as_str() != id)
+        .collect()
 }
 
 fn clearance(volumes: &[Volume], phase: ApplyPhase) -> String {
@@ -53,11 +69,20 @@ fn in_words(clearance: Clearance) -> String {
 
 #[test]
 fn where_nobody_else_is_the_next_step_is_taken() {
-    let stranger = old_volume("a").named("vol-x").tagged(tags::CLUSTER, "other").without_tag("Name");
+    let stranger = old_volume("a")
+        .named("vol-x")
+        .tagged(tags::CLUSTER, "other")
+        .without_tag("Name");
     let stranger = stranger.without_tag("kubernetes.io/cluster/k8s.example.com");
-    let leaving = old_volume("a").named("vol-x").in_state(VolumeState::Deleting);
+    let leaving = old_volume("a")
+        .named("vol-x")
+        .in_state(VolumeState::Deleting);
     for phase in EACH {
-        for volumes in [listed(phase), and(phase, stranger.clone()), and(phase, leaving.clone())] {
+        for volumes in [
+            listed(phase),
+            and(phase, stranger.clone()),
+            and(phase, leaving.clone()),
+        ] {
             assert_eq!(clearance(&volumes, phase), "clear", "{phase:?}");
         }
     }
@@ -66,27 +91,53 @@ fn where_nobody_else_is_the_next_step_is_taken() {
 #[test]
 fn what_ec2_does_not_show_yet_is_waited_for() {
     for phase in EACH {
-        assert_eq!(clearance(&without(phase, "vol-new-b"), phase), "wait: EC2 does not list vol-new-b yet");
+        assert_eq!(
+            clearance(&without(phase, "vol-new-b"), phase),
+            "wait: EC2 does not list vol-new-b yet"
+        );
     }
     for phase in [ApplyPhase::Retired, ApplyPhase::Tagged] {
         // An interrupted undo had given back its `Name`.
         let name_alone = retired("b").tagged("Name", "b.etcd-main.k8s.example.com");
         for late in [old_volume("b"), name_alone] {
             let said = clearance(&with(phase, "vol-b", |_| late), phase);
-            assert_eq!(said, "wait: EC2 still shows tags of vol-b that were removed");
+            assert_eq!(
+                said,
+                "wait: EC2 still shows tags of vol-b that were removed"
+            );
         }
     }
-    let partly = with(ApplyPhase::Tagged, "vol-new-b", |volume| volume.without_tag("k8s.io/role/master"));
-    assert_eq!(clearance(&partly, ApplyPhase::Tagged), "wait: EC2 does not show the tags of vol-new-b yet");
-    let none_made = plan().clearance(&made(&["a", "b"]), &listed(ApplyPhase::Created), ApplyPhase::Created);
-    assert_eq!(in_words(none_made), "wait: member c of main of k8s.example.com has no volume yet");
+    let partly = with(ApplyPhase::Tagged, "vol-new-b", |volume| {
+        volume.without_tag("k8s.io/role/master")
+    });
+    assert_eq!(
+        clearance(&partly, ApplyPhase::Tagged),
+        "wait: EC2 does not show the tags of vol-new-b yet"
+    );
+    let none_made = plan().clearance(
+        &made(&["a", "b"]),
+        &listed(ApplyPhase::Created),
+        ApplyPhase::Created,
+    );
+    assert_eq!(
+        in_words(none_made),
+        "wait: member c of main of k8s.example.com has no volume yet"
+    );
 }
 
 #[test]
 fn a_retirement_counts_with_the_time_that_a_second_run_of_the_same_apply_has_written() {
     let retired = retired("b");
-    let change = TagChange { volume: retired.id.clone(), write: retired.tags.clone(), take: Tags::new() };
-    assert!(change.is_written(&[retired.clone().tagged(tags::RETIRED_AT, "2031-01-01T00:00:01Z")]));
+    let change = TagChange {
+        volume: retired.id.clone(),
+        write: retired.tags.clone(),
+        take: Tags::new(),
+    };
+    assert!(
+        change.is_written(&[retired
+            .clone()
+            .tagged(tags::RETIRED_AT, "2031-01-01T00:00:01Z")])
+    );
     assert!(!change.is_written(&[retired.clone().without_tag(tags::RETIRED_AT)]));
     assert!(!change.is_written(&[retired.tagged(tags::REPLACED_BY, "vol-of-another-restore")]));
 }
@@ -94,18 +145,30 @@ fn a_retirement_counts_with_the_time_that_a_second_run_of_the_same_apply_has_wri
 #[test]
 fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
     for phase in EACH {
-        let kops_blank = Volume { snapshot: None, ..live_volume("b").named("vol-blank") };
+        let kops_blank = Volume {
+            snapshot: None,
+            ..live_volume("b").named("vol-blank")
+        };
         let said = clearance(&and(phase, kops_blank), phase);
-        assert_eq!(said, "withdraw: vol-blank now has the tags of member b of main of k8s.example.com");
+        assert_eq!(
+            said,
+            "withdraw: vol-blank now has the tags of member b of main of k8s.example.com"
+        );
     }
 }
 
 #[test]
 fn a_restore_that_was_undone_meanwhile_is_over_whatever_else_is_there() {
-    let over = "over: member c: somebody undid this restore while it ran (volume vol-new-c): undo it once more";
+    let over = "over: member c: somebody undid this restore while it ran (volume vol-new-c): undo \
+                it once more";
     for phase in EACH {
-        let mut volumes = with(phase, "vol-new-c", |volume| volume.tagged(tags::RETIRED_AT, "2026-11-23T02:31:00Z"));
-        volumes.push(Volume { snapshot: None, ..live_volume("a").named("vol-blank") });
+        let mut volumes = with(phase, "vol-new-c", |volume| {
+            volume.tagged(tags::RETIRED_AT, "2026-11-23T02:31:00Z")
+        });
+        volumes.push(Volume {
+            snapshot: None,
+            ..live_volume("a").named("vol-blank")
+        });
         assert_eq!(clearance(&volumes, phase), over);
         assert_eq!(in_words(plan().available(&all(), &volumes, true)), over);
     }
@@ -120,8 +183,8 @@ fn rival(id: &str, is_tagged: bool) -> Volume {
     rival
 }
 
-/// What a restore does beside one that was planned earlier, and beside one that was planned later. The other one sees
-/// the opposite, so exactly one of them withdraws.
+/// What a restore does beside one that was planned earlier, and beside one that was planned later.
+/// The other one sees the opposite, so exactly one of them withdraws.
 #[test]
 fn of_two_restores_that_see_each_other_exactly_one_gives_way() {
     use ApplyPhase::{Created, Retired, Tagged};
@@ -136,9 +199,19 @@ fn of_two_restores_that_see_each_other_exactly_one_gives_way() {
     ] {
         for (id, does) in [(EARLIER_ID, beside_an_earlier), (LATER_ID, beside_a_later)] {
             let said = clearance(&and(mine, rival(id, others_is_tagged)), mine);
-            let then = if does == "withdraw" { "" } else { " and has not withdrawn yet" };
-            let why = format!("restore {id} is making vol-rival for member b of main of k8s.example.com{then}");
-            assert_eq!(said, format!("{does}: {why}"), "{mine:?} {others_is_tagged}");
+            let then = if does == "withdraw" {
+                ""
+            } else {
+                " and has not withdrawn yet"
+            };
+            let why = format!(
+                "restore {id} is making vol-rival for member b of main of k8s.example.com{then}"
+            );
+            assert_eq!(
+                said,
+                format!("{does}: {why}"),
+                "{mine:?} {others_is_tagged}"
+            );
         }
     }
 }
@@ -146,45 +219,90 @@ fn of_two_restores_that_see_each_other_exactly_one_gives_way() {
 #[test]
 fn new_volumes_are_used_once_all_of_them_can_be() {
     use VolumeState::{Available, Creating, Deleted, Deleting, Error, InUse};
-    let available = |volumes: &[Volume], patience| in_words(plan().available(&all(), volumes, patience));
+    let available =
+        |volumes: &[Volume], patience| in_words(plan().available(&all(), volumes, patience));
     for (state, said) in [
         (Available, "clear"),
         (InUse, "clear"),
         (Creating, "wait: vol-new-b is still `creating`"),
         (Error, "withdraw: member b: its volume vol-new-b is `error`"),
-        (Deleting, "withdraw: member b: its volume vol-new-b is `deleting`"),
-        (Deleted, "withdraw: member b: its volume vol-new-b is `deleted`"),
+        (
+            Deleting,
+            "withdraw: member b: its volume vol-new-b is `deleting`",
+        ),
+        (
+            Deleted,
+            "withdraw: member b: its volume vol-new-b is `deleted`",
+        ),
     ] {
-        let volumes = with(ApplyPhase::Created, "vol-new-b", |volume| volume.in_state(state));
-        assert_eq!([true, false].map(|patience| available(&volumes, patience)), [said; 2]);
+        let volumes = with(ApplyPhase::Created, "vol-new-b", |volume| {
+            volume.in_state(state)
+        });
+        assert_eq!(
+            [true, false].map(|patience| available(&volumes, patience)),
+            [said; 2]
+        );
     }
     let gone = without(ApplyPhase::Created, "vol-new-b");
     assert_eq!(available(&gone, true), "wait: vol-new-b is not listed yet");
-    assert_eq!(available(&gone, false), "withdraw: member b: its volume vol-new-b has vanished");
+    assert_eq!(
+        available(&gone, false),
+        "withdraw: member b: its volume vol-new-b has vanished"
+    );
 }
 
 #[test]
 fn a_volume_that_vanished_names_the_key() {
-    let with_key = |snapshot| Snapshot { encrypted: true, kms_key: Some("arn:key".to_owned()), ..snapshot };
-    let plan = planned(&of_slot(), old_volumes(), snapshots().into_iter().map(with_key).collect());
+    let with_key = |snapshot| Snapshot {
+        encrypted: true,
+        kms_key: Some("arn:key".to_owned()),
+        ..snapshot
+    };
+    let plan = planned(
+        &of_slot(),
+        old_volumes(),
+        snapshots().into_iter().map(with_key).collect(),
+    );
     let gone = in_words(plan.available(&all(), &without(ApplyPhase::Created, "vol-new-a"), false));
-    assert!(gone.starts_with("withdraw: ") && gone.ends_with("may not use its KMS key (arn:key)"), "{gone}");
+    assert!(
+        gone.starts_with("withdraw: ") && gone.ends_with("may not use its KMS key (arn:key)"),
+        "{gone}"
+    );
 }
 
 #[test]
 fn a_volume_that_was_attached_meanwhile_is_retired_only_where_that_is_allowed() {
-    let volumes = with(ApplyPhase::Created, "vol-a", |volume| volume.attached_to("i-1"));
-    let error = plan().retirements(&all(), &volumes, now()).expect_err("it is attached");
-    assert!(error.starts_with("vol-a has been attached since the plan"), "{error}");
-    let plan = planned(&of_slot().allowing(Allow::Attached), old_volumes(), snapshots());
-    assert_eq!(plan.retirements(&all(), &volumes, now()).map(|all| all.len()), Ok(3));
+    let volumes = with(ApplyPhase::Created, "vol-a", |volume| {
+        volume.attached_to("i-1")
+    });
+    let error = plan()
+        .retirements(&all(), &volumes, now())
+        .expect_err("it is attached");
+    assert!(
+        error.starts_with("vol-a has been attached since the plan"),
+        "{error}"
+    );
+    let plan = planned(
+        &of_slot().allowing(Allow::Attached),
+        old_volumes(),
+        snapshots(),
+    );
+    assert_eq!(
+        plan.retirements(&all(), &volumes, now())
+            .map(|all| all.len()),
+        Ok(3)
+    );
 }
 
 #[test]
 fn nothing_is_tagged_while_a_retired_volume_is_attached() {
-    // A master has mounted the volume between the last look and the removal of its tags. etcd keeps running there.
-    let volumes = with(ApplyPhase::Retired, "vol-a", |volume| volume.attached_to("i-1"));
-    let why = "wait: vol-a, which is retired, is attached (i-1): detach it, or take its control-plane node down";
+    // A master has mounted the volume between the last look and the removal of its tags. etcd keeps
+    // running there.
+    let volumes = with(ApplyPhase::Retired, "vol-a", |volume| {
+        volume.attached_to("i-1")
+    });
+    let why = "wait: vol-a, which is retired, is attached (i-1): detach it, or take its \
+               control-plane node down";
     assert_eq!(clearance(&volumes, ApplyPhase::Retired), why);
     // The run has died there, and the same event is sent again.
     let again = |request: &RestoreRequest| {
@@ -197,36 +315,72 @@ fn nothing_is_tagged_while_a_retired_volume_is_attached() {
 
 #[test]
 fn a_new_volume_gets_its_tags_before_its_marks_are_taken_and_only_while_it_is_available() {
-    let taggings = plan().taggings(&all(), &listed(ApplyPhase::Retired)).expect("it can be done");
+    let taggings = plan()
+        .taggings(&all(), &listed(ApplyPhase::Retired))
+        .expect("it can be done");
     assert_eq!(taggings.len(), 3);
     for (member, change) in &taggings {
         let all_new = Tags::from([(tags::RESTORED_VOLUMES.to_owned(), ALL_NEW.to_owned())]);
-        assert_eq!(change.write, kops_tags(member.as_str()).into_iter().chain(all_new).collect());
-        assert_eq!(change.take.keys().collect::<Vec<_>>(), [tags::LINEAGE, tags::RESTORE, tags::RESTORED_VOLUMES]);
+        assert_eq!(
+            change.write,
+            kops_tags(member.as_str())
+                .into_iter()
+                .chain(all_new)
+                .collect()
+        );
+        assert_eq!(
+            change.take.keys().collect::<Vec<_>>(),
+            [tags::LINEAGE, tags::RESTORE, tags::RESTORED_VOLUMES]
+        );
     }
     let with_b = |change: fn(Volume) -> Volume| {
-        plan().taggings(&all(), &with(ApplyPhase::Retired, "vol-new-b", change)).map(|mut all| all.remove(1).1)
+        plan()
+            .taggings(&all(), &with(ApplyPhase::Retired, "vol-new-b", change))
+            .map(|mut all| all.remove(1).1)
     };
     let in_use = with_b(|volume| volume.in_state(VolumeState::InUse));
-    assert_eq!(in_use, Err("vol-new-b is `in-use`, not `available`: detach it".to_owned()));
+    assert_eq!(
+        in_use,
+        Err("vol-new-b is `in-use`, not `available`: detach it".to_owned())
+    );
     assert!(with_b(|volume| volume.in_state(VolumeState::Creating)).is_err());
-    assert!(with_b(|volume| volume.attached_to("i-1").in_state(VolumeState::Available)).is_err(), "it is detaching");
+    assert!(
+        with_b(|volume| volume.attached_to("i-1").in_state(VolumeState::Available)).is_err(),
+        "it is detaching"
+    );
     // The volume is already attached to its master. Only the marks have to be removed.
-    let tagged = with_b(|volume| Volume { tags: rival(ID, true).tags, ..volume }.attached_to("i-1"));
+    let tagged = with_b(|volume| {
+        Volume {
+            tags: rival(ID, true).tags,
+            ..volume
+        }
+        .attached_to("i-1")
+    });
     assert!(tagged.is_ok_and(|change| change.write.is_empty() && change.take.len() == 2));
 }
 
 /// Its labels may have been changed since.
 #[test]
 fn a_volume_that_is_live_is_not_tagged_again_nor_are_its_labels_waited_for() {
-    let labelled: Vec<Snapshot> = snapshots().into_iter().map(|snapshot| snapshot.tagged("team", "x")).collect();
-    let volumes = with(ApplyPhase::Retired, "vol-new-a", |_| live_volume("a").attached_to("i-1"));
+    let labelled: Vec<Snapshot> = snapshots()
+        .into_iter()
+        .map(|snapshot| snapshot.tagged("team", "x"))
+        .collect();
+    let volumes = with(ApplyPhase::Retired, "vol-new-a", |_| {
+        live_volume("a").attached_to("i-1")
+    });
     let plan = planned(&of_slot(), volumes.clone(), labelled);
     let taggings = plan.taggings(&all(), &volumes).expect("it can be done");
-    let ids: Vec<&str> = taggings.iter().map(|(_, change)| change.volume.as_str()).collect();
+    let ids: Vec<&str> = taggings
+        .iter()
+        .map(|(_, change)| change.volume.as_str())
+        .collect();
     assert_eq!(ids, ["vol-new-b", "vol-new-c"]);
     let tagged = changed(volumes, taggings.into_iter().map(|(_, change)| change));
-    assert_eq!(in_words(plan.clearance(&all(), &tagged, ApplyPhase::Tagged)), "clear");
+    assert_eq!(
+        in_words(plan.clearance(&all(), &tagged, ApplyPhase::Tagged)),
+        "clear"
+    );
 }
 
 #[test]
@@ -235,9 +389,21 @@ fn withdrawing_makes_this_restores_volumes_nobodys_and_leaves_others_alone() {
     let withdrawn = changed(volumes.clone(), plan().withdrawals(&all(), &volumes, now()));
     for volume in &withdrawn {
         let is_rival = volume.id.as_str() == "vol-rival";
-        assert_eq!(discovery(&volume.tags).is_empty(), !is_rival, "{}", volume.id);
+        assert_eq!(
+            discovery(&volume.tags).is_empty(),
+            !is_rival,
+            "{}",
+            volume.id
+        );
         assert_eq!(volume.is_retired(), !is_rival);
-        assert!(!volume.id.as_str().starts_with("vol-new-") || !volume.tags.contains_key(tags::REPLACED_BY));
+        assert!(
+            !volume.id.as_str().starts_with("vol-new-")
+                || !volume.tags.contains_key(tags::REPLACED_BY)
+        );
     }
-    assert_eq!(plan().withdrawals(&all(), &withdrawn, now()), Vec::new(), "once is enough");
+    assert_eq!(
+        plan().withdrawals(&all(), &withdrawn, now()),
+        Vec::new(),
+        "once is enough"
+    );
 }

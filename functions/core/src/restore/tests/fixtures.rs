@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
-    Allow, Apply, Described, ForeignSnapshots, Master, NewVolumes, Observed, Overrides, Pins, Refusal, RefusalKind,
-    Request, RestoreId, RestorePlan, RestoreRequest, Settings, TagChange, UndoPlan, UndoRequest, WhichPoint,
-    WhichSnapshots, parking, plan, plan_undo,
+    Allow, Apply, Described, ForeignSnapshots, Master, NewVolumes, Observed, Overrides, Pins,
+    Refusal, RefusalKind, Request, RestoreId, RestorePlan, RestoreRequest, Settings, TagChange,
+    UndoPlan, UndoRequest, WhichPoint, WhichSnapshots, parking, plan, plan_undo,
 };
 use crate::backup::tests::fixtures::{MEMBERS, main_of_example, point};
 use crate::ec2::ids::{InstanceId, Lineage, Member, SnapshotId, VolumeId, Zone};
@@ -49,19 +49,32 @@ pub(super) fn volume_id(id: &str) -> VolumeId {
 }
 
 pub(super) fn lineage(name: &str) -> Lineage {
-    Lineage { etcd_cluster: main_of_example(), member: member(name) }
+    Lineage {
+        etcd_cluster: main_of_example(),
+        member: member(name),
+    }
 }
 
-pub(super) fn tags_of<K: Into<String>, V: Into<String>>(tags: impl IntoIterator<Item = (K, V)>) -> Tags {
-    tags.into_iter().map(|(key, value)| (key.into(), value.into())).collect()
+pub(super) fn tags_of<K: Into<String>, V: Into<String>>(
+    tags: impl IntoIterator<Item = (K, V)>,
+) -> Tags {
+    tags.into_iter()
+        .map(|(key, value)| (key.into(), value.into()))
+        .collect()
 }
 
 /// The tags that kops gives to a member's volume.
 pub(super) fn kops_tags(member: &str) -> Tags {
     tags_of([
-        ("Name", format!("{member}.etcd-main.k8s.example.com").as_str()),
+        (
+            "Name",
+            format!("{member}.etcd-main.k8s.example.com").as_str(),
+        ),
         ("KubernetesCluster", "k8s.example.com"),
-        ("k8s.io/etcd/main", &format!("{member}/{}", MEMBERS.join(","))),
+        (
+            "k8s.io/etcd/main",
+            &format!("{member}/{}", MEMBERS.join(",")),
+        ),
         ("k8s.io/role/master", "1"),
         ("k8s.io/role/control-plane", "1"),
         ("kubernetes.io/cluster/k8s.example.com", "owned"),
@@ -71,24 +84,35 @@ pub(super) fn kops_tags(member: &str) -> Tags {
 /// The detached volume of one of three members, with all tags of kops.
 pub(super) fn old_volume(member: &str) -> Volume {
     let volume = Volume::of_member(member).in_state(VolumeState::Available);
-    Volume { tags: kops_tags(member), ..volume }
+    Volume {
+        tags: kops_tags(member),
+        ..volume
+    }
 }
 
 pub(super) fn old_volumes() -> Vec<Volume> {
     MEMBERS.map(old_volume).to_vec()
 }
 
-/// The volume that the restore of that id makes of member's snapshot: `vol-new-<member>`, marked and `available`.
+/// The volume that the restore of that id makes of member's snapshot: `vol-new-<member>`, marked
+/// and `available`.
 pub(super) fn new_volume(member: &str, restore: &str) -> Volume {
     let marked = tags_of([
-        ("Name", format!("{member}.etcd-main.k8s.example.com").as_str()),
+        (
+            "Name",
+            format!("{member}.etcd-main.k8s.example.com").as_str(),
+        ),
         ("KubernetesCluster", "k8s.example.com"),
         ("etcd-backup/restore", restore),
         ("etcd-backup/lineage", &format!("main/{member}")),
     ]);
     let volume = old_volume(member).named(&format!("vol-new-{member}"));
     let created = "2026-11-23T02:20:00Z".parse().expect("a time");
-    Volume { tags: marked, created, ..volume.made_from(&format!("snap-{member}-{SLOT}")) }
+    Volume {
+        tags: marked,
+        created,
+        ..volume.made_from(&format!("snap-{member}-{SLOT}"))
+    }
 }
 
 pub(super) fn new_volumes() -> Vec<Volume> {
@@ -100,7 +124,10 @@ pub(super) const ALL_NEW: &str = "vol-new-a,vol-new-b,vol-new-c";
 
 /// The same volume when the member has it.
 pub(super) fn live_volume(member: &str) -> Volume {
-    Volume { tags: kops_tags(member), ..new_volume(member, ID) }
+    Volume {
+        tags: kops_tags(member),
+        ..new_volume(member, ID)
+    }
 }
 
 /// The old volume of a member, retired in favour of the one that [`new_volume`] makes.
@@ -115,7 +142,10 @@ pub(super) fn verified_point() -> RecoveryPoint {
 
 /// The same point, whose members must be started in stages: c and a, then b.
 pub(super) fn staged_point() -> RecoveryPoint {
-    verified_point().stood("a", 584, 584).stood("b", 528, 524).stood("c", 648, 645)
+    verified_point()
+        .stood("a", 584, 584)
+        .stood("b", 528, 524)
+        .stood("c", 648, 645)
 }
 
 /// The snapshots of [`verified_point`].
@@ -126,7 +156,12 @@ pub(super) fn snapshots() -> Vec<Snapshot> {
 /// An etcd cluster of one member: its volume and its snapshot.
 pub(super) fn of_one() -> (Volume, Snapshot) {
     let volume = old_volume("a").tagged("k8s.io/etcd/main", "a/a");
-    (volume, snapshots().remove(0).marked(&[("etcd-backup/member", "a/a")]))
+    (
+        volume,
+        snapshots()
+            .remove(0)
+            .marked(&[("etcd-backup/member", "a/a")]),
+    )
 }
 
 pub(super) fn master(instance: &str, zone: &str, group: Option<&str>) -> Master {
@@ -162,7 +197,10 @@ impl Volume {
     /// Attached for this many seconds at [`now`].
     pub(super) fn attached_for(self, seconds: i64) -> Self {
         let since = Some(now() - SignedDuration::from_secs(seconds));
-        Self { attached_since: since, ..self.attached_to("i-1") }
+        Self {
+            attached_since: since,
+            ..self.attached_to("i-1")
+        }
     }
 
     pub(super) fn made_from(mut self, snapshot: &str) -> Self {
@@ -177,7 +215,12 @@ impl Volume {
 
     /// Retired by that restore in favour of that volume.
     pub(super) fn replaced_by(self, new: &str, restore: &str) -> Self {
-        let retirement = parking::retire(&self, Some(&restore_id(restore)), Some(&volume_id(new)), now());
+        let retirement = parking::retire(
+            &self,
+            Some(&restore_id(restore)),
+            Some(&volume_id(new)),
+            now(),
+        );
         self.changed(&retirement.expect("it fits"))
     }
 
@@ -201,7 +244,8 @@ impl Volume {
 
     /// Like EC2, removes a tag only if it has the named value.
     pub(super) fn take(&mut self, change: &TagChange) {
-        self.tags.retain(|key, value| change.take.get(key) != Some(value));
+        self.tags
+            .retain(|key, value| change.take.get(key) != Some(value));
     }
 }
 
@@ -210,7 +254,11 @@ impl RestoreRequest {
     pub(super) fn of_point(point: WhichPoint) -> Self {
         Self {
             id: id(),
-            which: WhichSnapshots::Point { etcd_cluster: main_of_example(), point, members: None },
+            which: WhichSnapshots::Point {
+                etcd_cluster: main_of_example(),
+                point,
+                members: None,
+            },
             zone: None,
             replace: false,
             cut_over: true,
@@ -230,7 +278,9 @@ impl RestoreRequest {
     }
 
     pub(super) fn of_members(mut self, names: &[&str]) -> Self {
-        let WhichSnapshots::Point { members, .. } = &mut self.which else { panic!("of a snapshot") };
+        let WhichSnapshots::Point { members, .. } = &mut self.which else {
+            panic!("of a snapshot")
+        };
         *members = Some(names.iter().map(|name| member(name)).collect());
         self
     }
@@ -253,8 +303,15 @@ impl RestoreRequest {
 
     /// An apply of this stage.
     pub(super) fn applying(mut self, stages: &[&[&str]], stage: usize) -> Self {
-        let stages = stages.iter().map(|stage| stage.iter().map(|name| member(name)).collect()).collect();
-        self.apply = Some(Apply { stages, stage, pins: Pins::default() });
+        let stages = stages
+            .iter()
+            .map(|stage| stage.iter().map(|name| member(name)).collect())
+            .collect();
+        self.apply = Some(Apply {
+            stages,
+            stage,
+            pins: Pins::default(),
+        });
         self
     }
 
@@ -270,7 +327,11 @@ pub(super) fn of_slot() -> RestoreRequest {
 }
 
 pub(super) fn observed(volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> Observed {
-    Observed { volumes, snapshots, ..Observed::default() }
+    Observed {
+        volumes,
+        snapshots,
+        ..Observed::default()
+    }
 }
 
 pub(super) fn try_plan(
@@ -281,7 +342,11 @@ pub(super) fn try_plan(
     plan(&observed(volumes, snapshots), request, &settings(), now())
 }
 
-pub(super) fn planned(request: &RestoreRequest, volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> RestorePlan {
+pub(super) fn planned(
+    request: &RestoreRequest,
+    volumes: Vec<Volume>,
+    snapshots: Vec<Snapshot>,
+) -> RestorePlan {
     try_plan(request, volumes, snapshots).expect("a plan")
 }
 
@@ -295,46 +360,78 @@ pub(super) fn applied_event(plan: &RestorePlan) -> RestoreRequest {
 
 /// The types of a plan's refusals, in their order.
 pub(super) fn in_the_way(plan: &RestorePlan) -> Vec<&'static str> {
-    plan.refusals.iter().map(|refusal| refusal.kind.name()).collect()
+    plan.refusals
+        .iter()
+        .map(|refusal| refusal.kind.name())
+        .collect()
 }
 
 /// The types of the reasons against that restore.
-pub(super) fn against(request: &RestoreRequest, volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> Vec<&'static str> {
+pub(super) fn against(
+    request: &RestoreRequest,
+    volumes: Vec<Volume>,
+    snapshots: Vec<Snapshot>,
+) -> Vec<&'static str> {
     in_the_way(&planned(request, volumes, snapshots))
 }
 
 /// The only reason against that restore: its type and its message.
-pub(super) fn only_refusal(request: &RestoreRequest, volumes: Vec<Volume>, snapshots: Vec<Snapshot>) -> String {
+pub(super) fn only_refusal(
+    request: &RestoreRequest,
+    volumes: Vec<Volume>,
+    snapshots: Vec<Snapshot>,
+) -> String {
     let plan = planned(request, volumes, snapshots);
-    let [refusal] = plan.refusals.as_slice() else { panic!("{:?}", plan.refusals) };
+    let [refusal] = plan.refusals.as_slice() else {
+        panic!("{:?}", plan.refusals)
+    };
     refusal.to_string()
 }
 
 /// The members of each stage: `[["c", "a"], ["b"]]`.
 pub(super) fn stages_of(plan: &RestorePlan) -> Vec<Vec<&str>> {
-    plan.stages.iter().map(|stage| stage.iter().map(Member::as_str).collect()).collect()
+    plan.stages
+        .iter()
+        .map(|stage| stage.iter().map(Member::as_str).collect())
+        .collect()
 }
 
 /// The new volumes of these members, as [`new_volume`] names them.
 pub(super) fn made(members: &[&str]) -> NewVolumes {
-    members.iter().map(|name| (member(name), volume_id(&format!("vol-new-{name}")))).collect()
+    members
+        .iter()
+        .map(|name| (member(name), volume_id(&format!("vol-new-{name}"))))
+        .collect()
 }
 
 /// The undo of these members' new volumes, which names no old ones.
 pub(super) fn undo_of(members: &[&str]) -> UndoRequest {
-    UndoRequest { etcd_cluster: main_of_example(), volumes: made(members), old_volumes: None }
+    UndoRequest {
+        etcd_cluster: main_of_example(),
+        volumes: made(members),
+        old_volumes: None,
+    }
 }
 
 /// Plans an undo that names all old volumes.
-pub(super) fn try_undo(request: &UndoRequest, volumes: Vec<Volume>) -> Result<UndoPlan, Vec<Refusal>> {
+pub(super) fn try_undo(
+    request: &UndoRequest,
+    volumes: Vec<Volume>,
+) -> Result<UndoPlan, Vec<Refusal>> {
     let request = request.naming_old(&volumes);
     plan_undo(&observed(volumes, Vec::new()), &request)
 }
 
 /// What EC2 lists after these changes.
-pub(super) fn changed(mut volumes: Vec<Volume>, changes: impl IntoIterator<Item = TagChange>) -> Vec<Volume> {
+pub(super) fn changed(
+    mut volumes: Vec<Volume>,
+    changes: impl IntoIterator<Item = TagChange>,
+) -> Vec<Volume> {
     for change in changes {
-        let volume = volumes.iter_mut().find(|volume| volume.id == change.volume).expect("it is listed");
+        let volume = volumes
+            .iter_mut()
+            .find(|volume| volume.id == change.volume)
+            .expect("it is listed");
         *volume = volume.clone().changed(&change);
     }
     volumes
@@ -350,24 +447,38 @@ pub(super) fn carried_out(plan: &UndoPlan, volumes: Vec<Volume>) -> Vec<Volume> 
 
 /// Whether no program finds any of them for a member.
 pub(super) fn nobodys(volumes: &[Volume]) -> bool {
-    volumes.iter().all(|volume| parking::discovery(&volume.tags).is_empty())
+    volumes
+        .iter()
+        .all(|volume| parking::discovery(&volume.tags).is_empty())
 }
 
 impl UndoRequest {
-    /// Names all volumes that have the marks of retired ones, as the `undo` of an apply's answer does.
+    /// Names all volumes that have the marks of retired ones, as the `undo` of an apply's answer
+    /// does.
     pub(super) fn naming_old(&self, volumes: &[Volume]) -> Self {
-        let retired = volumes.iter().filter(|volume| volume.tags.contains_key(tags::REPLACED_BY));
-        Self { old_volumes: Some(retired.map(|volume| volume.id.clone()).collect()), ..self.clone() }
+        let retired = volumes
+            .iter()
+            .filter(|volume| volume.tags.contains_key(tags::REPLACED_BY));
+        Self {
+            old_volumes: Some(retired.map(|volume| volume.id.clone()).collect()),
+            ..self.clone()
+        }
     }
 }
 
 /// The refusal that leaves nothing to plan.
-pub(super) fn error_of(request: &RestoreRequest, snapshots: Vec<Snapshot>) -> (RefusalKind, String) {
+pub(super) fn error_of(
+    request: &RestoreRequest,
+    snapshots: Vec<Snapshot>,
+) -> (RefusalKind, String) {
     let refusal = try_plan(request, Vec::new(), snapshots).expect_err("nothing to plan");
     (refusal.kind, refusal.message.to_string())
 }
 
 pub(super) fn of_snapshot(id: &str, described: Described) -> RestoreRequest {
     let what = WhichSnapshots::Snapshot(SnapshotId::parse(id).expect("an id"), described);
-    RestoreRequest { which: what, ..RestoreRequest::of_latest() }
+    RestoreRequest {
+        which: what,
+        ..RestoreRequest::of_latest()
+    }
 }

@@ -1,5 +1,5 @@
-//! The etcd volumes of 139 clusters, as kops itself made them. After each restore and each undo they are exactly as
-//! before, and kops and Terraform have nothing to change.
+//! The etcd volumes of 139 clusters, as kops itself made them. After each restore and each undo
+//! they are exactly as before, and kops and Terraform have nothing to change.
 
 use kops_volumes::terraform::{self, State};
 use kops_volumes::update::update;
@@ -20,11 +20,18 @@ fn volumes(configuration: &Configuration) -> Vec<Volume> {
         iops: wanted.iops.or(Some(100)),
         throughput: wanted.throughput,
         encrypted: wanted.encrypted,
-        kms_key: wanted.encrypted.then(|| "arn:aws:kms:us-test-1:123456789012:key/ebs".to_owned()),
+        kms_key: wanted
+            .encrypted
+            .then(|| "arn:aws:kms:us-test-1:123456789012:key/ebs".to_owned()),
         tags: wanted.tags.clone(),
         ..old_volume("a")
     };
-    configuration.volumes.iter().enumerate().map(volume).collect()
+    configuration
+        .volumes
+        .iter()
+        .enumerate()
+        .map(volume)
+        .collect()
 }
 
 /// The same for the rules of kops and Terraform.
@@ -46,13 +53,24 @@ fn listed(volumes: &[Volume]) -> Vec<Listed> {
 
 /// The snapshots that a backup takes of them.
 fn snapshots(volumes: &[Volume]) -> Vec<Snapshot> {
-    let observed = backup::Observed { volumes: volumes.to_vec(), ..backup::Observed::default() };
-    let plan = backup::plan(observed, &Request::scheduled(SLOT), &Settings::retention("keep-last=1"), now());
+    let observed = backup::Observed {
+        volumes: volumes.to_vec(),
+        ..backup::Observed::default()
+    };
+    let plan = backup::plan(
+        observed,
+        &Request::scheduled(SLOT),
+        &Settings::retention("keep-last=1"),
+        now(),
+    );
     assert_eq!((plan.warnings, plan.not_found), (Vec::new(), Vec::new()));
     let members = plan.etcd_clusters.iter().flat_map(|etcd| &etcd.members);
     assert!(members.clone().all(|member| member.problem.is_none()));
     let taken = |new: &NewSnapshot| {
-        let volume = volumes.iter().find(|volume| volume.id == new.volume).expect("it is of one of them");
+        let volume = volumes
+            .iter()
+            .find(|volume| volume.id == new.volume)
+            .expect("it is of one of them");
         Snapshot {
             id: SnapshotId::parse(&format!("snap-{}", new.volume)).expect("an id"),
             volume: new.volume.clone(),
@@ -65,7 +83,11 @@ fn snapshots(volumes: &[Volume]) -> Vec<Snapshot> {
             ..of_one().1
         }
     };
-    plan.etcd_clusters.iter().flat_map(backup::EtcdClusterPlan::new_snapshots).map(|(_, new)| taken(new)).collect()
+    plan.etcd_clusters
+        .iter()
+        .flat_map(backup::EtcdClusterPlan::new_snapshots)
+        .map(|(_, new)| taken(new))
+        .collect()
 }
 
 /// One of the clusters, and what Terraform knows of it.
@@ -83,14 +105,27 @@ impl Tried {
             cluster: Cluster::parse(configuration.cluster()).expect("a cluster"),
             name: EtcdCluster::parse(etcd_cluster).expect("an etcd cluster"),
         };
-        Self { configuration: configuration.clone(), account, state: State::of(&listed(&volumes)) }
+        Self {
+            configuration: configuration.clone(),
+            account,
+            state: State::of(&listed(&volumes)),
+        }
     }
 
     /// These members' volumes are deleted.
     fn without(mut self, members: &[&str]) -> Self {
         let etcd_key = self.account.etcd_cluster.etcd_key();
-        let member = |volume: &Volume| volume.tags.get(&etcd_key)?.split('/').next().map(str::to_owned);
-        self.account.volumes.retain(|volume| !member(volume).is_some_and(|member| members.contains(&member.as_str())));
+        let member = |volume: &Volume| {
+            volume
+                .tags
+                .get(&etcd_key)?
+                .split('/')
+                .next()
+                .map(str::to_owned)
+        };
+        self.account.volumes.retain(|volume| {
+            !member(volume).is_some_and(|member| members.contains(&member.as_str()))
+        });
         self
     }
 
@@ -103,9 +138,24 @@ impl Tried {
             etcd_cluster.clone_from(&self.account.etcd_cluster);
         }
         let plan = self.account.plan(&request);
-        assert!(plan.forecast.is_ok(), "{}: {:?}", self.name(), plan.forecast);
+        assert!(
+            plan.forecast.is_ok(),
+            "{}: {:?}",
+            self.name(),
+            plan.forecast
+        );
         let made = self.account.apply(&request).expect("no call is cut off");
-        self.follow(&report_applied(&plan, &Done { made, ..Done::default() }).next_steps.sentences());
+        self.follow(
+            &report_applied(
+                &plan,
+                &Done {
+                    made,
+                    ..Done::default()
+                },
+            )
+            .next_steps
+            .sentences(),
+        );
     }
 
     fn undo(&mut self) {
@@ -117,7 +167,11 @@ impl Tried {
 
     fn follow(&mut self, steps: &[String]) {
         let commands = terraform::commands(steps.iter().map(String::as_str));
-        assert!(!commands.is_empty(), "{}: nothing is said about Terraform", self.name());
+        assert!(
+            !commands.is_empty(),
+            "{}: nothing is said about Terraform",
+            self.name()
+        );
         for command in commands {
             let run = self.state.run(command, &self.configuration.volumes);
             run.unwrap_or_else(|error| panic!("{}: {error}", self.name()));
@@ -125,14 +179,27 @@ impl Tried {
     }
 
     fn name(&self) -> String {
-        format!("{} of kops {}", self.configuration.name, self.configuration.release)
+        format!(
+            "{} of kops {}",
+            self.configuration.name, self.configuration.release
+        )
     }
 
     /// Neither kops nor Terraform would change, make or replace a volume.
     fn check(&self) {
         let (wanted, listed) = (&self.configuration.volumes, listed(&self.account.volumes));
-        assert_eq!(update(wanted, &listed), Vec::<String>::new(), "{}: kops update cluster", self.name());
-        assert_eq!(self.state.plan(wanted, &listed), Vec::<String>::new(), "{}: terraform plan", self.name());
+        assert_eq!(
+            update(wanted, &listed),
+            Vec::<String>::new(),
+            "{}: kops update cluster",
+            self.name()
+        );
+        assert_eq!(
+            self.state.plan(wanted, &listed),
+            Vec::<String>::new(),
+            "{}: terraform plan",
+            self.name()
+        );
     }
 }
 
@@ -140,8 +207,13 @@ impl Tried {
 fn each(try_it: impl Fn(&Configuration, &str, &[&str])) {
     for configuration in configurations() {
         for etcd_cluster in configuration.etcd_clusters() {
-            let members = configuration.volumes.iter().map(kops_volumes::Volume::member);
-            let members = members.filter(|(name, _)| *name == etcd_cluster).map(|(_, member)| member);
+            let members = configuration
+                .volumes
+                .iter()
+                .map(kops_volumes::Volume::member);
+            let members = members
+                .filter(|(name, _)| *name == etcd_cluster)
+                .map(|(_, member)| member);
             try_it(&configuration, etcd_cluster, &members.collect::<Vec<_>>());
         }
     }
@@ -176,7 +248,10 @@ fn a_member_whose_name_begins_with_a_digit_has_another_address_in_terraform() {
     let mut configuration = configurations().pop().expect("a configuration");
     for volume in &mut configuration.volumes {
         let member = volume.member().1.to_owned();
-        volume.tags.values_mut().for_each(|value| *value = value.replace(&member, "1"));
+        volume
+            .tags
+            .values_mut()
+            .for_each(|value| *value = value.replace(&member, "1"));
     }
     let mut tried = Tried::new(&configuration, "main").without(&["1"]);
     tried.restore(&["1"], false);

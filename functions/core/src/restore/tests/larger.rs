@@ -4,12 +4,18 @@ use super::*;
 
 /// The snapshots, with what `verify` writes if b's volume was full.
 fn with_full_b() -> Vec<Snapshot> {
-    let found = stood("b", 100, 100).replacen("ok at=2026-11-23T02:01:07Z", "degraded at=then full=yes", 1);
-    verified_point().found("b", &format!("{found} reason=the volume is full")).observed()
+    let found =
+        stood("b", 100, 100).replacen("ok at=2026-11-23T02:01:07Z", "degraded at=then full=yes", 1);
+    verified_point()
+        .found("b", &format!("{found} reason=the volume is full"))
+        .observed()
 }
 
 fn sizes(plan: &RestorePlan) -> Vec<u32> {
-    plan.members.iter().map(|member| member.new.settings.size_gib).collect()
+    plan.members
+        .iter()
+        .map(|member| member.new.settings.size_gib)
+        .collect()
 }
 
 fn of_size(size: u32) -> RestoreRequest {
@@ -19,7 +25,11 @@ fn of_size(size: u32) -> RestoreRequest {
 }
 
 fn warned(plan: &RestorePlan) -> bool {
-    plan.warnings.iter().any(|warning| warning.message.contains("the new volumes get 40 GiB instead of 20"))
+    plan.warnings.iter().any(|warning| {
+        warning
+            .message
+            .contains("the new volumes get 40 GiB instead of 20")
+    })
 }
 
 #[test]
@@ -28,37 +38,64 @@ fn a_plan_proposes_larger_volumes_where_one_was_full() {
     assert_eq!((sizes(&plan), plan.apply.size), (vec![40; 3], Some(40)));
     assert!(warned(&plan), "{:?}", plan.warnings);
     let given = planned(&of_size(25), old_volumes(), with_full_b());
-    assert_eq!((sizes(&given), given.apply.size, warned(&given)), (vec![25; 3], Some(25), false));
-    for (request, snapshots) in [(of_slot(), snapshots()), (of_slot().for_inspection(), with_full_b())] {
+    assert_eq!(
+        (sizes(&given), given.apply.size, warned(&given)),
+        (vec![25; 3], Some(25), false)
+    );
+    for (request, snapshots) in [
+        (of_slot(), snapshots()),
+        (of_slot().for_inspection(), with_full_b()),
+    ] {
         let plan = planned(&request, old_volumes(), snapshots);
-        assert_eq!((sizes(&plan), plan.apply.size, warned(&plan)), (vec![20; 3], None, false));
+        assert_eq!(
+            (sizes(&plan), plan.apply.size, warned(&plan)),
+            (vec![20; 3], None, false)
+        );
     }
 }
 
 /// kops fails when a volume is larger than the cluster's spec says, because it cannot shrink one.
 #[test]
 fn a_plan_says_which_size_kops_will_want() {
-    for (request, snapshots, says_so) in
-        [(of_size(40), snapshots(), true), (of_slot(), with_full_b(), true), (of_size(20), snapshots(), false)]
-    {
+    for (request, snapshots, says_so) in [
+        (of_size(40), snapshots(), true),
+        (of_slot(), with_full_b(), true),
+        (of_size(20), snapshots(), false),
+    ] {
         let warnings = planned(&request, old_volumes(), snapshots).warnings;
-        let said = warnings.iter().any(|warning| warning.message.contains("kops will want `volumeSize: 40`"));
+        let said = warnings
+            .iter()
+            .any(|warning| warning.message.contains("kops will want `volumeSize: 40`"));
         assert_eq!(said, says_so, "{warnings:?}");
     }
 }
 
-/// The only member of an etcd cluster needs no reading by `verify`, so `latest` may be an unread point.
+/// The only member of an etcd cluster needs no reading by `verify`, so `latest` may be an unread
+/// point.
 #[test]
 fn what_was_read_before_shows_that_a_volume_is_full() {
     let unread = point("2026-11-23T03:00:00Z", &[SnapshotState::Completed; 3]).observed();
-    let request = RestoreRequest::of_slot("2026-11-23T03:00:00Z").replacing().allowing(Allow::Unordered);
+    let request = RestoreRequest::of_slot("2026-11-23T03:00:00Z")
+        .replacing()
+        .allowing(Allow::Unordered);
     let plan = planned(&request, old_volumes(), [unread, with_full_b()].concat());
-    assert_eq!((sizes(&plan), warned(&plan)), (vec![40; 3], true), "{:?}", plan.warnings);
+    assert_eq!(
+        (sizes(&plan), warned(&plan)),
+        (vec![40; 3], true),
+        "{:?}",
+        plan.warnings
+    );
 }
 
 #[test]
 fn a_new_volume_is_as_large_as_the_one_that_was_enlarged_since() {
-    let enlarged = old_volumes().into_iter().map(|volume| Volume { size_gib: 100, ..volume }).collect();
+    let enlarged = old_volumes()
+        .into_iter()
+        .map(|volume| Volume {
+            size_gib: 100,
+            ..volume
+        })
+        .collect();
     let plan = planned(&of_slot(), enlarged, with_full_b());
     assert_eq!(sizes(&plan), [100; 3]);
 }
@@ -66,32 +103,62 @@ fn a_new_volume_is_as_large_as_the_one_that_was_enlarged_since() {
 #[test]
 fn an_apply_makes_the_size_that_its_plan_showed() {
     // `verify` may read the snapshots again between the plan and its apply.
-    for (shown, now, size) in [(with_full_b(), snapshots(), 40), (snapshots(), with_full_b(), 20)] {
+    for (shown, now, size) in [
+        (with_full_b(), snapshots(), 40),
+        (snapshots(), with_full_b(), 20),
+    ] {
         let request = applied_event(&planned(&of_slot(), old_volumes(), shown));
         let plan = planned(&request, old_volumes(), now.clone());
         assert_eq!((sizes(&plan), plan.refusals), (vec![size; 3], Vec::new()));
         let mut changed = request;
         changed.overrides.size = Some(60);
         let refusals = planned(&changed, old_volumes(), now).refusals;
-        assert!(refusals[0].message.contains("settings, tags, zones or members are no longer"), "{refusals:?}");
+        assert!(
+            refusals[0]
+                .message
+                .contains("settings, tags, zones or members are no longer"),
+            "{refusals:?}"
+        );
     }
 }
 
 /// The positions of the steps about larger volumes, and of those around them.
 fn order(plan: &RestorePlan, steps: [&str; 4]) -> [Option<usize>; 4] {
-    steps.map(|begins| plan.after().iter().position(|step| step.starts_with(begins)))
+    steps.map(|begins| {
+        plan.after()
+            .iter()
+            .position(|step| step.starts_with(begins))
+    })
 }
 
 #[test]
 fn the_operator_grows_file_systems_and_changes_the_spec() {
-    let steps =
-        ["Start all", "With a kops before 1.21, grow", "Check etcd", "Set `volumeSize: 40` for each member of `main`"];
+    let steps = [
+        "Start all",
+        "With a kops before 1.21, grow",
+        "Check etcd",
+        "Set `volumeSize: 40` for each member of `main`",
+    ];
     let plan = planned(&of_size(40), old_volumes(), snapshots());
-    let [Some(start), Some(grow), Some(check), Some(spec)] = order(&plan, steps) else { panic!("{plan:#?}") };
-    assert!(start < grow && grow < check && check < spec, "{:#?}", plan.after());
-    assert!(plan.after()[spec + 2].starts_with("Allow `kops update cluster` and"), "{:#?}", plan.after());
+    let [Some(start), Some(grow), Some(check), Some(spec)] = order(&plan, steps) else {
+        panic!("{plan:#?}")
+    };
+    assert!(
+        start < grow && grow < check && check < spec,
+        "{:#?}",
+        plan.after()
+    );
+    assert!(
+        plan.after()[spec + 2].starts_with("Allow `kops update cluster` and"),
+        "{:#?}",
+        plan.after()
+    );
     let command = "`resize2fs $(findmnt -no SOURCE /mnt/master-<new volume of c>)`";
-    assert!(plan.after()[grow].contains(command), "{}", plan.after()[grow]);
+    assert!(
+        plan.after()[grow].contains(command),
+        "{}",
+        plan.after()[grow]
+    );
     let as_before = planned(&of_slot(), old_volumes(), snapshots());
     assert_eq!(order(&as_before, steps)[1..], [None, Some(2), None]);
 }
@@ -99,11 +166,31 @@ fn the_operator_grows_file_systems_and_changes_the_spec() {
 /// The event of the second stage has no `size`, because it makes no volumes.
 #[test]
 fn the_second_stage_sees_the_size_of_the_volumes() {
-    let large = |member| Volume { size_gib: 40, ..new_volume(member, of_slot().id.as_str()) };
-    let volumes: Vec<Volume> = MEMBERS.map(large).into_iter().chain(MEMBERS.map(retired)).collect();
+    let large = |member| Volume {
+        size_gib: 40,
+        ..new_volume(member, of_slot().id.as_str())
+    };
+    let volumes: Vec<Volume> = MEMBERS
+        .map(large)
+        .into_iter()
+        .chain(MEMBERS.map(retired))
+        .collect();
     let request = of_slot().applying(&[&["a", "c"], &["b"]], 2);
     let plan = planned(&request, volumes, staged_point().observed());
-    let steps = ["Start all", "With a kops before 1.21, grow", "Check etcd", "Set `volumeSize: 40`"];
-    assert!(matches!(order(&plan, steps), [None, Some(0), Some(1), Some(_)]), "{:#?}", plan.after());
-    assert!(plan.after()[0].contains("/mnt/master-vol-new-b)`"), "{}", plan.after()[0]);
+    let steps = [
+        "Start all",
+        "With a kops before 1.21, grow",
+        "Check etcd",
+        "Set `volumeSize: 40`",
+    ];
+    assert!(
+        matches!(order(&plan, steps), [None, Some(0), Some(1), Some(_)]),
+        "{:#?}",
+        plan.after()
+    );
+    assert!(
+        plan.after()[0].contains("/mnt/master-vol-new-b)`"),
+        "{}",
+        plan.after()[0]
+    );
 }

@@ -1,11 +1,14 @@
-//! A plan while some members have lost their data. Where the others are a quorum, the first thing that it says is to
-//! restore nothing. To go back in time stays possible.
+//! A plan while some members have lost their data. Where the others are a quorum, the first thing
+//! that it says is to restore nothing. To go back in time stays possible.
 
 use super::*;
 
 /// What kops makes for a member without a volume, half an hour after the newest snapshot.
 fn blank(member: &str) -> Volume {
-    old_volume(member).named(&format!("vol-blank-{member}")).created_at("2026-11-23T02:25:00Z").attached_to("i-1")
+    old_volume(member)
+        .named(&format!("vol-blank-{member}"))
+        .created_at("2026-11-23T02:25:00Z")
+        .attached_to("i-1")
 }
 
 fn living(member: &str) -> Volume {
@@ -14,11 +17,18 @@ fn living(member: &str) -> Volume {
 
 /// Whether the plan says to stop all members, because an etcd on a blank volume is a new one.
 fn says_to_stop_all(plan: &RestorePlan) -> bool {
-    warns(&plan.warnings, WarningType::VolumeReplaced, "vol-blank-c was made blank after this snapshot")
+    warns(
+        &plan.warnings,
+        WarningType::VolumeReplaced,
+        "vol-blank-c was made blank after this snapshot",
+    )
 }
 
 fn advice(plan: &RestorePlan) -> String {
-    plan.lost.as_ref().map(|lost| lost.advice(Some(&plan.etcd_cluster.cluster)).to_string()).unwrap_or_default()
+    plan.lost
+        .as_ref()
+        .map(|lost| lost.advice(Some(&plan.etcd_cluster.cluster)).to_string())
+        .unwrap_or_default()
 }
 
 #[test]
@@ -26,18 +36,39 @@ fn while_a_quorum_lives_the_first_step_is_to_restore_nothing() {
     for c in [vec![], vec![blank("c")]] {
         let volumes = [vec![living("a"), living("b")], c].concat();
         let plan = planned(&RestoreRequest::of_latest(), volumes.clone(), snapshots());
-        assert!(plan.refusals[0].message.contains(". Restore nothing, unless etcd must go back"), "{plan:?}");
+        assert!(
+            plan.refusals[0]
+                .message
+                .contains(". Restore nothing, unless etcd must go back"),
+            "{plan:?}"
+        );
         let said = format!("Unless etcd must go back in time, {}", advice(&plan));
         assert_eq!(plan.next_steps().sentences().join(". "), said);
-        assert!(said.contains("restore nothing, ") && said.contains("make blank volumes"), "{said}");
+        assert!(
+            said.contains("restore nothing, ") && said.contains("make blank volumes"),
+            "{said}"
+        );
 
         let back = planned(&of_slot(), volumes, snapshots());
-        assert!(in_the_way(&back).iter().all(|kind| *kind == "VolumeAttached"), "{:?}", back.refusals);
-        assert!(!says_to_stop_all(&back), "a member on a blank volume has joined the others");
+        assert!(
+            in_the_way(&back)
+                .iter()
+                .all(|kind| *kind == "VolumeAttached"),
+            "{:?}",
+            back.refusals
+        );
+        assert!(
+            !says_to_stop_all(&back),
+            "a member on a blank volume has joined the others"
+        );
         let steps = back.next_steps().sentences();
         let first = "Do the next steps only if etcd must go back in time. If it need not, ";
         assert_eq!(steps[0], format!("{first}{}", advice(&plan)));
-        assert_eq!(steps.len(), 1 + back.before().len() + back.after().len(), "the rest is as without a loss");
+        assert_eq!(
+            steps.len(),
+            1 + back.before().len() + back.after().len(),
+            "the rest is as without a loss"
+        );
     }
 }
 
@@ -45,10 +76,19 @@ fn while_a_quorum_lives_the_first_step_is_to_restore_nothing() {
 fn without_a_quorum_the_plan_restores() {
     let volumes = vec![living("a"), blank("b"), blank("c")];
     let plan = planned(&RestoreRequest::of_latest(), volumes.clone(), snapshots());
-    assert!(plan.refusals[0].message.contains("Too few members for a quorum have their data"), "{:?}", plan.refusals);
+    assert!(
+        plan.refusals[0]
+            .message
+            .contains("Too few members for a quorum have their data"),
+        "{:?}",
+        plan.refusals
+    );
     assert_eq!(plan.next_steps().sentences(), Vec::<String>::new());
     let plan = planned(&of_slot(), volumes, snapshots());
-    assert_eq!(plan.next_steps().sentences().len(), plan.before().len() + plan.after().len());
+    assert_eq!(
+        plan.next_steps().sentences().len(),
+        plan.before().len() + plan.after().len()
+    );
     assert!(says_to_stop_all(&plan));
 }
 
@@ -62,7 +102,10 @@ fn nothing_is_advised_where_nothing_is_lost_or_a_restore_has_begun_or_nobody_get
     let latest = RestoreRequest::of_latest();
     assert!(advised(&latest, None));
     assert!(!advised(&latest, Some(living("c"))));
-    assert!(!advised(&latest, Some(blank("c").made_from("snap-1"))), "a volume from a snapshot is not blank");
+    assert!(
+        !advised(&latest, Some(blank("c").made_from("snap-1"))),
+        "a volume from a snapshot is not blank"
+    );
     assert!(!advised(&latest, Some(new_volume("c", LATER_ID))));
     assert!(!advised(&latest.clone().for_inspection(), None));
     assert!(!advised(&latest.applying(&[&["a", "b", "c"]], 1), None));

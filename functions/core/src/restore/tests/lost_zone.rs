@@ -4,31 +4,58 @@ use super::*;
 use crate::ec2::ids::Zone;
 
 fn place(steps: &[String], words: &str) -> usize {
-    steps.iter().position(|step| step.contains(words)).unwrap_or_else(|| panic!("no `{words}` in {steps:#?}"))
+    steps
+        .iter()
+        .position(|step| step.contains(words))
+        .unwrap_or_else(|| panic!("no `{words}` in {steps:#?}"))
 }
 
-/// With real etcds, an old member that came back made all three answer with different keys. One whose id had been removed was
-/// rejected.
+/// With real etcds, an old member that came back made all three answer with different keys. One
+/// whose id had been removed was rejected.
 #[test]
 fn the_member_in_that_zone_is_not_waited_for_and_is_removed_from_etcd_at_once() {
-    let request = of_slot().of_members(&["b", "c"]).emptying_others().allowing(Allow::Attached);
-    let volumes = ["a", "b", "c"].map(|name| old_volume(name).attached_to(&format!("i-{name}"))).to_vec();
+    let request = of_slot()
+        .of_members(&["b", "c"])
+        .emptying_others()
+        .allowing(Allow::Attached);
+    let volumes = ["a", "b", "c"]
+        .map(|name| old_volume(name).attached_to(&format!("i-{name}")))
+        .to_vec();
     let plan = planned(&request, volumes, snapshots());
     let (before, after) = (plan.before(), plan.after());
     let wait = &before[place(&before, "wait volume-available")];
     assert!(wait.contains("vol-b") && !wait.contains("vol-a"), "{wait}");
     place(&before, "If eu-central-1a is down, do not wait for vol-a");
-    let start = place(&after, "Start the control-plane nodes outside eu-central-1a");
+    let start = place(
+        &after,
+        "Start the control-plane nodes outside eu-central-1a",
+    );
     assert_eq!(place(&after, "remove a from etcd"), start + 1);
-    assert!(place(&after, "Keep kops paused") < place(&after, "kops update cluster"), "{after:#?}");
+    assert!(
+        place(&after, "Keep kops paused") < place(&after, "kops update cluster"),
+        "{after:#?}"
+    );
 }
 
 #[test]
 fn the_only_member_moves_with_all_its_etcd_clusters_and_its_subnet() {
     let (volume, snapshot) = of_one();
-    let request = RestoreRequest { zone: Zone::parse("eu-central-1b").ok(), ..of_slot().allowing(Allow::Attached) };
+    let request = RestoreRequest {
+        zone: Zone::parse("eu-central-1b").ok(),
+        ..of_slot().allowing(Allow::Attached)
+    };
     let plan = planned(&request, vec![volume.attached_to("i-a")], vec![snapshot]);
-    assert!(!plan.before().iter().any(|step| step.contains("wait volume-available")), "{:#?}", plan.before());
-    let start = &plan.after()[place(&plan.after(), "restore each other etcd cluster of this cluster to eu-central-1b")];
+    assert!(
+        !plan
+            .before()
+            .iter()
+            .any(|step| step.contains("wait volume-available")),
+        "{:#?}",
+        plan.before()
+    );
+    let start = &plan.after()[place(
+        &plan.after(),
+        "restore each other etcd cluster of this cluster to eu-central-1b",
+    )];
     assert!(start.contains("a subnet in eu-central-1b"), "{start}");
 }

@@ -1,5 +1,5 @@
-//! The cluster has other members than its recovery point: kubernetes/kops#7439 grew from one master to three, and had to
-//! go back.
+//! The cluster has other members than its recovery point: kubernetes/kops#7439 grew from one master
+//! to three, and had to go back.
 
 use std::collections::BTreeSet;
 
@@ -15,25 +15,38 @@ const ETCD: &str = "k8s.io/etcd/main";
 
 /// The volumes of a cluster with these members.
 fn cluster(members: &[&str]) -> Vec<Volume> {
-    members.iter().map(|name| old_volume(name).tagged(ETCD, &format!("{name}/{}", members.join(",")))).collect()
+    members
+        .iter()
+        .map(|name| old_volume(name).tagged(ETCD, &format!("{name}/{}", members.join(","))))
+        .collect()
 }
 
 /// The snapshots of a cluster with these members. Nobody has read them.
 fn point_of(slot: &str, members: &[&str]) -> Vec<Snapshot> {
     let snapshot = |name: &&str| {
         let observed = our_snapshot(slot, name, SnapshotState::Completed).observed();
-        observed.marked(&[(tags::SNAPSHOT_MEMBER, &format!("{name}/{}", members.join(",")))])
+        observed.marked(&[(
+            tags::SNAPSHOT_MEMBER,
+            &format!("{name}/{}", members.join(",")),
+        )])
     };
     members.iter().map(snapshot).collect()
 }
 
 fn going_back() -> RestoreRequest {
-    of_slot().allowing(Allow::Rollback).allowing(Allow::Unordered)
+    of_slot()
+        .allowing(Allow::Rollback)
+        .allowing(Allow::Unordered)
 }
 
 /// The etcd tags by which a master could find a volume.
 fn live(account: &Account) -> Vec<&str> {
-    account.volumes.iter().filter_map(|volume| volume.tags.get(ETCD)).map(String::as_str).collect()
+    account
+        .volumes
+        .iter()
+        .filter_map(|volume| volume.tags.get(ETCD))
+        .map(String::as_str)
+        .collect()
 }
 
 /// Members as clusters have them, or any others.
@@ -92,20 +105,51 @@ proptest! {
 #[test]
 fn the_volume_of_a_member_that_the_point_does_not_know_is_guarded_like_any_old_one() {
     let of_b = |change: fn(Volume) -> Volume| vec![change(cluster(&MEMBERS).remove(1))];
-    let against = |request: &RestoreRequest, volumes| against(request, volumes, point_of(SLOT, &["a"]));
-    assert_eq!(against(&of_slot(), of_b(|volume| volume)), ["MemberRollback"]);
-    assert_eq!(against(&RestoreRequest { replace: false, ..going_back() }, of_b(|volume| volume)), ["MemberClaimed"]);
-    assert_eq!(against(&going_back(), of_b(|volume| volume.attached_to("i-1"))), ["VolumeAttached"]);
-    assert_eq!(against(&going_back(), of_b(|volume| volume.tagged(ETCD, "b b/a"))), ["MemberClaimed"]);
-    assert_eq!(against(&going_back(), vec![new_volume("b", EARLIER_ID)]), ["RestoreInProgress"]);
-    assert_eq!(against(&going_back().for_inspection(), of_b(|volume| volume.attached_to("i-1"))), NOTHING);
+    let against =
+        |request: &RestoreRequest, volumes| against(request, volumes, point_of(SLOT, &["a"]));
+    assert_eq!(
+        against(&of_slot(), of_b(|volume| volume)),
+        ["MemberRollback"]
+    );
+    assert_eq!(
+        against(
+            &RestoreRequest {
+                replace: false,
+                ..going_back()
+            },
+            of_b(|volume| volume)
+        ),
+        ["MemberClaimed"]
+    );
+    assert_eq!(
+        against(&going_back(), of_b(|volume| volume.attached_to("i-1"))),
+        ["VolumeAttached"]
+    );
+    assert_eq!(
+        against(&going_back(), of_b(|volume| volume.tagged(ETCD, "b b/a"))),
+        ["MemberClaimed"]
+    );
+    assert_eq!(
+        against(&going_back(), vec![new_volume("b", EARLIER_ID)]),
+        ["RestoreInProgress"]
+    );
+    assert_eq!(
+        against(
+            &going_back().for_inspection(),
+            of_b(|volume| volume.attached_to("i-1"))
+        ),
+        NOTHING
+    );
 }
 
 #[test]
 fn the_plan_says_what_to_change_in_the_spec() {
     let told = |volumes: Vec<Volume>, snapshots: Vec<Snapshot>| {
         let plan = planned(&going_back(), volumes, snapshots);
-        let has_warning = plan.warnings.iter().any(|warning| warning.kind == WarningType::MembersChanged);
+        let has_warning = plan
+            .warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::MembersChanged);
         let steps = report_plan(&plan, &[]).next_steps.sentences().join("\n");
         assert_eq!(has_warning, steps.contains("`etcdMembers`"), "{steps}");
         assert!(!steps.contains("healthy, replace"), "{steps}");
@@ -114,48 +158,98 @@ fn the_plan_says_what_to_change_in_the_spec() {
     assert!(!told(cluster(&MEMBERS), point_of(SLOT, &MEMBERS)).contains("`etcdMembers`"));
 
     let grown = told(cluster(&MEMBERS), point_of(SLOT, &["a"]));
-    assert!(grown.contains("must list these members of `main`: a (") && grown.contains("If you keep b, c"), "{grown}");
-    assert!(!grown.contains("First give") && grown.contains("by hand: vol-a, vol-b, vol-c"), "{grown}");
+    assert!(
+        grown.contains("must list these members of `main`: a (")
+            && grown.contains("If you keep b, c"),
+        "{grown}"
+    );
+    assert!(
+        !grown.contains("First give") && grown.contains("by hand: vol-a, vol-b, vol-c"),
+        "{grown}"
+    );
 
     let shrunk = told(cluster(&MEMBERS), point_of(SLOT, &FIVE));
     assert!(
-        shrunk
-            .starts_with("First give these members a control-plane node, if they have none: d in eu-central-1d, e in "),
+        shrunk.starts_with(
+            "First give these members a control-plane node, if they have none: d in \
+             eu-central-1d, e in "
+        ),
         "{shrunk}"
     );
 
-    let left_over = told([cluster(&["a"]), cluster(&MEMBERS).split_off(1)].concat(), point_of(SLOT, &MEMBERS));
+    let left_over = told(
+        [cluster(&["a"]), cluster(&MEMBERS).split_off(1)].concat(),
+        point_of(SLOT, &MEMBERS),
+    );
     assert!(
-        left_over.starts_with("First give these members a control-plane node, if they have none: b in "),
+        left_over
+            .starts_with("First give these members a control-plane node, if they have none: b in "),
         "{left_over}"
     );
 
-    let in_same_zone = Volume { zone: old_volume("a").zone, ..cluster(&["x"]).remove(0) };
+    let in_same_zone = Volume {
+        zone: old_volume("a").zone,
+        ..cluster(&["x"]).remove(0)
+    };
     let renamed = told(vec![in_same_zone], point_of(SLOT, &["a"]));
-    assert!(renamed.contains("If you keep x") && !renamed.contains("First give"), "{renamed}");
+    assert!(
+        renamed.contains("If you keep x") && !renamed.contains("First give"),
+        "{renamed}"
+    );
 
-    let all_lost = told(Vec::new(), [point_of(SLOT, &["a"]), point_of("2026-11-23T02:10:00Z", &MEMBERS)].concat());
+    let all_lost = told(
+        Vec::new(),
+        [
+            point_of(SLOT, &["a"]),
+            point_of("2026-11-23T02:10:00Z", &MEMBERS),
+        ]
+        .concat(),
+    );
     assert!(all_lost.contains("If you keep b, c"), "{all_lost}");
 }
 
 #[test]
 fn old_data_of_an_unknown_member_stop_the_apply_and_are_never_accepted() {
-    let plan = planned(&going_back(), [old_volumes(), new_volumes()].concat(), snapshots());
+    let plan = planned(
+        &going_back(),
+        [old_volumes(), new_volumes()].concat(),
+        snapshots(),
+    );
     let with = |other: Volume| [old_volumes(), new_volumes(), vec![other]].concat();
     let blank = cluster(&FIVE).remove(3);
-    assert_eq!(plan.clearance(&plan.made(), &with(blank.clone()), ApplyPhase::Created), Clearance::Clear);
+    assert_eq!(
+        plan.clearance(&plan.made(), &with(blank.clone()), ApplyPhase::Created),
+        Clearance::Clear
+    );
     for other in [blank.clone().made_from("snap-d"), new_volume("d", LATER_ID)] {
         let clearance = plan.clearance(&plan.made(), &with(other), ApplyPhase::Created);
-        assert!(matches!(&clearance, Clearance::Withdraw(why) if why.contains("member d")), "{clearance:?}");
+        assert!(
+            matches!(&clearance, Clearance::Withdraw(why) if why.contains("member d")),
+            "{clearance:?}"
+        );
     }
-    let found = acceptance(&[MEMBERS.map(live_volume).to_vec(), vec![blank]].concat(), &plan.expected(&plan.made()));
-    assert!(found.etcd_manager.contains("it also finds vol-d of member d"), "{found:?}");
+    let found = acceptance(
+        &[MEMBERS.map(live_volume).to_vec(), vec![blank]].concat(),
+        &plan.expected(&plan.made()),
+    );
+    assert!(
+        found
+            .etcd_manager
+            .contains("it also finds vol-d of member d"),
+        "{found:?}"
+    );
 }
 
 #[test]
 fn an_undo_is_refused_while_members_that_joined_since_are_live() {
     let restored = [MEMBERS.map(retired), MEMBERS.map(live_volume)].concat();
     let joined = cluster(&FIVE).remove(3).created_at("2026-11-23T03:00:00Z");
-    let refusals = try_undo(&undo_of(&MEMBERS), [restored, vec![joined]].concat()).expect_err("d would stay");
-    assert!(refusals[0].message.starts_with("vol-d of member d was made after the restore"), "{refusals:?}");
+    let refusals =
+        try_undo(&undo_of(&MEMBERS), [restored, vec![joined]].concat()).expect_err("d would stay");
+    assert!(
+        refusals[0]
+            .message
+            .starts_with("vol-d of member d was made after the restore"),
+        "{refusals:?}"
+    );
 }

@@ -1,4 +1,5 @@
-//! Tests the planner with tables and random input. The modules share the names that this one imports.
+//! Tests the planner with tables and random input. The modules share the names that this one
+//! imports.
 
 mod acceptance;
 mod account;

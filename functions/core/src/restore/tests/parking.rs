@@ -11,10 +11,17 @@ use super::*;
 fn texts(least: usize, most: usize) -> impl Strategy<Value = String> {
     prop_oneof![
         vec(any::<char>(), least..=most).prop_map(String::from_iter),
-        vec(prop::sample::select(vec!['0', '1', '2', ':', ';', '/', 'ä', '🦀']), least..=most)
-            .prop_map(String::from_iter),
+        vec(
+            prop::sample::select(vec!['0', '1', '2', ':', ';', '/', 'ä', '🦀']),
+            least..=most
+        )
+        .prop_map(String::from_iter),
         vec(Just('𝄞'), most).prop_map(String::from_iter),
-        vec(prop::sample::select(vec!['0', '1', '2', ':', ';']), least..=(least + 4)).prop_map(String::from_iter),
+        vec(
+            prop::sample::select(vec!['0', '1', '2', ':', ';']),
+            least..=(least + 4)
+        )
+        .prop_map(String::from_iter),
     ]
 }
 
@@ -38,18 +45,35 @@ fn other_tags(most: usize) -> impl Strategy<Value = Tags> {
         1 => texts(1, 100).prop_map(|rest| format!("etcd-backup/x{rest}")),
         1 => prop::sample::select(vec!["etcd-backup/keep", "etcd-backup/verified", "k8s.io/x"]).prop_map(str::to_owned),
     ];
-    btree_map(keys, texts(0, 256), 0..=most)
-        .prop_map(|tags| tags.into_iter().filter(|(key, _)| !tags::is_discovery(key)).collect())
+    btree_map(keys, texts(0, 256), 0..=most).prop_map(|tags| {
+        tags.into_iter()
+            .filter(|(key, _)| !tags::is_discovery(key))
+            .collect()
+    })
 }
 
 fn tag_sets() -> impl Strategy<Value = Tags> {
-    let sets = (prop_oneof![2 => Just(old_volume("a").tags), 3 => discovery_tags()], other_tags(40));
-    let sets = sets.prop_map(|(discovery, other)| discovery.into_iter().chain(other).take(60).collect::<Tags>());
-    sets.prop_filter("EC2 has no such resource", |tags| tags::count(tags.keys()) <= tags::MOST)
+    let sets = (
+        prop_oneof![2 => Just(old_volume("a").tags), 3 => discovery_tags()],
+        other_tags(40),
+    );
+    let sets = sets.prop_map(|(discovery, other)| {
+        discovery
+            .into_iter()
+            .chain(other)
+            .take(60)
+            .collect::<Tags>()
+    });
+    sets.prop_filter("EC2 has no such resource", |tags| {
+        tags::count(tags.keys()) <= tags::MOST
+    })
 }
 
 fn with(tags: Tags) -> Volume {
-    Volume { tags, ..old_volume("a") }
+    Volume {
+        tags,
+        ..old_volume("a")
+    }
 }
 
 fn retirement(volume: &Volume) -> Result<TagChange, TagsError> {
@@ -171,14 +195,21 @@ fn what_was_added_to_a_parked_value_is_noticed() {
         ("1", "1;99:1:kv"),
     ] {
         let changed = retired("a").tagged(&format!("etcd-backup/was/{key}"), value);
-        assert_eq!((originals(&changed.tags), give_back(&changed)), (None, None), "{:?}", changed.tags);
+        assert_eq!(
+            (originals(&changed.tags), give_back(&changed)),
+            (None, None),
+            "{:?}",
+            changed.tags
+        );
     }
 }
 
 #[test]
 fn leftovers_of_a_longer_parking_in_an_earlier_life_do_no_harm_and_do_not_remain() {
     let before = old_volume("a");
-    let marked = (1..=4).fold(before.clone(), |volume, n| volume.tagged(&format!("etcd-backup/was/{n}"), "old"));
+    let marked = (1..=4).fold(before.clone(), |volume, n| {
+        volume.tagged(&format!("etcd-backup/was/{n}"), "old")
+    });
     let retirement = retirement(&marked).expect("it fits");
     let written = written(marked, &retirement);
     assert_eq!(originals(&written.tags), Some(discovery(&before.tags)));
@@ -191,14 +222,21 @@ fn what_is_changed_while_a_volume_is_retired_is_not_lost() {
     let half = written(old_volume("a"), &first);
     // A tag that was changed after it was parked comes back as it was last.
     let renamed = half.clone().tagged(tags::NAME, "another");
-    let retired = renamed.clone().changed(&retirement(&renamed).expect("it fits"));
+    let retired = renamed
+        .clone()
+        .changed(&retirement(&renamed).expect("it fits"));
     assert!(discovery(&retired.tags).is_empty());
-    assert_eq!(given_back(retired), old_volume("a").tagged(tags::NAME, "another"));
+    assert_eq!(
+        given_back(retired),
+        old_volume("a").tagged(tags::NAME, "another")
+    );
     // One that was changed before it was taken stays.
     let changed = renamed.changed(&first);
     assert_eq!(discovery(&changed.tags), tags_of([(tags::NAME, "another")]));
     assert!(!first.is_taken(std::slice::from_ref(&half)) && first.is_taken(&[changed]));
     // Parked tags that cannot be read are not written over: some tags are nowhere else.
-    let unreadable = half.without_tag(tags::NAME).tagged("etcd-backup/was/1", "changed");
+    let unreadable = half
+        .without_tag(tags::NAME)
+        .tagged("etcd-backup/was/1", "changed");
     assert!(retirement(&unreadable).is_err());
 }

@@ -7,7 +7,13 @@ use super::*;
 /// The progress in one word, with the volume or the reason.
 fn found(volumes: &[Volume]) -> String {
     let plan = planned(&RestoreRequest::of_slot(SLOT), Vec::new(), snapshots());
-    match progress(volumes, &id(), &lineage("a"), (&plan.members[0].new, true), None) {
+    match progress(
+        volumes,
+        &id(),
+        &lineage("a"),
+        (&plan.members[0].new, true),
+        None,
+    ) {
         Progress::None => "none".to_owned(),
         Progress::Created(volume) => format!("made {}", volume.id),
         Progress::Live(volume) => format!("live {}", volume.id),
@@ -17,9 +23,16 @@ fn found(volumes: &[Volume]) -> String {
 }
 
 fn only<'a>(plan: &'a RestorePlan) -> (Option<&'a str>, MemberState, Vec<&'a str>, Vec<&'a str>) {
-    let [one] = plan.members.as_slice() else { panic!("{:?}", plan.members) };
+    let [one] = plan.members.as_slice() else {
+        panic!("{:?}", plan.members)
+    };
     let ids = |volumes: &'a [VolumeId]| volumes.iter().map(VolumeId::as_str).collect();
-    (one.made.as_ref().map(VolumeId::as_str), one.state, ids(&one.old), ids(&one.retired))
+    (
+        one.made.as_ref().map(VolumeId::as_str),
+        one.state,
+        ids(&one.old),
+        ids(&one.retired),
+    )
 }
 
 /// The plan of an etcd cluster of one.
@@ -34,9 +47,17 @@ fn of_two_volumes_that_bear_its_marks_it_takes_neither() {
     assert_eq!(found(&volumes), "unclear: vol-planted vol-new-a");
     let refusal = try_plan(&of_slot(), volumes, snapshots()).expect_err("unclear");
     assert_eq!(refusal.kind, RefusalKind::InvalidRequest);
-    assert!(refusal.message.contains("Find in CloudTrail which of them its CreateVolume call made"), "{refusal}");
+    assert!(
+        refusal
+            .message
+            .contains("Find in CloudTrail which of them its CreateVolume call made"),
+        "{refusal}"
+    );
     // Nothing is left of the other volume.
-    for gone in [planted.clone().undone(), planted.in_state(VolumeState::Deleting)] {
+    for gone in [
+        planted.clone().undone(),
+        planted.in_state(VolumeState::Deleting),
+    ] {
         assert_eq!(found(&[gone, new_volume("a", ID)]), "made vol-new-a");
     }
 }
@@ -55,7 +76,10 @@ fn where_there_is_nothing_of_it_it_begins() {
         vec![live_volume("a").without_tag("k8s.io/etcd/main")],
         // Another restore made it, whatever has become of that one.
         vec![new_volume("a", LATER_ID)],
-        vec![old_volume("a").replaced_by("vol-new-a", LATER_ID), live_volume("a")],
+        vec![
+            old_volume("a").replaced_by("vol-new-a", LATER_ID),
+            live_volume("a"),
+        ],
         vec![old_volume("a").replaced_by("vol-x", EARLIER_ID)],
         vec![new_volume("a", EARLIER_ID).undone()],
         vec![new_volume("a", EARLIER_ID).in_state(VolumeState::Error)],
@@ -63,7 +87,10 @@ fn where_there_is_nothing_of_it_it_begins() {
     ] {
         assert_eq!(found(&nothing), "none", "{nothing:?}");
     }
-    assert_eq!(only(&plan_of_one(vec![of_one().0])), (None, MemberState::New, vec!["vol-a"], vec![]));
+    assert_eq!(
+        only(&plan_of_one(vec![of_one().0])),
+        (None, MemberState::New, vec!["vol-a"], vec![])
+    );
 }
 
 #[test]
@@ -74,19 +101,38 @@ fn a_volume_that_bears_its_mark_is_its_own_in_whatever_state() {
         (VolumeState::InUse, MemberState::Available),
     ] {
         let plan = plan_of_one(vec![of_one().0, new_volume("a", ID).in_state(state)]);
-        assert_eq!(only(&plan), (Some("vol-new-a"), phase, vec!["vol-a"], vec![]));
+        assert_eq!(
+            only(&plan),
+            (Some("vol-new-a"), phase, vec!["vol-a"], vec![])
+        );
         assert_eq!(in_the_way(&plan), NOTHING);
     }
-    let tags = live_volume("a").tags.into_iter().chain(new_volume("a", ID).tags).collect();
-    let tagged = Volume { tags, ..new_volume("a", ID) };
-    assert_eq!(found(&[retired("a"), tagged]), "made vol-new-a", "tagged, its mark not yet taken");
+    let tags = live_volume("a")
+        .tags
+        .into_iter()
+        .chain(new_volume("a", ID).tags)
+        .collect();
+    let tagged = Volume {
+        tags,
+        ..new_volume("a", ID)
+    };
+    assert_eq!(
+        found(&[retired("a"), tagged]),
+        "made vol-new-a",
+        "tagged, its mark not yet taken"
+    );
 }
 
 #[test]
 fn the_old_volume_or_else_snapshot_and_age_tell_which_one_is_live() {
     for volumes in [
         // The volume that an old one names counts with any age and any source snapshot.
-        vec![retired("a"), live_volume("a").created_at("2020-01-01T00:00:00Z").made_from("snap-x")],
+        vec![
+            retired("a"),
+            live_volume("a")
+                .created_at("2020-01-01T00:00:00Z")
+                .made_from("snap-x"),
+        ],
         vec![live_volume("a").attached_to("i-1")],
         vec![live_volume("a").created_at("2026-11-23T02:15:00.041Z")],
     ] {
@@ -95,7 +141,10 @@ fn the_old_volume_or_else_snapshot_and_age_tell_which_one_is_live() {
     for (old, ids) in [(vec![retired("a")], vec!["vol-a"]), (vec![], vec![])] {
         let live = live_volume("a").tagged("k8s.io/etcd/main", "a/a");
         let plan = plan_of_one([old, vec![live]].concat());
-        assert_eq!(only(&plan), (Some("vol-new-a"), MemberState::Live, vec![], ids));
+        assert_eq!(
+            only(&plan),
+            (Some("vol-new-a"), MemberState::Live, vec![], ids)
+        );
         assert_eq!((plan.is_done(), in_the_way(&plan)), (true, vec![]));
     }
 }
@@ -103,12 +152,17 @@ fn the_old_volume_or_else_snapshot_and_age_tell_which_one_is_live() {
 #[test]
 fn of_two_restores_from_one_snapshot_each_knows_its_own_volume() {
     let first = live_volume("a");
-    let later = live_volume("a").named("vol-later").created_at("2026-11-23T03:00:00Z");
+    let later = live_volume("a")
+        .named("vol-later")
+        .created_at("2026-11-23T03:00:00Z");
     for (volumes, expected) in [
         // The later restore was undone, and gave the volume of the first one back.
         ([first.clone(), later.clone().undone()], "live vol-new-a"),
         // The first restore was undone before the later one was applied.
-        ([later, first.undone()], "over: its volume vol-new-a was undone"),
+        (
+            [later, first.undone()],
+            "over: its volume vol-new-a was undone",
+        ),
     ] {
         let [one, other] = volumes.clone();
         assert_eq!([found(&volumes), found(&[other, one])], [expected; 2]);
@@ -118,28 +172,74 @@ fn of_two_restores_from_one_snapshot_each_knows_its_own_volume() {
 #[test]
 fn a_restore_of_which_a_volume_was_undone_replaced_failed_or_went_is_over() {
     let new = || new_volume("a", ID);
-    let with_key = Volume { kms_key: Some("arn:key".to_owned()), ..new().in_state(VolumeState::Error) };
+    let with_key = Volume {
+        kms_key: Some("arn:key".to_owned()),
+        ..new().in_state(VolumeState::Error)
+    };
     for (volumes, why) in [
-        (vec![new().in_state(VolumeState::Error)], "its volume vol-new-a is `error`"),
+        (
+            vec![new().in_state(VolumeState::Error)],
+            "its volume vol-new-a is `error`",
+        ),
         (vec![with_key], "maybe the KMS key arn:key is disabled"),
-        (vec![new().in_state(VolumeState::Deleting)], "its volume vol-new-a is `deleting`"),
-        (vec![new().in_state(VolumeState::Deleted)], "its volume vol-new-a is `deleted`"),
-        (vec![new().made_from("snap-x")], "its volume vol-new-a was made with other settings"),
+        (
+            vec![new().in_state(VolumeState::Deleting)],
+            "its volume vol-new-a is `deleting`",
+        ),
+        (
+            vec![new().in_state(VolumeState::Deleted)],
+            "its volume vol-new-a is `deleted`",
+        ),
+        (
+            vec![new().made_from("snap-x")],
+            "its volume vol-new-a was made with other settings",
+        ),
         // It was made for inspection.
-        (vec![new().without_tag(tags::CLUSTER)], "its volume vol-new-a was made with other settings"),
-        (vec![new().undone()], "its volume vol-new-a was undone or withdrawn"),
-        (vec![live_volume("a").undone()], "its volume vol-new-a was undone"),
-        (vec![live_volume("a").replaced_by("vol-x", LATER_ID)], "its volume vol-new-a was undone"),
-        (vec![old_volume("a"), live_volume("a").undone()], "its volume vol-new-a was undone"),
-        (vec![retired("a"), live_volume("a").undone()], "its volume vol-new-a was undone or its tags"),
-        (vec![retired("a"), live_volume("a").without_tag("k8s.io/etcd/main")], "its tags were changed"),
-        (vec![retired("a")], "its volume vol-new-a is gone, or its tags were changed"),
+        (
+            vec![new().without_tag(tags::CLUSTER)],
+            "its volume vol-new-a was made with other settings",
+        ),
+        (
+            vec![new().undone()],
+            "its volume vol-new-a was undone or withdrawn",
+        ),
+        (
+            vec![live_volume("a").undone()],
+            "its volume vol-new-a was undone",
+        ),
+        (
+            vec![live_volume("a").replaced_by("vol-x", LATER_ID)],
+            "its volume vol-new-a was undone",
+        ),
+        (
+            vec![old_volume("a"), live_volume("a").undone()],
+            "its volume vol-new-a was undone",
+        ),
+        (
+            vec![retired("a"), live_volume("a").undone()],
+            "its volume vol-new-a was undone or its tags",
+        ),
+        (
+            vec![
+                retired("a"),
+                live_volume("a").without_tag("k8s.io/etcd/main"),
+            ],
+            "its tags were changed",
+        ),
+        (
+            vec![retired("a")],
+            "its volume vol-new-a is gone, or its tags were changed",
+        ),
     ] {
         let said = found(&volumes);
         assert!(said.starts_with("over: ") && said.contains(why), "{said}");
-        let refused = try_plan(&RestoreRequest::of_slot(SLOT), volumes, vec![of_one().1]).expect_err("it is over");
+        let refused = try_plan(&RestoreRequest::of_slot(SLOT), volumes, vec![of_one().1])
+            .expect_err("it is over");
         assert_eq!(refused.kind, RefusalKind::InvalidRequest);
-        assert!(refused.message.starts_with("id: ") && refused.message.ends_with("plan again"), "{refused}");
+        assert!(
+            refused.message.starts_with("id: ") && refused.message.ends_with("plan again"),
+            "{refused}"
+        );
     }
 }
 
@@ -147,38 +247,79 @@ fn a_restore_of_which_a_volume_was_undone_replaced_failed_or_went_is_over() {
 fn a_member_whose_volume_is_lost_is_not_restored_once_more_beside_those_that_went_on() {
     let request = of_slot().applying(&[&MEMBERS], 1);
     for old in [vec![], vec![retired("a"), retired("b")]] {
-        let volumes = old.into_iter().chain([live_volume("a"), live_volume("b")]).collect();
+        let volumes = old
+            .into_iter()
+            .chain([live_volume("a"), live_volume("b")])
+            .collect();
         let refused = try_plan(&request, volumes, snapshots()).expect_err("it is over");
         assert_eq!(refused.kind, RefusalKind::InvalidRequest);
         let why = refused.message;
-        assert!(why.contains("member c of main") && why.contains("replace the member"), "{why}");
+        assert!(
+            why.contains("member c of main") && why.contains("replace the member"),
+            "{why}"
+        );
     }
     // A restore that stopped before all volumes were made continues.
     let made = vec![new_volume("a", ID), new_volume("b", ID)];
-    assert_eq!(planned(&request, made, snapshots()).members[2].state, MemberState::New);
+    assert_eq!(
+        planned(&request, made, snapshots()).members[2].state,
+        MemberState::New
+    );
 }
 
 #[test]
 fn a_retirement_that_was_begun_goes_on_and_is_not_asked_about_again() {
     let begun = |restore| {
         let mut old = of_one().0;
-        let retirement = retire(&old, Some(&restore_id(restore)), Some(&volume_id("vol-new-a")), now());
+        let retirement = retire(
+            &old,
+            Some(&restore_id(restore)),
+            Some(&volume_id("vol-new-a")),
+            now(),
+        );
         old.write(&retirement.expect("it fits"));
         old
     };
     let plan = |old: &Volume| {
-        planned(&RestoreRequest::of_slot(SLOT), vec![old.clone(), new_volume("a", ID)], vec![of_one().1])
+        planned(
+            &RestoreRequest::of_slot(SLOT),
+            vec![old.clone(), new_volume("a", ID)],
+            vec![of_one().1],
+        )
     };
-    for old in [begun(ID), begun(ID).without_tag("k8s.io/etcd/main").without_tag(tags::NAME)] {
+    for old in [
+        begun(ID),
+        begun(ID)
+            .without_tag("k8s.io/etcd/main")
+            .without_tag(tags::NAME),
+    ] {
         let plan = plan(&old);
-        assert_eq!(only(&plan), (Some("vol-new-a"), MemberState::Available, vec!["vol-a"], vec![]));
+        assert_eq!(
+            only(&plan),
+            (
+                Some("vol-new-a"),
+                MemberState::Available,
+                vec!["vol-a"],
+                vec![]
+            )
+        );
         assert_eq!(in_the_way(&plan), NOTHING);
-        let rest = plan.retirements(&plan.made(), &[old.clone(), new_volume("a", ID)], now()).expect("it can be done");
+        let rest = plan
+            .retirements(&plan.made(), &[old.clone(), new_volume("a", ID)], now())
+            .expect("it can be done");
         assert_eq!(rest.len(), 1);
         assert!(discovery(&old.changed(&rest[0].1).tags).is_empty());
     }
     let whole = of_one().0.replaced_by("vol-new-a", ID);
-    assert_eq!(only(&plan(&whole)), (Some("vol-new-a"), MemberState::Available, vec![], vec!["vol-a"]));
+    assert_eq!(
+        only(&plan(&whole)),
+        (
+            Some("vol-new-a"),
+            MemberState::Available,
+            vec![],
+            vec!["vol-a"]
+        )
+    );
     // If another restore has begun to retire the volume, this one asks for permission.
     assert_eq!(in_the_way(&plan(&begun(EARLIER_ID))), ["MemberClaimed"]);
 }

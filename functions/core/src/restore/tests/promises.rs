@@ -11,14 +11,22 @@ const MANY: usize = 40;
 
 /// Each member has no old volume, one, or several, with as many labels as can fit.
 fn accounts() -> impl Strategy<Value = Account> {
-    let old = (prop_oneof![1 => Just(0), 4 => Just(1), 1 => Just(2)], 0..=40_usize);
+    let old = (
+        prop_oneof![1 => Just(0), 4 => Just(1), 1 => Just(2)],
+        0..=40_usize,
+    );
     vec(old, MEMBERS.len()).prop_map(|old| {
-        let volumes = MEMBERS.iter().zip(old).flat_map(|(member, (volumes, labels))| {
-            (0..volumes).map(move |n| {
-                let volume = old_volume(member).named(&format!("vol-{member}{n}"));
-                (0..labels).fold(volume, |volume, n| volume.tagged(&format!("label-{n}"), "x"))
-            })
-        });
+        let volumes = MEMBERS
+            .iter()
+            .zip(old)
+            .flat_map(|(member, (volumes, labels))| {
+                (0..volumes).map(move |n| {
+                    let volume = old_volume(member).named(&format!("vol-{member}{n}"));
+                    (0..labels).fold(volume, |volume, n| {
+                        volume.tagged(&format!("label-{n}"), "x")
+                    })
+                })
+            });
         Account::new(volumes.collect(), snapshots())
     })
 }
@@ -28,7 +36,11 @@ fn requests() -> impl Strategy<Value = RestoreRequest> {
 }
 
 /// Sends the same event until it succeeds. It is cut off after these numbers of calls.
-fn until_done(mut account: Account, cuts: &[usize], send: impl Fn(&mut Account) -> Result<(), CutOff>) -> Account {
+fn until_done(
+    mut account: Account,
+    cuts: &[usize],
+    send: impl Fn(&mut Account) -> Result<(), CutOff>,
+) -> Account {
     for calls in cuts.iter().copied().map(Some).chain([None]) {
         account.calls = calls;
         if send(&mut account).is_ok() {
@@ -103,7 +115,10 @@ fn a_volume_for_inspection_is_made_once() {
     let request = RestoreRequest::of_slot(SLOT).for_inspection();
     for cuts in [&[][..], &[1, 0, 1]] {
         let mut done = applied(account.clone(), &request, cuts);
-        assert_eq!((done.old(), done.new_ones().len()), (account.volumes.clone(), 3));
+        assert_eq!(
+            (done.old(), done.new_ones().len()),
+            (account.volumes.clone(), 3)
+        );
         done.calls = Some(0);
         assert!(done.apply(&request).is_ok(), "there is nothing left to do");
     }
@@ -111,7 +126,11 @@ fn a_volume_for_inspection_is_made_once() {
 
 #[test]
 fn a_restore_of_a_lost_cluster_needs_no_old_volume() {
-    let done = applied(Account::new(Vec::new(), snapshots()), &RestoreRequest::of_slot(SLOT), &[2, 1, 3]);
+    let done = applied(
+        Account::new(Vec::new(), snapshots()),
+        &RestoreRequest::of_slot(SLOT),
+        &[2, 1, 3],
+    );
     assert_eq!(done.new_ones().len(), 3);
     let after = undone(done, &[1]);
     assert!(after.old().is_empty() && nobodys(&after.new_ones()));

@@ -11,7 +11,11 @@ fn accept(event: Value) -> Result<Request, Text> {
 
 /// A new plan would get the id [`LATER_ID`].
 fn accept_of(event: Value, clusters: &ClusterSet) -> Result<Request, Text> {
-    Request::accept(serde_json::from_value(event).expect("an event"), clusters, restore_id(LATER_ID))
+    Request::accept(
+        serde_json::from_value(event).expect("an event"),
+        clusters,
+        restore_id(LATER_ID),
+    )
 }
 
 fn of_main(mode: &str) -> Value {
@@ -29,8 +33,7 @@ fn with(event: &Value, fields: &Value) -> Value {
 
 /// A sound `apply`, with what its plan showed.
 fn apply() -> Value {
-    let point =
-        json!({"recovery_point": SLOT, "snapshots": {"a": "snap-1"}, "retire": ["vol-1"], "plan": "1f", "id": ID});
+    let point = json!({"recovery_point": SLOT, "snapshots": {"a": "snap-1"}, "retire": ["vol-1"], "plan": "1f", "id": ID});
     with(&of_main("apply"), &point)
 }
 
@@ -40,7 +43,10 @@ fn staged() -> Value {
 }
 
 fn undo() -> Value {
-    with(&of_main("undo"), &json!({"volumes": {"a": "vol-1", "b": "vol-2"}}))
+    with(
+        &of_main("undo"),
+        &json!({"volumes": {"a": "vol-1", "b": "vol-2"}}),
+    )
 }
 
 fn pins() -> Pins {
@@ -116,7 +122,10 @@ fn a_bad_field_is_named() {
                 "replace": [false],
             }),
         ),
-        (of_main("list"), json!({"limit": [0], "id": [ID], "recovery_point": ["latest"]})),
+        (
+            of_main("list"),
+            json!({"limit": [0], "id": [ID], "recovery_point": ["latest"]}),
+        ),
     ] {
         for (field, values) in bad.as_object().expect("fields") {
             for value in values.as_array().expect("values") {
@@ -131,17 +140,37 @@ fn of_fields_that_exclude_each_other_one_is_named() {
     let some = with(&of_main("plan"), &json!({"members": ["a", "b"]}));
     let second = with(&staged(), &json!({"stage": 2, "plan": null}));
     for (field, event, others) in [
-        ("replace", of_main("plan"), json!({"replace": true, "cut_over": false})),
-        ("verified", of_main("plan"), json!({"verified": true, "recovery_point": SLOT})),
-        ("others", some.clone(), json!({"others": "empty", "cut_over": false})),
+        (
+            "replace",
+            of_main("plan"),
+            json!({"replace": true, "cut_over": false}),
+        ),
+        (
+            "verified",
+            of_main("plan"),
+            json!({"verified": true, "recovery_point": SLOT}),
+        ),
+        (
+            "others",
+            some.clone(),
+            json!({"others": "empty", "cut_over": false}),
+        ),
         ("members", some, json!({"snapshots": {"a": "snap-1"}})),
         ("stages", staged(), json!({"cut_over": false})),
         ("stage", apply(), json!({"stage": 2})),
-        ("stage", apply(), json!({"stage": 2, "stages": [["a", "b", "c"]]})),
+        (
+            "stage",
+            apply(),
+            json!({"stage": 2, "stages": [["a", "b", "c"]]}),
+        ),
         ("plan", second.clone(), json!({"plan": "1f"})),
         ("retire", second.clone(), json!({"retire": null})),
         ("replace", second.clone(), json!({"replace": true})),
-        ("others", second, json!({"others": "empty", "members": ["a", "b"]})),
+        (
+            "others",
+            second,
+            json!({"others": "empty", "members": ["a", "b"]}),
+        ),
     ] {
         assert_names(field, &with(&event, &others));
     }
@@ -152,12 +181,32 @@ fn a_later_stage_is_about_the_members_that_it_names() {
     let stages = vec![[member("b"), member("c")].into(), [member("a")].into()];
     let second = with(&staged(), &json!({"stage": 2, "plan": null}));
     let all = Some(MEMBERS.map(member).into());
-    for (event, stage, pins, expected) in
-        [(staged(), 1, pins(), None), (second, 2, Pins { digest: None, ..pins() }, all)]
-    {
-        let Ok(Request::Apply(request)) = accept(event) else { panic!("it is accepted") };
-        assert_eq!(request.apply, Some(Apply { stages: stages.clone(), stage, pins }));
-        let WhichSnapshots::Point { members, .. } = request.which else { panic!("a point") };
+    for (event, stage, pins, expected) in [
+        (staged(), 1, pins(), None),
+        (
+            second,
+            2,
+            Pins {
+                digest: None,
+                ..pins()
+            },
+            all,
+        ),
+    ] {
+        let Ok(Request::Apply(request)) = accept(event) else {
+            panic!("it is accepted")
+        };
+        assert_eq!(
+            request.apply,
+            Some(Apply {
+                stages: stages.clone(),
+                stage,
+                pins
+            })
+        );
+        let WhichSnapshots::Point { members, .. } = request.which else {
+            panic!("a point")
+        };
         assert_eq!(members, expected);
     }
 }
@@ -175,33 +224,68 @@ fn an_apply_without_a_plan_is_told_to_plan_first() {
         ("recovery_point", json!("latest")),
     ] {
         let error = accept(with(&apply(), &json!({field: value}))).expect_err(field);
-        assert!(error.starts_with(&format!("{field}: ")) && error.contains("plan first"), "{error}");
+        assert!(
+            error.starts_with(&format!("{field}: ")) && error.contains("plan first"),
+            "{error}"
+        );
     }
     let of_snapshot = json!({"cluster": null, "etcd_cluster": null, "recovery_point": null, "snapshot": "snap-1"});
-    for accepted in [json!({}), json!({"id": "20261123T022000.042Z-1a2b3c4d"}), of_snapshot] {
-        assert!(matches!(accept(with(&apply(), &accepted)), Ok(Request::Apply(_))), "{accepted}");
+    for accepted in [
+        json!({}),
+        json!({"id": "20261123T022000.042Z-1a2b3c4d"}),
+        of_snapshot,
+    ] {
+        assert!(
+            matches!(accept(with(&apply(), &accepted)), Ok(Request::Apply(_))),
+            "{accepted}"
+        );
     }
 }
 
 #[test]
 fn an_empty_event_lists_and_any_other_plans() {
-    let everything = Scope { clusters: ClusterSet::All, etcd_cluster: None };
+    let everything = Scope {
+        clusters: ClusterSet::All,
+        etcd_cluster: None,
+    };
     assert_eq!(accept(json!({})), Ok(Request::List(everything.clone(), 10)));
-    assert_eq!(accept(json!({"mode": "list", "limit": 3})), Ok(Request::List(everything, 3)));
+    assert_eq!(
+        accept(json!({"mode": "list", "limit": 3})),
+        Ok(Request::List(everything, 3))
+    );
     let main = main_of_example();
-    let main = Scope { clusters: ClusterSet::Named([main.cluster].into()), etcd_cluster: Some(main.name) };
+    let main = Scope {
+        clusters: ClusterSet::Named([main.cluster].into()),
+        etcd_cluster: Some(main.name),
+    };
     assert_eq!(accept(of_main("list")), Ok(Request::List(main, 10)));
-    assert!(matches!(accept(with(&of_main("plan"), &json!({"mode": null}))), Ok(Request::Plan(_))));
+    assert!(matches!(
+        accept(with(&of_main("plan"), &json!({"mode": null}))),
+        Ok(Request::Plan(_))
+    ));
 }
 
 #[test]
 fn a_plan_takes_the_newest_point_with_a_fresh_id_and_nothing_allowed() {
-    let request = RestoreRequest { id: restore_id(LATER_ID), ..RestoreRequest::of_latest() };
+    let request = RestoreRequest {
+        id: restore_id(LATER_ID),
+        ..RestoreRequest::of_latest()
+    };
     let nothing = json!({"replace": false, "allow_unordered": false, "verified": false});
     for fields in [json!({}), json!({"recovery_point": "latest"}), nothing] {
-        assert_eq!(plan_of(with(&of_main("plan"), &fields)), request, "{fields}");
+        assert_eq!(
+            plan_of(with(&of_main("plan"), &fields)),
+            request,
+            "{fields}"
+        );
     }
-    assert_eq!(plan_of(with(&of_main("plan"), &json!({"id": ID}))), RestoreRequest { id: id(), ..request });
+    assert_eq!(
+        plan_of(with(&of_main("plan"), &json!({"id": ID}))),
+        RestoreRequest {
+            id: id(),
+            ..request
+        }
+    );
 }
 
 #[test]
@@ -217,7 +301,10 @@ fn each_field_of_a_plan_is_heard() {
     let expected = RestoreRequest {
         id: restore_id(LATER_ID),
         zone: Zone::parse("eu-central-1b").ok(),
-        allowed: [Partial, Attached, Rollback, Corrupt, Unordered, Unattached, Foreign].into(),
+        allowed: [
+            Partial, Attached, Rollback, Corrupt, Unordered, Unattached, Foreign,
+        ]
+        .into(),
         overrides: Overrides {
             volume_type: Some("io2".to_owned()),
             size: Some(30),
@@ -231,33 +318,62 @@ fn each_field_of_a_plan_is_heard() {
     assert_eq!(plan_of(with(&of_main("plan"), &fields)), expected);
     assert!(!plan_of(with(&of_main("plan"), &json!({"cut_over": false}))).cut_over);
     let verified = RestoreRequest::of_point(WhichPoint::Latest { verified: true });
-    assert_eq!(plan_of(with(&of_main("plan"), &json!({"verified": true}))).which, verified.which);
+    assert_eq!(
+        plan_of(with(&of_main("plan"), &json!({"verified": true}))).which,
+        verified.which
+    );
 }
 
 #[test]
 fn a_snapshot_may_be_described() {
     let event = json!({"cluster": "k8s.example.com", "member": "a/a,b,c", "snapshot": "snap-1"});
     let cluster = Some(main_of_example().cluster);
-    let described = Described { cluster, etcd_cluster: None, membership: Membership::parse("a/a,b,c").ok() };
+    let described = Described {
+        cluster,
+        etcd_cluster: None,
+        membership: Membership::parse("a/a,b,c").ok(),
+    };
     assert_eq!(plan_of(event).which, of_snapshot("snap-1", described).which);
 }
 
 #[test]
 fn an_undo_names_the_volumes() {
-    let volumes = [(member("a"), volume_id("vol-1")), (member("b"), volume_id("vol-2"))].into();
-    let request = UndoRequest { volumes, ..undo_of(&[]) };
+    let volumes = [
+        (member("a"), volume_id("vol-1")),
+        (member("b"), volume_id("vol-2")),
+    ]
+    .into();
+    let request = UndoRequest {
+        volumes,
+        ..undo_of(&[])
+    };
     assert_eq!(accept(undo()), Ok(Request::Undo(request.clone())));
     let old_volumes = Some([volume_id("vol-3")].into());
     let naming = with(&undo(), &json!({"old_volumes": ["vol-3"]}));
-    assert_eq!(accept(naming), Ok(Request::Undo(UndoRequest { old_volumes, ..request })));
+    assert_eq!(
+        accept(naming),
+        Ok(Request::Undo(UndoRequest {
+            old_volumes,
+            ..request
+        }))
+    );
 }
 
 #[test]
 fn what_is_outside_clusters_is_refused_in_every_mode() {
     let other = ClusterSet::Named([Cluster::parse("other.example.com").expect("a cluster")].into());
     let of_snapshot = json!({"cluster": "k8s.example.com", "snapshot": "snap-1"});
-    for event in [of_main("list"), of_main("plan"), apply(), undo(), of_snapshot] {
+    for event in [
+        of_main("list"),
+        of_main("plan"),
+        apply(),
+        undo(),
+        of_snapshot,
+    ] {
         let error = accept_of(event, &other).expect_err("it is not looked after");
-        assert_eq!(error, "cluster: `k8s.example.com` is not one of CLUSTERS (other.example.com)");
+        assert_eq!(
+            error,
+            "cluster: `k8s.example.com` is not one of CLUSTERS (other.example.com)"
+        );
     }
 }

@@ -5,39 +5,87 @@ use crate::ec2::required_tags;
 
 /// The plan of a single member, whose volume had the labels `team=etcd` and `stage=live`.
 fn planned(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> RestorePlan {
-    let snapshot = of_one().1.of_volume_with(&tags_of([("team", "etcd"), ("stage", "live")]));
+    let snapshot = of_one()
+        .1
+        .of_volume_with(&tags_of([("team", "etcd"), ("stage", "live")]));
     let required_tags = required_tags::parse(required).expect("tags");
-    plan(&observed(volumes, vec![snapshot]), &of_slot(), &Settings { required_tags, copy_labels, ..settings() }, now())
-        .expect("a plan")
+    plan(
+        &observed(volumes, vec![snapshot]),
+        &of_slot(),
+        &Settings {
+            required_tags,
+            copy_labels,
+            ..settings()
+        },
+        now(),
+    )
+    .expect("a plan")
 }
 
 #[test]
 fn they_are_in_the_create_call_whatever_becomes_of_the_labels() {
     let new = &planned("CostCenter=42,Team=platform", true, Vec::new()).members[0].new;
     let all = new.all_tags();
-    assert_eq!((all["CostCenter"].as_str(), all["stage"].as_str()), ("42", "live"));
-    assert_eq!((all["Team"].as_str(), all.get("team")), ("platform", None), "IAM takes both for one");
+    assert_eq!(
+        (all["CostCenter"].as_str(), all["stage"].as_str()),
+        ("42", "live")
+    );
+    assert_eq!(
+        (all["Team"].as_str(), all.get("team")),
+        ("platform", None),
+        "IAM takes both for one"
+    );
     let without_labels = new.without_labels().all_tags();
     assert!(without_labels.contains_key("CostCenter") && !without_labels.contains_key("stage"));
-    let without_copies = planned("CostCenter=42", false, Vec::new()).members[0].new.all_tags();
+    let without_copies = planned("CostCenter=42", false, Vec::new()).members[0]
+        .new
+        .all_tags();
     assert!(without_copies.contains_key("CostCenter") && !without_copies.contains_key("stage"));
 }
 
 #[test]
 fn only_what_the_member_does_not_bear_is_taken_away_again() {
-    let volume = new_volume("a", ID).tagged("CostCenter", "42").tagged("team", "platform").tagged("Owner", "changed");
+    let volume = new_volume("a", ID)
+        .tagged("CostCenter", "42")
+        .tagged("team", "platform")
+        .tagged("Owner", "changed");
     let volume = volume.tagged("k8s.io/etcd/main", "a/a");
-    let plan = planned("CostCenter=42,team=platform,Owner=x", true, vec![volume.clone()]);
+    let plan = planned(
+        "CostCenter=42,team=platform,Owner=x",
+        true,
+        vec![volume.clone()],
+    );
     let take = tags_of([("CostCenter", "42")]);
-    let expected = TagChange { volume: volume_id("vol-new-a"), write: Tags::new(), take };
-    assert_eq!(plan.unrequired(&made(&["a"]), &[volume]), [(member("a"), expected)]);
+    let expected = TagChange {
+        volume: volume_id("vol-new-a"),
+        write: Tags::new(),
+        take,
+    };
+    assert_eq!(
+        plan.unrequired(&made(&["a"]), &[volume]),
+        [(member("a"), expected)]
+    );
 }
 
 #[test]
 fn they_count_towards_what_a_volume_can_bear() {
-    let required = |tags: usize| (0..tags).map(|n| format!("required-{n}=x")).collect::<Vec<_>>().join(",");
-    assert_eq!(in_the_way(&planned(&required(37), true, Vec::new())), NOTHING);
+    let required = |tags: usize| {
+        (0..tags)
+            .map(|n| format!("required-{n}=x"))
+            .collect::<Vec<_>>()
+            .join(",")
+    };
+    assert_eq!(
+        in_the_way(&planned(&required(37), true, Vec::new())),
+        NOTHING
+    );
     let plan = planned(&required(42), true, Vec::new());
     assert_eq!(in_the_way(&plan), ["TooManyTags"]);
-    assert!(plan.refusals[0].message.contains("tags from the stack's parameter VolumeTags"), "{}", plan.refusals[0]);
+    assert!(
+        plan.refusals[0]
+            .message
+            .contains("tags from the stack's parameter VolumeTags"),
+        "{}",
+        plan.refusals[0]
+    );
 }

@@ -13,13 +13,25 @@ fn whole(slot: &str) -> RecoveryPoint {
 
 /// A plan of `latest`, of that point and the one of [`SLOT`].
 fn beside(point: &RecoveryPoint) -> RestorePlan {
-    planned(&RestoreRequest::of_latest(), Vec::new(), [point.observed(), snapshots()].concat())
+    planned(
+        &RestoreRequest::of_latest(),
+        Vec::new(),
+        [point.observed(), snapshots()].concat(),
+    )
 }
 
 /// The point of `latest`, and the warnings about skipped ones.
 fn latest(plan: RestorePlan) -> (String, Vec<String>) {
-    let passed_over = plan.warnings.into_iter().filter(|warning| warning.kind == WarningType::NewerPointPassedOver);
-    (plan.slot.expect("a point").to_string(), passed_over.map(|warning| warning.message.to_string()).collect())
+    let passed_over = plan
+        .warnings
+        .into_iter()
+        .filter(|warning| warning.kind == WarningType::NewerPointPassedOver);
+    (
+        plan.slot.expect("a point").to_string(),
+        passed_over
+            .map(|warning| warning.message.to_string())
+            .collect(),
+    )
 }
 
 #[test]
@@ -27,47 +39,83 @@ fn latest_is_the_newest_point_that_can_be_started_even_if_etcd_has_to_get_over_d
     for bearable in [
         whole(NEWEST_SLOT),
         whole(NEWEST_SLOT).skewed_by_ms(3_600_000),
-        whole(NEWEST_SLOT).stood("a", 584, 584).stood("b", 528, 524).stood("c", 648, 645),
+        whole(NEWEST_SLOT)
+            .stood("a", 584, 584)
+            .stood("b", 528, 524)
+            .stood("c", 648, 645),
         whole(NEWEST_SLOT).found("b", &stood("b", 100, 100).replacen("ok", "degraded", 1)),
     ] {
-        assert_eq!(latest(beside(&bearable)), (NEWEST_SLOT.to_owned(), Vec::new()));
+        assert_eq!(
+            latest(beside(&bearable)),
+            (NEWEST_SLOT.to_owned(), Vec::new())
+        );
     }
-    assert_eq!(latest(beside(&whole(OLDER_SLOT))), (SLOT.to_owned(), Vec::new()));
+    assert_eq!(
+        latest(beside(&whole(OLDER_SLOT))),
+        (SLOT.to_owned(), Vec::new())
+    );
 }
 
 #[test]
 fn latest_passes_over_what_cannot_be_started_in_a_known_order_and_says_why() {
     let event = r#"{"cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": "2026-11-23T03:00:00Z"}"#;
     let unread = format!(
-        "c has not been read by `verify` (snap-c-{NEWEST_SLOT})). To have {NEWEST_SLOT} read, send this to the \
-                 `verify` function: {event}"
+        "c has not been read by `verify` (snap-c-{NEWEST_SLOT})). To have {NEWEST_SLOT} read, \
+         send this to the `verify` function: {event}"
     );
     for (worse, why) in [
-        (point(NEWEST_SLOT, &[Completed; 2]).verified(), "it is partial"),
-        (point(NEWEST_SLOT, &[Completed, Error, Completed]).verified(), "it is partial"),
-        (point(NEWEST_SLOT, &[Completed, Completed, Pending]).verified(), "it is pending"),
+        (
+            point(NEWEST_SLOT, &[Completed; 2]).verified(),
+            "it is partial",
+        ),
+        (
+            point(NEWEST_SLOT, &[Completed, Error, Completed]).verified(),
+            "it is partial",
+        ),
+        (
+            point(NEWEST_SLOT, &[Completed, Completed, Pending]).verified(),
+            "it is pending",
+        ),
         (whole(NEWEST_SLOT).corrupt(), "it was found corrupt"),
         (whole(NEWEST_SLOT).found("c", ""), unread.as_str()),
         (whole(NEWEST_SLOT).found("c", OK), unread.as_str()),
-        (whole(NEWEST_SLOT).found("c", "ok at=then term=2 last=2.100 reason=commit=100"), unread.as_str()),
-        (whole(NEWEST_SLOT).found("c", "unsupported reason=xfs"), "c was found unsupported"),
-        (whole(NEWEST_SLOT).of_another_etcd("c"), "its members contradict each other: "),
+        (
+            whole(NEWEST_SLOT).found("c", "ok at=then term=2 last=2.100 reason=commit=100"),
+            unread.as_str(),
+        ),
+        (
+            whole(NEWEST_SLOT).found("c", "unsupported reason=xfs"),
+            "c was found unsupported",
+        ),
+        (
+            whole(NEWEST_SLOT).of_another_etcd("c"),
+            "its members contradict each other: ",
+        ),
     ] {
         let plan = beside(&worse);
         let first = &plan.before()[0];
         if why == unread {
             let says = format!("There is a newer recovery point, {NEWEST_SLOT}");
-            assert!(first.starts_with(&says) && first.ends_with(event), "{first}");
+            assert!(
+                first.starts_with(&says) && first.ends_with(event),
+                "{first}"
+            );
         } else {
             assert!(first.starts_with("Pause "), "{first}");
         }
         let (slot, told) = latest(plan);
         assert_eq!((slot.as_str(), told.len()), (SLOT, 1), "{why}");
-        assert!(told[0].contains(&format!("newer points were skipped: {NEWEST_SLOT} ({why}")), "{told:?}");
+        assert!(
+            told[0].contains(&format!("newer points were skipped: {NEWEST_SLOT} ({why}")),
+            "{told:?}"
+        );
     }
     let all = [whole(NEWEST_SLOT).found("c", "").observed(), snapshots()].concat();
     let of_another = planned(&RestoreRequest::of_slot(SLOT), Vec::new(), all);
-    assert!(of_another.before()[0].starts_with("Pause "), "nobody asked for the newest one");
+    assert!(
+        of_another.before()[0].starts_with("Pause "),
+        "nobody asked for the newest one"
+    );
 }
 
 #[test]
@@ -76,7 +124,10 @@ fn of_many_points_that_were_passed_over_a_few_are_told() {
     let all = (3..9).flat_map(at).chain(snapshots()).collect();
     let (slot, told) = latest(planned(&RestoreRequest::of_latest(), Vec::new(), all));
     assert_eq!((slot.as_str(), told.len()), (SLOT, 1));
-    assert!(told[0].contains(", and 3 more. To have 2026-11-23T08:00:00Z read"), "{told:?}");
+    assert!(
+        told[0].contains(", and 3 more. To have 2026-11-23T08:00:00Z read"),
+        "{told:?}"
+    );
 }
 
 #[test]
@@ -91,15 +142,32 @@ fn the_only_member_of_an_etcd_cluster_needs_no_position() {
 #[test]
 fn latest_tells_newer_snapshots_that_do_not_count() {
     let told = |others: Vec<Snapshot>| {
-        let (slot, told) = latest(planned(&RestoreRequest::of_latest(), Vec::new(), [others, snapshots()].concat()));
+        let (slot, told) = latest(planned(
+            &RestoreRequest::of_latest(),
+            Vec::new(),
+            [others, snapshots()].concat(),
+        ));
         assert_eq!(slot, SLOT);
         told.concat()
     };
-    let tagged = |slot| whole(slot).observed().into_iter().map(|one| one.tagged(tags::CLUSTER, "x")).collect();
+    let tagged = |slot| {
+        whole(slot)
+            .observed()
+            .into_iter()
+            .map(|one| one.tagged(tags::CLUSTER, "x"))
+            .collect()
+    };
     let newer = told(tagged(NEWEST_SLOT));
-    assert!(newer.contains("newer snapshots exist. ") && newer.contains("aws ec2 delete-tags"), "{newer}");
+    assert!(
+        newer.contains("newer snapshots exist. ") && newer.contains("aws ec2 delete-tags"),
+        "{newer}"
+    );
     assert_eq!(told(tagged(OLDER_SLOT)), "");
-    let copies = whole(NEWEST_SLOT).observed().into_iter().map(Snapshot::copied).collect();
+    let copies = whole(NEWEST_SLOT)
+        .observed()
+        .into_iter()
+        .map(Snapshot::copied)
+        .collect();
     assert_eq!(told(copies), "", "they are nobody's points");
 }
 
@@ -109,59 +177,129 @@ fn latest_verified_is_the_newest_of_which_all_members_are_ok() {
     let degraded = stood("c", 100, 100).replacen("ok", "degraded", 1);
     for unverified in ["", OK, "unsupported", &degraded] {
         let newest = whole(SLOT).found("c", unverified).observed();
-        let plan = planned(&request, Vec::new(), [newest, whole(OLDER_SLOT).observed()].concat());
+        let plan = planned(
+            &request,
+            Vec::new(),
+            [newest, whole(OLDER_SLOT).observed()].concat(),
+        );
         assert_eq!(plan.slot, Slot::parse(OLDER_SLOT), "{unverified:?}");
     }
     let (kind, message) = error_of(&request, whole(SLOT).found("c", &degraded).observed());
     assert_eq!(kind, RefusalKind::NoSuchRecoveryPoint);
-    assert!(message.contains(&format!("{SLOT} (not every member was found `ok`)")), "{message}");
+    assert!(
+        message.contains(&format!("{SLOT} (not every member was found `ok`)")),
+        "{message}"
+    );
 }
 
 #[test]
 fn what_is_not_there_is_refused_in_every_mode() {
-    let of_events = |snapshot: Snapshot| snapshot.marked(&[(tags::SNAPSHOT_ETCD_CLUSTER, "events")]);
+    let of_events =
+        |snapshot: Snapshot| snapshot.marked(&[(tags::SNAPSHOT_ETCD_CLUSTER, "events")]);
     let there = format!("no recovery point {OLDER_SLOT}; there are points from {SLOT} to {SLOT}");
     for (request, snapshots, why) in [
-        (RestoreRequest::of_slot(OLDER_SLOT), snapshots(), there.as_str()),
-        (RestoreRequest::of_slot(SLOT), Vec::new(), "in this account and region"),
-        (RestoreRequest::of_latest(), Vec::new(), "in this account and region"),
-        (RestoreRequest::of_latest(), snapshots().into_iter().map(of_events).collect(), ""),
-        (of_snapshot("snap-gone", Described::default()), snapshots(), "snapshot: there is no snap-gone"),
+        (
+            RestoreRequest::of_slot(OLDER_SLOT),
+            snapshots(),
+            there.as_str(),
+        ),
+        (
+            RestoreRequest::of_slot(SLOT),
+            Vec::new(),
+            "in this account and region",
+        ),
+        (
+            RestoreRequest::of_latest(),
+            Vec::new(),
+            "in this account and region",
+        ),
+        (
+            RestoreRequest::of_latest(),
+            snapshots().into_iter().map(of_events).collect(),
+            "",
+        ),
+        (
+            of_snapshot("snap-gone", Described::default()),
+            snapshots(),
+            "snapshot: there is no snap-gone",
+        ),
     ] {
         let (kind, message) = error_of(&request, snapshots);
-        assert!(kind == RefusalKind::NoSuchRecoveryPoint && message.contains(why), "{message}");
+        assert!(
+            kind == RefusalKind::NoSuchRecoveryPoint && message.contains(why),
+            "{message}"
+        );
     }
-    let (kind, message) = error_of(&RestoreRequest::of_slot(SLOT).of_members(&["a", "z"]), snapshots());
+    let (kind, message) = error_of(
+        &RestoreRequest::of_slot(SLOT).of_members(&["a", "z"]),
+        snapshots(),
+    );
     assert_eq!(kind, RefusalKind::InvalidRequest);
-    assert_eq!(message, "members: the recovery point has no member `z`; it has a, b, c");
+    assert_eq!(
+        message,
+        "members: the recovery point has no member `z`; it has a, b, c"
+    );
 }
 
 #[test]
 fn a_zone_is_one_members() {
-    let moved = RestoreRequest { zone: Zone::parse("eu-central-1z").ok(), ..RestoreRequest::of_slot(SLOT) };
+    let moved = RestoreRequest {
+        zone: Zone::parse("eu-central-1z").ok(),
+        ..RestoreRequest::of_slot(SLOT)
+    };
     let (kind, message) = error_of(&moved, snapshots());
-    assert!(kind == RefusalKind::InvalidRequest && message.starts_with("zone: "), "{message}");
+    assert!(
+        kind == RefusalKind::InvalidRequest && message.starts_with("zone: "),
+        "{message}"
+    );
     let of_a = moved.of_members(&["a"]);
     let plan = planned(&of_a, Vec::new(), snapshots());
     assert_eq!(plan.members[0].new.zone.as_str(), "eu-central-1z");
-    assert!(warns(&plan.warnings, WarningType::NewVolumeDiffers, "moves from eu-central-1a to eu-central-1z"));
+    assert!(warns(
+        &plan.warnings,
+        WarningType::NewVolumeDiffers,
+        "moves from eu-central-1a to eu-central-1z"
+    ));
     // It does not hide what is wrong with the member.
     let pending = point(SLOT, &[Pending, Completed, Completed]).observed();
-    assert_eq!(against(&of_a, Vec::new(), pending), ["SnapshotNotCompleted", "MemberRollback"]);
+    assert_eq!(
+        against(&of_a, Vec::new(), pending),
+        ["SnapshotNotCompleted", "MemberRollback"]
+    );
     let stays = planned(&RestoreRequest::of_slot(SLOT), Vec::new(), snapshots());
-    let zones: Vec<&str> = stays.members.iter().map(|member| member.new.zone.as_str()).collect();
+    let zones: Vec<&str> = stays
+        .members
+        .iter()
+        .map(|member| member.new.zone.as_str())
+        .collect();
     assert_eq!(zones, ["eu-central-1a", "eu-central-1b", "eu-central-1c"]);
 }
 
 #[test]
 fn a_new_volume_bears_all_that_kops_gives_and_the_labels_of_the_old_one() {
-    let had = tags_of([("Name", "another"), ("team", "x"), ("aws:x", "y"), ("k8s.io/role/master", "")]);
-    let labelled = snapshots().into_iter().map(|snapshot| snapshot.of_volume_with(&had)).collect();
+    let had = tags_of([
+        ("Name", "another"),
+        ("team", "x"),
+        ("aws:x", "y"),
+        ("k8s.io/role/master", ""),
+    ]);
+    let labelled = snapshots()
+        .into_iter()
+        .map(|snapshot| snapshot.of_volume_with(&had))
+        .collect();
     let plan = planned(&RestoreRequest::of_slot(SLOT), Vec::new(), labelled);
     for one in &plan.members {
         let mut expected = kops_tags(one.lineage.member.as_str());
         expected.insert("team".to_owned(), "x".to_owned());
         assert_eq!(one.full, expected);
     }
-    assert!(warns(&plan.warnings, WarningType::NewVolumeDiffers, "`Name` `another`"), "{:?}", plan.warnings);
+    assert!(
+        warns(
+            &plan.warnings,
+            WarningType::NewVolumeDiffers,
+            "`Name` `another`"
+        ),
+        "{:?}",
+        plan.warnings
+    );
 }

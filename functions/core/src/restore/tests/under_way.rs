@@ -15,19 +15,31 @@ fn left(member: &str) -> Volume {
 
 fn told(volumes: &[Volume]) -> String {
     let [one]: [UnderWay; 1] = under_way(volumes).try_into().expect("one restore");
-    one.how_to_finish(volumes, &staged_point().snapshots).to_string()
+    one.how_to_finish(volumes, &staged_point().snapshots)
+        .to_string()
 }
 
-const UNDO: &str = r#"{"mode": "undo", "cluster": "k8s.example.com", "etcd_cluster": "main", "volumes": "#;
+const UNDO: &str =
+    r#"{"mode": "undo", "cluster": "k8s.example.com", "etcd_cluster": "main", "volumes": "#;
 const ALL: &str = r#"{"a": "vol-new-a", "b": "vol-new-b", "c": "vol-new-c"}"#;
 
 #[test]
 fn between_its_stages_the_event_that_goes_on_is_told() {
-    let volumes = [live_volume("a"), live_volume("c"), left("b"), retired("b"), retired("a")];
+    let volumes = [
+        live_volume("a"),
+        live_volume("c"),
+        left("b"),
+        retired("b"),
+        retired("a"),
+    ];
     let told = told(&volumes);
-    let (_, events) = told.split_once("To undo it, send this to the `restore` function: ").expect("an event");
+    let (_, events) = told
+        .split_once("To undo it, send this to the `restore` function: ")
+        .expect("an event");
     let (undo, rest) = events.split_once(". To go on, ").expect("more");
-    let (_, then) = rest.split_once("send this to the `restore` function: ").expect("another event");
+    let (_, then) = rest
+        .split_once("send this to the `restore` function: ")
+        .expect("another event");
     let expected = json!({
         "mode": "apply",
         "cluster": "k8s.example.com",
@@ -40,7 +52,10 @@ fn between_its_stages_the_event_that_goes_on_is_told() {
         "id": ID,
     });
     assert_eq!(serde_json::from_str::<Value>(then).expect("JSON"), expected);
-    assert_eq!(undo, format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-a", "vol-b"]}}"#));
+    assert_eq!(
+        undo,
+        format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-a", "vol-b"]}}"#)
+    );
     assert_eq!(under_way(&volumes)[0].made_from().count(), 1);
 }
 
@@ -51,8 +66,13 @@ fn within_its_first_stage_the_same_apply_goes_on() {
         vec![marked("a", "1/2"), marked("b", "2/2"), marked("c", "1/2")],
         vec![new_volume("a", ID), new_volume("b", ID)],
         // Its snapshot is gone: the event could not be carried out.
-        vec![live_volume("a"), live_volume("c"), left("b").made_from("snap-gone")],
-        // One volume of the first stage is gone. The other member alone is no quorum that b could join.
+        vec![
+            live_volume("a"),
+            live_volume("c"),
+            left("b").made_from("snap-gone"),
+        ],
+        // One volume of the first stage is gone. The other member alone is no quorum that b could
+        // join.
         vec![live_volume("a"), left("b")],
         // Nobody else is there.
         vec![left("b")],
@@ -67,13 +87,19 @@ fn within_its_first_stage_the_same_apply_goes_on() {
 fn an_undo_names_every_volume_that_it_made_even_if_no_old_one_does() {
     // Otherwise a restored member would meet members that got their old volumes back.
     let told = told(&[live_volume("a"), left("b"), live_volume("c"), retired("b")]);
-    assert!(told.contains(&format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-b"]}}"#)), "{told}");
+    assert!(
+        told.contains(&format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-b"]}}"#)),
+        "{told}"
+    );
 }
 
 #[test]
 fn a_volume_that_another_restore_made_is_none_of_its_own() {
     let told = told(&[new_volume("b", ID), live_volume("a")]);
-    assert!(told.contains(&format!(r#"{UNDO}{{"b": "vol-new-b"}}"#)), "{told}");
+    assert!(
+        told.contains(&format!(r#"{UNDO}{{"b": "vol-new-b"}}"#)),
+        "{told}"
+    );
 }
 
 #[test]
@@ -94,32 +120,57 @@ fn what_is_over_or_nobodys_is_not_under_way() {
 
 #[test]
 fn another_plan_is_refused_with_the_event_that_goes_on() {
-    let volumes = vec![live_volume("a"), live_volume("c"), left("b").tagged(tags::RESTORE, LATER_ID)];
+    let volumes = vec![
+        live_volume("a"),
+        live_volume("c"),
+        left("b").tagged(tags::RESTORE, LATER_ID),
+    ];
     let refusal = only_refusal(&of_slot(), volumes, staged_point().observed());
-    assert!(refusal.starts_with("RestoreInProgress: ") && refusal.contains(r#""stage": 2"#), "{refusal}");
+    assert!(
+        refusal.starts_with("RestoreInProgress: ") && refusal.contains(r#""stage": 2"#),
+        "{refusal}"
+    );
 }
 
-/// The events that undo the finished restores, which are found through the volumes that they replaced.
+/// The events that undo the finished restores, which are found through the volumes that they
+/// replaced.
 fn undos(volumes: &[Volume]) -> Vec<String> {
-    finished(&main_of_example(), volumes).into_iter().map(|one| one.undo.to_string()).collect()
+    finished(&main_of_example(), volumes)
+        .into_iter()
+        .map(|one| one.undo.to_string())
+        .collect()
 }
 
 #[test]
 fn a_finished_restore_has_the_event_that_gives_the_old_volumes_back() {
-    let volumes = ["a", "b"].into_iter().flat_map(|member| [live_volume(member), retired(member)]);
-    let [undo] = undos(&volumes.collect::<Vec<_>>()).try_into().expect("one restore");
+    let volumes = ["a", "b"]
+        .into_iter()
+        .flat_map(|member| [live_volume(member), retired(member)]);
+    let [undo] = undos(&volumes.collect::<Vec<_>>())
+        .try_into()
+        .expect("one restore");
     let volumes = r#"{"a": "vol-new-a", "b": "vol-new-b"}, "old_volumes": ["vol-a", "vol-b"]}"#;
     assert_eq!(undo, format!("{UNDO}{volumes}"));
 }
 
 #[test]
 fn an_undo_takes_back_the_volumes_of_members_that_had_none_before() {
-    let volumes = [live_volume("a"), live_volume("b"), live_volume("c"), retired("c")];
+    let volumes = [
+        live_volume("a"),
+        live_volume("b"),
+        live_volume("c"),
+        retired("c"),
+    ];
     let [undo] = undos(&volumes).try_into().expect("one restore");
     assert!(undo.contains(ALL), "{undo}");
     let later = live_volume("a").created_at("2026-11-24T02:15:00Z");
-    let [undo] = undos(&[later, live_volume("c"), retired("c")]).try_into().expect("one restore");
-    assert!(undo.contains(r#""volumes": {"c": "vol-new-c"}"#), "another restore made a's volume: {undo}");
+    let [undo] = undos(&[later, live_volume("c"), retired("c")])
+        .try_into()
+        .expect("one restore");
+    assert!(
+        undo.contains(r#""volumes": {"c": "vol-new-c"}"#),
+        "another restore made a's volume: {undo}"
+    );
 }
 
 #[test]
@@ -131,7 +182,10 @@ fn a_restore_that_is_not_finished_or_cannot_be_undone_has_no_such_event() {
         vec![retired("a")],
         // The old one is gone.
         vec![live_volume("a")],
-        vec![live_volume("a"), retired("a").in_state(VolumeState::Deleting)],
+        vec![
+            live_volume("a"),
+            retired("a").in_state(VolumeState::Deleting),
+        ],
     ] {
         assert_eq!(undos(&volumes), NOTHING, "{volumes:#?}");
     }

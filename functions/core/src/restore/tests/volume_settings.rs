@@ -9,7 +9,9 @@ use crate::ec2::recorded_volume::RecordedVolume;
 
 /// `type size iops throughput encrypted key`, as words, with `-` for missing values.
 fn in_words(settings: Result<VolumeSettings, Text>) -> String {
-    let Ok(settings) = settings else { return settings.expect_err("an error").to_string() };
+    let Ok(settings) = settings else {
+        return settings.expect_err("an error").to_string();
+    };
     let or_none = |number: Option<u32>| number.map_or("-".to_owned(), |number| number.to_string());
     format!(
         "{} {} {} {} {} {}",
@@ -17,18 +19,27 @@ fn in_words(settings: Result<VolumeSettings, Text>) -> String {
         settings.size_gib,
         or_none(settings.iops),
         or_none(settings.throughput),
-        if settings.encrypted { "encrypted" } else { "plain" },
+        if settings.encrypted {
+            "encrypted"
+        } else {
+            "plain"
+        },
         settings.kms_key.as_deref().unwrap_or("-")
     )
 }
 
 fn recorded(words: &str) -> RecordedVolume {
-    RecordedVolume::parse(&format!("id=vol-a zone=eu-central-1a {words}")).expect("a recorded volume")
+    RecordedVolume::parse(&format!("id=vol-a zone=eu-central-1a {words}"))
+        .expect("a recorded volume")
 }
 
 /// A snapshot of a volume of 20 GiB.
 fn snapshot(kms_key: Option<&str>) -> Snapshot {
-    Snapshot { encrypted: kms_key.is_some(), kms_key: kms_key.map(str::to_owned), ..snapshots().remove(0) }
+    Snapshot {
+        encrypted: kms_key.is_some(),
+        kms_key: kms_key.map(str::to_owned),
+        ..snapshots().remove(0)
+    }
 }
 
 /// The settings that an event gives. `""` and 0 are those that it does not give.
@@ -46,8 +57,16 @@ fn a_volume_is_as_it_was_recorded_unless_the_event_says_otherwise() {
     let gp3 = "type=gp3 size=20 iops=4000 throughput=250";
     let io1 = "type=io1 size=20 iops=100";
     for (recorded_words, given, expected) in [
-        ("type=gp3 size=20", given("", 0, 0), "gp3 20 3000 125 plain -"),
-        ("type=io2 size=20", given("", 0, 0), "iops: is missing, and a io2 volume needs it"),
+        (
+            "type=gp3 size=20",
+            given("", 0, 0),
+            "gp3 20 3000 125 plain -",
+        ),
+        (
+            "type=io2 size=20",
+            given("", 0, 0),
+            "iops: is missing, and a io2 volume needs it",
+        ),
         // A volume is never smaller than its snapshot, nor than the old one.
         ("type=gp2 size=8", given("", 0, 0), "gp2 20 - - plain -"),
         ("type=gp2 size=64", given("", 0, 0), "gp2 64 - - plain -"),
@@ -57,18 +76,40 @@ fn a_volume_is_as_it_was_recorded_unless_the_event_says_otherwise() {
         (io1, given("io2", 200, 0), "io2 20 200 - plain -"),
         // What was provisioned for another type says nothing of this one.
         (gp3, given("gp2", 0, 0), "gp2 20 - - plain -"),
-        (gp3, given("io2", 0, 0), "iops: is missing, and a io2 volume needs it"),
+        (
+            gp3,
+            given("io2", 0, 0),
+            "iops: is missing, and a io2 volume needs it",
+        ),
         (io1, given("gp3", 0, 0), "gp3 20 3000 125 plain -"),
-        (io1, given("io2", 0, 0), "iops: is missing, and a io2 volume needs it"),
+        (
+            io1,
+            given("io2", 0, 0),
+            "iops: is missing, and a io2 volume needs it",
+        ),
         // If nothing was recorded, the volume is as kops makes one.
         ("", given("", 0, 0), "gp3 20 3000 125 plain -"),
         ("", given("gp2", 0, 0), "gp2 20 - - plain -"),
-        ("", given("io1", 0, 0), "iops: is missing, and a io1 volume needs it"),
+        (
+            "",
+            given("io1", 0, 0),
+            "iops: is missing, and a io1 volume needs it",
+        ),
         // What the type does not take is refused.
-        ("type=gp2 size=20", given("", 3000, 0), "iops: a gp2 volume takes none; gp3, io1 and io2 do"),
-        (gp3, given("io2", 0, 125), "throughput: a io2 volume takes none; gp3 does"),
+        (
+            "type=gp2 size=20",
+            given("", 3000, 0),
+            "iops: a gp2 volume takes none; gp3, io1 and io2 do",
+        ),
+        (
+            gp3,
+            given("io2", 0, 125),
+            "throughput: a io2 volume takes none; gp3 does",
+        ),
     ] {
-        let recorded = Some(recorded_words).filter(|words| !words.is_empty()).map(recorded);
+        let recorded = Some(recorded_words)
+            .filter(|words| !words.is_empty())
+            .map(recorded);
         let settings = settings(recorded.as_ref(), &snapshot(None), &given, None);
         assert_eq!(in_words(settings), expected, "{recorded_words} {given:?}");
     }
@@ -77,55 +118,112 @@ fn a_volume_is_as_it_was_recorded_unless_the_event_says_otherwise() {
 /// The limits are those of EC2's API reference, `CreateVolume`.
 #[test]
 fn a_size_is_accepted_within_the_limits_of_its_type() {
-    for (volume_type, least, most) in
-        [("gp2", 20, 16_384), ("gp3", 20, 65_536), ("st1", 125, 16_384), ("standard", 20, 1024)]
-    {
+    for (volume_type, least, most) in [
+        ("gp2", 20, 16_384),
+        ("gp3", 20, 65_536),
+        ("st1", 125, 16_384),
+        ("standard", 20, 1024),
+    ] {
         let of = |size| {
-            let sized = Overrides { size: Some(size), ..given(volume_type, 0, 0) };
+            let sized = Overrides {
+                size: Some(size),
+                ..given(volume_type, 0, 0)
+            };
             in_words(settings(None, &snapshot(None), &sized, None))
         };
         for size in [least, most] {
-            assert!(of(size).starts_with(&format!("{volume_type} {size} ")), "{}", of(size));
+            assert!(
+                of(size).starts_with(&format!("{volume_type} {size} ")),
+                "{}",
+                of(size)
+            );
         }
         for size in [0, least - 1, most + 1] {
-            let (refused, accepted) = (format!("size: {size} GiB"), format!("can have {least} to {most} GiB"));
-            assert!(of(size).starts_with(&refused) && of(size).ends_with(&accepted), "{}", of(size));
+            let (refused, accepted) = (
+                format!("size: {size} GiB"),
+                format!("can have {least} to {most} GiB"),
+            );
+            assert!(
+                of(size).starts_with(&refused) && of(size).ends_with(&accepted),
+                "{}",
+                of(size)
+            );
         }
     }
 }
 
-/// kubernetes/kops#10842. The ranges are those of EC2's API reference, `CreateVolume`, and the ratios those of the EBS user
-/// guide, volume types.
+/// kubernetes/kops#10842. The ranges are those of EC2's API reference, `CreateVolume`, and the
+/// ratios those of the EBS user guide, volume types.
 #[test]
 fn iops_and_throughput_that_ec2_would_refuse_are_refused_by_the_plan() {
-    let (gp3, fast) = ("type=gp3 size=20 iops=3000 throughput=125", "type=gp3 size=20 iops=8000 throughput=1000");
+    let (gp3, fast) = (
+        "type=gp3 size=20 iops=3000 throughput=125",
+        "type=gp3 size=20 iops=8000 throughput=1000",
+    );
     for (recorded_words, given, expected) in [
         (gp3, given("", 10_000, 2000), "gp3 20 10000 2000 "),
-        (gp3, given("", 10_001, 0), "iops: 10001 is not accepted. A gp3 volume of 20 GiB can have 3000 to 10000 IOPS"),
-        (gp3, Overrides { size: Some(21), ..given("", 10_001, 0) }, "gp3 21 10001 125 "),
+        (
+            gp3,
+            given("", 10_001, 0),
+            "iops: 10001 is not accepted. A gp3 volume of 20 GiB can have 3000 to 10000 IOPS",
+        ),
+        (
+            gp3,
+            Overrides {
+                size: Some(21),
+                ..given("", 10_001, 0)
+            },
+            "gp3 21 10001 125 ",
+        ),
         (gp3, given("", 2999, 0), "iops: 2999 is not accepted"),
         (gp3, given("", 0, 750), "gp3 20 3000 750 "),
         (
             gp3,
             given("", 0, 751),
-            "throughput: 751 MiB/s is not accepted. A gp3 volume with 3000 IOPS can have 125 to 750",
+            "throughput: 751 MiB/s is not accepted. A gp3 volume with 3000 IOPS can have 125 to \
+             750",
         ),
-        (gp3, given("", 0, 124), "throughput: 124 MiB/s is not accepted"),
-        (fast, given("", 3000, 0), "throughput: 1000 MiB/s is not accepted"),
+        (
+            gp3,
+            given("", 0, 124),
+            "throughput: 124 MiB/s is not accepted",
+        ),
+        (
+            fast,
+            given("", 3000, 0),
+            "throughput: 1000 MiB/s is not accepted",
+        ),
         (gp3, given("io1", 1000, 0), "io1 20 1000 - "),
-        (gp3, given("io1", 1001, 0), "iops: 1001 is not accepted. A io1 volume of 20 GiB can have 100 to 1000 IOPS"),
+        (
+            gp3,
+            given("io1", 1001, 0),
+            "iops: 1001 is not accepted. A io1 volume of 20 GiB can have 100 to 1000 IOPS",
+        ),
         (gp3, given("io2", 20_001, 0), "iops: 20001 is not accepted"),
         (gp3, given("st1", 0, 0), "size: 20 GiB is not accepted"),
         // EC2 has made such a volume before.
-        ("type=gp3 size=20 iops=99000 throughput=9000", given("", 0, 0), "gp3 20 99000 9000 "),
+        (
+            "type=gp3 size=20 iops=99000 throughput=9000",
+            given("", 0, 0),
+            "gp3 20 99000 9000 ",
+        ),
     ] {
-        let said = in_words(settings(Some(&recorded(recorded_words)), &snapshot(None), &given, None));
-        assert!(said.starts_with(expected), "{recorded_words} {given:?}: {said}");
+        let said = in_words(settings(
+            Some(&recorded(recorded_words)),
+            &snapshot(None),
+            &given,
+            None,
+        ));
+        assert!(
+            said.starts_with(expected),
+            "{recorded_words} {given:?}: {said}"
+        );
     }
 }
 
 proptest! {
-    /// The settings of a volume are recorded in a tag, and a new volume from its snapshot has the same ones.
+    /// The settings of a volume are recorded in a tag, and a new volume from its snapshot has the
+    /// same ones.
     #[test]
     fn what_a_volume_was_recorded_to_be_it_becomes(
         volume_type in prop::sample::select(vec!["gp3", "gp2", "io1", "io2", "st1", "sc1", "standard"]),
@@ -160,50 +258,138 @@ proptest! {
 
 #[test]
 fn whose_key_encrypts_a_volume_follows_from_who_owns_the_snapshot() {
-    let on = DefaultEncryption { is_on: true, key: Some("arn:default".to_owned()) };
-    let off = DefaultEncryption { is_on: false, ..on.clone() };
-    let named = || Overrides { kms_key: Some("arn:named".to_owned()), ..Overrides::default() };
+    let on = DefaultEncryption {
+        is_on: true,
+        key: Some("arn:default".to_owned()),
+    };
+    let off = DefaultEncryption {
+        is_on: false,
+        ..on.clone()
+    };
+    let named = || Overrides {
+        kms_key: Some("arn:named".to_owned()),
+        ..Overrides::default()
+    };
     for (key, own, overrides, default, expected) in [
         (None, true, Overrides::default(), Some(&off), (false, None)),
         (None, true, Overrides::default(), None, (false, None)),
-        (None, true, Overrides::default(), Some(&on), (true, Some("arn:default"))),
-        (Some("arn:own"), true, Overrides::default(), Some(&on), (true, Some("arn:own"))),
-        (Some("arn:theirs"), false, Overrides::default(), Some(&off), (true, Some("arn:default"))),
-        (Some("arn:theirs"), false, Overrides::default(), None, (true, None)),
-        (Some("arn:theirs"), false, named(), Some(&off), (true, Some("arn:named"))),
-        (Some("arn:own"), true, named(), None, (true, Some("arn:named"))),
+        (
+            None,
+            true,
+            Overrides::default(),
+            Some(&on),
+            (true, Some("arn:default")),
+        ),
+        (
+            Some("arn:own"),
+            true,
+            Overrides::default(),
+            Some(&on),
+            (true, Some("arn:own")),
+        ),
+        (
+            Some("arn:theirs"),
+            false,
+            Overrides::default(),
+            Some(&off),
+            (true, Some("arn:default")),
+        ),
+        (
+            Some("arn:theirs"),
+            false,
+            Overrides::default(),
+            None,
+            (true, None),
+        ),
+        (
+            Some("arn:theirs"),
+            false,
+            named(),
+            Some(&off),
+            (true, Some("arn:named")),
+        ),
+        (
+            Some("arn:own"),
+            true,
+            named(),
+            None,
+            (true, Some("arn:named")),
+        ),
         (None, true, named(), Some(&off), (true, Some("arn:named"))),
     ] {
-        let snapshot = Snapshot { is_of_account: own, ..snapshot(key) };
+        let snapshot = Snapshot {
+            is_of_account: own,
+            ..snapshot(key)
+        };
         // What was recorded of the old volume's encryption does not matter.
         let recorded = recorded("type=gp2 size=20 encrypted=true kms=arn:recorded");
-        let VolumeSettings { encrypted, kms_key, .. } =
-            settings(Some(&recorded), &snapshot, &overrides, default).expect("settings");
-        assert_eq!((encrypted, kms_key.as_deref()), expected, "{key:?} {own} {overrides:?} {default:?}");
+        let VolumeSettings {
+            encrypted, kms_key, ..
+        } = settings(Some(&recorded), &snapshot, &overrides, default).expect("settings");
+        assert_eq!(
+            (encrypted, kms_key.as_deref()),
+            expected,
+            "{key:?} {own} {overrides:?} {default:?}"
+        );
     }
 }
 
 /// kubernetes/kops#9141: gp2 became io2, and a roll-back made gp2 again without a word.
 #[test]
 fn settings_that_changed_since_the_backup_are_told_once_with_what_keeps_them() {
-    let enlarged = old_volumes().into_iter().map(|volume| Volume { size_gib: 64, ..volume }).collect();
+    let enlarged = old_volumes()
+        .into_iter()
+        .map(|volume| Volume {
+            size_gib: 64,
+            ..volume
+        })
+        .collect();
     let plan = planned(&of_slot(), enlarged, snapshots());
     let keeps = r#"plan again with `"size": 64`"#;
-    assert!(plan.warnings.iter().any(|one| one.message.ends_with(keeps)), "{:?}", plan.warnings);
-    let faster = |volume| Volume { volume_type: "io2".to_owned(), iops: Some(5000), throughput: None, ..volume };
+    assert!(
+        plan.warnings.iter().any(|one| one.message.ends_with(keeps)),
+        "{:?}",
+        plan.warnings
+    );
+    let faster = |volume| Volume {
+        volume_type: "io2".to_owned(),
+        iops: Some(5000),
+        throughput: None,
+        ..volume
+    };
     let volumes: Vec<Volume> = old_volumes().into_iter().map(faster).collect();
     let told = |request: &RestoreRequest| {
         let plan = planned(request, volumes.clone(), snapshots());
         let messages = plan.warnings.into_iter().map(|warning| warning.message);
-        messages.filter(|message| message.contains("have changed since the backup")).collect::<Vec<_>>()
+        messages
+            .filter(|message| message.contains("have changed since the backup"))
+            .collect::<Vec<_>>()
     };
     let of_all = told(&of_slot());
     assert_eq!(of_all.len(), 1, "{of_all:?}");
-    assert!(of_all[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#), "{of_all:?}");
+    assert!(
+        of_all[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#),
+        "{of_all:?}"
+    );
     // What the event gives is no question any more. The rest still is.
-    let with = |overrides| told(&RestoreRequest { overrides, ..of_slot() });
-    let larger = with(Overrides { size: Some(40), ..Overrides::default() });
-    assert!(larger[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#), "{larger:?}");
-    let overrides = Overrides { volume_type: Some("io2".to_owned()), iops: Some(5000), ..Overrides::default() };
+    let with = |overrides| {
+        told(&RestoreRequest {
+            overrides,
+            ..of_slot()
+        })
+    };
+    let larger = with(Overrides {
+        size: Some(40),
+        ..Overrides::default()
+    });
+    assert!(
+        larger[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#),
+        "{larger:?}"
+    );
+    let overrides = Overrides {
+        volume_type: Some("io2".to_owned()),
+        iops: Some(5000),
+        ..Overrides::default()
+    };
     assert_eq!(with(overrides), Vec::<String>::new());
 }

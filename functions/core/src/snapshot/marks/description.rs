@@ -1,4 +1,5 @@
-//! A snapshot's description. EC2 has no call that changes it, so what was written with the snapshot stays written.
+//! A snapshot's description. EC2 has no call that changes it, so what was written with the snapshot
+//! stays written.
 
 use std::fmt;
 
@@ -12,9 +13,11 @@ const ACCEPTS_MEMBERS: &str = " accepts-members";
 /// `etcd-volume-backup request=<request id> etcd-cluster=<digest> marks=<digest>`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Description {
-    /// The invocation that took the snapshot. If Lambda delivers the event again, the invocation has the same id.
+    /// The invocation that took the snapshot. If Lambda delivers the event again, the invocation
+    /// has the same id.
     pub request: String,
-    /// The [digest](super::etcd_cluster_digest) of the etcd cluster's name. It stays true if somebody changes the tags.
+    /// The [digest](super::etcd_cluster_digest) of the etcd cluster's name. It stays true if
+    /// somebody changes the tags.
     pub etcd_cluster: String,
     /// The [digest](super::digest) of the marks that were written with the snapshot.
     pub marks: String,
@@ -26,8 +29,9 @@ impl Description {
     /// An EC2 filter that matches all descriptions of this tool.
     pub const FILTER: &str = "etcd-volume-backup request=*";
 
-    /// Reads the description of a snapshot. `None` if this tool did not write it. Version 0.1 wrote only the request
-    /// into it, and nobody can change a description. So its [migration](crate::backup::migration) wrote the rest into a tag.
+    /// Reads the description of a snapshot. `None` if this tool did not write it. Version 0.1 wrote
+    /// only the request into it, and nobody can change a description. So its
+    /// [migration](crate::backup::migration) wrote the rest into a tag.
     #[must_use]
     pub fn of(description: &str, tags: &Tags) -> Option<Self> {
         let migrated = || Self::parse(&format!("{description} {}", tags.get(tags::MIGRATED)?));
@@ -37,13 +41,25 @@ impl Description {
     /// The request, if version 0.1 wrote this description.
     #[must_use]
     pub fn former_request(description: &str) -> Option<&str> {
-        description.strip_prefix(OURS)?.strip_prefix("request=").filter(|request| !request.contains(' '))
+        description
+            .strip_prefix(OURS)?
+            .strip_prefix("request=")
+            .filter(|request| !request.contains(' '))
     }
 
     /// What follows the request.
     pub(crate) fn rest(&self) -> String {
-        let Self { etcd_cluster, marks, accepts_members, .. } = self;
-        let end = if *accepts_members { ACCEPTS_MEMBERS } else { "" };
+        let Self {
+            etcd_cluster,
+            marks,
+            accepts_members,
+            ..
+        } = self;
+        let end = if *accepts_members {
+            ACCEPTS_MEMBERS
+        } else {
+            ""
+        };
         format!("etcd-cluster={etcd_cluster} marks={marks}{end}")
     }
 
@@ -53,9 +69,16 @@ impl Description {
         let accepts_members = rest.ends_with(ACCEPTS_MEMBERS);
         let rest = rest.strip_suffix(ACCEPTS_MEMBERS).unwrap_or(rest);
         let (request, marks) = rest.split_once(" marks=")?;
-        let (request, etcd_cluster) = request.strip_prefix("request=")?.split_once(" etcd-cluster=")?;
+        let (request, etcd_cluster) = request
+            .strip_prefix("request=")?
+            .split_once(" etcd-cluster=")?;
         let [request, etcd_cluster, marks] = [request, etcd_cluster, marks].map(str::to_owned);
-        Some(Self { request, etcd_cluster, marks, accepts_members })
+        Some(Self {
+            request,
+            etcd_cluster,
+            marks,
+            accepts_members,
+        })
     }
 }
 
@@ -74,12 +97,20 @@ mod tests {
         for accepts_members in [false, true] {
             let request = "c6af9ac6-7b61-11e6-9a41-93e8deadbeef".to_owned();
             let digest = "0123456789abcdef0123456789abcdef".to_owned();
-            let ours = Description { request, etcd_cluster: digest.clone(), marks: digest, accepts_members };
+            let ours = Description {
+                request,
+                etcd_cluster: digest.clone(),
+                marks: digest,
+                accepts_members,
+            };
             let text = ours.to_string();
             assert!(text.len() <= 255, "EC2 takes no more");
             let (former, rest) = text.split_at(text.find(" etcd-cluster").expect("a digest"));
             let migrated = Tags::from([(tags::MIGRATED.to_owned(), rest.trim().to_owned())]);
-            assert_eq!(Description::former_request(former), Some("c6af9ac6-7b61-11e6-9a41-93e8deadbeef"));
+            assert_eq!(
+                Description::former_request(former),
+                Some("c6af9ac6-7b61-11e6-9a41-93e8deadbeef")
+            );
             assert_eq!(Description::of(former, &migrated), Some(ours.clone()));
             assert_eq!(Description::former_request(&text), None);
             assert_eq!(Description::of(&text, &Tags::new()), Some(ours));

@@ -1,8 +1,9 @@
-//! The marks that `backup` writes when it creates a snapshot, so that the snapshot can be found, judged and restored.
-//! None of them is one of kops' own tags, because kops allows a cluster's masters to change and delete everything with
-//! these tags.
+//! The marks that `backup` writes when it creates a snapshot, so that the snapshot can be found,
+//! judged and restored. None of them is one of kops' own tags, because kops allows a cluster's
+//! masters to change and delete everything with these tags.
 //!
-//! The snapshot's description, which nobody can change afterwards, contains a [digest] of the marks.
+//! The snapshot's description, which nobody can change afterwards, contains a [digest] of the
+//! marks.
 
 mod description;
 mod named;
@@ -48,15 +49,19 @@ impl Marks {
     /// Reads a snapshot's tags. The error names the missing or unreadable tag.
     pub fn read(tags: &Tags) -> Result<Self, Unmarked> {
         let word = |key: &'static str| tags.get(key).map(String::as_str).ok_or(Unmarked(key));
-        let membership =
-            Membership::parse(word(tags::SNAPSHOT_MEMBER)?).map_err(|_| Unmarked(tags::SNAPSHOT_MEMBER))?;
+        let membership = Membership::parse(word(tags::SNAPSHOT_MEMBER)?)
+            .map_err(|_| Unmarked(tags::SNAPSHOT_MEMBER))?;
         let etcd_cluster = EtcdClusterId {
-            cluster: Cluster::parse(word(tags::SNAPSHOT_CLUSTER)?).map_err(|_| Unmarked(tags::SNAPSHOT_CLUSTER))?,
+            cluster: Cluster::parse(word(tags::SNAPSHOT_CLUSTER)?)
+                .map_err(|_| Unmarked(tags::SNAPSHOT_CLUSTER))?,
             name: EtcdCluster::parse(word(tags::SNAPSHOT_ETCD_CLUSTER)?)
                 .map_err(|_| Unmarked(tags::SNAPSHOT_ETCD_CLUSTER))?,
         };
         Ok(Self {
-            lineage: Lineage { etcd_cluster, member: membership.member },
+            lineage: Lineage {
+                etcd_cluster,
+                member: membership.member,
+            },
             members: membership.members,
             slot: Slot::parse(word(tags::RECOVERY_POINT)?).ok_or(Unmarked(tags::RECOVERY_POINT))?,
             volume: RecordedVolume::parse(word(tags::VOLUME)?).ok_or(Unmarked(tags::VOLUME))?,
@@ -105,7 +110,11 @@ mod tests {
             (tags::SNAPSHOT_ETCD_CLUSTER, "main"),
             (tags::SNAPSHOT_MEMBER, "a/a,b,c"),
             (tags::RECOVERY_POINT, "2026-11-23T02:00:00Z"),
-            (tags::VOLUME, "id=vol-a type=gp3 size=20 iops=3000 throughput=125 zone=eu-central-1a encrypted=false"),
+            (
+                tags::VOLUME,
+                "id=vol-a type=gp3 size=20 iops=3000 throughput=125 zone=eu-central-1a \
+                 encrypted=false",
+            ),
             (tags::TRIGGER, "schedule"),
             ("etcd-backup/tags/1", "team=x"),
         ]
@@ -115,7 +124,10 @@ mod tests {
 
     #[test]
     fn every_mark_is_needed_and_named_where_it_is_missing() {
-        assert_eq!(Marks::read(&marked()).expect("marks").lineage.to_string(), "member a of main of k8s.example.com");
+        assert_eq!(
+            Marks::read(&marked()).expect("marks").lineage.to_string(),
+            "member a of main of k8s.example.com"
+        );
         for key in MARK_KEYS {
             for value in [None, Some("?")] {
                 let mut tags = marked();
@@ -138,7 +150,9 @@ mod tests {
             assert_ne!(digest(&tags), before, "{key} removed");
         }
         let mut tags = marked();
-        tags.extend([tags::KEEP, tags::VERIFIED, "team"].map(|key| (key.to_owned(), "true".to_owned())));
+        tags.extend(
+            [tags::KEEP, tags::VERIFIED, "team"].map(|key| (key.to_owned(), "true".to_owned())),
+        );
         assert_eq!(digest(&tags), before);
         tags.insert("etcd-backup/tags/2".to_owned(), String::new());
         assert_ne!(digest(&tags), before, "one was added");

@@ -3,8 +3,8 @@
 use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 use crate::ec2::tags::{self, Tags};
 
-/// What tags say about a resource: this tool's marks of a snapshot, or kops' tags. Some tools copy those of a volume to
-/// its snapshots.
+/// What tags say about a resource: this tool's marks of a snapshot, or kops' tags. Some tools copy
+/// those of a volume to its snapshots.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Named<'a> {
     pub cluster: Option<&'a str>,
@@ -26,12 +26,19 @@ impl<'a> Named<'a> {
         }
         let mut etcd_tags = tags::etcd_tags(tags);
         let (etcd_cluster, member) = etcd_tags.next().unzip();
-        etcd_tags.next().is_none().then(|| Self { cluster: word(tags::CLUSTER), etcd_cluster, member })
+        etcd_tags.next().is_none().then(|| Self {
+            cluster: word(tags::CLUSTER),
+            etcd_cluster,
+            member,
+        })
     }
 
     /// The etcd cluster, if the tags name one.
     pub(crate) fn etcd_cluster(self) -> Option<EtcdClusterId> {
         let cluster = Cluster::parse(self.cluster?).ok()?;
-        Some(EtcdClusterId { cluster, name: EtcdCluster::parse(self.etcd_cluster?).ok()? })
+        Some(EtcdClusterId {
+            cluster,
+            name: EtcdCluster::parse(self.etcd_cluster?).ok()?,
+        })
     }
 }

@@ -1,7 +1,8 @@
 //! Packs a volume's tags into numbered tags of its snapshot, in a form that people can read.
 //!
-//! The format is `key=value;key=value`, sorted by key and cut into values of 256 characters. Characters that are not
-//! printable ASCII, and ` `, `%`, `;` and `=` within a key or a value, are written as `%XX`.
+//! The format is `key=value;key=value`, sorted by key and cut into values of 256 characters.
+//! Characters that are not printable ASCII, and ` `, `%`, `;` and `=` within a key or a value, are
+//! written as `%XX`.
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
@@ -13,11 +14,19 @@ const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b';').add(b'=');
 #[must_use]
 pub fn pack(originals: &Tags) -> Tags {
     let escaped = |text| utf8_percent_encode(text, ESCAPED);
-    let each = originals.iter().map(|(key, value)| format!("{}={}", escaped(key), escaped(value)));
+    let each = originals
+        .iter()
+        .map(|(key, value)| format!("{}={}", escaped(key), escaped(value)));
     let whole = each.collect::<Vec<_>>().join(";");
     // The text is ASCII, so bytes and characters are the same, however EC2 counts.
-    let values = whole.as_bytes().chunks(tags::MOST_VALUE).map(|value| String::from_utf8_lossy(value).into_owned());
-    (1..).zip(values).map(|(n, value)| (format!("{}{n}", tags::ORIGINALS_PREFIX), value)).collect()
+    let values = whole
+        .as_bytes()
+        .chunks(tags::MOST_VALUE)
+        .map(|value| String::from_utf8_lossy(value).into_owned());
+    (1..)
+        .zip(values)
+        .map(|(n, value)| (format!("{}{n}", tags::ORIGINALS_PREFIX), value))
+        .collect()
 }
 
 /// The tags that the volume had. `None` if the packed text cannot be read.
@@ -25,10 +34,13 @@ pub fn pack(originals: &Tags) -> Tags {
 pub fn unpack(snapshot: &Tags) -> Option<Tags> {
     let whole = tags::joined(snapshot, tags::ORIGINALS_PREFIX)?;
     let plain = |text| Some(percent_decode_str(text).decode_utf8().ok()?.into_owned());
-    let each = whole.split(';').filter(|each| !each.is_empty()).map(|each| {
-        let (key, value) = each.split_once('=')?;
-        Some((plain(key)?, plain(value)?))
-    });
+    let each = whole
+        .split(';')
+        .filter(|each| !each.is_empty())
+        .map(|each| {
+            let (key, value) = each.split_once('=')?;
+            Some((plain(key)?, plain(value)?))
+        });
     each.collect()
 }
 
@@ -46,7 +58,9 @@ mod tests {
             ("k8s.io/etcd/main", "a/a,b,c"),
             ("team", "platform ops"),
         ];
-        let tags: Tags = tags.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+        let tags: Tags = tags
+            .map(|(key, value)| (key.to_owned(), value.to_owned()))
+            .into();
         let packed = pack(&tags);
         assert_eq!(
             packed["etcd-backup/tags/1"],

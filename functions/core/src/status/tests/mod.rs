@@ -20,18 +20,36 @@ fn complete(slot: &str) -> RecoveryPoint {
 }
 
 fn volumes(members: &[&str]) -> Vec<Volume> {
-    members.iter().map(|member| Volume::of_member(member)).collect()
+    members
+        .iter()
+        .map(|member| Volume::of_member(member))
+        .collect()
 }
 
 fn look(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Survey {
-    let observed = Observed { volumes, snapshots: snapshots.into_iter().collect(), ..Observed::default() };
-    let everything = Scope { clusters: ClusterSet::All, etcd_cluster: None };
+    let observed = Observed {
+        volumes,
+        snapshots: snapshots.into_iter().collect(),
+        ..Observed::default()
+    };
+    let everything = Scope {
+        clusters: ClusterSet::All,
+        etcd_cluster: None,
+    };
     let now: Timestamp = now.parse().expect("a time");
-    survey(&observed, &everything, &Settings::retention("keep-last=1"), now)
+    survey(
+        &observed,
+        &everything,
+        &Settings::retention("keep-last=1"),
+        now,
+    )
 }
 
 fn of_one(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Surveyed {
-    let [one] = look(volumes, snapshots, now).etcd_clusters.try_into().expect("one etcd cluster");
+    let [one] = look(volumes, snapshots, now)
+        .etcd_clusters
+        .try_into()
+        .expect("one etcd cluster");
     one
 }
 
@@ -58,9 +76,16 @@ fn what_is_to_be_done_follows_from_what_is_left() {
 #[test]
 fn nobody_is_told_to_take_a_point_while_ebs_copies_one() {
     let pending = point(SLOT, &[SnapshotState::Pending; 3]).observed();
-    for (now, step) in [("2026-11-23T02:30:00Z", "Wait: "), ("2026-11-23T03:30:00Z", "To take a recovery point")] {
-        let status = look(volumes(&MEMBERS), pending.clone(), now).status(now.parse().expect("a time"));
-        assert!(status.etcd_clusters[0].next_steps[0].what.starts_with(step), "{status:?}");
+    for (now, step) in [
+        ("2026-11-23T02:30:00Z", "Wait: "),
+        ("2026-11-23T03:30:00Z", "To take a recovery point"),
+    ] {
+        let status =
+            look(volumes(&MEMBERS), pending.clone(), now).status(now.parse().expect("a time"));
+        assert!(
+            status.etcd_clusters[0].next_steps[0].what.starts_with(step),
+            "{status:?}"
+        );
     }
 }
 
@@ -70,7 +95,10 @@ fn a_volume_that_is_blank_or_being_deleted_has_no_data() {
     let read = complete(SLOT).verified().observed();
     let blank = |member: &str| {
         let created = "2026-11-23T02:10:00Z".parse().expect("a time");
-        Volume { created, ..Volume::of_member(member).named(&format!("vol-blank-{member}")) }
+        Volume {
+            created,
+            ..Volume::of_member(member).named(&format!("vol-blank-{member}"))
+        }
     };
     let leaving = Volume::of_member("c").in_state(VolumeState::Deleting);
     for (living, others, need) in [
@@ -80,23 +108,39 @@ fn a_volume_that_is_blank_or_being_deleted_has_no_data() {
         (&["a"], vec![blank("b"), leaving], Need::Restore),
         (&[], MEMBERS.map(blank).to_vec(), Need::Restore),
     ] {
-        let found = of_one([volumes(living), others].concat(), read.clone(), "2026-11-23T02:30:00Z");
+        let found = of_one(
+            [volumes(living), others].concat(),
+            read.clone(),
+            "2026-11-23T02:30:00Z",
+        );
         assert_eq!(found.need, need, "{:?}", found.members);
-        let sound: Vec<_> = found.members.iter().filter(|one| one.wrong.is_none()).collect();
+        let sound: Vec<_> = found
+            .members
+            .iter()
+            .filter(|one| one.wrong.is_none())
+            .collect();
         assert_eq!(sound.len(), living.len(), "{sound:?}");
     }
 }
 
-/// An hourly backup takes snapshots of blank volumes too, and they count until `verify` has read them.
+/// An hourly backup takes snapshots of blank volumes too, and they count until `verify` has read
+/// them.
 #[test]
 fn a_backup_of_blank_volumes_hides_no_loss_until_they_are_found_to_have_an_etcd() {
     let blank = |member: &str| {
         let created = "2026-11-23T02:10:00Z".parse().expect("a time");
-        Volume { created, ..Volume::of_member(member).named(&format!("vol-blank-{member}")) }
+        Volume {
+            created,
+            ..Volume::of_member(member).named(&format!("vol-blank-{member}"))
+        }
     };
     let next = |lost: &[&str]| {
         let mut next = complete("2026-11-23T03:00:00Z");
-        for one in next.snapshots.iter_mut().filter(|one| lost.contains(&one.lineage.member.as_str())) {
+        for one in next
+            .snapshots
+            .iter_mut()
+            .filter(|one| lost.contains(&one.lineage.member.as_str()))
+        {
             one.volume = blank(one.lineage.member.as_str()).recorded().into();
         }
         next
@@ -108,10 +152,22 @@ fn a_backup_of_blank_volumes_hides_no_loss_until_they_are_found_to_have_an_etcd(
         (&MEMBERS, Some("c2"), Need::Compare),
     ] {
         let next = next(lost);
-        let next = if let Some(cluster) = read { next.holding(cluster, 200) } else { next };
-        let snapshots = [complete(SLOT).verified(), next].iter().flat_map(RecoveryPoint::observed).collect();
-        let living: Vec<&str> = MEMBERS.into_iter().filter(|member| !lost.contains(member)).collect();
-        let volumes = volumes(&living).into_iter().chain(lost.iter().map(|member| blank(member)));
+        let next = if let Some(cluster) = read {
+            next.holding(cluster, 200)
+        } else {
+            next
+        };
+        let snapshots = [complete(SLOT).verified(), next]
+            .iter()
+            .flat_map(RecoveryPoint::observed)
+            .collect();
+        let living: Vec<&str> = MEMBERS
+            .into_iter()
+            .filter(|member| !lost.contains(member))
+            .collect();
+        let volumes = volumes(&living)
+            .into_iter()
+            .chain(lost.iter().map(|member| blank(member)));
         let found = of_one(volumes.collect(), snapshots, "2026-11-23T03:30:00Z");
         assert_eq!(found.need, need, "{lost:?} {read:?}");
         assert_eq!(found.told.is_some(), need == Need::Compare);
@@ -120,33 +176,77 @@ fn a_backup_of_blank_volumes_hides_no_loss_until_they_are_found_to_have_an_etcd(
 
 #[test]
 fn a_cluster_of_which_only_snapshots_are_left_that_do_not_count_is_something_to_do() {
-    let tagged = || complete(SLOT).observed().into_iter().map(|one| one.tagged("KubernetesCluster", "x")).collect();
+    let tagged = || {
+        complete(SLOT)
+            .observed()
+            .into_iter()
+            .map(|one| one.tagged("KubernetesCluster", "x"))
+            .collect()
+    };
     let found = of_one(Vec::new(), tagged(), "2026-11-23T02:30:00Z");
     assert_eq!(found.need, Need::Recount);
-    assert!(found.told.is_some_and(|told| told.contains("aws ec2 delete-tags")));
-    assert_eq!(of_one(Vec::new(), tagged(), "2026-12-23T02:30:00Z").need, Need::Deleted);
+    assert!(
+        found
+            .told
+            .is_some_and(|told| told.contains("aws ec2 delete-tags"))
+    );
+    assert_eq!(
+        of_one(Vec::new(), tagged(), "2026-12-23T02:30:00Z").need,
+        Need::Deleted
+    );
 }
 
 #[test]
 fn two_volumes_of_one_member_are_to_be_mended_not_restored() {
     let mut volumes = volumes(&MEMBERS);
     volumes.push(Volume::of_member("a").named("vol-another"));
-    let found = of_one(volumes, complete(SLOT).verified().observed(), "2026-11-23T02:30:00Z");
+    let found = of_one(
+        volumes,
+        complete(SLOT).verified().observed(),
+        "2026-11-23T02:30:00Z",
+    );
     assert_eq!(found.need, Need::Mend);
-    let wrong = found.members.iter().filter_map(|member| member.wrong.as_deref()).collect::<String>();
+    let wrong = found
+        .members
+        .iter()
+        .filter_map(|member| member.wrong.as_deref())
+        .collect::<String>();
     assert!(wrong.contains("all have this member's tag"), "{wrong}");
 }
 
 #[test]
 fn a_restore_that_has_begun_comes_first_and_has_the_event_that_takes_it_back() {
-    let making = Volume::of_member("b").named("vol-new").without_tag("k8s.io/etcd/main");
-    let making = making.tagged("etcd-backup/restore", RESTORE).tagged("etcd-backup/lineage", "main/b");
-    let found = of_one(vec![making], complete(SLOT).verified().observed(), "2026-11-23T02:30:00Z");
+    let making = Volume::of_member("b")
+        .named("vol-new")
+        .without_tag("k8s.io/etcd/main");
+    let making = making
+        .tagged("etcd-backup/restore", RESTORE)
+        .tagged("etcd-backup/lineage", "main/b");
+    let found = of_one(
+        vec![making],
+        complete(SLOT).verified().observed(),
+        "2026-11-23T02:30:00Z",
+    );
     assert_eq!(found.need, Need::FinishRestore);
     let [restore] = found.restores.try_into().expect("one restore");
-    let waiting: Vec<_> = restore.waiting.iter().map(|(member, volume)| (member.as_str(), volume.as_str())).collect();
-    assert_eq!((restore.id.as_str(), waiting), (RESTORE, vec![("b", "vol-new")]));
-    assert!(restore.next.undo.to_string().contains(r#""volumes": {"b": "vol-new"}"#), "{}", restore.next.undo);
+    let waiting: Vec<_> = restore
+        .waiting
+        .iter()
+        .map(|(member, volume)| (member.as_str(), volume.as_str()))
+        .collect();
+    assert_eq!(
+        (restore.id.as_str(), waiting),
+        (RESTORE, vec![("b", "vol-new")])
+    );
+    assert!(
+        restore
+            .next
+            .undo
+            .to_string()
+            .contains(r#""volumes": {"b": "vol-new"}"#),
+        "{}",
+        restore.next.undo
+    );
 }
 
 /// A volume of member a that a restore has retired in favour of `vol-new`.
@@ -154,18 +254,35 @@ fn replaced(id: &str) -> Volume {
     let was = "2;17:15:KubernetesClusterk8s.example.com16:7:k8s.io/etcd/maina/a,b,c";
     let mut volume = Volume::of_member("a").named(id);
     volume.tags.clear();
-    let volume = volume.tagged("etcd-backup/retired-at", "2026-11-23T02:15:00Z").tagged("etcd-backup/restore", RESTORE);
-    volume.tagged("etcd-backup/replaced-by", "vol-new").tagged("etcd-backup/was/1", was)
+    let volume = volume
+        .tagged("etcd-backup/retired-at", "2026-11-23T02:15:00Z")
+        .tagged("etcd-backup/restore", RESTORE);
+    volume
+        .tagged("etcd-backup/replaced-by", "vol-new")
+        .tagged("etcd-backup/was/1", was)
 }
 
 #[test]
 fn an_undo_names_no_volume_that_only_its_tags_call_a_members() {
-    let new = Volume::of_member("a").named("vol-new").tagged("k8s.io/role/master", "1");
+    let new = Volume::of_member("a")
+        .named("vol-new")
+        .tagged("k8s.io/role/master", "1");
     let all = vec![new, replaced("vol-a"), replaced("vol-forged")];
-    let found = of_one(all, complete(SLOT).verified().observed(), "2026-11-23T02:30:00Z");
+    let found = of_one(
+        all,
+        complete(SLOT).verified().observed(),
+        "2026-11-23T02:30:00Z",
+    );
     let [restore] = found.finished.try_into().expect("one restore");
     assert!(!restore.is_undo_begun);
-    assert!(restore.undo.to_string().contains(r#""old_volumes": ["vol-a"]"#), "{}", restore.undo);
+    assert!(
+        restore
+            .undo
+            .to_string()
+            .contains(r#""old_volumes": ["vol-a"]"#),
+        "{}",
+        restore.undo
+    );
 }
 
 #[test]
@@ -173,12 +290,19 @@ fn an_undo_that_was_interrupted_is_to_be_finished_before_anything_is_restored() 
     let mut new = Volume::of_member("a").named("vol-new");
     new.tags.clear();
     let new = new.tagged("etcd-backup/retired-at", "2026-11-23T02:20:00Z");
-    let found = of_one(vec![new, replaced("vol-a")], complete(SLOT).verified().observed(), "2026-11-23T02:30:00Z");
+    let found = of_one(
+        vec![new, replaced("vol-a")],
+        complete(SLOT).verified().observed(),
+        "2026-11-23T02:30:00Z",
+    );
     assert_eq!(found.need, Need::FinishRestore);
     let [restore] = found.finished.try_into().expect("one restore");
     assert!(restore.is_undo_begun);
     assert!(
-        restore.undo.to_string().contains(r#""volumes": {"a": "vol-new"}, "old_volumes": ["vol-a"]"#),
+        restore
+            .undo
+            .to_string()
+            .contains(r#""volumes": {"a": "vol-new"}, "old_volumes": ["vol-a"]"#),
         "{}",
         restore.undo
     );
@@ -187,10 +311,21 @@ fn an_undo_that_was_interrupted_is_to_be_finished_before_anything_is_restored() 
 #[test]
 fn each_point_says_why_it_stays() {
     let older = "2026-11-22T02:00:00Z";
-    let snapshots = [complete(SLOT).verified().observed(), complete(older).pinned().observed()].concat();
+    let snapshots = [
+        complete(SLOT).verified().observed(),
+        complete(older).pinned().observed(),
+    ]
+    .concat();
     let found = of_one(volumes(&MEMBERS), snapshots, "2026-11-23T02:30:00Z");
     let why = |n: usize| found.points[n].kept.iter().copied().collect::<Vec<_>>();
-    assert_eq!(why(0), [KeepReason::KeepLast, KeepReason::NewestComplete, KeepReason::NewestVerified]);
+    assert_eq!(
+        why(0),
+        [
+            KeepReason::KeepLast,
+            KeepReason::NewestComplete,
+            KeepReason::NewestVerified
+        ]
+    );
     assert_eq!(why(1), [KeepReason::Pinned]);
     assert_eq!(
         (found.newest.map(Slot::time), found.verified),
@@ -206,14 +341,24 @@ fn a_doubtful_snapshot_is_no_point_and_is_shown_with_what_is_wrong() {
             .observed()
             .into_iter()
             .take(1)
-            .map(|one| one.tagged("etcd-backup/volume", "id=vol-a type=gp3 size=21 zone=eu-central-1a encrypted=true")),
+            .map(|one| {
+                one.tagged(
+                    "etcd-backup/volume",
+                    "id=vol-a type=gp3 size=21 zone=eu-central-1a encrypted=true",
+                )
+            }),
     );
-    let without_its_name =
-        complete("2026-11-23T00:00:00Z").observed().swap_remove(0).without_tag("etcd-backup/cluster");
+    let without_its_name = complete("2026-11-23T00:00:00Z")
+        .observed()
+        .swap_remove(0)
+        .without_tag("etcd-backup/cluster");
     snapshots.push(without_its_name);
     let found = of_one(volumes(&MEMBERS), snapshots, "2026-11-23T02:30:00Z");
     assert_eq!(found.points.len(), 1);
     let whys: Vec<&str> = found.doubtful.iter().map(|one| one.why.as_str()).collect();
     assert!(whys[0].contains("If the volume was resized"), "{whys:?}");
-    assert!(whys[1].contains("`etcd-backup/cluster` is missing"), "{whys:?}");
+    assert!(
+        whys[1].contains("`etcd-backup/cluster` is missing"),
+        "{whys:?}"
+    );
 }

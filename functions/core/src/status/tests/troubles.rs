@@ -20,40 +20,70 @@ fn running(members: &[&str]) -> Observed {
         ..Volume::of_member(member).in_state(VolumeState::InUse)
     };
     let volumes = members.iter().map(attached).collect();
-    with_newest(Observed { volumes, ..Observed::default() }, &complete(SLOT).verified())
+    with_newest(
+        Observed {
+            volumes,
+            ..Observed::default()
+        },
+        &complete(SLOT).verified(),
+    )
 }
 
 fn with_newest(observed: Observed, newest: &RecoveryPoint) -> Observed {
     let snapshots = [complete(BEFORE).verified().observed(), newest.observed()].concat();
-    Observed { snapshots: snapshots.into_iter().collect(), ..observed }
+    Observed {
+        snapshots: snapshots.into_iter().collect(),
+        ..observed
+    }
 }
 
 fn with_checks(members: &[&str], volumes: &[(&str, VolumeFault)], bad_hosts: &[&str]) -> Observed {
     let volume = |member: &str| VolumeId::parse(&format!("vol-{member}")).expect("an id");
     let status_checks = StatusChecks {
-        volumes: volumes.iter().map(|(member, fault)| (volume(member), *fault)).collect(),
+        volumes: volumes
+            .iter()
+            .map(|(member, fault)| (volume(member), *fault))
+            .collect(),
         bad_hosts: bad_hosts.iter().map(|member| node(member)).collect(),
         ..StatusChecks::default()
     };
-    Observed { status_checks, ..running(members) }
+    Observed {
+        status_checks,
+        ..running(members)
+    }
 }
 
 fn surveyed(observed: &Observed) -> Survey {
-    let everything = Scope { clusters: ClusterSet::All, etcd_cluster: None };
-    survey(observed, &everything, &Settings::retention("keep-last=5"), NOW.parse().expect("a time"))
+    let everything = Scope {
+        clusters: ClusterSet::All,
+        etcd_cluster: None,
+    };
+    survey(
+        observed,
+        &everything,
+        &Settings::retention("keep-last=5"),
+        NOW.parse().expect("a time"),
+    )
 }
 
 /// What is needed, and the steps, one on each line.
 fn advice(observed: &Observed) -> (Need, String) {
     let status = surveyed(observed).status(NOW.parse().expect("a time"));
-    let steps: Vec<&str> = status.etcd_clusters[0].next_steps.iter().map(|step| step.what.as_str()).collect();
+    let steps: Vec<&str> = status.etcd_clusters[0]
+        .next_steps
+        .iter()
+        .map(|step| step.what.as_str())
+        .collect();
     (status.etcd_clusters[0].need, steps.join("\n"))
 }
 
 fn assert_in_order(said: &str, parts: &[&str]) {
     let mut rest = said;
     for part in parts {
-        rest = rest.split_once(part).unwrap_or_else(|| panic!("no `{part}` at its place in:\n{said}")).1;
+        rest = rest
+            .split_once(part)
+            .unwrap_or_else(|| panic!("no `{part}` at its place in:\n{said}"))
+            .1;
     }
 }
 
@@ -61,18 +91,49 @@ fn assert_in_order(said: &str, parts: &[&str]) {
 fn an_impaired_member_does_not_count_and_is_never_lost() {
     use VolumeFault::{IoDisabled, Stalled};
     for (observed, need, words) in [
-        (with_checks(&MEMBERS, &[("a", Stalled)], &["a"]), Need::Impaired, "so eu-central-1a may be down"),
-        (with_checks(&MEMBERS, &[("a", IoDisabled)], &[]), Need::Impaired, "enable-volume-io --volume-id vol-a"),
-        (with_checks(&MEMBERS, &[], &["a"]), Need::Impaired, "terminate-instances --instance-ids i-a"),
+        (
+            with_checks(&MEMBERS, &[("a", Stalled)], &["a"]),
+            Need::Impaired,
+            "so eu-central-1a may be down",
+        ),
+        (
+            with_checks(&MEMBERS, &[("a", IoDisabled)], &[]),
+            Need::Impaired,
+            "enable-volume-io --volume-id vol-a",
+        ),
+        (
+            with_checks(&MEMBERS, &[], &["a"]),
+            Need::Impaired,
+            "terminate-instances --instance-ids i-a",
+        ),
         // The volume of b is gone.
-        (with_checks(&["a", "c"], &[("a", Stalled)], &["a"]), Need::Outage, "Replace no member until then"),
-        (with_checks(&MEMBERS, &[("a", Stalled), ("b", Stalled)], &[]), Need::Outage, "vol-b is not lost"),
+        (
+            with_checks(&["a", "c"], &[("a", Stalled)], &["a"]),
+            Need::Outage,
+            "Replace no member until then",
+        ),
+        (
+            with_checks(&MEMBERS, &[("a", Stalled), ("b", Stalled)], &[]),
+            Need::Outage,
+            "vol-b is not lost",
+        ),
     ] {
         let (found, said) = advice(&observed);
         assert_eq!(found, need, "{said}");
-        assert!(said.contains(words) && !said.contains("kops update"), "{said}");
+        assert!(
+            said.contains(words) && !said.contains("kops update"),
+            "{said}"
+        );
     }
-    assert_eq!(advice(&with_checks(&MEMBERS, &[("of-a-pod", Stalled)], &["worker"])).0, Need::Nothing);
+    assert_eq!(
+        advice(&with_checks(
+            &MEMBERS,
+            &[("of-a-pod", Stalled)],
+            &["worker"]
+        ))
+        .0,
+        Need::Nothing
+    );
 }
 
 #[test]
@@ -84,15 +145,25 @@ fn without_the_status_checks_it_says_what_it_could_not_see() {
     assert_eq!(survey.warnings[0].kind, WarningType::StatusChecksUnknown);
 }
 
-/// kops finds a volume by its tags in any state, and then makes no blank one (kops#6392). A node that has mounted the old volume
-/// looks for no other.
+/// kops finds a volume by its tags in any state, and then makes no blank one (kops#6392). A node
+/// that has mounted the old volume looks for no other.
 #[test]
 fn a_useless_volume_loses_its_tags_before_kops_runs_and_then_its_node_ends() {
     let mut failed = running(&MEMBERS);
     failed.volumes[1].state = VolumeState::Error;
     let damaged = with_newest(running(&MEMBERS), &complete(SLOT).verified().corrupt());
-    let stalled = with_newest(running(&MEMBERS), &complete(SLOT).verified().stood("a", 139, 139).stood("c", 139, 139));
-    for (observed, need) in [(failed, Need::Rejoin), (damaged, Need::Repair), (stalled, Need::Repair)] {
+    let stalled = with_newest(
+        running(&MEMBERS),
+        &complete(SLOT)
+            .verified()
+            .stood("a", 139, 139)
+            .stood("c", 139, 139),
+    );
+    for (observed, need) in [
+        (failed, Need::Rejoin),
+        (damaged, Need::Repair),
+        (stalled, Need::Repair),
+    ] {
         let (found, said) = advice(&observed);
         assert_eq!(found, need, "{said}");
         let commands = [
@@ -110,7 +181,17 @@ fn a_useless_volume_loses_its_tags_before_kops_runs_and_then_its_node_ends() {
 fn a_full_volume_is_enlarged_and_its_node_is_rebooted() {
     let full = stood("b", 100, 100).replacen("ok", "degraded full=yes", 1);
     let only_point = complete(SLOT).verified().found("b", &full).observed();
-    let (need, said) = advice(&Observed { snapshots: only_point.into_iter().collect(), ..running(&MEMBERS) });
+    let (need, said) = advice(&Observed {
+        snapshots: only_point.into_iter().collect(),
+        ..running(&MEMBERS)
+    });
     assert_eq!(need, Need::Enlarge);
-    assert_in_order(&said, &["`volumeSize: 40`", "kops update cluster", "reboot-instances --instance-ids i-b`"]);
+    assert_in_order(
+        &said,
+        &[
+            "`volumeSize: 40`",
+            "kops update cluster",
+            "reboot-instances --instance-ids i-b`",
+        ],
+    );
 }

@@ -1,10 +1,14 @@
-//! Many notifications at once: which snapshots are looked up and read, and which messages are delivered again.
+//! Many notifications at once: which snapshots are looked up and read, and which messages are
+//! delivered again.
 
 use std::collections::BTreeSet;
 
-use super::super::{Batch, Examination, ExaminationOutcome, Findings, Message, Notice, Reads, ToObserve};
+use super::super::{
+    Batch, Examination, ExaminationOutcome, Findings, Message, Notice, Reads, ToObserve,
+};
 use super::fixtures::{
-    DAILY, Found, OLDER_SLOT, SLOT, batch, completed, id, notified, observed, of_events, only, reading, snapshots,
+    DAILY, Found, OLDER_SLOT, SLOT, batch, completed, id, notified, observed, of_events, only,
+    reading, snapshots,
 };
 use crate::backup::tests::fixtures::{our_snapshot, point};
 use crate::ec2::ids::{Cluster, SnapshotId};
@@ -18,32 +22,64 @@ fn of(member: &str, slot: &str) -> Notice {
 }
 
 fn failed(snapshot: &str) -> Notice {
-    Notice::Failed { id: id(snapshot), cause: None }
+    Notice::Failed {
+        id: id(snapshot),
+        cause: None,
+    }
 }
 
 #[test]
 fn all_snapshots_are_looked_up_at_once_and_each_once() {
     let notices = [completed("snap-1"), failed("snap-2"), completed("snap-1")];
     let look = |reads| batch(&notices).to_observe(&reading(reads));
-    let snapshots =
-        |ids: &[&str]| ToObserve::Snapshots(ids.iter().map(|one| id(one)).collect::<BTreeSet<SnapshotId>>());
+    let snapshots = |ids: &[&str]| {
+        ToObserve::Snapshots(
+            ids.iter()
+                .map(|one| id(one))
+                .collect::<BTreeSet<SnapshotId>>(),
+        )
+    };
     assert_eq!(look(Reads::All), snapshots(&["snap-1", "snap-2"]));
     assert_eq!(look(DAILY), snapshots(&["snap-1", "snap-2"]));
-    assert_eq!(look(Reads::Off), snapshots(&["snap-2"]), "of failed ones is told all the same");
-    assert_eq!(batch(&notices[..1]).to_observe(&reading(Reads::Off)), ToObserve::Nothing);
-    let unreadable = Batch(vec![Message { id: "1".to_owned(), notice: Err("no JSON".to_owned()) }]);
-    assert_eq!(unreadable.to_observe(&reading(Reads::All)), ToObserve::Nothing);
+    assert_eq!(
+        look(Reads::Off),
+        snapshots(&["snap-2"]),
+        "of failed ones is told all the same"
+    );
+    assert_eq!(
+        batch(&notices[..1]).to_observe(&reading(Reads::Off)),
+        ToObserve::Nothing
+    );
+    let unreadable = Batch(vec![Message {
+        id: "1".to_owned(),
+        notice: Err("no JSON".to_owned()),
+    }]);
+    assert_eq!(
+        unreadable.to_observe(&reading(Reads::All)),
+        ToObserve::Nothing
+    );
 }
 
 #[test]
 fn around_ours_their_clusters_are_looked_at_and_around_others_nothing() {
     let ours = our_snapshot(SLOT, "a", Completed).observed();
-    let look = |snapshot, settings| batch(&[of("a", SLOT)]).to_observe_around(&observed(vec![snapshot]), &settings);
+    let look = |snapshot, settings| {
+        batch(&[of("a", SLOT)]).to_observe_around(&observed(vec![snapshot]), &settings)
+    };
     let cluster = Cluster::parse("k8s.example.com").expect("a name");
-    let scope = Scope { clusters: ClusterSet::Named([cluster].into()), etcd_cluster: None };
-    assert_eq!(look(ours.clone(), reading(Reads::All)), ToObserve::Marked(scope));
+    let scope = Scope {
+        clusters: ClusterSet::Named([cluster].into()),
+        etcd_cluster: None,
+    };
+    assert_eq!(
+        look(ours.clone(), reading(Reads::All)),
+        ToObserve::Marked(scope)
+    );
     assert_eq!(look(ours.clone(), only("other")), ToObserve::Nothing);
-    assert_eq!(look(ours.without_tag(tags::RECOVERY_POINT), reading(Reads::All)), ToObserve::Nothing);
+    assert_eq!(
+        look(ours.without_tag(tags::RECOVERY_POINT), reading(Reads::All)),
+        ToObserve::Nothing
+    );
 }
 
 #[test]
@@ -57,16 +93,40 @@ fn members_that_are_complete_at_the_same_time_do_not_wait_for_each_other() {
 
 #[test]
 fn each_point_is_read_once_however_many_messages_call_for_it() {
-    let all = point(OLDER_SLOT, &[Completed; 3]).observed().into_iter().chain(snapshots());
+    let all = point(OLDER_SLOT, &[Completed; 3])
+        .observed()
+        .into_iter()
+        .chain(snapshots());
     let all = all.chain(snapshots().into_iter().map(of_events)).collect();
     let of_events = completed(&format!("snap-a-{SLOT}-events"));
-    let notices = [of("a", SLOT), of_events, of("a", OLDER_SLOT), of("b", SLOT), of("a", SLOT), completed("snap-1")];
+    let notices = [
+        of("a", SLOT),
+        of_events,
+        of("a", OLDER_SLOT),
+        of("b", SLOT),
+        of("a", SLOT),
+        completed("snap-1"),
+    ];
     let plan = notified(&notices, all);
-    let messages: Vec<String> = plan.points.iter().map(|point| point.messages.join(" ")).collect();
+    let messages: Vec<String> = plan
+        .points
+        .iter()
+        .map(|point| point.messages.join(" "))
+        .collect();
     assert_eq!(messages, ["2", "3", "1 5 4"]);
     let read = plan.examinations().list;
-    assert_eq!(read.iter().map(|one| &one.snapshot).collect::<BTreeSet<_>>().len(), 9);
-    assert_eq!((read.len(), read[8].slot.to_string().as_str()), (9, OLDER_SLOT), "the newest points first");
+    assert_eq!(
+        read.iter()
+            .map(|one| &one.snapshot)
+            .collect::<BTreeSet<_>>()
+            .len(),
+        9
+    );
+    assert_eq!(
+        (read.len(), read[8].slot.to_string().as_str()),
+        (9, OLDER_SLOT),
+        "the newest points first"
+    );
 }
 
 #[test]
@@ -74,38 +134,76 @@ fn a_failed_snapshot_is_told_once_however_many_messages_tell_of_it() {
     let snapshot = format!("snap-b-{SLOT}");
     let all = point(SLOT, &[Completed, Error, Completed]).observed();
     let plan = notified(&[failed(&snapshot), of("a", SLOT), failed(&snapshot)], all);
-    let [told] = &plan.failed[..] else { panic!("{plan:?}") };
+    let [told] = &plan.failed[..] else {
+        panic!("{plan:?}")
+    };
     assert_eq!(told.messages, ["1", "3"]);
-    assert_eq!(plan.examinations().list.len(), 2, "the others of its point are read");
+    assert_eq!(
+        plan.examinations().list.len(),
+        2,
+        "the others of its point are read"
+    );
 }
 
-/// Two points with one member each. Returns the messages that come again and the number of unreadable snapshots, if
-/// reading the newer point has this result. `again` says whether it was tried before.
+/// Two points with one member each. Returns the messages that come again and the number of
+/// unreadable snapshots, if reading the newer point has this result. `again` says whether it was
+/// tried before.
 fn unread(newer: &ExaminationOutcome, again: bool) -> (Vec<String>, usize) {
     let mut all = vec![our_snapshot(SLOT, "a", Completed).observed()];
     all.extend(point(OLDER_SLOT, &[Completed]).observed());
     if again {
-        all[0].tags.insert(tags::VERIFIED.to_owned(), verdict::begun("2026-11-23T01:00:00Z".parse().expect("a time")));
+        all[0].tags.insert(
+            tags::VERIFIED.to_owned(),
+            verdict::begun("2026-11-23T01:00:00Z".parse().expect("a time")),
+        );
     }
     let plan = notified(&[of("a", SLOT), of("a", OLDER_SLOT)], all);
     let list = plan.examinations().list;
     let is_newer = |one: &Examination| one.slot.to_string() == SLOT;
-    let outcomes = list.iter().map(|one| if is_newer(one) { newer.clone() } else { Findings::sound("a", 7).told() });
+    let outcomes = list.iter().map(|one| {
+        if is_newer(one) {
+            newer.clone()
+        } else {
+            Findings::sound("a", 7).told()
+        }
+    });
     let unread = plan.unread(&list, &outcomes.collect::<Vec<_>>());
-    (unread.again.into_iter().map(str::to_owned).collect(), unread.failed)
+    (
+        unread.again.into_iter().map(str::to_owned).collect(),
+        unread.failed,
+    )
 }
 
 #[test]
 fn what_could_not_be_read_comes_again_alone_and_once() {
     let the_newer = || vec!["1".to_owned()];
     let failed = ExaminationOutcome::Failed("InternalServerException".to_owned());
-    assert_eq!(unread(&Findings::sound("a", 7).told(), false), (Vec::new(), 0));
-    assert_eq!(unread(&Findings::unreadable().told(), false), (Vec::new(), 0), "a verdict is an end");
+    assert_eq!(
+        unread(&Findings::sound("a", 7).told(), false),
+        (Vec::new(), 0)
+    );
+    assert_eq!(
+        unread(&Findings::unreadable().told(), false),
+        (Vec::new(), 0),
+        "a verdict is an end"
+    );
     assert_eq!(unread(&failed, false), (the_newer(), 1));
-    assert_eq!(unread(&failed, true), (Vec::new(), 1), "then it is the sweep's");
+    assert_eq!(
+        unread(&failed, true),
+        (Vec::new(), 1),
+        "then it is the sweep's"
+    );
     let refused = ExaminationOutcome::Refused("AccessDenied".to_owned());
-    assert_eq!(unread(&refused, false), (Vec::new(), 1), "coming again cannot help");
+    assert_eq!(
+        unread(&refused, false),
+        (Vec::new(), 1),
+        "coming again cannot help"
+    );
     for again in [false, true] {
-        assert_eq!(unread(&ExaminationOutcome::Left, again), (the_newer(), 0), "it was never begun");
+        assert_eq!(
+            unread(&ExaminationOutcome::Left, again),
+            (the_newer(), 0),
+            "it was never begun"
+        );
     }
 }

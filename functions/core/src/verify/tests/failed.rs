@@ -12,14 +12,22 @@ use crate::snapshot::Snapshot;
 use crate::snapshot::SnapshotState::{Completed, Error, Pending};
 
 fn failed(cause: Option<&str>) -> Notice {
-    Notice::Failed { id: id(&format!("snap-b-{SLOT}")), cause: cause.map(str::to_owned) }
+    Notice::Failed {
+        id: id(&format!("snap-b-{SLOT}")),
+        cause: cause.map(str::to_owned),
+    }
 }
 
 #[track_caller]
 fn reported(notice: &Notice, snapshots: Vec<Snapshot>) -> Report {
-    let BatchPlan { failed, points, passed_over } = notified(std::slice::from_ref(notice), snapshots);
+    let BatchPlan {
+        failed,
+        points,
+        passed_over,
+    } = notified(std::slice::from_ref(notice), snapshots);
     assert_eq!((points, passed_over), (Vec::new(), Vec::new()));
-    let [Announcement { report, messages }] = <[Announcement; 1]>::try_from(failed).expect("one announcement");
+    let [Announcement { report, messages }] =
+        <[Announcement; 1]>::try_from(failed).expect("one announcement");
     assert_eq!(messages, ["1"]);
     report
 }
@@ -27,23 +35,34 @@ fn reported(notice: &Notice, snapshots: Vec<Snapshot>) -> Report {
 #[test]
 fn it_is_told_as_a_run_would_have_told_it() {
     // EC2's listing still says `pending`.
-    let report = reported(&failed(Some("the key is disabled")), vec![our_snapshot(SLOT, "b", Pending).observed()]);
+    let report = reported(
+        &failed(Some("the key is disabled")),
+        vec![our_snapshot(SLOT, "b", Pending).observed()],
+    );
     let error = format!("snapshot snap-b-{SLOT} failed: the key is disabled");
-    assert_eq!(report.failure, Some(format!("slot {SLOT}: member b of main of k8s.example.com: {error}").into()));
+    assert_eq!(
+        report.failure,
+        Some(format!("slot {SLOT}: member b of main of k8s.example.com: {error}").into())
+    );
     assert_eq!(report.metrics, []);
     let member = json!({
         "member": "b", "zone": "eu-central-1b", "volume": "vol-b", "snapshot": format!("snap-b-{SLOT}"),
         "action": "failed", "error": error,
     });
     let result = serde_json::to_value(&report.result).expect("JSON");
-    assert_eq!((&result["outcome"], &result["slot"]), (&json!("incomplete"), &json!(SLOT)));
+    assert_eq!(
+        (&result["outcome"], &result["slot"]),
+        (&json!("incomplete"), &json!(SLOT))
+    );
     assert_eq!(result["recovery_points"][0]["members"], json!([member]));
 }
 
 #[test]
 fn the_cause_is_ec2s_word_wherever_it_says_one() {
     let mut one = our_snapshot(SLOT, "b", Error);
-    let said = |notice: &Notice, snapshot: Snapshot| reported(notice, vec![snapshot]).failure.expect("it failed");
+    let said = |notice: &Notice, snapshot: Snapshot| {
+        reported(notice, vec![snapshot]).failure.expect("it failed")
+    };
     assert!(said(&failed(None), one.observed()).ends_with("failed: EC2 does not say why"));
     one.state_message = Some("no access to the key".to_owned());
     assert!(said(&failed(None), one.observed()).ends_with("failed: no access to the key"));
@@ -52,9 +71,17 @@ fn the_cause_is_ec2s_word_wherever_it_says_one() {
 
 #[test]
 fn the_point_is_told_as_far_as_it_was_seen() {
-    let report = reported(&failed(None), point(SLOT, &[Completed, Pending, Completed]).skewed_by_ms(41).observed());
+    let report = reported(
+        &failed(None),
+        point(SLOT, &[Completed, Pending, Completed])
+            .skewed_by_ms(41)
+            .observed(),
+    );
     let told = &report.result.recovery_points[0];
-    assert_eq!((told.state, told.skew_ms, told.members.len()), (PointState::Partial, Some(41), 1));
+    assert_eq!(
+        (told.state, told.skew_ms, told.members.len()),
+        (PointState::Partial, Some(41), 1)
+    );
 }
 
 #[test]

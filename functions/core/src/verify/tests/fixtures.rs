@@ -5,8 +5,8 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
-    Batch, BatchPlan, EtcdId, ExaminationOutcome, Examinations, Findings, Message, Notice, Observed, Periodic, Reads,
-    Request, Settings, VerifyPlan, WhichPoint, plan,
+    Batch, BatchPlan, EtcdId, ExaminationOutcome, Examinations, Findings, Message, Notice,
+    Observed, Periodic, Reads, Request, Settings, VerifyPlan, WhichPoint, plan,
 };
 use crate::backup::tests::fixtures::{MEMBERS, main_of_example, our_snapshot, point};
 use crate::ec2::ids::{Cluster, SnapshotId};
@@ -20,8 +20,12 @@ use crate::snapshot::SnapshotState::Completed;
 pub(super) const SLOT: &str = "2026-11-23T02:00:00Z";
 pub(super) const OLDER_SLOT: &str = "2026-11-23T01:00:00Z";
 
-pub(super) const HOUR: Period = Period::new(SignedDuration::from_hours(1)).expect("it divides a day");
-pub(super) const DAILY: Reads = Reads::Periodic(Periodic { every: Period::DAY, slot: HOUR });
+pub(super) const HOUR: Period =
+    Period::new(SignedDuration::from_hours(1)).expect("it divides a day");
+pub(super) const DAILY: Reads = Reads::Periodic(Periodic {
+    every: Period::DAY,
+    slot: HOUR,
+});
 
 pub(super) fn now() -> Timestamp {
     "2026-11-23T02:01:07.5Z".parse().expect("a time")
@@ -33,12 +37,18 @@ pub(super) fn id(text: &str) -> SnapshotId {
 
 /// Looks after every cluster.
 pub(super) fn reading(reads: Reads) -> Settings {
-    Settings { clusters: ClusterSet::All, reads }
+    Settings {
+        clusters: ClusterSet::All,
+        reads,
+    }
 }
 
 pub(super) fn only(name: &str) -> Settings {
     let clusters = ClusterSet::Named([Cluster::parse(name).expect("a cluster")].into());
-    Settings { clusters, ..reading(Reads::All) }
+    Settings {
+        clusters,
+        ..reading(Reads::All)
+    }
 }
 
 /// The completed snapshots of members a, b and c.
@@ -56,23 +66,37 @@ pub(super) fn surplus() -> Snapshot {
 
 /// Asks for the latest point.
 pub(super) fn latest() -> Request {
-    Request::Point { etcd_cluster: main_of_example(), point: WhichPoint::Latest, deep: false }
+    Request::Point {
+        etcd_cluster: main_of_example(),
+        point: WhichPoint::Latest,
+        deep: false,
+    }
 }
 
 /// Asks for the point of this slot.
 pub(super) fn of_slot(slot: &str) -> Request {
     let point = WhichPoint::Slot(Slot::parse(slot).expect("a slot"));
-    Request::Point { etcd_cluster: main_of_example(), point, deep: false }
+    Request::Point {
+        etcd_cluster: main_of_example(),
+        point,
+        deep: false,
+    }
 }
 
 /// The same snapshot of the etcd cluster `events`.
 pub(super) fn of_events(snapshot: Snapshot) -> Snapshot {
-    let events = Snapshot { id: id(&format!("{}-events", snapshot.id)), ..snapshot };
+    let events = Snapshot {
+        id: id(&format!("{}-events", snapshot.id)),
+        ..snapshot
+    };
     events.marked(&[("etcd-backup/etcd-cluster", "events")])
 }
 
 pub(super) fn observed(snapshots: Vec<Snapshot>) -> Observed {
-    Observed { snapshots, unreadable: Vec::new() }
+    Observed {
+        snapshots,
+        unreadable: Vec::new(),
+    }
 }
 
 /// The plan if every cluster is looked after.
@@ -86,7 +110,10 @@ pub(super) fn completed(snapshot: &str) -> Notice {
 
 /// Messages `1`, `2`, ... in this order.
 pub(super) fn batch(notices: &[Notice]) -> Batch {
-    let message = |(nth, notice): (usize, &Notice)| Message { id: (nth + 1).to_string(), notice: Ok(notice.clone()) };
+    let message = |(nth, notice): (usize, &Notice)| Message {
+        id: (nth + 1).to_string(),
+        notice: Ok(notice.clone()),
+    };
     Batch(notices.iter().enumerate().map(message).collect())
 }
 
@@ -104,7 +131,11 @@ pub(super) fn examined(request: &Request, snapshots: Vec<Snapshot>) -> Examinati
 }
 
 pub(super) fn ids(examinations: &Examinations) -> Vec<&str> {
-    examinations.list.iter().map(|one| one.snapshot.as_str()).collect()
+    examinations
+        .list
+        .iter()
+        .map(|one| one.snapshot.as_str())
+        .collect()
 }
 
 /// Findings that read as sentences.
@@ -120,9 +151,17 @@ pub(super) trait Found {
 
 impl Found for Findings {
     fn sound(member: &str, revision: i64) -> Self {
-        let nth = MEMBERS.into_iter().position(|one| one == member).expect("a member");
+        let nth = MEMBERS
+            .into_iter()
+            .position(|one| one == member)
+            .expect("a member");
         let index = u64::try_from(revision).expect("not below zero") + 400;
-        let ids = [0x8e9e_05c5_2164_694d, 0x8e9e_05c5_2164_694e, 0x8e9e_05c5_2164_694f].map(EtcdId);
+        let ids = [
+            0x8e9e_05c5_2164_694d,
+            0x8e9e_05c5_2164_694e,
+            0x8e9e_05c5_2164_694f,
+        ]
+        .map(EtcdId);
         Self {
             verdict: Verdict::Ok,
             reason: None,
@@ -148,11 +187,20 @@ impl Found for Findings {
     }
 
     fn but(self, verdict: Verdict, reason: &str) -> Self {
-        Self { verdict, reason: Some(reason.to_owned()), ..self }
+        Self {
+            verdict,
+            reason: Some(reason.to_owned()),
+            ..self
+        }
     }
 
     fn told(self) -> ExaminationOutcome {
         let took = Duration::from_millis(1_940);
-        ExaminationOutcome::Found { findings: Box::new(self), blocks_read: 96, took, unwritten: None }
+        ExaminationOutcome::Found {
+            findings: Box::new(self),
+            blocks_read: 96,
+            took,
+            unwritten: None,
+        }
     }
 }

@@ -4,7 +4,8 @@ use crate::contract::warning::WarningType;
 
 use super::super::{Request, VerifyPlan, WhichPoint, plan};
 use super::fixtures::{
-    OLDER_SLOT, SLOT, examined, id, ids, latest, now, observed, of_events, of_slot, only, snapshots, surplus,
+    OLDER_SLOT, SLOT, examined, id, ids, latest, now, observed, of_events, of_slot, only,
+    snapshots, surplus,
 };
 use crate::backup::tests::fixtures::{MEMBERS, main_of_example, our_snapshot, point, stood};
 use crate::ec2::slot::Slot;
@@ -23,7 +24,11 @@ fn a_sweep_goes_by_points_newest_first() {
     let plan = examined(&Request::Sweep, all);
     assert!(plan.is_sweep && plan.list.iter().all(|one| !one.deep && one.was.is_none()));
     let mut expected = vec![format!("snap-a-{SLOT}-events")];
-    expected.extend([SLOT, OLDER_SLOT].into_iter().flat_map(|slot| MEMBERS.map(|one| format!("snap-{one}-{slot}"))));
+    expected.extend(
+        [SLOT, OLDER_SLOT]
+            .into_iter()
+            .flat_map(|slot| MEMBERS.map(|one| format!("snap-{one}-{slot}"))),
+    );
     assert_eq!(ids(&plan), expected);
     assert_eq!((plan.list[1].members.len(), plan.list[1].size_gib), (3, 20));
 }
@@ -31,7 +36,10 @@ fn a_sweep_goes_by_points_newest_first() {
 #[test]
 fn a_sweep_passes_over_what_it_cannot_read_or_has_read() {
     let swept = |change: fn(Snapshot) -> Snapshot| {
-        let plan = examined(&Request::Sweep, snapshots().into_iter().map(change).collect());
+        let plan = examined(
+            &Request::Sweep,
+            snapshots().into_iter().map(change).collect(),
+        );
         (plan.list.len(), plan.warnings.len())
     };
     assert_eq!(swept(|snapshot| snapshot), (3, 0));
@@ -46,18 +54,47 @@ fn a_sweep_passes_over_what_it_cannot_read_or_has_read() {
         ("corrupt", false),
         ("unsupported reason=xfs", false),
     ] {
-        let all = snapshots().into_iter().map(|snapshot| snapshot.tagged(tags::VERIFIED, verdict)).collect();
-        assert_eq!(examined(&Request::Sweep, all).list.len(), if is_read { 3 } else { 0 }, "{verdict}");
+        let all = snapshots()
+            .into_iter()
+            .map(|snapshot| snapshot.tagged(tags::VERIFIED, verdict))
+            .collect();
+        assert_eq!(
+            examined(&Request::Sweep, all).list.len(),
+            if is_read { 3 } else { 0 },
+            "{verdict}"
+        );
     }
-    assert_eq!(swept(|snapshot| Snapshot { archived: true, ..snapshot }), (0, 0));
+    assert_eq!(
+        swept(|snapshot| Snapshot {
+            archived: true,
+            ..snapshot
+        }),
+        (0, 0)
+    );
     assert_eq!(swept(Snapshot::copied), (0, 0));
-    assert_eq!(swept(|snapshot| snapshot.without_tag(tags::RECOVERY_POINT)), (0, 3), "its mark was taken away");
-    assert_eq!(swept(|snapshot| snapshot.without_tag(tags::SNAPSHOT_CLUSTER)), (0, 3), "it cannot be placed");
+    assert_eq!(
+        swept(|snapshot| snapshot.without_tag(tags::RECOVERY_POINT)),
+        (0, 3),
+        "its mark was taken away"
+    );
+    assert_eq!(
+        swept(|snapshot| snapshot.without_tag(tags::SNAPSHOT_CLUSTER)),
+        (0, 3),
+        "it cannot be placed"
+    );
     for state in [Pending, Error, Other] {
-        let all = snapshots().into_iter().map(|snapshot| Snapshot { state, ..snapshot }).collect();
+        let all = snapshots()
+            .into_iter()
+            .map(|snapshot| Snapshot { state, ..snapshot })
+            .collect();
         assert_eq!(ids(&examined(&Request::Sweep, all)), [""; 0], "{state:?}");
     }
-    let elsewhere = plan(&observed(snapshots()), &Request::Sweep, &only("other"), now());
+    let elsewhere = plan(
+        &observed(snapshots()),
+        &Request::Sweep,
+        &only("other"),
+        now(),
+    );
     assert!(matches!(elsewhere, Ok(VerifyPlan::Examine(plan)) if plan.list.is_empty()));
 }
 
@@ -69,10 +106,20 @@ fn what_an_earlier_look_may_have_died_of_comes_last() {
     all.extend([begun(a), b, begun(c)]);
     let plan = examined(&Request::Sweep, all.clone());
     assert_eq!(ids(&plan)[0], format!("snap-b-{SLOT}"));
-    assert_eq!(ids(&plan)[4..], ["a", "c"].map(|member| format!("snap-{member}-{SLOT}")));
-    assert_eq!(plan.list.iter().map(|one| one.again).collect::<Vec<_>>(), [false, false, false, false, true, true]);
+    assert_eq!(
+        ids(&plan)[4..],
+        ["a", "c"].map(|member| format!("snap-{member}-{SLOT}"))
+    );
+    assert_eq!(
+        plan.list.iter().map(|one| one.again).collect::<Vec<_>>(),
+        [false, false, false, false, true, true]
+    );
     assert!(plan.list.iter().all(|one| one.was.is_none()));
-    let again: Vec<bool> = examined(&latest(), all).list.iter().map(|one| one.again).collect();
+    let again: Vec<bool> = examined(&latest(), all)
+        .list
+        .iter()
+        .map(|one| one.again)
+        .collect();
     assert_eq!(again, [true, false, true], "in the order of the members");
 }
 
@@ -80,21 +127,58 @@ fn what_an_earlier_look_may_have_died_of_comes_last() {
 fn what_is_surplus_is_judged_after_its_better() {
     let all = || snapshots().into_iter().chain([surplus()]).collect();
     let plan = examined(&Request::Sweep, all());
-    assert_eq!(ids(&plan)[..2], [format!("snap-a-{SLOT}"), "snap-a-again".to_owned()]);
-    assert_eq!(plan.list.iter().map(|one| one.surplus).collect::<Vec<_>>(), [false, true, false, false]);
-    assert_eq!(ids(&examined(&latest(), all())).len(), 3, "by hand the set that a restore would take");
+    assert_eq!(
+        ids(&plan)[..2],
+        [format!("snap-a-{SLOT}"), "snap-a-again".to_owned()]
+    );
+    assert_eq!(
+        plan.list.iter().map(|one| one.surplus).collect::<Vec<_>>(),
+        [false, true, false, false]
+    );
+    assert_eq!(
+        ids(&examined(&latest(), all())).len(),
+        3,
+        "by hand the set that a restore would take"
+    );
 }
 
 #[test]
 fn by_hand_what_is_asked_for_is_read_though_it_was_read_before() {
-    let judged = || snapshots().into_iter().map(|one| one.tagged(tags::VERIFIED, "corrupt reason=crc")).collect();
-    let plan = examined(&Request::Snapshot { id: id(&format!("snap-b-{SLOT}")), deep: true }, judged());
-    assert_eq!((ids(&plan), plan.is_sweep), (vec![format!("snap-b-{SLOT}").as_str()], false));
+    let judged = || {
+        snapshots()
+            .into_iter()
+            .map(|one| one.tagged(tags::VERIFIED, "corrupt reason=crc"))
+            .collect()
+    };
+    let plan = examined(
+        &Request::Snapshot {
+            id: id(&format!("snap-b-{SLOT}")),
+            deep: true,
+        },
+        judged(),
+    );
+    assert_eq!(
+        (ids(&plan), plan.is_sweep),
+        (vec![format!("snap-b-{SLOT}").as_str()], false)
+    );
     let one = &plan.list[0];
-    assert_eq!((one.deep, one.was, one.members.len(), one.surplus), (true, Some(Verdict::Corrupt), 3, false));
+    assert_eq!(
+        (one.deep, one.was, one.members.len(), one.surplus),
+        (true, Some(Verdict::Corrupt), 3, false)
+    );
     let at = WhichPoint::Slot(Slot::parse(SLOT).expect("a slot"));
-    let plan = examined(&Request::Point { etcd_cluster: main_of_example(), point: at, deep: true }, judged());
-    assert!(plan.list.len() == 3 && plan.list.iter().all(|one| one.deep), "{plan:?}");
+    let plan = examined(
+        &Request::Point {
+            etcd_cluster: main_of_example(),
+            point: at,
+            deep: true,
+        },
+        judged(),
+    );
+    assert!(
+        plan.list.len() == 3 && plan.list.iter().all(|one| one.deep),
+        "{plan:?}"
+    );
 }
 
 #[test]
@@ -105,7 +189,11 @@ fn latest_is_the_newest_complete_point() {
         (point(SLOT, &[Completed; 3]).skewed_by_ms(60_000), SLOT),
         (point(SLOT, &[Completed; 3]).corrupt(), SLOT),
     ] {
-        let all = newest.observed().into_iter().chain(point(OLDER_SLOT, &[Completed; 3]).observed()).collect();
+        let all = newest
+            .observed()
+            .into_iter()
+            .chain(point(OLDER_SLOT, &[Completed; 3]).observed())
+            .collect();
         let plan = examined(&latest(), all);
         assert_eq!(plan.list.len(), 3);
         assert!(plan.list.iter().all(|one| one.slot.to_string() == expected));
@@ -118,9 +206,19 @@ fn of_a_point_what_is_there_is_read_and_the_rest_told() {
     let plan = examined(&of_slot(SLOT), all.clone());
     assert_eq!(ids(&plan), [format!("snap-a-{SLOT}")]);
     let warnings = ["b's snapshot is still pending", "c's snapshot is missing"];
-    assert_eq!(told(&plan.warnings), warnings.map(|why| format!("NotExamined: {SLOT}: member {why}")));
-    all.push(Snapshot { archived: true, ..our_snapshot(SLOT, "c", Completed).observed() });
+    assert_eq!(
+        told(&plan.warnings),
+        warnings.map(|why| format!("NotExamined: {SLOT}: member {why}"))
+    );
+    all.push(Snapshot {
+        archived: true,
+        ..our_snapshot(SLOT, "c", Completed).observed()
+    });
     let plan = examined(&of_slot(SLOT), all);
     assert_eq!(plan.list.len(), 1);
-    assert!(warns(&plan.warnings, WarningType::NotExamined, "archive tier"), "{:?}", plan.warnings);
+    assert!(
+        warns(&plan.warnings, WarningType::NotExamined, "archive tier"),
+        "{:?}",
+        plan.warnings
+    );
 }

@@ -6,7 +6,9 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
 use super::super::{Examinations, Notice, Periodic, Reads, Request, VerifyPlan, plan};
-use super::fixtures::{DAILY, HOUR, batch, completed, id, latest, now, observed, of_events, reading};
+use super::fixtures::{
+    DAILY, HOUR, batch, completed, id, latest, now, observed, of_events, reading,
+};
 use crate::backup::tests::fixtures::point;
 use crate::ec2::slot::{Period, Slot};
 use crate::ec2::tags;
@@ -23,7 +25,10 @@ fn of(slot: &str, states: [SnapshotState; 3]) -> Vec<Snapshot> {
 }
 
 fn whole(slots: &[&str]) -> Vec<Snapshot> {
-    slots.iter().flat_map(|slot| of(slot, [Completed; 3])).collect()
+    slots
+        .iter()
+        .flat_map(|slot| of(slot, [Completed; 3]))
+        .collect()
 }
 
 /// The slots of the points that are read, or why none is.
@@ -31,7 +36,12 @@ fn read(reads: Reads, request: &Request, snapshots: Vec<Snapshot>) -> Result<Vec
     read_at(now(), reads, request, snapshots)
 }
 
-fn read_at(now: Timestamp, reads: Reads, request: &Request, snapshots: Vec<Snapshot>) -> Result<Vec<String>, String> {
+fn read_at(
+    now: Timestamp,
+    reads: Reads,
+    request: &Request,
+    snapshots: Vec<Snapshot>,
+) -> Result<Vec<String>, String> {
     match plan(&observed(snapshots), request, &reading(reads), now).expect("no refusal") {
         VerifyPlan::Examine(plan) => Ok(slots_of(&plan)),
         VerifyPlan::Nothing(why) => Err(why),
@@ -48,7 +58,11 @@ fn slots_of(plan: &Examinations) -> Vec<String> {
 fn notified(reads: Reads, slot: &str, snapshots: Vec<Snapshot>) -> Result<Vec<String>, String> {
     let batch = batch(&[completed(&format!("snap-c-{slot}"))]);
     let plan = batch.plan(&observed(snapshots), &reading(reads), now());
-    if plan.points.is_empty() { Err(plan.passed_over.join("; ")) } else { Ok(slots_of(&plan.examinations())) }
+    if plan.points.is_empty() {
+        Err(plan.passed_over.join("; "))
+    } else {
+        Ok(slots_of(&plan.examinations()))
+    }
 }
 
 fn slots(slots: &[&str]) -> Vec<String> {
@@ -60,21 +74,45 @@ fn daily_a_notification_has_the_last_point_of_a_day_read_or_the_next_complete_on
     let daily = |slot: &str, snapshots: Vec<Snapshot>| notified(DAILY, slot, snapshots);
     let others = |first: &str| {
         Err(format!(
-            "{SECOND}, main of k8s.example.com, is not read now: `verify` reads one recovery point every 24 hours, \
-             and this time it reads that of {first}"
+            "{SECOND}, main of k8s.example.com, is not read now: `verify` reads one recovery \
+             point every 24 hours, and this time it reads that of {first}"
         ))
     };
     assert_eq!(daily(FIRST, whole(&[BEFORE, FIRST])), Ok(slots(&[FIRST])));
-    assert_eq!(daily(SECOND, whole(&[BEFORE, FIRST, SECOND])), others(FIRST));
-    assert_eq!(daily(FIRST, whole(&[BEFORE, FIRST, SECOND])), Ok(slots(&[FIRST])), "it came late");
-    for before in [of(FIRST, [Completed, Error, Completed]), of(FIRST, [Completed, Pending, Completed])] {
-        assert_eq!(daily(SECOND, [before, whole(&[SECOND])].concat()), Ok(slots(&[SECOND])));
+    assert_eq!(
+        daily(SECOND, whole(&[BEFORE, FIRST, SECOND])),
+        others(FIRST)
+    );
+    assert_eq!(
+        daily(FIRST, whole(&[BEFORE, FIRST, SECOND])),
+        Ok(slots(&[FIRST])),
+        "it came late"
+    );
+    for before in [
+        of(FIRST, [Completed, Error, Completed]),
+        of(FIRST, [Completed, Pending, Completed]),
+    ] {
+        assert_eq!(
+            daily(SECOND, [before, whole(&[SECOND])].concat()),
+            Ok(slots(&[SECOND]))
+        );
     }
     let events = whole(&[FIRST]).into_iter().map(of_events).collect();
-    assert_eq!(daily(SECOND, [events, whole(&[SECOND])].concat()), Ok(slots(&[SECOND])), "each etcd cluster by itself");
+    assert_eq!(
+        daily(SECOND, [events, whole(&[SECOND])].concat()),
+        Ok(slots(&[SECOND])),
+        "each etcd cluster by itself"
+    );
     let partial = daily(FIRST, of(FIRST, [Error, Error, Completed]));
-    assert!(partial.as_ref().is_err_and(|why| why.ends_with("and none is complete yet")), "{partial:?}");
-    let judged = whole(&[FIRST]).into_iter().map(|one| one.tagged(tags::VERIFIED, "corrupt"));
+    assert!(
+        partial
+            .as_ref()
+            .is_err_and(|why| why.ends_with("and none is complete yet")),
+        "{partial:?}"
+    );
+    let judged = whole(&[FIRST])
+        .into_iter()
+        .map(|one| one.tagged(tags::VERIFIED, "corrupt"));
     let again = daily(SECOND, judged.chain(whole(&[SECOND])).collect());
     assert_eq!(again, others(FIRST), "whatever was found of it");
 }
@@ -83,15 +121,23 @@ fn daily_a_notification_has_the_last_point_of_a_day_read_or_the_next_complete_on
 #[test]
 fn while_no_point_is_complete_the_first_one_with_a_quorum_is_read() {
     let swept = |minutes, snapshots| {
-        let then = SECOND.parse::<Timestamp>().expect("a time") + SignedDuration::from_mins(minutes);
+        let then =
+            SECOND.parse::<Timestamp>().expect("a time") + SignedDuration::from_mins(minutes);
         read_at(then, DAILY, &Request::Sweep, snapshots)
     };
     let failed = |slot| of(slot, [Completed, Error, Completed]);
     let hanging = || of(SECOND, [Completed, Pending, Completed]);
-    assert_eq!(swept(5, [failed(FIRST), failed(SECOND)].concat()), Ok(slots(&[FIRST])));
+    assert_eq!(
+        swept(5, [failed(FIRST), failed(SECOND)].concat()),
+        Ok(slots(&[FIRST]))
+    );
     assert_eq!(swept(5, hanging()), Ok(slots(&[])), "it may still complete");
     assert_eq!(swept(45, hanging()), Ok(slots(&[SECOND])));
-    assert_eq!(swept(45, of(SECOND, [Completed, Error, Pending])), Ok(slots(&[])), "no quorum");
+    assert_eq!(
+        swept(45, of(SECOND, [Completed, Error, Pending])),
+        Ok(slots(&[])),
+        "no quorum"
+    );
     assert_eq!(notified(DAILY, FIRST, failed(FIRST)), Ok(slots(&[FIRST])));
 }
 
@@ -99,7 +145,11 @@ fn while_no_point_is_complete_the_first_one_with_a_quorum_is_read() {
 fn daily_a_sweep_makes_up_for_the_current_day_alone() {
     let daily = |snapshots: Vec<Snapshot>| read(DAILY, &Request::Sweep, snapshots);
     let pending = of(SECOND, [Pending; 3]);
-    assert_eq!(daily([whole(&[BEFORE]), pending].concat()), Ok(slots(&[])), "today has none yet");
+    assert_eq!(
+        daily([whole(&[BEFORE]), pending].concat()),
+        Ok(slots(&[])),
+        "today has none yet"
+    );
     let events = whole(&[SECOND]).into_iter().map(of_events).collect();
     let all = [whole(&[BEFORE, FIRST, SECOND]), events].concat();
     assert_eq!(daily(all), Ok(slots(&[SECOND, FIRST])), "each by itself");
@@ -108,17 +158,32 @@ fn daily_a_sweep_makes_up_for_the_current_day_alone() {
 #[test]
 fn the_point_of_a_long_slot_is_read_until_the_next_slot() {
     let slot = Period::new(SignedDuration::from_hours(8)).expect("a third of a day");
-    let reads = Reads::Periodic(Periodic { every: Period::THREE_HOURS, slot });
-    let late = SECOND.parse::<Timestamp>().expect("a time") + SignedDuration::from_mins(7 * 60 + 30);
-    assert_eq!(read_at(late, reads, &Request::Sweep, whole(&[SECOND])), Ok(slots(&[SECOND])));
+    let reads = Reads::Periodic(Periodic {
+        every: Period::THREE_HOURS,
+        slot,
+    });
+    let late =
+        SECOND.parse::<Timestamp>().expect("a time") + SignedDuration::from_mins(7 * 60 + 30);
+    assert_eq!(
+        read_at(late, reads, &Request::Sweep, whole(&[SECOND])),
+        Ok(slots(&[SECOND]))
+    );
 }
 
 #[test]
 fn off_reads_nothing_and_still_tells_of_a_failed_snapshot() {
     let nothing = read(Reads::Off, &Request::Sweep, whole(&[FIRST]));
-    assert_eq!(nothing, Err("`VERIFY` is `off`: snapshots are read only by hand".to_owned()));
-    let notices =
-        [Notice::Failed { id: id(&format!("snap-b-{SECOND}")), cause: None }, completed(&format!("snap-a-{SECOND}"))];
+    assert_eq!(
+        nothing,
+        Err("`VERIFY` is `off`: snapshots are read only by hand".to_owned())
+    );
+    let notices = [
+        Notice::Failed {
+            id: id(&format!("snap-b-{SECOND}")),
+            cause: None,
+        },
+        completed(&format!("snap-a-{SECOND}")),
+    ];
     let observed = observed(of(SECOND, [Completed, Error, Completed]));
     let plan = batch(&notices).plan(&observed, &reading(Reads::Off), now());
     assert_eq!((plan.failed.len(), plan.points.len()), (1, 0), "{plan:?}");
@@ -127,9 +192,16 @@ fn off_reads_nothing_and_still_tells_of_a_failed_snapshot() {
 #[test]
 fn by_hand_what_is_asked_for_is_read_whatever_is_read_otherwise() {
     for reads in [Reads::All, DAILY, Reads::Off] {
-        let one = Request::Snapshot { id: id(&format!("snap-a-{SECOND}")), deep: false };
+        let one = Request::Snapshot {
+            id: id(&format!("snap-a-{SECOND}")),
+            deep: false,
+        };
         for request in [one, latest()] {
-            assert_eq!(read(reads, &request, whole(&[FIRST, SECOND])), Ok(slots(&[SECOND])), "{reads:?}");
+            assert_eq!(
+                read(reads, &request, whole(&[FIRST, SECOND])),
+                Ok(slots(&[SECOND])),
+                "{reads:?}"
+            );
         }
     }
 }
@@ -137,8 +209,8 @@ fn by_hand_what_is_asked_for_is_read_whatever_is_read_otherwise() {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(32))]
 
-    /// Each hour has a point, which is complete or lacks a quorum. Then there are notifications, sweeps, and points that are
-    /// pruned, oldest first.
+    /// Each hour has a point, which is complete or lacks a quorum. Then there are notifications,
+    /// sweeps, and points that are pruned, oldest first.
     #[test]
     fn at_most_one_point_of_each_period_is_read(
         every in prop::sample::select(vec![Period::THREE_HOURS, Period::DAY]),

@@ -16,29 +16,54 @@ struct Run {
 
 fn snapshots() -> Vec<Snapshot> {
     let read = point("2026-11-23T01:00:00Z", &[Completed; 3]).holding("c1", 500);
-    let unread = ["2026-11-23T02:00:00Z", "2026-11-23T03:00:00Z"].map(|slot| point(slot, &[Completed; 3]));
-    unread.iter().chain([&read]).flat_map(RecoveryPoint::observed).collect()
+    let unread =
+        ["2026-11-23T02:00:00Z", "2026-11-23T03:00:00Z"].map(|slot| point(slot, &[Completed; 3]));
+    unread
+        .iter()
+        .chain([&read])
+        .flat_map(RecoveryPoint::observed)
+        .collect()
 }
 
 impl Run {
     fn new() -> Self {
         let list = examined(&Request::Sweep, snapshots()).list;
-        Self { known: KnownPoints::of(&observed(snapshots()), &list), list }
+        Self {
+            known: KnownPoints::of(&observed(snapshots()), &list),
+            list,
+        }
     }
 
-    /// Reads these members of a point. Returns the hours of the points around each replacement that is new.
-    fn reads(&mut self, hour: &str, members: &[&str], found: impl Fn(&str) -> Findings) -> Vec<String> {
+    /// Reads these members of a point. Returns the hours of the points around each replacement that
+    /// is new.
+    fn reads(
+        &mut self,
+        hour: &str,
+        members: &[&str],
+        found: impl Fn(&str) -> Findings,
+    ) -> Vec<String> {
         let is_meant = |one: &&Examination| {
-            one.slot.to_string().contains(&format!("T{hour}")) && members.contains(&one.lineage.member.as_str())
+            one.slot.to_string().contains(&format!("T{hour}"))
+                && members.contains(&one.lineage.member.as_str())
         };
         let list: Vec<Examination> = self.list.iter().filter(is_meant).cloned().collect();
-        let outcomes: Vec<ExaminationOutcome> =
-            list.iter().map(|one| found(one.lineage.member.as_str()).told()).collect();
+        let outcomes: Vec<ExaminationOutcome> = list
+            .iter()
+            .map(|one| found(one.lineage.member.as_str()).told())
+            .collect();
         assert_eq!(list.len(), members.len());
-        let told = self.known.learn(&list, &outcomes, now()).into_iter().map(|(etcd_cluster, one)| {
-            assert_eq!(etcd_cluster, main_of_example());
-            format!("{} {}", &one.before.to_string()[11..13], &one.after.to_string()[11..13])
-        });
+        let told =
+            self.known
+                .learn(&list, &outcomes, now())
+                .into_iter()
+                .map(|(etcd_cluster, one)| {
+                    assert_eq!(etcd_cluster, main_of_example());
+                    format!(
+                        "{} {}",
+                        &one.before.to_string()[11..13],
+                        &one.after.to_string()[11..13]
+                    )
+                });
         told.collect()
     }
 }
@@ -50,38 +75,67 @@ fn blank(member: &str) -> Findings {
 }
 
 fn as_before(member: &str) -> Findings {
-    Findings { cluster_id: Some(EtcdId(0xc1)), ..Findings::sound(member, 600) }
+    Findings {
+        cluster_id: Some(EtcdId(0xc1)),
+        ..Findings::sound(member, 600)
+    }
 }
 
 #[test]
 fn a_replacement_is_new_only_once() {
     let mut run = Run::new();
     assert_eq!(run.reads("03", &ALL, blank), ["01 03"]);
-    assert_eq!(run.reads("02", &ALL, blank), [""; 0], "it was earlier than it seemed");
+    assert_eq!(
+        run.reads("02", &ALL, blank),
+        [""; 0],
+        "it was earlier than it seemed"
+    );
     assert_eq!(run.reads("03", &ALL, blank), [""; 0], "read once more");
     let mut run = Run::new();
     assert_eq!(run.reads("03", &ALL, blank), ["01 03"]);
-    assert_eq!(run.reads("02", &ALL, as_before), [""; 0], "it was later than it seemed");
-    assert_eq!(Run::new().reads("03", &ALL, as_before), [""; 0], "the same etcd");
+    assert_eq!(
+        run.reads("02", &ALL, as_before),
+        [""; 0],
+        "it was later than it seemed"
+    );
+    assert_eq!(
+        Run::new().reads("03", &ALL, as_before),
+        [""; 0],
+        "the same etcd"
+    );
 }
 
 #[test]
 fn a_replacement_is_told_by_the_point_that_shows_it() {
     let mut run = Run::new();
-    assert_eq!(run.reads("03", &ALL, |member| blank(member).but(Verdict::Corrupt, "torn")), [""; 0]);
+    assert_eq!(
+        run.reads("03", &ALL, |member| blank(member)
+            .but(Verdict::Corrupt, "torn")),
+        [""; 0]
+    );
     assert_eq!(run.reads("02", &ALL, blank), ["01 02"]);
     let mut run = Run::new();
-    assert_eq!(run.reads("02", &["a"], blank), [""; 0], "one member may have lost its data alone");
+    assert_eq!(
+        run.reads("02", &["a"], blank),
+        [""; 0],
+        "one member may have lost its data alone"
+    );
     assert_eq!(run.reads("02", &["b"], blank), ["01 02"]);
     assert_eq!(run.reads("02", &["c"], blank), [""; 0]);
-    assert_eq!(run.reads("03", &ALL, as_before), ["02 03"], "and back again");
+    assert_eq!(
+        run.reads("03", &ALL, as_before),
+        ["02 03"],
+        "and back again"
+    );
 }
 
 #[test]
 fn a_snapshot_that_was_read_is_complete_whatever_the_list_says() {
     let mut run = Run::new();
     let pending = point("2026-11-23T02:00:00Z", &[Pending; 3]).observed();
-    let read = snapshots().into_iter().filter(|one| one.id.as_str().contains("T01"));
+    let read = snapshots()
+        .into_iter()
+        .filter(|one| one.id.as_str().contains("T01"));
     run.known = KnownPoints::of(&observed(read.chain(pending).collect()), &run.list);
     assert_eq!(run.reads("02", &ALL, blank), ["01 02"]);
 }

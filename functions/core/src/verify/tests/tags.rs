@@ -10,12 +10,23 @@ use crate::snapshot::Snapshot;
 const AT: &str = "2026-11-23T02:01:07Z";
 
 fn examination(was: Option<Verdict>, deep: bool) -> Examination {
-    let mut plan = examined(&Request::Snapshot { id: snapshots()[0].id.clone(), deep }, snapshots());
-    Examination { was, ..plan.list.swap_remove(0) }
+    let mut plan = examined(
+        &Request::Snapshot {
+            id: snapshots()[0].id.clone(),
+            deep,
+        },
+        snapshots(),
+    );
+    Examination {
+        was,
+        ..plan.list.swap_remove(0)
+    }
 }
 
 fn written(was: Option<Verdict>, deep: bool, findings: &Findings) -> Option<String> {
-    examination(was, deep).tag(findings, now()).map(|verified| verified.to_string())
+    examination(was, deep)
+        .tag(findings, now())
+        .map(|verified| verified.to_string())
 }
 
 #[test]
@@ -30,15 +41,35 @@ fn the_verdict_is_written_with_what_goes_with_it() {
     assert_eq!(ok, Some(format!("ok at={AT} {position}")));
     let written_of = |findings: &Findings| written(None, false, findings);
     let degraded = written_of(&sound().but(Verdict::Degraded, "one meta"));
-    assert_eq!(degraded, Some(format!("degraded at={AT} {position} reason=one meta")));
-    let full = written_of(&Findings { full: true, ..sound() }.but(Verdict::Degraded, "no room"));
-    assert_eq!(full, Some(format!("degraded at={AT} full=yes {position} reason=no room")));
+    assert_eq!(
+        degraded,
+        Some(format!("degraded at={AT} {position} reason=one meta"))
+    );
+    let full = written_of(
+        &Findings {
+            full: true,
+            ..sound()
+        }
+        .but(Verdict::Degraded, "no room"),
+    );
+    assert_eq!(
+        full,
+        Some(format!(
+            "degraded at={AT} full=yes {position} reason=no room"
+        ))
+    );
     for verdict in [Verdict::Corrupt, Verdict::Unsupported] {
-        assert_eq!(written_of(&sound().but(verdict, "torn")), Some(format!("{verdict} at={AT} reason=torn")));
+        assert_eq!(
+            written_of(&sound().but(verdict, "torn")),
+            Some(format!("{verdict} at={AT} reason=torn"))
+        );
         let unsaid = Findings { verdict, ..sound() };
         assert_eq!(written_of(&unsaid), Some(format!("{verdict} at={AT}")));
     }
-    let bare = Findings { verdict: Verdict::Ok, ..Findings::unreadable() };
+    let bare = Findings {
+        verdict: Verdict::Ok,
+        ..Findings::unreadable()
+    };
     assert_eq!(written(None, false, &bare), Some(format!("ok at={AT}")));
 }
 
@@ -53,29 +84,58 @@ fn only_a_deep_look_takes_back_that_it_is_corrupt() {
         (true, Verdict::Corrupt, true),
     ] {
         let findings = Findings::sound("a", 1).but(found, "why");
-        assert_eq!(written(Some(Verdict::Corrupt), deep, &findings).is_some(), takes_back, "{deep} {found}");
-        assert_eq!(examination(None, deep).gives_way(&findings), !takes_back, "{deep} {found}: it is seen again");
+        assert_eq!(
+            written(Some(Verdict::Corrupt), deep, &findings).is_some(),
+            takes_back,
+            "{deep} {found}"
+        );
+        assert_eq!(
+            examination(None, deep).gives_way(&findings),
+            !takes_back,
+            "{deep} {found}: it is seen again"
+        );
         for was in [None, Some(Verdict::Ok), Some(Verdict::Degraded)] {
-            assert!(written(was, deep, &findings).is_some(), "{was:?} {deep} {found}");
+            assert!(
+                written(was, deep, &findings).is_some(),
+                "{was:?} {deep} {found}"
+            );
         }
     }
 }
 
-/// A run begins to examine a's snapshot, which has no verdict. When the run is about to write its own verdict, it sees
-/// this tag.
+/// A run begins to examine a's snapshot, which has no verdict. When the run is about to write its
+/// own verdict, it sees this tag.
 fn seen_again(bears: &str) -> Result<Examination, String> {
     let mut examination = examination(None, false);
-    let now = snapshots().into_iter().map(|one| one.tagged(tags::VERIFIED, bears)).collect();
+    let now = snapshots()
+        .into_iter()
+        .map(|one| one.tagged(tags::VERIFIED, bears))
+        .collect();
     examination.see_again(&observed(now)).map(|()| examination)
 }
 
 #[test]
 fn what_was_found_corrupt_meanwhile_stays_so() {
     let sound = || Findings::sound("a", 1);
-    for (bears, is_written) in [("corrupt at=now", false), ("ok at=now", true), ("degraded", true), ("?", true)] {
+    for (bears, is_written) in [
+        ("corrupt at=now", false),
+        ("ok at=now", true),
+        ("degraded", true),
+        ("?", true),
+    ] {
         let examination = seen_again(bears).expect("it is there");
-        assert_eq!(examination.tag(&sound(), now()).is_some(), is_written, "{bears}");
-        let mut plan = examined(&Request::Snapshot { id: examination.snapshot.clone(), deep: false }, snapshots());
+        assert_eq!(
+            examination.tag(&sound(), now()).is_some(),
+            is_written,
+            "{bears}"
+        );
+        let mut plan = examined(
+            &Request::Snapshot {
+                id: examination.snapshot.clone(),
+                deep: false,
+            },
+            snapshots(),
+        );
         plan.list = vec![examination];
         let report = report(&plan, &[sound().told()]);
         let warnings = &report.answer.points()[0].warnings;
@@ -87,13 +147,25 @@ fn what_was_found_corrupt_meanwhile_stays_so() {
 #[test]
 fn what_is_not_seen_again_must_not_be_written_over() {
     let mut examination = examination(Some(Verdict::Ok), false);
-    let others = || snapshots().into_iter().filter(|one| one.id != snapshots()[0].id);
-    let of = |change: fn(Snapshot) -> Snapshot| others().chain([change(snapshots().remove(0))]).collect();
+    let others = || {
+        snapshots()
+            .into_iter()
+            .filter(|one| one.id != snapshots()[0].id)
+    };
+    let of = |change: fn(Snapshot) -> Snapshot| {
+        others().chain([change(snapshots().remove(0))]).collect()
+    };
     for (now, says) in [
         (Vec::new(), "is not there any more"),
         (others().collect(), "is not there any more"),
-        (of(|one| one.without_tag(tags::RECOVERY_POINT)), "no longer counts as taken by `backup`"),
-        (of(|one| one.without_tag(tags::SNAPSHOT_CLUSTER)), "no longer counts as taken by `backup`"),
+        (
+            of(|one| one.without_tag(tags::RECOVERY_POINT)),
+            "no longer counts as taken by `backup`",
+        ),
+        (
+            of(|one| one.without_tag(tags::SNAPSHOT_CLUSTER)),
+            "no longer counts as taken by `backup`",
+        ),
     ] {
         let why = examination.see_again(&observed(now)).expect_err(says);
         assert!(why.contains(says), "{why}");
@@ -103,16 +175,35 @@ fn what_is_not_seen_again_must_not_be_written_over() {
 
 #[test]
 fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
-    let of = |was, again| Examination { again, ..examination(was, false) };
-    assert_eq!(of(None, false).beforehand(now()), Some(format!("begun at={AT}")));
+    let of = |was, again| Examination {
+        again,
+        ..examination(was, false)
+    };
+    assert_eq!(
+        of(None, false).beforehand(now()),
+        Some(format!("begun at={AT}"))
+    );
     let died = of(None, true).beforehand(now()).expect("a verdict");
     assert!(
-        died.starts_with(&format!("unsupported at={AT} reason=the function ran out of memory or time twice")),
+        died.starts_with(&format!(
+            "unsupported at={AT} reason=the function ran out of memory or time twice"
+        )),
         "{died}"
     );
-    assert!(died.ends_with("have `verify` read it by its id"), "not cut off: {died}");
-    for (was, again) in [(Verdict::Ok, false), (Verdict::Corrupt, false), (Verdict::Unsupported, true)] {
-        assert_eq!(of(Some(was), again).beforehand(now()), None, "a verdict stays");
+    assert!(
+        died.ends_with("have `verify` read it by its id"),
+        "not cut off: {died}"
+    );
+    for (was, again) in [
+        (Verdict::Ok, false),
+        (Verdict::Corrupt, false),
+        (Verdict::Unsupported, true),
+    ] {
+        assert_eq!(
+            of(Some(was), again).beforehand(now()),
+            None,
+            "a verdict stays"
+        );
     }
     for (was, again, taken_back) in [
         (Some(Verdict::Unsupported), true, true),
@@ -121,6 +212,10 @@ fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
         (Some(Verdict::Unsupported), false, false),
     ] {
         let afterwards = of(was, again).afterwards(now());
-        assert_eq!(afterwards, taken_back.then(|| format!("begun at={AT}")), "{was:?} {again}");
+        assert_eq!(
+            afterwards,
+            taken_back.then(|| format!("begun at={AT}")),
+            "{was:?} {again}"
+        );
     }
 }

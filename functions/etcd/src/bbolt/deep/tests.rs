@@ -28,7 +28,11 @@ struct Watched {
 impl Watched {
     fn new(pages: &[Page]) -> Self {
         let file = InMemory(DbFile::new(pages, 2).bytes());
-        Self { file, reads: Mutex::default(), hints: Mutex::default() }
+        Self {
+            file,
+            reads: Mutex::default(),
+            hints: Mutex::default(),
+        }
     }
 }
 
@@ -49,8 +53,14 @@ impl File for Watched {
 
 #[test]
 fn the_pages_of_a_level_are_read_as_they_lie_each_once() {
-    let branch =
-        |children: &[(u8, u64)]| Page::Branch(children.iter().map(|(key, page)| (vec![*key], *page)).collect());
+    let branch = |children: &[(u8, u64)]| {
+        Page::Branch(
+            children
+                .iter()
+                .map(|(key, page)| (vec![*key], *page))
+                .collect(),
+        )
+    };
     let leaf = |key: u8| Page::Leaf(vec![value(&[key], b"v")]);
     // In the order of their keys the leaves are 9, 5, 8, 6.
     let pages = [
@@ -72,7 +82,10 @@ fn the_pages_of_a_level_are_read_as_they_lie_each_once() {
         Ok(())
     });
     assert_eq!((walked, keys), (Ok(()), vec![3, 7, 5, 1]));
-    assert_eq!(*watched.reads.lock().expect("notes"), [2, 3, 4, 7, 5, 6, 8, 9]);
+    assert_eq!(
+        *watched.reads.lock().expect("notes"),
+        [2, 3, 4, 7, 5, 6, 8, 9]
+    );
 }
 
 /// A large tree's branches are far apart, and each of them costs a block of the volume.
@@ -80,11 +93,21 @@ fn the_pages_of_a_level_are_read_as_they_lie_each_once() {
 fn pages_that_are_far_apart_are_fetched_together() {
     const APART: u64 = 256;
     let leaves = (0..40).map(|at| (vec![at], 3 + (1 + u64::from(at)) * APART));
-    let mut pages = vec![Page::Leaf(vec![bucket("key", 3)]), Page::Branch(leaves.collect())];
-    pages.resize(usize::try_from(41 * APART + 2).expect("few"), Page::Leaf(Vec::new()));
+    let mut pages = vec![
+        Page::Leaf(vec![bucket("key", 3)]),
+        Page::Branch(leaves.collect()),
+    ];
+    pages.resize(
+        usize::try_from(41 * APART + 2).expect("few"),
+        Page::Leaf(Vec::new()),
+    );
     let watched = Watched::new(&pages);
     let db = Db::open(&watched).expect("sound");
     watched.hints.lock().expect("notes").clear();
     assert_eq!(db.every_key(&mut |_, _, _| Ok(())), Ok(()));
-    assert_eq!(*watched.hints.lock().expect("notes"), [1, 1, 40], "the root, the branch, and all leaves");
+    assert_eq!(
+        *watched.hints.lock().expect("notes"),
+        [1, 1, 40],
+        "the root, the branch, and all leaves"
+    );
 }

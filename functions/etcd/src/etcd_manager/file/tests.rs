@@ -7,7 +7,8 @@ use super::*;
 
 fn written(db: &[u8], piece: usize) -> Vec<u8> {
     let mut writer = Writer::new(Vec::new());
-    db.chunks(piece).for_each(|piece| writer.write(piece).expect("memory"));
+    db.chunks(piece)
+        .for_each(|piece| writer.write(piece).expect("memory"));
     let (written, bytes) = writer.finish().expect("memory");
     assert_eq!(written.db_bytes, db.len() as u64);
     bytes
@@ -49,18 +50,45 @@ fn refused(from: impl io::BufRead) -> ReadError<Infallible> {
 fn what_is_no_backup_is_told_apart() {
     let db = [7; 4096];
     let file = written(&db, 4096);
-    assert!(matches!(refused(&b"no gzip at all"[..]), ReadError::NotGzip));
-    for kept in [0, 1, 9, 10, 11, file.len() / 2, file.len() - 8, file.len() - 1] {
-        assert!(matches!(refused(&file[..kept]), ReadError::CutOff), "{kept} bytes");
+    assert!(matches!(
+        refused(&b"no gzip at all"[..]),
+        ReadError::NotGzip
+    ));
+    for kept in [
+        0,
+        1,
+        9,
+        10,
+        11,
+        file.len() / 2,
+        file.len() - 8,
+        file.len() - 1,
+    ] {
+        assert!(
+            matches!(refused(&file[..kept]), ReadError::CutOff),
+            "{kept} bytes"
+        );
     }
     for after in [&b"\0\0\0\0\0\0\0\0\0\0\0\0"[..], b"not a member of a gzip"] {
-        assert!(matches!(refused(&[&file[..], after].concat()[..]), ReadError::Damaged(_)), "{after:?}");
+        assert!(
+            matches!(
+                refused(&[&file[..], after].concat()[..]),
+                ReadError::Damaged(_)
+            ),
+            "{after:?}"
+        );
     }
     for (bytes, length) in [(&db[..], 4096), (&db[..32], 32), (&db[..31], 31), (&[], 0)] {
-        assert!(matches!(refused(&gzip(bytes)[..]), ReadError::NoHash(told) if told == length), "{length}");
+        assert!(
+            matches!(refused(&gzip(bytes)[..]), ReadError::NoHash(told) if told == length),
+            "{length}"
+        );
     }
     let odd = with_hash(&db[..1000]);
-    assert!(matches!(refused(&gzip(&odd)[..]), ReadError::NoHash(1032)), "no db has 1000 bytes");
+    assert!(
+        matches!(refused(&gzip(&odd)[..]), ReadError::NoHash(1032)),
+        "no db has 1000 bytes"
+    );
     let other = [&db[..], &[0; HASH]].concat();
     assert!(matches!(refused(&gzip(&other)[..]), ReadError::WrongHash));
 }
@@ -72,7 +100,11 @@ fn a_gzip_of_several_members_is_one_backup() {
     for cut in [1, 100, 4096, 4100, whole.len() - 1] {
         let (first, second) = whole.split_at(cut);
         let members = [gzip(first), gzip(&[]), gzip(second)].concat();
-        assert_eq!(read_back(&members, 1 << 20).as_ref(), Ok(&db), "cut at {cut}");
+        assert_eq!(
+            read_back(&members, 1 << 20).as_ref(),
+            Ok(&db),
+            "cut at {cut}"
+        );
     }
 }
 
@@ -86,7 +118,10 @@ fn a_failure_to_read_says_nothing_of_the_backup() {
     }
     let file = written(&[7; 4096], 4096);
     let from = io::Read::chain(&file[..file.len() / 2], Fails);
-    assert!(matches!(refused(io::BufReader::new(from)), ReadError::Unread(_)));
+    assert!(matches!(
+        refused(io::BufReader::new(from)),
+        ReadError::Unread(_)
+    ));
 }
 
 #[test]
@@ -98,10 +133,17 @@ fn a_bomb_is_read_so_far_and_no_further() {
         given += piece.len();
         Ok(())
     });
-    assert!(matches!(stopped, Err(ReadError::TooLarge(most)) if most == 1 << 20), "{stopped:?}");
+    assert!(
+        matches!(stopped, Err(ReadError::TooLarge(most)) if most == 1 << 20),
+        "{stopped:?}"
+    );
     assert!(given <= 1 << 20, "{given} bytes were given");
     let most = written(&vec![0; 1 << 20], 1 << 20);
-    assert_eq!(read_back(&most, 1 << 20).map(|db| db.len()), Ok(1 << 20), "as many as may be");
+    assert_eq!(
+        read_back(&most, 1 << 20).map(|db| db.len()),
+        Ok(1 << 20),
+        "as many as may be"
+    );
 }
 
 #[test]
@@ -124,8 +166,8 @@ proptest! {
         let mut file = written(&db, 4096);
         let at = at.index(file.len());
         file[at] ^= 1 << bit;
-        // Some bits do not affect the data: those in the header, and those that fill the last byte before the trailer
-        // of eight bytes.
+        // Some bits do not affect the data: those in the header, and those that fill the last byte
+        // before the trailer of eight bytes.
         if let Ok(read) = read_back(&file, 1 << 20) {
             prop_assert!(read == db && (at < 10 || at == file.len() - 9), "byte {}", at);
         }

@@ -7,12 +7,18 @@ use super::cluster_spec::{ClusterSpec, Written};
 use super::written;
 use crate::etcd_manager::name::Name;
 
-/// The command that makes etcd-manager restore a backup. It has the form that etcd-manager-ctl writes, with this time
-/// and the spec from `control/etcd-cluster-spec`.
+/// The command that makes etcd-manager restore a backup. It has the form that etcd-manager-ctl
+/// writes, with this time and the spec from `control/etcd-cluster-spec`.
 #[must_use]
 pub fn restore_command(spec: &ClusterSpec, backup: &Name, now: Timestamp) -> Vec<u8> {
-    let restore_backup = RestoreBackup { cluster_spec: spec.written(), backup: backup.as_str() };
-    written(&Command { timestamp: now.as_nanosecond().to_string(), restore_backup })
+    let restore_backup = RestoreBackup {
+        cluster_spec: spec.written(),
+        backup: backup.as_str(),
+    };
+    written(&Command {
+        timestamp: now.as_nanosecond().to_string(),
+        restore_backup,
+    })
 }
 
 /// The fields are in the order of their numbers. The time is in nanoseconds since 1970.
@@ -36,9 +42,16 @@ mod tests {
 
     #[test]
     fn a_command_is_etcd_manager_ctls() {
-        let spec = ClusterSpec { members: 3, etcd_version: "3.6.12".to_owned() };
+        let spec = ClusterSpec {
+            members: 3,
+            etcd_version: "3.6.12".to_owned(),
+        };
         let backup = Name::parse("2026-11-23T02:00:00Z-000001").expect("a name");
-        let command = restore_command(&spec, &backup, "2026-11-23T03:00:00.000000007Z".parse().expect("a time"));
+        let command = restore_command(
+            &spec,
+            &backup,
+            "2026-11-23T03:00:00.000000007Z".parse().expect("a time"),
+        );
         let expected = "{\n  \"timestamp\": \"1795402800000000007\",\n  \"restoreBackup\": {\n    \"clusterSpec\": {\n      \
                         \"memberCount\": 3,\n      \"etcdVersion\": \"3.6.12\"\n    },\n    \
                         \"backup\": \"2026-11-23T02:00:00Z-000001\"\n  }\n}";

@@ -20,7 +20,8 @@ pub enum Malformed {
     /// It has an unknown field, for which etcd-manager refuses the whole message.
     #[error("the field `{0}`, which etcd-manager does not know")]
     Unknown(String),
-    /// It has a field twice, perhaps in both spellings. etcd-manager refuses the whole message for that.
+    /// It has a field twice, perhaps in both spellings. etcd-manager refuses the whole message for
+    /// that.
     #[error("{0}: is there twice, which etcd-manager refuses")]
     Twice(&'static str),
     /// A field has an invalid value.

@@ -1,8 +1,9 @@
-//! Reads a message as protojson does: field names are accepted in both spellings, repeated and unknown fields are
-//! refused, `null` stands for an absent value, and numbers may also be strings.
+//! Reads a message as protojson does: field names are accepted in both spellings, repeated and
+//! unknown fields are refused, `null` stands for an absent value, and numbers may also be strings.
 //!
-//! This needs its own reader, because `serde_json::Value` silently keeps the last of two fields with the same name.
-//! etcd-manager would refuse such a file, after it had moved the live etcd cluster's data away.
+//! This needs its own reader, because `serde_json::Value` silently keeps the last of two fields
+//! with the same name. etcd-manager would refuse such a file, after it had moved the live etcd
+//! cluster's data away.
 
 use std::fmt;
 
@@ -10,7 +11,8 @@ use serde::de::{Deserialize, Deserializer, IgnoredAny, MapAccess, SeqAccess, Vis
 
 use super::malformed::{MOST_BYTES, Malformed};
 
-/// The greatest whole number that a JSON number with a fraction or an exponent represents exactly: 2^53.
+/// The greatest whole number that a JSON number with a fraction or an exponent represents exactly:
+/// 2^53.
 const EXACT: f64 = 9_007_199_254_740_992.0;
 
 /// The fields of a message that nobody has read yet.
@@ -41,7 +43,11 @@ impl Message {
     }
 
     /// Reads and removes a field, by its two spellings.
-    pub(super) fn take(&mut self, field: &'static str, in_snake_case: &str) -> Result<Field, Malformed> {
+    pub(super) fn take(
+        &mut self,
+        field: &'static str,
+        in_snake_case: &str,
+    ) -> Result<Field, Malformed> {
         let is_it = |(name, _): &mut (String, Field)| name == field || name == in_snake_case;
         let mut found = self.0.extract_if(.., is_it);
         let (first, second) = (found.next(), found.next());
@@ -54,7 +60,9 @@ impl Message {
 
     /// Checks that there are no unknown fields left.
     pub(super) fn end(self) -> Result<(), Malformed> {
-        self.0.first().map_or(Ok(()), |(name, _)| Err(Malformed::unknown(name)))
+        self.0
+            .first()
+            .map_or(Ok(()), |(name, _)| Err(Malformed::unknown(name)))
     }
 }
 
@@ -64,7 +72,10 @@ impl Field {
         match self {
             Self::Text(text) => Ok(text),
             Self::Nothing => Ok(String::new()),
-            _ => Err(Malformed::Invalid { field, expected: "a text" }),
+            _ => Err(Malformed::Invalid {
+                field,
+                expected: "a text",
+            }),
         }
     }
 
@@ -81,14 +92,20 @@ impl Field {
             _ => None,
         };
         let number = number.and_then(|number| N::try_from(number).ok());
-        number.ok_or(Malformed::Invalid { field, expected: "a whole number that fits" })
+        number.ok_or(Malformed::Invalid {
+            field,
+            expected: "a whole number that fits",
+        })
     }
 
     pub(super) fn message(self, field: &'static str) -> Result<Option<Message>, Malformed> {
         match self {
             Self::Nothing => Ok(None),
             Self::Message(message) => Ok(Some(message)),
-            _ => Err(Malformed::Invalid { field, expected: "an object" }),
+            _ => Err(Malformed::Invalid {
+                field,
+                expected: "an object",
+            }),
         }
     }
 }
@@ -128,7 +145,9 @@ impl<'de> Visitor<'de> for Reads {
     fn visit_f64<E>(self, number: f64) -> Result<Field, E> {
         let is_whole = number.fract() == 0.0 && number.abs() < EXACT;
         let digits = is_whole.then(|| format!("{number:.0}"));
-        Ok(digits.and_then(|digits| digits.parse().ok()).map_or(Field::Other, Field::Number))
+        Ok(digits
+            .and_then(|digits| digits.parse().ok())
+            .map_or(Field::Other, Field::Number))
     }
 
     fn visit_str<E>(self, text: &str) -> Result<Field, E> {

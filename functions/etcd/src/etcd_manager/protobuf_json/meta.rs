@@ -19,17 +19,28 @@ pub struct Meta {
 }
 
 impl Meta {
-    /// Reads `_etcd_backup.meta`. If the version is missing, etcd-manager cannot restore the backup.
+    /// Reads `_etcd_backup.meta`. If the version is missing, etcd-manager cannot restore the
+    /// backup.
     pub fn read(bytes: &[u8]) -> Result<Self, Malformed> {
         let mut message = Message::read(bytes)?;
-        let etcd_version = message.take("etcdVersion", "etcd_version")?.text("etcdVersion")?;
-        let timestamp = message.take("timestamp", "timestamp")?.number("timestamp")?;
-        let spec = message.take("clusterSpec", "cluster_spec")?.message("clusterSpec")?;
+        let etcd_version = message
+            .take("etcdVersion", "etcd_version")?
+            .text("etcdVersion")?;
+        let timestamp = message
+            .take("timestamp", "timestamp")?
+            .number("timestamp")?;
+        let spec = message
+            .take("clusterSpec", "cluster_spec")?
+            .message("clusterSpec")?;
         message.end()?;
         if etcd_version.is_empty() {
             return Err(Malformed::Missing("etcdVersion"));
         }
-        Ok(Self { etcd_version, timestamp, spec: spec.map(ClusterSpec::of).transpose()? })
+        Ok(Self {
+            etcd_version,
+            timestamp,
+            spec: spec.map(ClusterSpec::of).transpose()?,
+        })
     }
 
     /// The bytes that etcd-manager would write.
@@ -37,7 +48,11 @@ impl Meta {
     pub fn bytes(&self) -> Vec<u8> {
         let timestamp = (self.timestamp != 0).then(|| self.timestamp.to_string());
         let cluster_spec = self.spec.as_ref().map(ClusterSpec::written);
-        written(&WrittenMeta { etcd_version: &self.etcd_version, timestamp, cluster_spec })
+        written(&WrittenMeta {
+            etcd_version: &self.etcd_version,
+            timestamp,
+            cluster_spec,
+        })
     }
 }
 
@@ -64,8 +79,15 @@ mod tests {
                         \"memberCount\": 3,\n    \"etcdVersion\": \"3.6.12\"\n  }\n}";
 
     fn meta() -> Meta {
-        let spec = ClusterSpec { members: 3, etcd_version: "3.6.12".to_owned() };
-        Meta { etcd_version: "3.6.12".to_owned(), timestamp: 1_795_686_089, spec: Some(spec) }
+        let spec = ClusterSpec {
+            members: 3,
+            etcd_version: "3.6.12".to_owned(),
+        };
+        Meta {
+            etcd_version: "3.6.12".to_owned(),
+            timestamp: 1_795_686_089,
+            spec: Some(spec),
+        }
     }
 
     #[test]
@@ -74,7 +96,11 @@ mod tests {
         assert_eq!(META.len(), 132);
         assert_eq!(Meta::read(META.as_bytes()), Ok(meta()));
         let spaced = META.replace(": ", ":  ");
-        assert_eq!(Meta::read(spaced.as_bytes()), Ok(meta()), "another build of etcd-manager");
+        assert_eq!(
+            Meta::read(spaced.as_bytes()),
+            Ok(meta()),
+            "another build of etcd-manager"
+        );
     }
 
     #[test]
@@ -82,20 +108,50 @@ mod tests {
         let spec = r#"{"memberCount": 3, "etcdVersion": "3.6.12"}"#;
         for (accepted, timestamp, has_spec) in [
             (r#"{"etcdVersion": "3.6.12"}"#.to_owned(), 0, false),
-            (r#"{"etcd_version": "3.6.12", "timestamp": 1795686089}"#.to_owned(), 1_795_686_089, false),
-            (r#"{"etcdVersion": "3.6.12", "timestamp": 1795686089.0}"#.to_owned(), 1_795_686_089, false),
-            (r#"{"etcdVersion": "3.6.12", "timestamp": "1e3"}"#.to_owned(), 1000, false),
-            (r#"{"etcdVersion": "3.6.12", "timestamp": "-5", "clusterSpec": null}"#.to_owned(), -5, false),
-            (format!(r#"{{"etcdVersion": "3.6.12", "timestamp": null, "cluster_spec": {spec}}}"#), 0, true),
+            (
+                r#"{"etcd_version": "3.6.12", "timestamp": 1795686089}"#.to_owned(),
+                1_795_686_089,
+                false,
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "timestamp": 1795686089.0}"#.to_owned(),
+                1_795_686_089,
+                false,
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "timestamp": "1e3"}"#.to_owned(),
+                1000,
+                false,
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "timestamp": "-5", "clusterSpec": null}"#.to_owned(),
+                -5,
+                false,
+            ),
+            (
+                format!(
+                    r#"{{"etcdVersion": "3.6.12", "timestamp": null, "cluster_spec": {spec}}}"#
+                ),
+                0,
+                true,
+            ),
         ] {
             let read = Meta::read(accepted.as_bytes()).expect(&accepted);
-            let found = (read.etcd_version.as_str(), read.timestamp, read.spec == meta().spec);
+            let found = (
+                read.etcd_version.as_str(),
+                read.timestamp,
+                read.spec == meta().spec,
+            );
             assert_eq!(found, ("3.6.12", timestamp, has_spec), "{accepted}");
         }
         let bare = r#"{"etcdVersion": "3.6.12", "clusterSpec": {}}"#;
         let read = Meta::read(bare.as_bytes()).expect("nobody looks at the spec");
         let written = "{\n  \"etcdVersion\": \"3.6.12\",\n  \"clusterSpec\": {}\n}";
-        assert_eq!(read.bytes(), written.as_bytes(), "what is empty or 0 is left away");
+        assert_eq!(
+            read.bytes(),
+            written.as_bytes(),
+            "what is empty or 0 is left away"
+        );
     }
 
     #[test]
@@ -103,33 +159,80 @@ mod tests {
         for (refused, why) in [
             ("", "no JSON"),
             ("{}", "etcdVersion: is missing"),
-            (r#"{"etcdVersion": "", "timestamp": "1"}"#, "etcdVersion: is missing"),
+            (
+                r#"{"etcdVersion": "", "timestamp": "1"}"#,
+                "etcdVersion: is missing",
+            ),
             (r#"{"etcdVersion": null}"#, "etcdVersion: is missing"),
             (r#"{"etcdVersion": 3}"#, "etcdVersion: not a text"),
             (r#"{"etcdVersion": "3.6.12"} {}"#, "no JSON"),
-            (r#"{"etcdVersion": "3.6.12", "revision": 4}"#, "`revision`, which etcd-manager does not know"),
-            (r#"{"etcdVersion": "3.6.12", "ETCDVERSION": null}"#, "`ETCDVERSION`, which etcd-manager does not know"),
-            (r#"{"etcdVersion": "3.6.12", "clusterSpec": {"x": 4}}"#, "`x`, which etcd-manager does not know"),
-            (r#"{"etcdVersion": "3.6.12", "clusterSpec": [3, "3.6.12"]}"#, "clusterSpec: not an object"),
-            (r#"{"etcdVersion": "3.6.12", "etcdVersion": "3.6.12"}"#, "etcdVersion: is there twice"),
-            (r#"{"etcd_version": null, "etcdVersion": "3.6.12"}"#, "etcdVersion: is there twice"),
-            (r#"{"etcdVersion": "3.6.12", "timestamp": 1, "timestamp": 1}"#, "timestamp: is there twice"),
+            (
+                r#"{"etcdVersion": "3.6.12", "revision": 4}"#,
+                "`revision`, which etcd-manager does not know",
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "ETCDVERSION": null}"#,
+                "`ETCDVERSION`, which etcd-manager does not know",
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "clusterSpec": {"x": 4}}"#,
+                "`x`, which etcd-manager does not know",
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "clusterSpec": [3, "3.6.12"]}"#,
+                "clusterSpec: not an object",
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "etcdVersion": "3.6.12"}"#,
+                "etcdVersion: is there twice",
+            ),
+            (
+                r#"{"etcd_version": null, "etcdVersion": "3.6.12"}"#,
+                "etcdVersion: is there twice",
+            ),
+            (
+                r#"{"etcdVersion": "3.6.12", "timestamp": 1, "timestamp": 1}"#,
+                "timestamp: is there twice",
+            ),
             ("[1]", "not a JSON object"),
             ("\"3.6.12\"", "not a JSON object"),
         ] {
-            let error = Meta::read(refused.as_bytes()).expect_err(refused).to_string();
+            let error = Meta::read(refused.as_bytes())
+                .expect_err(refused)
+                .to_string();
             assert!(error.contains(why), "{refused}: {error}");
         }
-        for timestamp in [r#""""#, r#""+1""#, r#""01""#, r#"" 1""#, r#""\"1\"""#, "1.5", "true", "9223372036854775808"]
-        {
+        for timestamp in [
+            r#""""#,
+            r#""+1""#,
+            r#""01""#,
+            r#"" 1""#,
+            r#""\"1\"""#,
+            "1.5",
+            "true",
+            "9223372036854775808",
+        ] {
             let refused = format!(r#"{{"etcdVersion": "3.6.12", "timestamp": {timestamp}}}"#);
-            let error = Meta::read(refused.as_bytes()).expect_err(timestamp).to_string();
-            assert!(error.contains("timestamp: not a whole number"), "{timestamp}: {error}");
+            let error = Meta::read(refused.as_bytes())
+                .expect_err(timestamp)
+                .to_string();
+            assert!(
+                error.contains("timestamp: not a whole number"),
+                "{timestamp}: {error}"
+            );
         }
-        assert_eq!(Meta::read(&vec![b' '; MOST_BYTES + 1]), Err(Malformed::TooLarge(MOST_BYTES + 1)));
-        assert!(Meta::read(&vec![b'['; MOST_BYTES]).is_err(), "deep, and no overflow of the stack");
+        assert_eq!(
+            Meta::read(&vec![b' '; MOST_BYTES + 1]),
+            Err(Malformed::TooLarge(MOST_BYTES + 1))
+        );
+        assert!(
+            Meta::read(&vec![b'['; MOST_BYTES]).is_err(),
+            "deep, and no overflow of the stack"
+        );
         let long = format!(r#"{{"{}": 1}}"#, "a\u{202e}".repeat(1000));
-        let told = Meta::read(long.as_bytes()).expect_err("a field").to_string();
+        let told = Meta::read(long.as_bytes())
+            .expect_err("a field")
+            .to_string();
         assert!(told.is_ascii() && told.len() < 500, "{told}");
     }
 

@@ -22,7 +22,8 @@ const FIRST: &str = "data/t/member/wal/0000000000000000-0000000000000000.wal";
 const SECOND: &str = "data/t/member/wal/0000000000000001-0000000000000004.wal";
 const THIRD: &str = "data/t/member/wal/0000000000000002-0000000000000007.wal";
 
-/// Entries 1 to 9 in three segments, with snapshots at 2 and 4. Entries up to 8 are committed. `end` adds more records.
+/// Entries 1 to 9 in three segments, with snapshots at 2 and 4. Entries up to 8 are committed.
+/// `end` adds more records.
 fn segments(end: impl FnOnce(&mut Wal)) -> [(&'static str, Vec<u8>); 3] {
     let mut wal = Wal::new();
     wal.entries(1, 1..=3);
@@ -42,7 +43,11 @@ fn segments(end: impl FnOnce(&mut Wal)) -> [(&'static str, Vec<u8>); 3] {
 /// A data directory with this log and its `.snap` files. The database has this index.
 fn directory(consistent_index: u64) -> Tree {
     let db = DbFile::etcd_at(7, consistent_index).bytes();
-    Tree::new([(DB, db), (SNAP, snap(4, 1)), (OLDER, snap(2, 1))].into_iter().chain(segments(|_| ())))
+    Tree::new(
+        [(DB, db), (SNAP, snap(4, 1)), (OLDER, snap(2, 1))]
+            .into_iter()
+            .chain(segments(|_| ())),
+    )
 }
 
 fn examined(tree: &Tree, depth: Depth) -> ExaminedVolume {

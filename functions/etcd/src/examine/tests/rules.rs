@@ -4,10 +4,21 @@ use super::*;
 
 #[test]
 fn the_db_may_not_be_ahead_of_the_log() {
-    assert_eq!(judged(&directory(9), Depth::Shallow).verdict, Sound, "ahead of the commit only");
+    assert_eq!(
+        judged(&directory(9), Depth::Shallow).verdict,
+        Sound,
+        "ahead of the commit only"
+    );
     let ahead = judged(&directory(10), Depth::Shallow);
-    assert_eq!(ahead.reason.as_deref(), Some("the db is at index 10, but the WAL ends at 9"));
-    expect(|tree| tree.0.get_mut(THIRD).expect("there").fill(0), Corrupt, "but the WAL ends at");
+    assert_eq!(
+        ahead.reason.as_deref(),
+        Some("the db is at index 10, but the WAL ends at 9")
+    );
+    expect(
+        |tree| tree.0.get_mut(THIRD).expect("there").fill(0),
+        Corrupt,
+        "but the WAL ends at",
+    );
 }
 
 /// etcd's `raft.go`, `raftNode.start`: a follower applies entries while it saves them.
@@ -24,8 +35,16 @@ fn a_followers_db_may_be_ahead_of_a_log_that_was_being_written() {
     let room = |log: &mut Vec<u8>| log.resize(log.len() + 4096, 0);
     assert_eq!(follower(3, room), Degraded);
     assert_eq!(follower(1, room), Corrupt, "no leader has the entries");
-    assert_eq!(follower(3, |_| {}), Corrupt, "etcd only fills a segment if another one follows");
-    assert_eq!(follower(3, |log| log.fill(0)), Corrupt, "etcd never leaves a segment empty");
+    assert_eq!(
+        follower(3, |_| {}),
+        Corrupt,
+        "etcd only fills a segment if another one follows"
+    );
+    assert_eq!(
+        follower(3, |log| log.fill(0)),
+        Corrupt,
+        "etcd never leaves a segment empty"
+    );
 }
 
 #[test]
@@ -59,17 +78,34 @@ fn the_leader_may_have_sent_a_db_that_has_reached_it() {
         (rootless, "page 2: calls itself 0"),
     ] {
         let (verdict, reason) = sent(3, bytes.clone());
-        assert!(verdict == Corrupt && reason.contains("snap.db: ") && reason.contains(words), "{reason}");
-        assert!(reason.contains("but the newest snapshot is at index 4"), "{reason}");
-        assert_eq!(sent(4, bytes), (Sound, String::new()), "not looked at where it is not needed");
+        assert!(
+            verdict == Corrupt && reason.contains("snap.db: ") && reason.contains(words),
+            "{reason}"
+        );
+        assert!(
+            reason.contains("but the newest snapshot is at index 4"),
+            "{reason}"
+        );
+        assert_eq!(
+            sent(4, bytes),
+            (Sound, String::new()),
+            "not looked at where it is not needed"
+        );
     }
     let (verdict, reason) = sent(3, DbFile::etcd_of("4.0.0", 7, 4).bytes());
-    assert!(verdict == Unsupported && reason.contains("4.0.0"), "{reason}");
+    assert!(
+        verdict == Unsupported && reason.contains("4.0.0"),
+        "{reason}"
+    );
     let (verdict, reason) = sent(3, DbFile::of_many_members(200, 4).bytes());
     assert_eq!(verdict, Unsupported, "larger than is read: {reason}");
     let mut directory = directory(3);
     directory.0.insert(format!("{SENT}/x"), Vec::new());
-    assert_eq!(judged(&directory, Depth::Shallow).verdict, Corrupt, "a directory");
+    assert_eq!(
+        judged(&directory, Depth::Shallow).verdict,
+        Corrupt,
+        "a directory"
+    );
 }
 
 #[test]
@@ -82,7 +118,10 @@ fn the_log_must_begin_where_the_snapshot_ends() {
     wal.entries(1, 3..=9);
     let headless = Tree::new([(DB, DbFile::etcd_at(7, 8).bytes()), (FIRST, wal.bytes())]);
     let reason = judged(&headless, Depth::Shallow).reason.expect("corrupt");
-    assert_eq!(reason, "there is no snapshot, and the WAL's first entry is 3 instead of 1");
+    assert_eq!(
+        reason,
+        "there is no snapshot, and the WAL's first entry is 3 instead of 1"
+    );
 }
 
 #[test]
@@ -91,7 +130,10 @@ fn the_log_must_record_what_it_is_read_from() {
     wal.entries(1, 1..=9);
     let tree = Tree::new([(DB, DbFile::etcd_at(4, 9).bytes()), (FIRST, wal.bytes())]);
     let reason = judged(&tree, Depth::Shallow).reason.expect("corrupt");
-    assert_eq!(reason, "the WAL records neither its beginning nor a snapshot that exists");
+    assert_eq!(
+        reason,
+        "the WAL records neither its beginning nor a snapshot that exists"
+    );
 }
 
 #[test]
@@ -105,5 +147,8 @@ fn the_log_has_no_gap_and_reaches_what_is_committed() {
     };
     assert_eq!(log(&[1, 2, 3], 3), "");
     assert_eq!(log(&[1, 2, 4], 3), "the WAL has a gap: entry 4 follows 2");
-    assert_eq!(log(&[1, 2, 3], 5), "the WAL ends at entry 3, but entries up to 5 are committed");
+    assert_eq!(
+        log(&[1, 2, 3], 5),
+        "the WAL ends at entry 3, but entries up to 5 are committed"
+    );
 }

@@ -10,17 +10,29 @@ fn on_its_volume(tree: &Tree) -> Findings {
 fn a_full_volume_holds_whole_data() {
     let mut full = directory(8);
     full.1.bytes = 0;
-    assert_eq!(judged(&full, Depth::Shallow).verdict, Sound, "a copy of the data");
+    assert_eq!(
+        judged(&full, Depth::Shallow).verdict,
+        Sound,
+        "a copy of the data"
+    );
     let found = on_its_volume(&full);
-    assert_eq!((found.verdict, found.full, found.unstartable), (Degraded, true, false));
+    assert_eq!(
+        (found.verdict, found.full, found.unstartable),
+        (Degraded, true, false)
+    );
     flip(&mut full, SNAP, 12);
     let reason = on_its_volume(&full).reason.expect("degraded");
     assert!(
-        reason.starts_with("the volume is full: 0 MB free") && reason.contains("; /data/t/member/snap/"),
+        reason.starts_with("the volume is full: 0 MB free")
+            && reason.contains("; /data/t/member/snap/"),
         "{reason}"
     );
     remove(&mut full, DB);
-    assert_eq!(on_its_volume(&full).verdict, Corrupt, "no volume helps these data");
+    assert_eq!(
+        on_its_volume(&full).verdict,
+        Corrupt,
+        "no volume helps these data"
+    );
 }
 
 #[test]
@@ -29,16 +41,30 @@ fn an_empty_state_holds_back_etcd_manager() {
     assert_eq!(on_its_volume(&tree).verdict, Sound);
     tree.0.insert("state".to_owned(), Vec::new());
     let found = on_its_volume(&tree);
-    assert_eq!((found.verdict, found.full, found.unstartable), (Degraded, false, true));
-    assert!(found.reason.expect("degraded").starts_with("etcd-manager's file `state` is empty or damaged"));
+    assert_eq!(
+        (found.verdict, found.full, found.unstartable),
+        (Degraded, false, true)
+    );
+    assert!(
+        found
+            .reason
+            .expect("degraded")
+            .starts_with("etcd-manager's file `state` is empty or damaged")
+    );
 }
 
-/// With this file empty, etcd-manager v3.0.20260707 logs "unable to parse private key", and starts no etcd.
+/// With this file empty, etcd-manager v3.0.20260707 logs "unable to parse private key", and starts
+/// no etcd.
 #[test]
 fn an_empty_key_holds_back_etcd_manager() {
     let mut tree = directory(8);
     tree.0.insert("pki/t/peers/me.key".to_owned(), Vec::new());
     let found = on_its_volume(&tree);
     assert_eq!((found.verdict, found.unstartable), (Degraded, true));
-    assert!(found.reason.expect("degraded").contains("are empty: peers/me.key. Delete them"));
+    assert!(
+        found
+            .reason
+            .expect("degraded")
+            .contains("are empty: peers/me.key. Delete them")
+    );
 }

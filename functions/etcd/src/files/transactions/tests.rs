@@ -32,14 +32,22 @@ fn superblock(features: u32, start: u32, blocks: u32) -> JournalSuperblock {
 }
 
 fn block(numbers: &[u32]) -> Vec<u8> {
-    let mut block: Vec<u8> = numbers.iter().flat_map(|number| number.to_be_bytes()).collect();
+    let mut block: Vec<u8> = numbers
+        .iter()
+        .flat_map(|number| number.to_be_bytes())
+        .collect();
     block.resize(SIZE, 0);
     block
 }
 
-/// A descriptor for these blocks, followed by their data. `sequence` counts from the journal's first transaction.
+/// A descriptor for these blocks, followed by their data. `sequence` counts from the journal's
+/// first transaction.
 fn writes(sequence: u32, blocks: &[u32]) -> Vec<Vec<u8>> {
-    let mut numbers = vec![JBD2_MAGIC_NUMBER, JBD2_DESCRIPTOR_BLOCK, FIRST_SEQUENCE.wrapping_add(sequence)];
+    let mut numbers = vec![
+        JBD2_MAGIC_NUMBER,
+        JBD2_DESCRIPTOR_BLOCK,
+        FIRST_SEQUENCE.wrapping_add(sequence),
+    ];
     for (at, block) in blocks.iter().enumerate() {
         let last = if at + 1 == blocks.len() { TAG_LAST } else { 0 };
         numbers.extend([*block, TAG_SAME_UUID | last]);
@@ -50,18 +58,35 @@ fn writes(sequence: u32, blocks: &[u32]) -> Vec<Vec<u8>> {
 
 fn revokes(sequence: u32, blocks: &[u32]) -> Vec<Vec<u8>> {
     let length = u32::try_from(REVOKE_HEADER + blocks.len() * 4).expect("small");
-    let head = [JBD2_MAGIC_NUMBER, JBD2_REVOKE_BLOCK, FIRST_SEQUENCE.wrapping_add(sequence), length];
+    let head = [
+        JBD2_MAGIC_NUMBER,
+        JBD2_REVOKE_BLOCK,
+        FIRST_SEQUENCE.wrapping_add(sequence),
+        length,
+    ];
     vec![block(&[&head[..], blocks].concat())]
 }
 
 fn commit(sequence: u32) -> Vec<Vec<u8>> {
-    vec![block(&[JBD2_MAGIC_NUMBER, JBD2_COMMIT_BLOCK, FIRST_SEQUENCE.wrapping_add(sequence)])]
+    vec![block(&[
+        JBD2_MAGIC_NUMBER,
+        JBD2_COMMIT_BLOCK,
+        FIRST_SEQUENCE.wrapping_add(sequence),
+    ])]
 }
 
-/// Replays a log that begins at the block `start`. Returns each replayed block, and the journal's block that contains
-/// it.
-fn replayed_from(start: u32, features: u32, log: &[Vec<u8>]) -> std::result::Result<Vec<(u64, u64)>, String> {
-    let superblock = superblock(features, start, BLOCKS.max(u32::try_from(log.len()).expect("small") + 2));
+/// Replays a log that begins at the block `start`. Returns each replayed block, and the journal's
+/// block that contains it.
+fn replayed_from(
+    start: u32,
+    features: u32,
+    log: &[Vec<u8>],
+) -> std::result::Result<Vec<(u64, u64)>, String> {
+    let superblock = superblock(
+        features,
+        start,
+        BLOCKS.max(u32::try_from(log.len()).expect("small") + 2),
+    );
     let mut journal = vec![block(&[]); superblock.max_len as usize];
     let ring = journal.len() - 1;
     for (at, block) in log.iter().enumerate() {
@@ -71,8 +96,12 @@ fn replayed_from(start: u32, features: u32, log: &[Vec<u8>]) -> std::result::Res
         into.copy_from_slice(&journal[usize::try_from(at).expect("small")]);
         Ok(())
     };
-    let replay = committed(&superblock, superblock.block_size, read).map_err(|error| format!("{error:?}"))?;
-    Ok(replay.into_iter().map(|(block, logged)| (block, logged.at)).collect())
+    let replay = committed(&superblock, superblock.block_size, read)
+        .map_err(|error| format!("{error:?}"))?;
+    Ok(replay
+        .into_iter()
+        .map(|(block, logged)| (block, logged.at))
+        .collect())
 }
 
 fn replayed(log: &[Vec<Vec<u8>>]) -> Vec<(u64, u64)> {
@@ -81,9 +110,23 @@ fn replayed(log: &[Vec<Vec<u8>>]) -> Vec<(u64, u64)> {
 
 #[test]
 fn the_last_committed_version_counts() {
-    let log = [writes(0, &[70, 71]), commit(0), writes(1, &[71]), commit(1), writes(2, &[70])];
-    assert_eq!(replayed(&log), [(70, 2), (71, 6)], "the third transaction has no commit block");
-    assert_eq!(replayed(&[writes(0, &[70]), commit(1)]), [], "a commit block of another transaction");
+    let log = [
+        writes(0, &[70, 71]),
+        commit(0),
+        writes(1, &[71]),
+        commit(1),
+        writes(2, &[70]),
+    ];
+    assert_eq!(
+        replayed(&log),
+        [(70, 2), (71, 6)],
+        "the third transaction has no commit block"
+    );
+    assert_eq!(
+        replayed(&[writes(0, &[70]), commit(1)]),
+        [],
+        "a commit block of another transaction"
+    );
 }
 
 #[test]
@@ -94,10 +137,22 @@ fn a_log_goes_on_from_its_last_block_to_its_first() {
 
 #[test]
 fn what_is_revoked_is_not_replayed() {
-    let before = [writes(0, &[70, 71]), commit(0), revokes(1, &[70]), commit(1)];
+    let before = [
+        writes(0, &[70, 71]),
+        commit(0),
+        revokes(1, &[70]),
+        commit(1),
+    ];
     assert_eq!(replayed(&before), [(71, 3)]);
-    for own in [[revokes(0, &[70]), writes(0, &[70])], [writes(0, &[70]), revokes(0, &[70])]] {
-        assert_eq!(replayed(&[&own[..], &[commit(0)]].concat()), [], "whichever comes first in one transaction");
+    for own in [
+        [revokes(0, &[70]), writes(0, &[70])],
+        [writes(0, &[70]), revokes(0, &[70])],
+    ] {
+        assert_eq!(
+            replayed(&[&own[..], &[commit(0)]].concat()),
+            [],
+            "whichever comes first in one transaction"
+        );
     }
     let again = [revokes(0, &[70]), commit(0), writes(1, &[70]), commit(1)];
     assert_eq!(replayed(&again), [(70, 4)], "written after it was revoked");
@@ -105,7 +160,8 @@ fn what_is_revoked_is_not_replayed() {
     assert_eq!(replayed(&uncommitted), [(70, 2)]);
 }
 
-/// With checksums, a torn transaction ends the log, but a wrong checksum in a committed transaction is damage.
+/// With checksums, a torn transaction ends the log, but a wrong checksum in a committed transaction
+/// is damage.
 #[test]
 fn checksums_tell_a_torn_transaction_from_a_broken_one() {
     let seed = superblock(REVOKE | CHECKSUMS_V3, 1, BLOCKS).csum_seed();
@@ -129,10 +185,17 @@ fn checksums_tell_a_torn_transaction_from_a_broken_one() {
     for (at, what) in [(0, "descriptor"), (1, "data"), (2, "revoke")] {
         let mut broken = sound.clone();
         broken[at][SIZE - 8] ^= 1;
-        assert_eq!(said(&broken), Err(format!("BadChecksum {{ what: \"{what} block\" }}")));
+        assert_eq!(
+            said(&broken),
+            Err(format!("BadChecksum {{ what: \"{what} block\" }}"))
+        );
         assert_eq!(said(&broken[..3]), Ok(vec![]), "{what}: torn");
         broken[3][SIZE - 8] ^= 1;
-        assert_eq!(said(&broken), Ok(vec![]), "{what}: its commit block is torn too");
+        assert_eq!(
+            said(&broken),
+            Ok(vec![]),
+            "{what}: its commit block is torn too"
+        );
     }
 }
 
@@ -140,7 +203,10 @@ fn checksums_tell_a_torn_transaction_from_a_broken_one() {
 fn more_than_the_largest_journal_holds_is_not_kept() {
     let per_block = (SIZE - REVOKE_HEADER) / 4;
     let numbers: Vec<u32> = (0..).take(MOST_BLOCKS + 1).collect();
-    let log: Vec<Vec<Vec<u8>>> = numbers.chunks(per_block).map(|numbers| revokes(0, numbers)).collect();
+    let log: Vec<Vec<Vec<u8>>> = numbers
+        .chunks(per_block)
+        .map(|numbers| revokes(0, numbers))
+        .collect();
     let told = replayed_from(1, REVOKE, &log.concat()).expect_err("too many");
     assert!(told.starts_with("Unsupported"), "{told}");
     let in_transactions = log.iter().zip(0..).flat_map(|(block, at)| {
@@ -162,9 +228,16 @@ fn hostile_lengths_are_refused() {
     let told = replayed_from(1, REVOKE, &[revoke.clone()]).expect_err("longer than its block");
     assert!(told.starts_with("Corrupt"), "{told}");
     revoke[12..16].copy_from_slice(&[0; 4]);
-    assert_eq!(replayed(&[vec![revoke], commit(0)]), [], "shorter than its own header");
+    assert_eq!(
+        replayed(&[vec![revoke], commit(0)]),
+        [],
+        "shorter than its own header"
+    );
     for (start, blocks) in [(0, BLOCKS), (BLOCKS, BLOCKS)] {
         let superblock = superblock(0, start, blocks);
-        assert!(committed(&superblock, superblock.block_size, |_, _| Ok(())).is_err(), "{start} of {blocks}");
+        assert!(
+            committed(&superblock, superblock.block_size, |_, _| Ok(())).is_err(),
+            "{start} of {blocks}"
+        );
     }
 }

@@ -7,7 +7,8 @@ use super::super::names::{self, Field, Kind as Type, Shape};
 use super::Decoder;
 use crate::protobuf::testing::{bytes, number, varint};
 
-/// Makes random objects, in protobuf and as JSON. It writes the forms that `decode.rs` reads, from the same names.
+/// Makes random objects, in protobuf and as JSON. It writes the forms that `decode.rs` reads, from
+/// the same names.
 struct Writer(u64);
 
 impl Writer {
@@ -29,7 +30,13 @@ impl Writer {
         (wire, json)
     }
 
-    fn field(&mut self, field: &Field, depth: usize, wire: &mut Vec<u8>, json: &mut Map<String, Value>) {
+    fn field(
+        &mut self,
+        field: &Field,
+        depth: usize,
+        wire: &mut Vec<u8>,
+        json: &mut Map<String, Value>,
+    ) {
         let (value, shown) = self.value(field.kind, depth);
         let tagged = |id: u64, value: &Wire| match value {
             Wire::Number(one) => number(id, *one),
@@ -37,8 +44,11 @@ impl Writer {
             Wire::Fixed(all) => [varint(id << 3 | 1), all.to_vec()].concat(),
         };
         match field.shape {
-            Shape::One if field.name == "^" => json.extend(shown.as_object().expect("a message").clone()),
-            Shape::One if field.is_dropped && [json!(0), json!(""), json!(false)].contains(&shown) => {}
+            Shape::One if field.name == "^" => {
+                json.extend(shown.as_object().expect("a message").clone())
+            }
+            Shape::One
+                if field.is_dropped && [json!(0), json!(""), json!(false)].contains(&shown) => {}
             Shape::One => drop(json.insert(field.name.to_owned(), shown)),
             Shape::List => drop(json.insert(field.name.to_owned(), json!([shown]))),
             Shape::Map => {
@@ -64,20 +74,33 @@ impl Writer {
             }
             Type::Float => (Wire::Fixed(2.5_f64.to_le_bytes()), 2.5.into()),
             Type::Bytes => (Wire::Bytes(b"abcd".to_vec()), "YWJjZA==".into()),
-            Type::Texts => (Wire::Bytes([bytes(1, b"a"), bytes(1, b"b")].concat()), json!(["a", "b"])),
+            Type::Texts => (
+                Wire::Bytes([bytes(1, b"a"), bytes(1, b"b")].concat()),
+                json!(["a", "b"]),
+            ),
             Type::Quantity => (Wire::Bytes(bytes(1, b"5Gi")), "5Gi".into()),
-            Type::NumberOrText if some.is_multiple_of(2) => {
-                (Wire::Bytes([number(1, 1), bytes(3, b"25%")].concat()), "25%".into())
-            }
+            Type::NumberOrText if some.is_multiple_of(2) => (
+                Wire::Bytes([number(1, 1), bytes(3, b"25%")].concat()),
+                "25%".into(),
+            ),
             Type::NumberOrText => (Wire::Bytes(number(2, some)), some.into()),
-            Type::Time => (Wire::Bytes(number(1, 1_700_000_000)), "2023-11-14T22:13:20Z".into()),
+            Type::Time => (
+                Wire::Bytes(number(1, 1_700_000_000)),
+                "2023-11-14T22:13:20Z".into(),
+            ),
             Type::MicroTime => {
                 let wire = [number(1, 1_700_000_000), number(2, 5000)].concat();
                 (Wire::Bytes(wire), "2023-11-14T22:13:20.000005Z".into())
             }
-            Type::Json => (Wire::Bytes(bytes(1, br#"{"a":[1,"b"]}"#)), json!({"a": [1, "b"]})),
+            Type::Json => (
+                Wire::Bytes(bytes(1, br#"{"a":[1,"b"]}"#)),
+                json!({"a": [1, "b"]}),
+            ),
             Type::SchemaOrSwitch => (Wire::Bytes(number(1, 1)), true.into()),
-            Type::SchemaOrTexts => (Wire::Bytes([bytes(2, b"a"), bytes(2, b"b")].concat()), json!(["a", "b"])),
+            Type::SchemaOrTexts => (
+                Wire::Bytes([bytes(2, b"a"), bytes(2, b"b")].concat()),
+                json!(["a", "b"]),
+            ),
             Type::SchemaOrSchemas => {
                 let (wire, json) = self.message("apiextensions.v1.JSONSchemaProps", depth + 2);
                 (Wire::Bytes(bytes(1, &wire)), json.into())

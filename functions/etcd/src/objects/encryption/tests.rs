@@ -6,18 +6,24 @@ use serde_json::json;
 use super::*;
 
 fn configuration(provider: &str, keys: &[(&str, &[u8])]) -> Value {
-    let keys: Value =
-        keys.iter().map(|(name, it)| json!({"name": name, "secret": BASE64_STANDARD.encode(it)})).collect();
+    let keys: Value = keys
+        .iter()
+        .map(|(name, it)| json!({"name": name, "secret": BASE64_STANDARD.encode(it)}))
+        .collect();
     json!({"resources": [{"providers": [{"identity": {}}, {provider: {"keys": keys}}]}]})
 }
 
 #[test]
 fn each_key_whose_name_fits_is_tried_and_a_wrong_one_opens_nothing() {
     let (plain, vector) = (b"k8s\0an object", [9; 16]);
-    let text = cbc::Encryptor::<Aes128>::new(&[1; 16].into(), &vector.into()).encrypt_padded_vec::<Pkcs7>(plain);
+    let text = cbc::Encryptor::<Aes128>::new(&[1; 16].into(), &vector.into())
+        .encrypt_padded_vec::<Pkcs7>(plain);
     let stored = [b"k8s:enc:aescbc:v1:a:b:", &vector[..], &text].concat();
     let keys = |keys: &[(&str, &[u8])]| Keys::of(&configuration("aescbc", keys)).unwrap();
-    assert_eq!(*keys(&[("a", &[1; 16]), ("a:b", &[2; 16]), ("a:b", &[1; 16])]).open(b"", &stored), *plain);
+    assert_eq!(
+        *keys(&[("a", &[1; 16]), ("a:b", &[2; 16]), ("a:b", &[1; 16])]).open(b"", &stored),
+        *plain
+    );
     // With one in 256 wrong keys, the padding looks right.
     for wrong in (0..2000_u128).map(u128::to_le_bytes) {
         assert_eq!(*keys(&[("a:b", &wrong)]).open(b"", &stored), stored);
@@ -29,7 +35,11 @@ fn a_cut_value_stays_encrypted() {
     for (_, provider, _) in PROVIDERS {
         let keys = Keys::of(&configuration(provider, &[("a", &[1; 32])])).unwrap();
         for length in 0..60 {
-            let stored = [format!("k8s:enc:{provider}:v1:a:").into_bytes(), vec![0; length]].concat();
+            let stored = [
+                format!("k8s:enc:{provider}:v1:a:").into_bytes(),
+                vec![0; length],
+            ]
+            .concat();
             assert_eq!(*keys.open(b"", &stored), stored);
         }
     }
@@ -39,9 +49,21 @@ fn a_cut_value_stays_encrypted() {
 fn neither_an_error_nor_a_log_can_show_a_key() {
     let error = |configuration| Keys::of(&configuration).unwrap_err();
     let short = configuration("secretbox", &[("a", &[1; 32]), ("b", &[1; 16])]);
-    assert_eq!(error(short), "key 2 of `secretbox` in resources[0] has 16 bytes. Accepted are [32]");
+    assert_eq!(
+        error(short),
+        "key 2 of `secretbox` in resources[0] has 16 bytes. Accepted are [32]"
+    );
     let raw = json!({"resources": [{"providers": [{"aesgcm": {"keys": [{"name": "a", "secret": "pass-word"}]}}]}]});
-    assert_eq!(error(raw), "key 1 of `aesgcm` in resources[0] is not in base64");
+    assert_eq!(
+        error(raw),
+        "key 1 of `aesgcm` in resources[0] is not in base64"
+    );
     assert!(error(json!({"kind": "Config"})).starts_with("is no EncryptionConfiguration"));
-    assert_eq!(format!("{:?}", Keys::of(&configuration("aescbc", &[("a", &[1; 16])])).unwrap()), "1 keys");
+    assert_eq!(
+        format!(
+            "{:?}",
+            Keys::of(&configuration("aescbc", &[("a", &[1; 16])])).unwrap()
+        ),
+        "1 keys"
+    );
 }

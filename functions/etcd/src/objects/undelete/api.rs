@@ -110,18 +110,42 @@ impl Collection {
     /// The permission for this verb.
     #[must_use]
     pub fn permission(&self, verb: &'static str) -> Permission {
-        let Self { resource: Resource { kind, plural, .. }, namespace } = self;
+        let Self {
+            resource: Resource { kind, plural, .. },
+            namespace,
+        } = self;
         let (namespace, group) = (namespace.clone(), kind.group().to_owned());
-        Permission { namespace, group, resource: plural.clone(), subresource: None, verb }
+        Permission {
+            namespace,
+            group,
+            resource: plural.clone(),
+            subresource: None,
+            verb,
+        }
     }
 }
 
 /// As `kubectl auth can-i` names it: `create deployments.apps in shop`.
 impl fmt::Display for Permission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let group = if self.group.is_empty() { String::new() } else { format!(".{}", self.group) };
-        let subresource = self.subresource.map(|name| format!("/{name}")).unwrap_or_default();
-        let place = self.namespace.as_ref().map(|name| format!(" in {name}")).unwrap_or_default();
-        printable::sentence(&format!("{} {}{group}{subresource}{place}", self.verb, self.resource)).fmt(f)
+        let group = if self.group.is_empty() {
+            String::new()
+        } else {
+            format!(".{}", self.group)
+        };
+        let subresource = self
+            .subresource
+            .map(|name| format!("/{name}"))
+            .unwrap_or_default();
+        let place = self
+            .namespace
+            .as_ref()
+            .map(|name| format!(" in {name}"))
+            .unwrap_or_default();
+        printable::sentence(&format!(
+            "{} {}{group}{subresource}{place}",
+            self.verb, self.resource
+        ))
+        .fmt(f)
     }
 }

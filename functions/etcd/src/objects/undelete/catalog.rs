@@ -1,5 +1,5 @@
-//! The objects of a snapshot that may matter, and how they belong together: those that are asked for, the others in their
-//! namespaces, and the cluster-wide ones. Their contents stay in the file.
+//! The objects of a snapshot that may matter, and how they belong together: those that are asked
+//! for, the others in their namespaces, and the cluster-wide ones. Their contents stay in the file.
 
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -55,7 +55,8 @@ pub(super) struct Item {
 impl Item {
     /// Whether it is of this resource of Kubernetes. Its key says that also if it is encrypted.
     pub(super) fn is(&self, resource: &str) -> bool {
-        self.folder.resource == resource && self.folder.group.as_deref().is_none_or(names::is_built_in)
+        self.folder.resource == resource
+            && self.folder.group.as_deref().is_none_or(names::is_built_in)
     }
 }
 
@@ -72,7 +73,16 @@ impl Catalog {
     pub(super) fn of(mut index: Index) -> Result<Self, NoIndex> {
         let entries = std::mem::take(&mut index.entries);
         let (by_key, by_uid, dependents, namespaces, unread, asked) = Default::default();
-        let mut catalog = Self { index, items: Vec::new(), by_key, by_uid, dependents, namespaces, unread, asked };
+        let mut catalog = Self {
+            index,
+            items: Vec::new(),
+            by_key,
+            by_uid,
+            dependents,
+            namespaces,
+            unread,
+            asked,
+        };
         for (key, entry) in entries {
             let group = catalog.index.group(&entry);
             if group.is_of_objects() {
@@ -81,19 +91,38 @@ impl Catalog {
                 catalog.asked.insert(at);
             }
         }
-        let Wanted { namespace, release, .. } = &catalog.index.wanted;
-        let named = namespace.iter().chain(release.iter().flat_map(|release| &release.namespace));
-        let namespaces = catalog.items.iter().flat_map(|item| &item.folder.namespace).chain(named).cloned().collect();
+        let Wanted {
+            namespace, release, ..
+        } = &catalog.index.wanted;
+        let named = namespace
+            .iter()
+            .chain(release.iter().flat_map(|release| &release.namespace));
+        let namespaces = catalog
+            .items
+            .iter()
+            .flat_map(|item| &item.folder.namespace)
+            .chain(named)
+            .cloned()
+            .collect();
         catalog.read(namespaces, true)?;
         Ok(catalog)
     }
 
     /// The words of `--kind` that no object that is asked for answers to.
     pub(super) fn unmatched_kinds(&self) -> Result<Vec<String>, Fault> {
-        let kinds: BTreeMap<&Kind, &Folder> =
-            self.asked.iter().map(|at| (&self[*at].identity.kind, &self[*at].folder)).collect();
-        let mut words: Vec<&str> =
-            self.index.wanted.kind.iter().flat_map(|words| words.split(',')).map(str::trim).collect();
+        let kinds: BTreeMap<&Kind, &Folder> = self
+            .asked
+            .iter()
+            .map(|at| (&self[*at].identity.kind, &self[*at].folder))
+            .collect();
+        let mut words: Vec<&str> = self
+            .index
+            .wanted
+            .kind
+            .iter()
+            .flat_map(|words| words.split(','))
+            .map(str::trim)
+            .collect();
         for (kind, folder) in kinds {
             let names = self.index.names(folder)?;
             words.retain(|word| !word.is_empty() && !is_called(kind, folder, &names, word));
@@ -101,14 +130,28 @@ impl Catalog {
         Ok(words.into_iter().map(str::to_owned).collect())
     }
 
-    fn add(&mut self, key: &[u8], entry: Entry, identity: Identity, folder: Folder) -> Result<(At, Metadata), Fault> {
-        let (at, metadata) = (At(self.items.len()), Metadata::read(&self.index.value(&entry)?).unwrap_or_default());
+    fn add(
+        &mut self,
+        key: &[u8],
+        entry: Entry,
+        identity: Identity,
+        folder: Folder,
+    ) -> Result<(At, Metadata), Fault> {
+        let (at, metadata) = (
+            At(self.items.len()),
+            Metadata::read(&self.index.value(&entry)?).unwrap_or_default(),
+        );
         let (uid, owners) = (metadata.uid.clone(), metadata.owner_references.clone());
-        for above in owners.iter().map(|owner| owner.uid.clone()).chain(definition_name(&folder)) {
+        for above in owners
+            .iter()
+            .map(|owner| owner.uid.clone())
+            .chain(definition_name(&folder))
+        {
             self.dependents.entry(above).or_default().push(at);
         }
         self.by_key.insert(key.into(), at);
-        self.by_uid.extend((!uid.is_empty()).then(|| (uid.clone(), at)));
+        self.by_uid
+            .extend((!uid.is_empty()).then(|| (uid.clone(), at)));
         let (is_leaving, is_unfinished) = (entry.is_leaving, metadata.begun().is_some());
         self.items.push(Item {
             entry,
@@ -121,9 +164,14 @@ impl Catalog {
             defined: OnceCell::new(),
         });
         let item = &self[at];
-        let may_be_owned =
-            (item.is("secrets") || item.is("persistentvolumeclaims")) && !item.identity.name.starts_with(RECORD);
-        if let Some(namespace) = item.identity.namespace.clone().filter(|_| may_be_owned && item.uid.is_empty()) {
+        let may_be_owned = (item.is("secrets") || item.is("persistentvolumeclaims"))
+            && !item.identity.name.starts_with(RECORD);
+        if let Some(namespace) = item
+            .identity
+            .namespace
+            .clone()
+            .filter(|_| may_be_owned && item.uid.is_empty())
+        {
             self.unread.entry(namespace).or_default().push(at);
         }
         Ok((at, metadata))
@@ -135,55 +183,96 @@ impl Catalog {
         if namespaces.is_empty() && !is_first {
             return Ok(());
         }
-        let more =
-            self.index.among(|folder| folder.namespace.as_ref().map_or(is_first, |it| namespaces.contains(it)))?;
-        self.namespaces.extend(namespaces.into_iter().map(|name| (name, Vec::new())));
+        let more = self.index.among(|folder| {
+            folder
+                .namespace
+                .as_ref()
+                .map_or(is_first, |it| namespaces.contains(it))
+        })?;
+        self.namespaces
+            .extend(namespaces.into_iter().map(|name| (name, Vec::new())));
         for (key, entry) in more.objects() {
             let group = more.group(entry);
             let at = if let Some(known) = self.by_key.get(key) {
                 *known
             } else {
-                let (at, metadata) = self.add(key, *entry, group.identity(key), group.folder.clone())?;
+                let (at, metadata) =
+                    self.add(key, *entry, group.identity(key), group.folder.clone())?;
                 if is_first && self.is_asked_too(at, &metadata)? {
                     self.asked.insert(at);
                 }
                 at
             };
-            if let Some(all) = group.folder.namespace.as_ref().and_then(|name| self.namespaces.get_mut(name)) {
+            if let Some(all) = group
+                .folder
+                .namespace
+                .as_ref()
+                .and_then(|name| self.namespaces.get_mut(name))
+            {
                 all.push(at);
             }
         }
         Ok(())
     }
 
-    /// Whether it is a cluster-wide object of the namespace's releases, or one whose labels might fit if they could be read.
+    /// Whether it is a cluster-wide object of the namespace's releases, or one whose labels might
+    /// fit if they could be read.
     fn is_asked_too(&self, at: At, metadata: &Metadata) -> Result<bool, Fault> {
-        let (Item { identity, folder, uid, .. }, wanted) = (&self[at], &self.index.wanted);
+        let (
+            Item {
+                identity,
+                folder,
+                uid,
+                ..
+            },
+            wanted,
+        ) = (&self[at], &self.index.wanted);
         let installed_in = metadata.release(None).and_then(|release| release.namespace);
         let fits = match identity.namespace {
-            None => installed_in.is_some() && installed_in == wanted.namespace && wanted.fits(identity, metadata),
+            None => {
+                installed_in.is_some()
+                    && installed_in == wanted.namespace
+                    && wanted.fits(identity, metadata)
+            }
             Some(_) => uid.is_empty() && wanted.needs_metadata(),
         };
         Ok(fits
-            && wanted.name.as_ref().is_none_or(|name| *name == identity.name)
+            && wanted
+                .name
+                .as_ref()
+                .is_none_or(|name| *name == identity.name)
             && self.index.is_kind(&identity.kind, folder)?)
     }
 
-    /// Adds the namespaces that these cluster-wide objects are, or in which they own or define something.
+    /// Adds the namespaces that these cluster-wide objects are, or in which they own or define
+    /// something.
     pub(super) fn widen(&mut self, by: &[At]) -> Result<(), NoIndex> {
         let (mut namespaces, mut above) = (BTreeSet::new(), BTreeSet::new());
-        for item in by.iter().map(|at| &self[*at]).filter(|item| item.identity.namespace.is_none()) {
+        for item in by
+            .iter()
+            .map(|at| &self[*at])
+            .filter(|item| item.identity.namespace.is_none())
+        {
             if item.is("namespaces") {
                 namespaces.insert(item.identity.name.clone());
             } else if !item.is("persistentvolumes") {
                 above.insert(item.uid.clone());
-                above.extend(item.is("customresourcedefinitions").then(|| item.identity.name.clone()));
+                above.extend(
+                    item.is("customresourcedefinitions")
+                        .then(|| item.identity.name.clone()),
+                );
             }
         }
         if !above.is_empty() {
             self.index.each_version(|folder, value| {
-                let mut own = definition_name(&folder).into_iter().chain(head::owners(value));
-                namespaces.extend(folder.namespace.filter(|_| own.any(|one| above.contains(&one))));
+                let mut own = definition_name(&folder)
+                    .into_iter()
+                    .chain(head::owners(value));
+                namespaces.extend(
+                    folder
+                        .namespace
+                        .filter(|_| own.any(|one| above.contains(&one))),
+                );
             })?;
         }
         self.read(namespaces, false)
@@ -195,27 +284,40 @@ impl Catalog {
 
     /// The object, or `null` if it cannot be read.
     pub(super) fn object(&self, at: At) -> Result<Value, Fault> {
-        Ok(self.stored(at)?.map(|stored| stored.object).unwrap_or_default())
+        Ok(self
+            .stored(at)?
+            .map(|stored| stored.object)
+            .unwrap_or_default())
     }
 
-    /// The resources that this definition will serve. It may be large, and have many objects, so it is read once.
+    /// The resources that this definition will serve. It may be large, and have many objects, so it
+    /// is read once.
     pub(super) fn defined(&self, at: At) -> Result<&[Resource], Fault> {
         if let Some(known) = self[at].defined.get() {
             return Ok(known);
         }
         let object = self.object(at)?;
-        let (spec, text) = (&object["spec"], |part: &Value| part.as_str().unwrap_or_default().to_owned());
+        let (spec, text) = (&object["spec"], |part: &Value| {
+            part.as_str().unwrap_or_default().to_owned()
+        });
         let resource = |version: &Value| {
             let api_version = format!("{}/{}", text(&spec["group"]), text(&version["name"]));
             let has_status = definition::has_status(&object, &api_version);
             Resource {
-                kind: Kind { api_version, kind: text(&spec["names"]["kind"]) },
+                kind: Kind {
+                    api_version,
+                    kind: text(&spec["names"]["kind"]),
+                },
                 plural: text(&spec["names"]["plural"]),
                 has_status,
             }
         };
-        let served = items(&spec["versions"]).iter().filter(|version| version["served"] == true);
-        Ok(self[at].defined.get_or_init(|| served.map(resource).collect()))
+        let served = items(&spec["versions"])
+            .iter()
+            .filter(|version| version["served"] == true);
+        Ok(self[at]
+            .defined
+            .get_or_init(|| served.map(resource).collect()))
     }
 
     /// Whether somebody has asked for this very object.
@@ -224,7 +326,9 @@ impl Catalog {
     }
 
     fn find(&self, folder: &str, name: &str) -> Option<At> {
-        self.by_key.get(format!("{}{folder}/{name}", self.index.prefix).as_bytes()).copied()
+        self.by_key
+            .get(format!("{}{folder}/{name}", self.index.prefix).as_bytes())
+            .copied()
     }
 
     pub(super) fn namespace(&self, name: &str) -> Option<At> {
@@ -232,7 +336,8 @@ impl Catalog {
     }
 
     pub(super) fn namespace_of(&self, at: At) -> Option<At> {
-        self.namespace(self[at].identity.namespace.as_ref()?).filter(|it| self[*it].identity.namespace.is_none())
+        self.namespace(self[at].identity.namespace.as_ref()?)
+            .filter(|it| self[*it].identity.namespace.is_none())
     }
 
     pub(super) fn definition_of(&self, at: At) -> Option<At> {
@@ -242,7 +347,9 @@ impl Catalog {
 
     /// Its namespace and its definition: it cannot exist without them.
     pub(super) fn containers(&self, at: At) -> impl Iterator<Item = At> + use<> {
-        [self.namespace_of(at), self.definition_of(at)].into_iter().flatten()
+        [self.namespace_of(at), self.definition_of(at)]
+            .into_iter()
+            .flatten()
     }
 
     pub(super) fn volume(&self, name: &str) -> Option<At> {
@@ -255,25 +362,48 @@ impl Catalog {
 
     /// The default account, if this is a namespace.
     pub(super) fn default_account(&self, at: At) -> Option<At> {
-        self.find(&format!("/serviceaccounts/{}", self[at].identity.name), "default")
-            .filter(|_| self[at].is("namespaces"))
+        self.find(
+            &format!("/serviceaccounts/{}", self[at].identity.name),
+            "default",
+        )
+        .filter(|_| self[at].is("namespaces"))
     }
 
-    /// What it would make anew if it did not find it: all that it owned, and the claims of a StatefulSet.
+    /// What it would make anew if it did not find it: all that it owned, and the claims of a
+    /// StatefulSet.
     pub(super) fn dependents(&self, at: At) -> Result<Vec<At>, Fault> {
         let Item { identity, uid, .. } = &self[at];
         let mut all = self.dependents.get(uid).cloned().unwrap_or_default();
         // Nobody knows who owned a Secret that cannot be read.
-        let namespace = identity.namespace.as_ref().filter(|_| identity.kind.is_custom());
-        all.extend(namespace.and_then(|name| self.unread.get(name)).into_iter().flatten());
-        if let Some(namespace) = identity.namespace.as_ref().filter(|_| self[at].is("statefulsets")) {
+        let namespace = identity
+            .namespace
+            .as_ref()
+            .filter(|_| identity.kind.is_custom());
+        all.extend(
+            namespace
+                .and_then(|name| self.unread.get(name))
+                .into_iter()
+                .flatten(),
+        );
+        if let Some(namespace) = identity
+            .namespace
+            .as_ref()
+            .filter(|_| self[at].is("statefulsets"))
+        {
             for template in items(&self.object(at)?["spec"]["volumeClaimTemplates"]) {
                 let name = template["metadata"]["name"].as_str().unwrap_or_default();
-                let start =
-                    format!("{}/persistentvolumeclaims/{namespace}/{name}-{}-", self.index.prefix, identity.name);
+                let start = format!(
+                    "{}/persistentvolumeclaims/{namespace}/{name}-{}-",
+                    self.index.prefix, identity.name
+                );
                 let alike = self.by_key.range(Box::from(start.as_bytes())..);
-                let ordinals = alike.map_while(|(key, claim)| Some((key.strip_prefix(start.as_bytes())?, *claim)));
-                all.extend(ordinals.filter(|(it, _)| it.iter().all(u8::is_ascii_digit)).map(|(_, claim)| claim));
+                let ordinals = alike
+                    .map_while(|(key, claim)| Some((key.strip_prefix(start.as_bytes())?, *claim)));
+                all.extend(
+                    ordinals
+                        .filter(|(it, _)| it.iter().all(u8::is_ascii_digit))
+                        .map(|(_, claim)| claim),
+                );
             }
         }
         Ok(all)
@@ -286,7 +416,9 @@ impl Catalog {
             item if item.is("customresourcedefinitions") => &self.dependents,
             _ => return &[],
         };
-        lists.get(&self[at].identity.name).map_or(&[], Vec::as_slice)
+        lists
+            .get(&self[at].identity.name)
+            .map_or(&[], Vec::as_slice)
     }
 }
 

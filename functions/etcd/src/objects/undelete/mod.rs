@@ -1,8 +1,9 @@
 //! Decides how deleted objects come back through an API server. Nothing here makes a call.
 //!
-//! A [`Survey`] asks [`Question`]s about the cluster until it has a [`Plan`]. A [`Run`] of that plan gives out a [`Course`]
-//! for each object whose turn it is, and a course gives out [`Call`]s. No state is kept outside the cluster: an object
-//! names our field manager until it is finished, so a later run goes on where an earlier one was killed.
+//! A [`Survey`] asks [`Question`]s about the cluster until it has a [`Plan`]. A [`Run`] of that
+//! plan gives out a [`Course`] for each object whose turn it is, and a course gives out [`Call`]s.
+//! No state is kept outside the cluster: an object names our field manager until it is finished, so
+//! a later run goes on where an earlier one was killed.
 
 mod api;
 mod body;

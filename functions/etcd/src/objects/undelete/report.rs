@@ -61,7 +61,10 @@ pub(super) enum Needless {
     Ended,
     #[error("it had ended, and its ttlSecondsAfterFinished have passed")]
     Expired,
-    #[error("its policy was to delete its disk with its claim. If the disk still exists, ask for the volume by --name")]
+    #[error(
+        "its policy was to delete its disk with its claim. If the disk still exists, ask for the \
+         volume by --name"
+    )]
     DiskDeleted,
 }
 
@@ -78,7 +81,9 @@ pub(super) enum Obstacle {
     Needs(Identity),
     #[error("it is held back until {0} is there, because it might make that anew")]
     HeldBack(Identity),
-    #[error("a claim cannot get another volume, and undelete never deletes one. Its volume was {0}")]
+    #[error(
+        "a claim cannot get another volume, and undelete never deletes one. Its volume was {0}"
+    )]
     OtherVolume(String),
     #[error("the API server refused it: {0}")]
     Refused(String),
@@ -95,11 +100,15 @@ pub(super) enum Obstacle {
 /// What is not as it was. The most harmful comes first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(super) enum Caution {
-    #[error("these were already being deleted, so the snapshot may lack what they held. Take an earlier one too")]
+    #[error(
+        "these were already being deleted, so the snapshot may lack what they held. Take an \
+         earlier one too"
+    )]
     Leaving,
     #[error(
-        "these claims get new, empty volumes, although their old ones still exist with the policy Delete. To save the data \
-         of one, first set its spec.persistentVolumeReclaimPolicy to Retain, and undelete the claim only then"
+        "these claims get new, empty volumes, although their old ones still exist with the policy \
+         Delete. To save the data of one, first set its spec.persistentVolumeReclaimPolicy to \
+         Retain, and undelete the claim only then"
     )]
     DoomedVolume,
     #[error("these claims get new, empty volumes, because the policy of their old ones was Delete")]
@@ -107,12 +116,19 @@ pub(super) enum Caution {
     #[error("these claims stay Pending, because other claims have taken their volumes")]
     VolumeTaken,
     #[error(
-        "these were made anew, with other contents than they had. Only --overwrite replaces them, and never a claim"
+        "these were made anew, with other contents than they had. Only --overwrite replaces them, \
+         and never a claim"
     )]
     MadeAnew,
-    #[error("Helm has moved on since these records, which stay as they are. `helm rollback` takes a release back")]
+    #[error(
+        "Helm has moved on since these records, which stay as they are. `helm rollback` takes a \
+         release back"
+    )]
     NewerRelease,
-    #[error("these Jobs had not ended in the snapshot, so they run again, even if they have ended since")]
+    #[error(
+        "these Jobs had not ended in the snapshot, so they run again, even if they have ended \
+         since"
+    )]
     RunsAgain,
     #[error("these have no owner now, because theirs stays gone")]
     OwnerGone,
@@ -124,7 +140,10 @@ pub(super) enum Caution {
     OtherAddress,
     #[error("the tokens that were issued for these accounts no longer work")]
     OldTokens,
-    #[error("these definitions kept unknown fields in a way that v1 forbids, so their schemas say that now")]
+    #[error(
+        "these definitions kept unknown fields in a way that v1 forbids, so their schemas say \
+         that now"
+    )]
     Schema,
     #[error("this version does not know {0}, so that is missing here")]
     UnknownField(String),
@@ -140,7 +159,10 @@ pub(super) struct Cautions(BTreeMap<Caution, BTreeSet<String>>);
 
 impl Cautions {
     pub(super) fn add(&mut self, caution: Caution, object: impl fmt::Display) {
-        self.0.entry(caution).or_default().insert(object.to_string());
+        self.0
+            .entry(caution)
+            .or_default()
+            .insert(object.to_string());
     }
 
     pub(super) fn extend(&mut self, Self(more): Self) {
@@ -151,7 +173,10 @@ impl Cautions {
 }
 
 impl Report {
-    pub(super) fn of(fates: impl IntoIterator<Item = (Identity, Fate)>, Cautions(cautions): &Cautions) -> Self {
+    pub(super) fn of(
+        fates: impl IntoIterator<Item = (Identity, Fate)>,
+        Cautions(cautions): &Cautions,
+    ) -> Self {
         let mut fates: Vec<_> = fates.into_iter().collect();
         fates.sort_by_cached_key(|(object, _)| (object.kind.rank(), object.clone()));
         let safe = |text: &dyn fmt::Display| printable::sentence(&text.to_string()).to_string();
@@ -162,13 +187,23 @@ impl Report {
                 Fate::Created => report.created.push(object),
                 Fate::Replaced => report.replaced.push(object),
                 Fate::Existing => report.existing.push(object),
-                Fate::LeftOut(why) => report.left_out.push(Explained { object, why: safe(&why) }),
-                Fate::Failed(why) => report.failed.push(Explained { object, why: safe(&why) }),
+                Fate::LeftOut(why) => report.left_out.push(Explained {
+                    object,
+                    why: safe(&why),
+                }),
+                Fate::Failed(why) => report.failed.push(Explained {
+                    object,
+                    why: safe(&why),
+                }),
             }
         }
         for (caution, objects) in cautions {
             let named: Vec<String> = objects.iter().map(|object| safe(object)).collect();
-            report.warnings.push(format!("{}: {}", safe(caution), printable::first_of(&named, MOST_NAMED, ", ")));
+            report.warnings.push(format!(
+                "{}: {}",
+                safe(caution),
+                printable::first_of(&named, MOST_NAMED, ", ")
+            ));
         }
         report
     }

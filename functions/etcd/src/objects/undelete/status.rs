@@ -1,5 +1,5 @@
-//! The objects whose status must come back. An API server takes no status with a new object, so a Job and a StatefulSet are
-//! held still until they have theirs.
+//! The objects whose status must come back. An API server takes no status with a new object, so a
+//! Job and a StatefulSet are held still until they have theirs.
 
 use serde_json::{Value, json};
 
@@ -14,11 +14,15 @@ const ANNOUNCES_END: u32 = 31;
 /// The fields of the spec with which the object's controller does nothing, if it must be held.
 pub(super) fn hold(kind: &Kind, stored: &Value, minor: u32) -> Option<Value> {
     match kind.built_in() {
-        "Job" if has_ended(kind, stored) => {
-            Some(if minor >= SUSPENDS { json!({"suspend": true}) } else { json!({"parallelism": 0}) })
-        }
+        "Job" if has_ended(kind, stored) => Some(if minor >= SUSPENDS {
+            json!({"suspend": true})
+        } else {
+            json!({"parallelism": 0})
+        }),
         // Otherwise the Pods below the partition would get the new version too.
-        "StatefulSet" if is_rolling_out(stored) => Some(json!({"replicas": 0, "updateStrategy": {"type": "OnDelete"}})),
+        "StatefulSet" if is_rolling_out(stored) => {
+            Some(json!({"replicas": 0, "updateStrategy": {"type": "OnDelete"}}))
+        }
         _ => None,
     }
 }
@@ -32,12 +36,19 @@ fn is_rolling_out(set: &Value) -> bool {
 
 /// Whether the object in the cluster has all these fields in its spec.
 pub(super) fn is_held(live: &Value, hold: &Value) -> bool {
-    hold.as_object().into_iter().flatten().all(|(field, value)| live["spec"][field] == *value)
+    hold.as_object()
+        .into_iter()
+        .flatten()
+        .all(|(field, value)| live["spec"][field] == *value)
 }
 
 /// The patch of the spec that ends the hold.
 pub(super) fn release(stored: &Value, hold: &Value) -> Value {
-    hold.as_object().into_iter().flatten().map(|(field, _)| (field.clone(), stored["spec"][field].clone())).collect()
+    hold.as_object()
+        .into_iter()
+        .flatten()
+        .map(|(field, _)| (field.clone(), stored["spec"][field].clone()))
+        .collect()
 }
 
 /// The status that a held object must get.
@@ -47,20 +58,27 @@ pub(super) fn of_held(kind: &Kind, stored: &Value, minor: u32) -> Value {
     }
     let mut conditions = Vec::new();
     for condition in items(&stored["status"]["conditions"]) {
-        let before =
-            [("Complete", "SuccessCriteriaMet"), ("Failed", "FailureTarget")].into_iter().find(|(end, before)| {
-                condition["type"] == *end && !has_condition(stored, before) && minor >= ANNOUNCES_END
-            });
+        let before = [
+            ("Complete", "SuccessCriteriaMet"),
+            ("Failed", "FailureTarget"),
+        ]
+        .into_iter()
+        .find(|(end, before)| {
+            condition["type"] == *end && !has_condition(stored, before) && minor >= ANNOUNCES_END
+        });
         conditions.extend(before.map(|(_, before)| with(condition.clone(), "type", before.into())));
         conditions.push(condition.clone());
     }
     // Older versions end a Job while it still has Pods. It has none now.
     let none = ["active", "ready", "terminating", "uncountedTerminatedPods"];
-    none.into_iter()
-        .fold(with(stored["status"].clone(), "conditions", conditions.into()), |it, field| with(it, field, Value::Null))
+    none.into_iter().fold(
+        with(stored["status"].clone(), "conditions", conditions.into()),
+        |it, field| with(it, field, Value::Null),
+    )
 }
 
-/// The status of a custom object for the generation that it has now: what was up to date still is, and the rest is not.
+/// The status of a custom object for the generation that it has now: what was up to date still is,
+/// and the rest is not.
 pub(super) fn of_custom(stored: &Value, generation: i64) -> Value {
     fn renumber(part: &mut Value, (old, new): (&Value, i64)) {
         match part {
@@ -84,6 +102,8 @@ pub(super) fn of_custom(stored: &Value, generation: i64) -> Value {
 
 /// The object with this field. What is no object stays as it is.
 pub(super) fn with(mut object: Value, field: &str, value: Value) -> Value {
-    object.as_object_mut().map(|fields| fields.insert(field.to_owned(), value));
+    object
+        .as_object_mut()
+        .map(|fields| fields.insert(field.to_owned(), value));
     object
 }

@@ -49,24 +49,38 @@ impl Survey {
     /// Begins with the objects of an index. It reads the database again.
     pub fn new(index: Index, terms: Terms) -> Result<Self, NoIndex> {
         let mut plan = Plan::empty(Catalog::of(index)?);
-        for word in plan.catalog.unmatched_kinds()?.into_iter().filter(|_| !plan.catalog.asked.is_empty()) {
+        for word in plan
+            .catalog
+            .unmatched_kinds()?
+            .into_iter()
+            .filter(|_| !plan.catalog.asked.is_empty())
+        {
             plan.cautions.add(Caution::NoSuchKind, word);
         }
-        let mut survey =
-            Self { plan, terms, open: Vec::new(), met: BTreeMap::new(), must_compare: !terms.other_cluster };
+        let mut survey = Self {
+            plan,
+            terms,
+            open: Vec::new(),
+            met: BTreeMap::new(),
+            must_compare: !terms.other_cluster,
+        };
         let asked = survey.plan.catalog.asked.clone();
         for at in &asked {
             survey.meet(*at, Way::Wanted);
         }
         // An earlier run may have finished the object, and not these.
-        for container in asked.iter().flat_map(|at| survey.plan.catalog.containers(*at)).collect::<BTreeSet<_>>() {
+        for container in asked
+            .iter()
+            .flat_map(|at| survey.plan.catalog.containers(*at))
+            .collect::<BTreeSet<_>>()
+        {
             survey.meet(container, Way::Needed);
         }
         Ok(survey)
     }
 
-    /// Decides all that can be decided, and returns what must be asked next. Without questions, the plan is complete. It
-    /// may read the database again.
+    /// Decides all that can be decided, and returns what must be asked next. Without questions, the
+    /// plan is complete. It may read the database again.
     pub fn questions(&mut self, seen: &mut Seen) -> Result<Vec<Question>, NoIndex> {
         if self.must_compare {
             self.compare(seen)?;
@@ -77,7 +91,13 @@ impl Survey {
             for (at, way) in mem::take(&mut self.open) {
                 match self.decide(at, way, seen) {
                     Ok(()) => {
-                        coming.extend(self.plan.tasks.get(&at).filter(|it| it.action.creates()).map(|_| (at, way)));
+                        coming.extend(
+                            self.plan
+                                .tasks
+                                .get(&at)
+                                .filter(|it| it.action.creates())
+                                .map(|_| (at, way)),
+                        );
                     }
                     Err(Halt::Unknown) => waiting.push((at, way)),
                     Err(Halt::Fault(fault)) => return Err(fault.into()),
@@ -93,10 +113,23 @@ impl Survey {
     #[must_use]
     pub fn plan(self) -> Plan {
         let mut plan = self.plan;
-        let failed = plan.rest.iter().filter(|(_, (_, fate))| matches!(fate, Fate::Failed(_))).map(|(at, _)| *at);
+        let failed = plan
+            .rest
+            .iter()
+            .filter(|(_, (_, fate))| matches!(fate, Fate::Failed(_)))
+            .map(|(at, _)| *at);
         // What fails now may come back with the next run, and must then become the owner.
         let coming: BTreeSet<At> = plan.tasks.keys().copied().chain(failed).collect();
-        for (at, Task { identity, owners, action, .. }) in &mut plan.tasks {
+        for (
+            at,
+            Task {
+                identity,
+                owners,
+                action,
+                ..
+            },
+        ) in &mut plan.tasks
+        {
             owners.retain(|(owner, _, uid)| uid.is_some() || coming.contains(owner));
             if action.creates() && owners.len() < plan.catalog[*at].owners.len() {
                 plan.cautions.add(Caution::OwnerGone, identity);
@@ -106,16 +139,30 @@ impl Survey {
     }
 
     fn judge<'a>(&'a self, seen: &'a mut Seen) -> Judge<'a> {
-        Judge { catalog: &self.plan.catalog, seen, terms: self.terms, cautions: Cautions::default() }
+        Judge {
+            catalog: &self.plan.catalog,
+            seen,
+            terms: self.terms,
+            cautions: Cautions::default(),
+        }
     }
 
     /// A cluster has no id of its own. That of `kube-system` is the usual one.
     fn compare(&mut self, seen: &mut Seen) -> Result<(), NoIndex> {
         let catalog = &self.plan.catalog;
-        let sameness = match catalog.namespace("kube-system").filter(|at| !catalog[*at].uid.is_empty()) {
+        let sameness = match catalog
+            .namespace("kube-system")
+            .filter(|at| !catalog[*at].uid.is_empty())
+        {
             None => Sameness::Unknown,
             Some(at) => match self.judge(seen).live(at) {
-                Ok(live) if live.as_ref().is_some_and(|live| live.uid == catalog[at].uid) => Sameness::Same,
+                Ok(live)
+                    if live
+                        .as_ref()
+                        .is_some_and(|live| live.uid == catalog[at].uid) =>
+                {
+                    Sameness::Same
+                }
                 Ok(_) => Sameness::Other,
                 Err(Halt::Unknown) => return Ok(()),
                 Err(Halt::Fault(fault)) => return Err(fault.into()),
@@ -143,9 +190,15 @@ impl Survey {
 
     /// Meets all that belongs to these objects, which come back.
     fn follow(&mut self, coming: &[(At, Way)]) -> Result<(), NoIndex> {
-        let is_bare = |catalog: &Catalog, (at, way): (At, Way)| way == Way::Needed && catalog[at].is("namespaces");
-        let whole = coming.iter().filter(|one| !is_bare(&self.plan.catalog, **one));
-        self.plan.catalog.widen(&whole.map(|(at, _)| *at).collect::<Vec<_>>())?;
+        let is_bare = |catalog: &Catalog, (at, way): (At, Way)| {
+            way == Way::Needed && catalog[at].is("namespaces")
+        };
+        let whole = coming
+            .iter()
+            .filter(|one| !is_bare(&self.plan.catalog, **one));
+        self.plan
+            .catalog
+            .widen(&whole.map(|(at, _)| *at).collect::<Vec<_>>())?;
         for &(at, way) in coming {
             let catalog = &self.plan.catalog;
             let (dependents, contents) = if is_bare(catalog, (at, way)) {
@@ -153,13 +206,24 @@ impl Survey {
             } else {
                 (catalog.dependents(at)?, catalog.contents(at).to_vec())
             };
-            let volume = self.plan.tasks[&at].volume.as_ref().map(|(volume, _)| *volume);
+            let volume = self.plan.tasks[&at]
+                .volume
+                .as_ref()
+                .map(|(volume, _)| *volume);
             let needs: Vec<At> = catalog.containers(at).chain(volume).collect();
-            let mut brings: Vec<At> = dependents.iter().copied().chain(catalog.default_account(at)).collect();
+            let mut brings: Vec<At> = dependents
+                .iter()
+                .copied()
+                .chain(catalog.default_account(at))
+                .collect();
             for dependent in &brings {
                 self.meet(*dependent, Way::Wanted);
             }
-            brings.extend(contents.into_iter().filter(|one| self.meet(*one, Way::Wanted)));
+            brings.extend(
+                contents
+                    .into_iter()
+                    .filter(|one| self.meet(*one, Way::Wanted)),
+            );
             brings.extend(needs.into_iter().filter(|one| self.meet(*one, Way::Needed)));
             if let Some(task) = self.plan.tasks.get_mut(&at) {
                 task.dependents.extend(dependents);

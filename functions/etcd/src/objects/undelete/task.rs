@@ -29,7 +29,11 @@ impl Action {
 
     /// The fate of the object if all goes well.
     pub(super) fn fate(self) -> Fate {
-        if self.creates() { Fate::Created } else { Fate::Replaced }
+        if self.creates() {
+            Fate::Created
+        } else {
+            Fate::Replaced
+        }
     }
 }
 
@@ -53,9 +57,24 @@ pub(super) struct Task {
 }
 
 impl Task {
-    pub(super) fn new(identity: Identity, address: Address, action: Action, uid: Option<String>) -> Self {
+    pub(super) fn new(
+        identity: Identity,
+        address: Address,
+        action: Action,
+        uid: Option<String>,
+    ) -> Self {
         let (owners, dependents, brings) = Default::default();
-        Self { identity, address, action, uid, owners, keeps_volume: true, volume: None, dependents, brings }
+        Self {
+            identity,
+            address,
+            action,
+            uid,
+            owners,
+            keeps_volume: true,
+            volume: None,
+            dependents,
+            brings,
+        }
     }
 
     /// What its calls may need.
@@ -67,22 +86,33 @@ impl Task {
             Action::Replace => &["update"],
             Action::Finish | Action::FinishReplacing => &[],
         };
-        let mut all: Vec<Permission> =
-            ["get", "patch"].iter().chain(writes).map(|verb| collection.permission(verb)).collect();
+        let mut all: Vec<Permission> = ["get", "patch"]
+            .iter()
+            .chain(writes)
+            .map(|verb| collection.permission(verb))
+            .collect();
         let kind = &self.identity.kind;
         let may_get_status = kind.is_custom() || matches!(kind.built_in(), "Job" | "StatefulSet");
         if self.action.creates() && collection.resource.has_status && may_get_status {
-            all.push(Permission { subresource: Some("status"), ..collection.permission("patch") });
+            all.push(Permission {
+                subresource: Some("status"),
+                ..collection.permission("patch")
+            });
         }
         let (verb, resource) = match kind.built_in() {
             "ClusterRole" | "Role" => ("escalate", &*collection.resource.plural),
             "ClusterRoleBinding" | "RoleBinding" => ("bind", "clusterroles"),
             _ => ("", ""),
         };
+        all.extend((!verb.is_empty()).then(|| Permission {
+            resource: resource.to_owned(),
+            ..collection.permission(verb)
+        }));
         all.extend(
-            (!verb.is_empty()).then(|| Permission { resource: resource.to_owned(), ..collection.permission(verb) }),
+            self.volume
+                .iter()
+                .flat_map(|(_, it)| ["get", "patch"].map(|verb| it.collection.permission(verb))),
         );
-        all.extend(self.volume.iter().flat_map(|(_, it)| ["get", "patch"].map(|verb| it.collection.permission(verb))));
         all
     }
 
@@ -96,22 +126,34 @@ impl Task {
 
     /// How a warning names the object, if the one in the cluster is such a one.
     pub(super) fn made_anew(identity: &Identity, stored: &Value, now: &Value) -> Option<String> {
-        if !Self::can_be_made_anew(identity) || stored["metadata"]["uid"] == now["metadata"]["uid"] || is_token(stored)
+        if !Self::can_be_made_anew(identity)
+            || stored["metadata"]["uid"] == now["metadata"]["uid"]
+            || is_token(stored)
         {
             return None;
         }
         if let Some(volume) = volume_of(stored) {
-            return (volume_of(now) != Some(volume)).then(|| format!("{identity} (its volume was {volume})"));
+            return (volume_of(now) != Some(volume))
+                .then(|| format!("{identity} (its volume was {volume})"));
         }
-        let differs =
-            ["automountServiceAccountToken", "data", "imagePullSecrets"].iter().any(|part| stored[part] != now[part]);
+        let differs = ["automountServiceAccountToken", "data", "imagePullSecrets"]
+            .iter()
+            .any(|part| stored[part] != now[part]);
         differs.then(|| identity.to_string())
     }
 }
 
-/// What people have written of an object, in the served version. Two objects are the same if this is.
+/// What people have written of an object, in the served version. Two objects are the same if this
+/// is.
 pub(super) fn as_written(kind: &Kind, served: &Kind, object: Value) -> Value {
-    let (mut written, _) = manifest(kind, object, Keep { volume: true, ..Keep::default() });
+    let (mut written, _) = manifest(
+        kind,
+        object,
+        Keep {
+            volume: true,
+            ..Keep::default()
+        },
+    );
     versions::convert(&mut written, served);
     remove(&mut written, "/metadata", &["finalizers"]);
     written
@@ -119,8 +161,13 @@ pub(super) fn as_written(kind: &Kind, served: &Kind, object: Value) -> Value {
 
 /// The claim for which a volume is reserved.
 pub(super) fn claim_of(volume: &Value) -> Option<Identity> {
-    let (claim, kind) =
-        (&volume["spec"]["claimRef"], Kind { api_version: "v1".into(), kind: "PersistentVolumeClaim".into() });
+    let (claim, kind) = (
+        &volume["spec"]["claimRef"],
+        Kind {
+            api_version: "v1".into(),
+            kind: "PersistentVolumeClaim".into(),
+        },
+    );
     Some(Identity {
         kind,
         namespace: claim["namespace"].as_str().map(str::to_owned),

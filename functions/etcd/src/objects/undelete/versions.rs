@@ -35,7 +35,8 @@ pub(super) fn convert(manifest: &mut Value, to: &Kind) {
         // An empty selector meant no Pod, and now means all. None at all means no Pod in both.
         "PodDisruptionBudget" => {
             let selector = &manifest["spec"]["selector"];
-            if selector["matchLabels"].is_null() && items(&selector["matchExpressions"]).is_empty() {
+            if selector["matchLabels"].is_null() && items(&selector["matchExpressions"]).is_empty()
+            {
                 remove(manifest, "/spec", &["selector"]);
             }
         }
@@ -45,16 +46,28 @@ pub(super) fn convert(manifest: &mut Value, to: &Kind) {
 }
 
 fn ingress(manifest: &mut Value) {
-    let Some(Value::Object(spec)) = manifest.get_mut("spec") else { return };
+    let Some(Value::Object(spec)) = manifest.get_mut("spec") else {
+        return;
+    };
     if let Some(old) = spec.remove("backend") {
         spec.insert("defaultBackend".to_owned(), backend(old));
     }
-    for rule in spec.get_mut("rules").and_then(Value::as_array_mut).into_iter().flatten() {
-        let paths = rule.pointer_mut("/http/paths").and_then(Value::as_array_mut).into_iter().flatten();
+    for rule in spec
+        .get_mut("rules")
+        .and_then(Value::as_array_mut)
+        .into_iter()
+        .flatten()
+    {
+        let paths = rule
+            .pointer_mut("/http/paths")
+            .and_then(Value::as_array_mut)
+            .into_iter()
+            .flatten();
         for path in paths.filter_map(Value::as_object_mut) {
             let old = path.remove("backend").unwrap_or_default();
             path.insert("backend".to_owned(), backend(old));
-            path.entry("pathType").or_insert_with(|| "ImplementationSpecific".into());
+            path.entry("pathType")
+                .or_insert_with(|| "ImplementationSpecific".into());
         }
     }
 }
@@ -63,6 +76,10 @@ fn backend(mut old: Value) -> Value {
     if old["resource"].is_object() {
         return json!({"resource": old["resource"].take()});
     }
-    let by = if old["servicePort"].is_string() { "name" } else { "number" };
+    let by = if old["servicePort"].is_string() {
+        "name"
+    } else {
+        "number"
+    };
     json!({"service": {"name": old["serviceName"], "port": {by: old["servicePort"]}}})
 }

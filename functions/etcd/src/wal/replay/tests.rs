@@ -7,10 +7,22 @@ use crate::files::InMemory;
 fn read(files: &[(&str, Vec<u8>)], index: u64, all: bool) -> Result<Replay, Fault> {
     let segments = testing::segments(files);
     let open = |name: &str| -> Result<Box<dyn File>, Fault> {
-        let found = files.iter().find(|(named, _)| *named == name).expect("opened as listed");
+        let found = files
+            .iter()
+            .find(|(named, _)| *named == name)
+            .expect("opened as listed");
         Ok(Box::new(InMemory(found.1.clone())))
     };
-    replay(&segments, Position { index, term: u64::from(index > 0) }, all, 1 << 20, open)
+    replay(
+        &segments,
+        Position {
+            index,
+            term: u64::from(index > 0),
+        },
+        all,
+        1 << 20,
+        open,
+    )
 }
 
 const FIRST: &str = "0000000000000000-0000000000000000.wal";
@@ -32,8 +44,18 @@ fn two() -> [(&'static str, Vec<u8>); 2] {
 fn a_log_is_read_over_its_segments() {
     let replay = read(&two(), 0, false).expect("sound");
     assert_eq!(replay.identity, Some((0xa, 0xc)));
-    assert_eq!(replay.state, HardState { term: 2, commit: 5, commit_term: 2 });
-    assert_eq!((replay.last, replay.has_start, replay.gap), (Position { index: 6, term: 1 }, true, None));
+    assert_eq!(
+        replay.state,
+        HardState {
+            term: 2,
+            commit: 5,
+            commit_term: 2
+        }
+    );
+    assert_eq!(
+        (replay.last, replay.has_start, replay.gap),
+        (Position { index: 6, term: 1 }, true, None)
+    );
 }
 
 #[test]
@@ -51,15 +73,25 @@ fn of_segments_before_it_only_whose_they_are_is_read() {
     let [(_, mut first), second] = two();
     let after = |first: Vec<u8>| read(&[(FIRST, first), second.clone()], 4, false);
     first[20] ^= 1;
-    assert!(after(first).expect_err("its beginning is broken").to_string().starts_with(FIRST));
+    assert!(
+        after(first)
+            .expect_err("its beginning is broken")
+            .to_string()
+            .starts_with(FIRST)
+    );
     assert!(after(Vec::new()).is_err(), "empty");
     let of_member = |member| {
         let mut log = Log::of(member, 0xc);
         log.entry(1, 1, b"value");
         log.cut()
     };
-    assert!(after(of_member(0xa)).is_ok(), "its chain of checksums is not followed");
-    let fault = after(of_member(0xb)).expect_err("another member's").to_string();
+    assert!(
+        after(of_member(0xa)).is_ok(),
+        "its chain of checksums is not followed"
+    );
+    let fault = after(of_member(0xb))
+        .expect_err("another member's")
+        .to_string();
     assert_eq!(fault, format!("{SECOND}: two members' records in one log"));
 }
 
@@ -68,8 +100,13 @@ fn a_snapshot_that_the_log_does_not_know_is_told() {
     assert!(!read(&two(), 5, false).expect("sound").has_start);
     let segments = testing::segments(&two());
     let [_, second] = two();
-    let open = |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(InMemory(second.1.clone()))) };
-    let of_term = |term| replay(&segments, Position { index: 4, term }, false, 1 << 20, open).expect("sound").has_start;
+    let open =
+        |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(InMemory(second.1.clone()))) };
+    let of_term = |term| {
+        replay(&segments, Position { index: 4, term }, false, 1 << 20, open)
+            .expect("sound")
+            .has_start
+    };
     assert_eq!([1, 2].map(of_term), [true, false]);
 }
 
@@ -78,8 +115,13 @@ fn a_changed_first_segment_breaks_the_chain() {
     let [_, second] = two();
     let mut other = Log::new();
     other.entry(1, 1, b"another");
-    let fault = read(&[(FIRST, other.cut()), second], 0, false).expect_err("broken").to_string();
-    assert!(fault.ends_with("its checksum does not continue that of the segment before it"), "{fault}");
+    let fault = read(&[(FIRST, other.cut()), second], 0, false)
+        .expect_err("broken")
+        .to_string();
+    assert!(
+        fault.ends_with("its checksum does not continue that of the segment before it"),
+        "{fault}"
+    );
 }
 
 fn of(log: &Log, start: u64) -> Replay {
@@ -88,9 +130,11 @@ fn of(log: &Log, start: u64) -> Replay {
 
 #[test]
 fn an_entry_may_be_rewritten_but_not_skipped() {
-    for (indexes, last, gap) in
-        [(&[1, 2, 3, 2][..], 2, None), (&[1, 2, 4], 4, Some((2, 4))), (&[2, 3], 3, Some((0, 2)))]
-    {
+    for (indexes, last, gap) in [
+        (&[1, 2, 3, 2][..], 2, None),
+        (&[1, 2, 4], 4, Some((2, 4))),
+        (&[2, 3], 3, Some((0, 2))),
+    ] {
         let mut log = Log::new();
         log.entries(1, indexes.iter().copied());
         let replay = of(&log, 0);
@@ -105,13 +149,26 @@ fn the_last_entry_is_the_one_that_was_written_last() {
     log.entry(2, 2, b"value");
     log.state(5, 1);
     let last = Position { index: 2, term: 2 };
-    assert_eq!(of(&log, 0).last, last, "3 was overwritten, and a term is no entry's");
+    assert_eq!(
+        of(&log, 0).last,
+        last,
+        "3 was overwritten, and a term is no entry's"
+    );
     log.entry(2, 3, &[7; 3000]);
     let mut torn = log.bytes();
     torn.truncate(torn.len() - 1);
-    assert_eq!(read(&[(FIRST, torn)], 0, false).expect("etcd cuts it off").last, last);
+    assert_eq!(
+        read(&[(FIRST, torn)], 0, false)
+            .expect("etcd cuts it off")
+            .last,
+        last
+    );
     log.snapshot(7, 1);
-    assert_eq!(of(&log, 7).last, Position { index: 7, term: 1 }, "nothing follows the snapshot");
+    assert_eq!(
+        of(&log, 7).last,
+        Position { index: 7, term: 1 },
+        "nothing follows the snapshot"
+    );
 }
 
 #[test]
@@ -121,7 +178,14 @@ fn the_term_in_which_a_member_learned_of_what_is_committed_is_told() {
     for (term, commit) in [(2, 1), (3, 3), (3, 3), (7, 3)] {
         log.state(term, commit);
     }
-    assert_eq!(of(&log, 0).state, HardState { term: 7, commit: 3, commit_term: 3 });
+    assert_eq!(
+        of(&log, 0).state,
+        HardState {
+            term: 7,
+            commit: 3,
+            commit_term: 3
+        }
+    );
 }
 
 #[test]

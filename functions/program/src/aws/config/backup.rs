@@ -17,38 +17,73 @@ pub struct BackupConfig {
 }
 
 impl Configuration for BackupConfig {
-    const VARIABLES: &[&str] =
-        &["RETENTION", "PRUNE", "SLOT", "MAX_PRUNE", "MAX_SKEW", "SNAPSHOT_TAGS", "COPY_LABELS", "SNAPSHOT_RATE"];
+    const VARIABLES: &[&str] = &[
+        "RETENTION",
+        "PRUNE",
+        "SLOT",
+        "MAX_PRUNE",
+        "MAX_SKEW",
+        "SNAPSHOT_TAGS",
+        "COPY_LABELS",
+        "SNAPSHOT_RATE",
+    ];
 
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader { variable, invalid: Vec::new() };
+        let mut read = Reader {
+            variable,
+            invalid: Vec::new(),
+        };
         let shared = read.shared();
-        let policy = read.value("RETENTION", |text| Policy::parse(text).map_err(|error| error.to_string()));
+        let policy = read.value("RETENTION", |text| {
+            Policy::parse(text).map_err(|error| error.to_string())
+        });
         let prune = read.word("PRUNE", ON_OFF);
         let period = read.value("SLOT", period);
         let max_prune = read.value("MAX_PRUNE", |text| whole(text, 1_000_000));
         let max_skew = read.max_skew();
         let tags = read.tags("SNAPSHOT_TAGS");
         let rate = read.value("SNAPSHOT_RATE", call_rate);
-        let (Some(shared), Some(policy), Some(prune), Some(period)) = (shared, policy, prune, period) else {
+        let (Some(shared), Some(policy), Some(prune), Some(period)) =
+            (shared, policy, prune, period)
+        else {
             return Err(InvalidConfiguration(read.invalid));
         };
-        let (Some(max_prune), Some(max_skew), Some((required_tags, copy_labels)), Some(snapshot_rate)) =
-            (max_prune, max_skew, tags, rate)
+        let (
+            Some(max_prune),
+            Some(max_skew),
+            Some((required_tags, copy_labels)),
+            Some(snapshot_rate),
+        ) = (max_prune, max_skew, tags, rate)
         else {
             return Err(InvalidConfiguration(read.invalid));
         };
         let max_prune = max_prune as usize;
-        let settings = Settings { policy, prune, period, max_prune, max_skew, required_tags, copy_labels };
-        Ok(Self { shared, settings, snapshot_rate })
+        let settings = Settings {
+            policy,
+            prune,
+            period,
+            max_prune,
+            max_skew,
+            required_tags,
+            copy_labels,
+        };
+        Ok(Self {
+            shared,
+            settings,
+            snapshot_rate,
+        })
     }
 }
 
-/// EC2's limit for `CreateSnapshot` and for `DeleteSnapshot`: the size of its token bucket, and how many tokens it gets
-/// per second.
+/// EC2's limit for `CreateSnapshot` and for `DeleteSnapshot`: the size of its token bucket, and how
+/// many tokens it gets per second.
 fn call_rate(text: &str) -> Result<CallRate, String> {
-    let read =
-        |(bucket, refill)| Some(CallRate { bucket: whole(bucket, 100_000).ok()?, refill: whole(refill, 1000).ok()? });
+    let read = |(bucket, refill)| {
+        Some(CallRate {
+            bucket: whole(bucket, 100_000).ok()?,
+            refill: whole(refill, 1000).ok()?,
+        })
+    };
     let wrong = || format!("`{text}` is not a burst and a rate of calls a second, such as 100/5");
     text.split_once('/').and_then(read).ok_or_else(wrong)
 }
@@ -63,7 +98,12 @@ mod tests {
     use super::*;
 
     fn read(variables: &[(&str, &str)]) -> Result<BackupConfig, String> {
-        let find = |name: &str| variables.iter().find(|(key, _)| *key == name).map(|(_, value)| (*value).to_owned());
+        let find = |name: &str| {
+            variables
+                .iter()
+                .find(|(key, _)| *key == name)
+                .map(|(_, value)| (*value).to_owned())
+        };
         BackupConfig::read(find).map_err(|error| error.to_string())
     }
 
@@ -71,12 +111,22 @@ mod tests {
     fn an_empty_environment_is_the_documented_default() {
         let config = read(&[]).unwrap();
         assert_eq!(config.shared.clusters, ClusterSet::All);
-        let policy = Policy::parse("keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12");
+        let policy =
+            Policy::parse("keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12");
         assert_eq!(config.settings.policy, policy.unwrap());
         assert_eq!(config.settings.max_prune, 30);
         assert_eq!(config.settings.max_skew, SignedDuration::from_secs(5));
-        assert_eq!((config.settings.prune, config.shared.concurrency), (true, 16));
-        assert_eq!(config.snapshot_rate, CallRate { bucket: 100, refill: 5 });
+        assert_eq!(
+            (config.settings.prune, config.shared.concurrency),
+            (true, 16)
+        );
+        assert_eq!(
+            config.snapshot_rate,
+            CallRate {
+                bucket: 100,
+                refill: 5
+            }
+        );
         assert_eq!(config.shared.event_bus.as_deref(), Some("default"));
     }
 
@@ -96,7 +146,10 @@ mod tests {
             "CONCURRENCY",
         ] {
             let error = read(&[(name, "")]).unwrap_err();
-            assert!(error.starts_with(&format!("{name}: is empty; omit it to use its default `")), "{error}");
+            assert!(
+                error.starts_with(&format!("{name}: is empty; omit it to use its default `")),
+                "{error}"
+            );
         }
     }
 
@@ -129,18 +182,29 @@ mod tests {
             "COPY_LABELS",
             "SNAPSHOT_RATE",
         ] {
-            assert_eq!(format!("; {error}").matches(&format!("; {name}: ")).count(), 1, "{name} in {error}");
+            assert_eq!(
+                format!("; {error}").matches(&format!("; {name}: ")).count(),
+                1,
+                "{name} in {error}"
+            );
         }
     }
 
     #[test]
     fn good_values_are_taken() {
         let arn = "arn:aws:events:eu-central-1:123456789012:event-bus/ops";
-        let config =
-            read(&[("CLUSTERS", "a.example.com, b.example.com"), ("SLOT", "30m"), ("EVENT_BUS", arn)]).unwrap();
+        let config = read(&[
+            ("CLUSTERS", "a.example.com, b.example.com"),
+            ("SLOT", "30m"),
+            ("EVENT_BUS", arn),
+        ])
+        .unwrap();
         let names = ["a.example.com", "b.example.com"].map(|name| Cluster::parse(name).unwrap());
         assert_eq!(config.shared.clusters, ClusterSet::Named(names.into()));
-        assert_eq!(Some(config.settings.period), Period::new(SignedDuration::from_mins(30)));
+        assert_eq!(
+            Some(config.settings.period),
+            Period::new(SignedDuration::from_mins(30))
+        );
         assert_eq!(config.shared.event_bus.as_deref(), Some(arn));
     }
 }

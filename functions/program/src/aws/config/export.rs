@@ -24,22 +24,43 @@ impl Configuration for ExportConfig {
     const VARIABLES: &[&str] = &["STORE", "EXPORT", "STORE_REGION", "STORE_KMS_KEY"];
 
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader { variable, invalid: Vec::new() };
+        let mut read = Reader {
+            variable,
+            invalid: Vec::new(),
+        };
         let store = Template::parse(&read.text("STORE")).map_err(|error| error.to_string());
         let (store, exports) = (
             read.check("STORE", store),
-            read.word("EXPORT", &[("off", Exports::Off), ("daily", Exports::Daily), ("all", Exports::All)]),
+            read.word(
+                "EXPORT",
+                &[
+                    ("off", Exports::Off),
+                    ("daily", Exports::Daily),
+                    ("all", Exports::All),
+                ],
+            ),
         );
-        let region = read.optional("STORE_REGION", "a region's name, such as eu-central-1", |c| {
-            c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-'
-        });
+        let region = read.optional(
+            "STORE_REGION",
+            "a region's name, such as eu-central-1",
+            |c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-',
+        );
         let kms_key = read.optional("STORE_KMS_KEY", "the ARN or the id of a KMS key", |c| {
             c.is_ascii_alphanumeric() || "-_:/".contains(c)
         });
         match (read.shared(), store, exports) {
             (Some(shared), Some(store), Some(exports)) if read.invalid.is_empty() => {
-                let settings = Settings { clusters: shared.clusters.clone(), exports };
-                Ok(Self { shared, settings, store, region, kms_key })
+                let settings = Settings {
+                    clusters: shared.clusters.clone(),
+                    exports,
+                };
+                Ok(Self {
+                    shared,
+                    settings,
+                    store,
+                    region,
+                    kms_key,
+                })
             }
             _ => Err(InvalidConfiguration(read.invalid)),
         }
@@ -64,10 +85,23 @@ mod tests {
     #[test]
     fn a_store_is_all_it_needs() {
         let config = read("STORE", STORE).expect("a configuration");
-        assert_eq!((config.settings.exports, config.region, config.kms_key), (Exports::Off, None, None));
-        assert_eq!(read("EXPORT", "daily").map(|config| config.settings.exports), Ok(Exports::Daily));
-        assert_eq!(read("STORE_REGION", "eu-west-1").map(|config| config.region), Ok(Some("eu-west-1".to_owned())));
-        assert_eq!(read("STORE_REGION", "").map(|config| config.region), Ok(None), "a parameter that is not given");
+        assert_eq!(
+            (config.settings.exports, config.region, config.kms_key),
+            (Exports::Off, None, None)
+        );
+        assert_eq!(
+            read("EXPORT", "daily").map(|config| config.settings.exports),
+            Ok(Exports::Daily)
+        );
+        assert_eq!(
+            read("STORE_REGION", "eu-west-1").map(|config| config.region),
+            Ok(Some("eu-west-1".to_owned()))
+        );
+        assert_eq!(
+            read("STORE_REGION", "").map(|config| config.region),
+            Ok(None),
+            "a parameter that is not given"
+        );
     }
 
     #[test]

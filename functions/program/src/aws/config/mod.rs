@@ -1,7 +1,7 @@
 //! Configuration from the environment.
 //!
-//! An absent variable takes its default. An empty one is an error, except for `EVENT_BUS`, `SNAPSHOT_TAGS`,
-//! `VOLUME_TAGS`, `STORE_REGION` and `STORE_KMS_KEY`.
+//! An absent variable takes its default. An empty one is an error, except for `EVENT_BUS`,
+//! `SNAPSHOT_TAGS`, `VOLUME_TAGS`, `STORE_REGION` and `STORE_KMS_KEY`.
 
 mod backup;
 mod export;
@@ -30,7 +30,14 @@ mod tests {
             read.borrow_mut().insert(name.to_owned());
             None
         }));
-        assert_eq!(read.into_inner(), C::VARIABLES.iter().chain(Shared::VARIABLES).map(ToString::to_string).collect());
+        assert_eq!(
+            read.into_inner(),
+            C::VARIABLES
+                .iter()
+                .chain(Shared::VARIABLES)
+                .map(ToString::to_string)
+                .collect()
+        );
     }
 
     /// The terminal makes its flags from these names.

@@ -1,4 +1,5 @@
-//! Reads the variables that every function has, and parses the forms of values that several variables share.
+//! Reads the variables that every function has, and parses the forms of values that several
+//! variables share.
 
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -35,7 +36,10 @@ impl Configuration for Shared {
     const VARIABLES: &[&str] = &["CLUSTERS", "CONCURRENCY", "EVENT_BUS"];
 
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader { variable, invalid: Vec::new() };
+        let mut read = Reader {
+            variable,
+            invalid: Vec::new(),
+        };
         read.shared().ok_or(InvalidConfiguration(read.invalid))
     }
 }
@@ -69,14 +73,19 @@ impl<F: Fn(&str) -> Option<String>> Reader<F> {
         let concurrency = self.value("CONCURRENCY", |text| whole(text, 256));
         let event_bus = event_bus(self.text("EVENT_BUS"));
         let event_bus = self.check("EVENT_BUS", event_bus);
-        Some(Shared { clusters: clusters?, concurrency: concurrency?, event_bus: event_bus? })
+        Some(Shared {
+            clusters: clusters?,
+            concurrency: concurrency?,
+            event_bus: event_bus?,
+        })
     }
 
     pub(super) fn max_skew(&mut self) -> Option<SignedDuration> {
         self.value("MAX_SKEW", max_skew)
     }
 
-    /// Reads the variable with the name `required` (`SNAPSHOT_TAGS` or `VOLUME_TAGS`), and `COPY_LABELS`.
+    /// Reads the variable with the name `required` (`SNAPSHOT_TAGS` or `VOLUME_TAGS`), and
+    /// `COPY_LABELS`.
     pub(super) fn tags(&mut self, required: &str) -> Option<(Tags, bool)> {
         let tags = required_tags::parse(&self.text(required)).map_err(|error| error.to_string());
         let tags = self.check(required, tags);
@@ -90,27 +99,70 @@ impl<F: Fn(&str) -> Option<String>> Reader<F> {
     }
 
     pub(super) fn check<T>(&mut self, name: &str, parsed: Result<T, String>) -> Option<T> {
-        parsed.map_err(|why| self.invalid.push(format!("{name}: {why}"))).ok()
+        parsed
+            .map_err(|why| self.invalid.push(format!("{name}: {why}")))
+            .ok()
     }
 
-    /// A value that may be absent or empty, and may only contain certain characters. `what` describes it for an error.
-    pub(super) fn optional(&mut self, name: &str, what: &str, is_allowed: impl Fn(char) -> bool) -> Option<String> {
+    /// A value that may be absent or empty, and may only contain certain characters. `what`
+    /// describes it for an error.
+    pub(super) fn optional(
+        &mut self,
+        name: &str,
+        what: &str,
+        is_allowed: impl Fn(char) -> bool,
+    ) -> Option<String> {
         let text = self.text(name);
-        let checked = if text.chars().all(is_allowed) { Ok(()) } else { Err(format!("`{text}` is not {what}")) };
-        self.check(name, checked).map(|()| text).filter(|text| !text.is_empty())
+        let checked = if text.chars().all(is_allowed) {
+            Ok(())
+        } else {
+            Err(format!("`{text}` is not {what}"))
+        };
+        self.check(name, checked)
+            .map(|()| text)
+            .filter(|text| !text.is_empty())
     }
 
-    pub(super) fn value<T>(&mut self, name: &str, parse: impl Fn(&str) -> Result<T, String>) -> Option<T> {
+    pub(super) fn value<T>(
+        &mut self,
+        name: &str,
+        parse: impl Fn(&str) -> Result<T, String>,
+    ) -> Option<T> {
         let text = self.text(name);
-        let empty = || format!("is empty; omit it to use its default `{}`", default_of(name));
-        self.check(name, if text.is_empty() { Err(empty()) } else { parse(&text) })
+        let empty = || {
+            format!(
+                "is empty; omit it to use its default `{}`",
+                default_of(name)
+            )
+        };
+        self.check(
+            name,
+            if text.is_empty() {
+                Err(empty())
+            } else {
+                parse(&text)
+            },
+        )
     }
 
     /// What one of these words means.
     pub(super) fn word<T: Copy>(&mut self, name: &str, words: &[(&str, T)]) -> Option<T> {
-        let meaning = |text: &str| words.iter().find(|(word, _)| *word == text).map(|(_, meaning)| *meaning);
-        let all = || words.iter().map(|(word, _)| format!("`{word}`")).collect::<Vec<_>>().join(", ");
-        self.value(name, |text| meaning(text).ok_or_else(|| format!("`{text}` is not one of {}", all())))
+        let meaning = |text: &str| {
+            words
+                .iter()
+                .find(|(word, _)| *word == text)
+                .map(|(_, meaning)| *meaning)
+        };
+        let all = || {
+            words
+                .iter()
+                .map(|(word, _)| format!("`{word}`"))
+                .collect::<Vec<_>>()
+                .join(", ")
+        };
+        self.value(name, |text| {
+            meaning(text).ok_or_else(|| format!("`{text}` is not one of {}", all()))
+        })
     }
 }
 
@@ -123,12 +175,17 @@ fn clusters(text: &str) -> Result<ClusterSet, String> {
     }
     let names = text.split(',').map(|name| Cluster::parse(name.trim()));
     let names: Result<BTreeSet<Cluster>, _> = names.collect();
-    names.map(ClusterSet::Named).map_err(|error| format!("{error}; give `*` or names separated by commas"))
+    names
+        .map(ClusterSet::Named)
+        .map_err(|error| format!("{error}; give `*` or names separated by commas"))
 }
 
 pub(super) fn whole(text: &str, most: u32) -> Result<u32, String> {
     let digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    let number = text.parse().ok().filter(|number| digits && (1..=most).contains(number));
+    let number = text
+        .parse()
+        .ok()
+        .filter(|number| digits && (1..=most).contains(number));
     number.ok_or_else(|| format!("`{text}` is not a whole number from 1 to {most}"))
 }
 
@@ -138,7 +195,9 @@ fn duration(text: &str) -> Option<SignedDuration> {
 
 pub(super) fn period(text: &str) -> Result<Period, String> {
     let period = duration(text).and_then(Period::new);
-    period.ok_or_else(|| format!("`{text}` is not a duration that divides 24 hours, such as 30m, 1h or 6h"))
+    period.ok_or_else(|| {
+        format!("`{text}` is not a duration that divides 24 hours, such as 30m, 1h or 6h")
+    })
 }
 
 fn max_skew(text: &str) -> Result<SignedDuration, String> {
@@ -146,7 +205,8 @@ fn max_skew(text: &str) -> Result<SignedDuration, String> {
     skew.ok_or_else(|| format!("`{text}` is not a duration such as 500ms, 5s or 1m"))
 }
 
-/// A bus's name or its ARN; empty is `None`. The allowed characters are those of EventBridge's `EventBusName`.
+/// A bus's name or its ARN; empty is `None`. The allowed characters are those of EventBridge's
+/// `EventBusName`.
 fn event_bus(text: String) -> Result<Option<String>, String> {
     let is_arn = text.starts_with("arn:") && text.contains(":event-bus/");
     let allowed = |c: char| c.is_ascii_alphanumeric() || "/.-_".contains(c) || (is_arn && c == ':');
@@ -155,6 +215,8 @@ fn event_bus(text: String) -> Result<Option<String>, String> {
     } else if text.len() <= 1600 && text.chars().all(allowed) {
         Ok(Some(text))
     } else {
-        Err(format!("`{text}` is not an event bus's name or ARN; an empty value sends no events"))
+        Err(format!(
+            "`{text}` is not an event bus's name or ARN; an empty value sends no events"
+        ))
     }
 }

@@ -28,15 +28,37 @@ pub struct RestoreConfig {
 }
 
 impl Configuration for RestoreConfig {
-    const VARIABLES: &[&str] = &["MODES", "FOREIGN_SNAPSHOTS", "SLOT", "MAX_SKEW", "VOLUME_TAGS", "COPY_LABELS"];
+    const VARIABLES: &[&str] = &[
+        "MODES",
+        "FOREIGN_SNAPSHOTS",
+        "SLOT",
+        "MAX_SKEW",
+        "VOLUME_TAGS",
+        "COPY_LABELS",
+    ];
 
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader { variable, invalid: Vec::new() };
+        let mut read = Reader {
+            variable,
+            invalid: Vec::new(),
+        };
         let modes = read.word("MODES", &[("all", Modes::All), ("look", Modes::ReadOnly)]);
-        let foreign = [ForeignSnapshots::Off, ForeignSnapshots::Account, ForeignSnapshots::Any];
-        let foreign = read.word("FOREIGN_SNAPSHOTS", &foreign.map(|which| (which.word(), which)));
-        match (read.shared().zip(read.value("SLOT", period)), read.max_skew(), modes, foreign, read.tags("VOLUME_TAGS"))
-        {
+        let foreign = [
+            ForeignSnapshots::Off,
+            ForeignSnapshots::Account,
+            ForeignSnapshots::Any,
+        ];
+        let foreign = read.word(
+            "FOREIGN_SNAPSHOTS",
+            &foreign.map(|which| (which.word(), which)),
+        );
+        match (
+            read.shared().zip(read.value("SLOT", period)),
+            read.max_skew(),
+            modes,
+            foreign,
+            read.tags("VOLUME_TAGS"),
+        ) {
             (
                 Some((shared, period)),
                 Some(max_skew),
@@ -45,8 +67,19 @@ impl Configuration for RestoreConfig {
                 Some((required_tags, copy_labels)),
             ) => {
                 let clusters = shared.clusters.clone();
-                let settings = Settings { clusters, max_skew, foreign, required_tags, copy_labels };
-                Ok(Self { shared, settings, period, modes })
+                let settings = Settings {
+                    clusters,
+                    max_skew,
+                    foreign,
+                    required_tags,
+                    copy_labels,
+                };
+                Ok(Self {
+                    shared,
+                    settings,
+                    period,
+                    modes,
+                })
             }
             _ => Err(InvalidConfiguration(read.invalid)),
         }
@@ -72,7 +105,8 @@ mod tests {
 
     #[test]
     fn no_foreign_snapshots_are_restored_unless_they_are_let_in() {
-        let foreign = |value| read("FOREIGN_SNAPSHOTS", value).map(|config| config.settings.foreign);
+        let foreign =
+            |value| read("FOREIGN_SNAPSHOTS", value).map(|config| config.settings.foreign);
         assert_eq!(foreign(None), Ok(ForeignSnapshots::Off));
         assert_eq!(foreign(Some("off")), Ok(ForeignSnapshots::Off));
         assert_eq!(foreign(Some("account")), Ok(ForeignSnapshots::Account));
@@ -83,8 +117,15 @@ mod tests {
     fn tags_for_new_volumes_are_read_as_the_operator_lists_them() {
         let tags = |value| read("VOLUME_TAGS", value).map(|config| config.settings.required_tags);
         assert_eq!(tags(None).map(|tags| tags.len()), Ok(0));
-        assert_eq!(tags(Some("CostCenter=42")), Ok([("CostCenter".to_owned(), "42".to_owned())].into()));
-        assert!(tags(Some("k8s.io/role/master=1")).unwrap_err().starts_with("VOLUME_TAGS: "));
+        assert_eq!(
+            tags(Some("CostCenter=42")),
+            Ok([("CostCenter".to_owned(), "42".to_owned())].into())
+        );
+        assert!(
+            tags(Some("k8s.io/role/master=1"))
+                .unwrap_err()
+                .starts_with("VOLUME_TAGS: ")
+        );
         let labels = |value| read("COPY_LABELS", value).map(|config| config.settings.copy_labels);
         assert_eq!((labels(None), labels(Some("off"))), (Ok(true), Ok(false)));
     }
@@ -93,7 +134,12 @@ mod tests {
     fn any_other_word_is_refused() {
         for variable in ["MODES", "FOREIGN_SNAPSHOTS", "COPY_LABELS"] {
             for value in ["", "plan", "Look", "yes"] {
-                assert!(read(variable, Some(value)).unwrap_err().starts_with(&format!("{variable}: ")), "{value}");
+                assert!(
+                    read(variable, Some(value))
+                        .unwrap_err()
+                        .starts_with(&format!("{variable}: ")),
+                    "{value}"
+                );
             }
         }
     }

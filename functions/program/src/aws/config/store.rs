@@ -7,7 +7,8 @@ use super::reader::{Configuration, InvalidConfiguration, Reader};
 /// The place of the stores.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoreConfig {
-    /// `STORE`, or kops' default under `KOPS_STATE_STORE` (`pkg/model/components/etcdmanager/options.go`).
+    /// `STORE`, or kops' default under `KOPS_STATE_STORE`
+    /// (`pkg/model/components/etcdmanager/options.go`).
     pub store: Option<Template>,
 }
 
@@ -15,16 +16,33 @@ impl Configuration for StoreConfig {
     const VARIABLES: &[&str] = &["STORE"];
 
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let given = |name| Some((name, variable(name)?.trim().to_owned())).filter(|(_, value)| !value.is_empty());
-        let of_kops = |(name, state): (_, String)| {
-            (name, format!("{}/{{cluster}}/backups/etcd/{{etcd_cluster}}", state.trim_end_matches('/')))
+        let given = |name| {
+            Some((name, variable(name)?.trim().to_owned())).filter(|(_, value)| !value.is_empty())
         };
-        let Some((name, store)) = given("STORE").or_else(|| given("KOPS_STATE_STORE").map(of_kops)) else {
+        let of_kops = |(name, state): (_, String)| {
+            (
+                name,
+                format!(
+                    "{}/{{cluster}}/backups/etcd/{{etcd_cluster}}",
+                    state.trim_end_matches('/')
+                ),
+            )
+        };
+        let Some((name, store)) = given("STORE").or_else(|| given("KOPS_STATE_STORE").map(of_kops))
+        else {
             return Ok(Self { store: None });
         };
-        let mut read = Reader { variable, invalid: Vec::new() };
-        let store = read.check(name, Template::parse(&store).map_err(|error| error.to_string()));
-        store.map(|store| Self { store: Some(store) }).ok_or(InvalidConfiguration(read.invalid))
+        let mut read = Reader {
+            variable,
+            invalid: Vec::new(),
+        };
+        let store = read.check(
+            name,
+            Template::parse(&store).map_err(|error| error.to_string()),
+        );
+        store
+            .map(|store| Self { store: Some(store) })
+            .ok_or(InvalidConfiguration(read.invalid))
     }
 }
 
@@ -33,7 +51,12 @@ mod tests {
     use super::*;
 
     fn place(variables: &[(&str, &str)]) -> Result<Option<String>, String> {
-        let find = |name: &str| variables.iter().find(|(one, _)| *one == name).map(|(_, value)| (*value).to_owned());
+        let find = |name: &str| {
+            variables
+                .iter()
+                .find(|(one, _)| *one == name)
+                .map(|(_, value)| (*value).to_owned())
+        };
         let config = StoreConfig::read(find).map_err(|error| error.to_string())?;
         Ok(config.store.map(|store| store.of("c", "main").to_string()))
     }
@@ -41,11 +64,21 @@ mod tests {
     #[test]
     fn a_store_that_is_named_comes_before_that_of_kops() {
         for state in ["s3://state/pre", " s3://state/pre/ "] {
-            assert_eq!(place(&[("KOPS_STATE_STORE", state)]), Ok(Some("s3://state/pre/c/backups/etcd/main".into())));
+            assert_eq!(
+                place(&[("KOPS_STATE_STORE", state)]),
+                Ok(Some("s3://state/pre/c/backups/etcd/main".into()))
+            );
         }
-        let both = [("KOPS_STATE_STORE", "s3://state"), ("STORE", "s3://own/{cluster}/{etcd_cluster}")];
+        let both = [
+            ("KOPS_STATE_STORE", "s3://state"),
+            ("STORE", "s3://own/{cluster}/{etcd_cluster}"),
+        ];
         assert_eq!(place(&both), Ok(Some("s3://own/c/main".into())));
         assert_eq!(place(&[("STORE", "")]), Ok(None));
-        assert!(place(&[("KOPS_STATE_STORE", "gs://state")]).unwrap_err().starts_with("KOPS_STATE_STORE: "));
+        assert!(
+            place(&[("KOPS_STATE_STORE", "gs://state")])
+                .unwrap_err()
+                .starts_with("KOPS_STATE_STORE: ")
+        );
     }
 }

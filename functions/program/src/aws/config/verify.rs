@@ -18,13 +18,19 @@ impl Configuration for VerifyConfig {
     const VARIABLES: &[&str] = &["VERIFY", "SLOT"];
 
     fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader { variable, invalid: Vec::new() };
+        let mut read = Reader {
+            variable,
+            invalid: Vec::new(),
+        };
         let shared = read.shared();
         let of_slot = read.word("VERIFY", READS);
         let slot = read.value("SLOT", period);
         match (shared, of_slot, slot) {
             (Some(shared), Some(of_slot), Some(slot)) => {
-                let settings = Settings { clusters: shared.clusters.clone(), reads: of_slot(slot) };
+                let settings = Settings {
+                    clusters: shared.clusters.clone(),
+                    reads: of_slot(slot),
+                };
                 Ok(Self { shared, settings })
             }
             _ => Err(InvalidConfiguration(read.invalid)),
@@ -37,7 +43,17 @@ type OfSlot = fn(Period) -> Reads;
 
 const READS: &[(&str, OfSlot)] = &[
     ("all", |_| Reads::All),
-    ("3h", |slot| Reads::Periodic(Periodic { every: Period::THREE_HOURS, slot })),
-    ("daily", |slot| Reads::Periodic(Periodic { every: Period::DAY, slot })),
+    ("3h", |slot| {
+        Reads::Periodic(Periodic {
+            every: Period::THREE_HOURS,
+            slot,
+        })
+    }),
+    ("daily", |slot| {
+        Reads::Periodic(Periodic {
+            every: Period::DAY,
+            slot,
+        })
+    }),
     ("off", |_| Reads::Off),
 ];

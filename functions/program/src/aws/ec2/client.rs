@@ -10,7 +10,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::clock::Clock;
 use crate::aws::failure::Failure;
 
-/// The client. Every running call holds a [`Permit`], so that at most `CONCURRENCY` calls run at once.
+/// The client. Every running call holds a [`Permit`], so that at most `CONCURRENCY` calls run at
+/// once.
 #[derive(Debug, Clone)]
 pub struct Ec2 {
     pub(super) client: Client,
@@ -30,7 +31,12 @@ impl Ec2 {
         let in_flight = Arc::new(Semaphore::new(concurrency as usize));
         let clock = Clock::default();
         let config = Builder::from(config).interceptor(clock.clone()).build();
-        Self { client: Client::from_conf(config), clock, in_flight, concurrency }
+        Self {
+            client: Client::from_conf(config),
+            clock,
+            in_flight,
+            concurrency,
+        }
     }
 
     /// EC2's time, according to its latest answer.
@@ -42,7 +48,9 @@ impl Ec2 {
     /// Asks EC2 for its time. This also shows whether the credentials are valid.
     pub async fn ask_the_time(&self) -> Result<Timestamp, Failure> {
         let asked = self.client.describe_volumes().max_results(5).send().await;
-        asked.map(|_| self.now()).map_err(|error| Failure::of("DescribeVolumes", &error))
+        asked
+            .map(|_| self.now())
+            .map_err(|error| Failure::of("DescribeVolumes", &error))
     }
 
     /// How many calls may run at once.
@@ -53,9 +61,13 @@ impl Ec2 {
 
     /// Waits until `calls` calls can start at the same moment, or as many as may run at once.
     pub async fn reserve(&self, calls: usize) -> Vec<Permit> {
-        let calls = u32::try_from(calls).unwrap_or(u32::MAX).min(self.concurrency);
+        let calls = u32::try_from(calls)
+            .unwrap_or(u32::MAX)
+            .min(self.concurrency);
         let mut whole = self.acquire(calls).await;
-        std::iter::from_fn(|| whole.0.as_mut()?.split(1)).map(|one| Permit(Some(one))).collect()
+        std::iter::from_fn(|| whole.0.as_mut()?.split(1))
+            .map(|one| Permit(Some(one)))
+            .collect()
     }
 
     /// Waits until one more call can start.
@@ -65,6 +77,11 @@ impl Ec2 {
 
     async fn acquire(&self, calls: u32) -> Permit {
         // The semaphore is never closed, so there always is a permit.
-        Permit(Arc::clone(&self.in_flight).acquire_many_owned(calls).await.ok())
+        Permit(
+            Arc::clone(&self.in_flight)
+                .acquire_many_owned(calls)
+                .await
+                .ok(),
+        )
     }
 }

@@ -1,5 +1,5 @@
-//! EC2's clock. EC2 writes the time at which a snapshot was taken, so its clock decides to which slot a snapshot can
-//! belong.
+//! EC2's clock. EC2 writes the time at which a snapshot was taken, so its clock decides to which
+//! slot a snapshot can belong.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
@@ -11,20 +11,25 @@ use aws_smithy_types::DateTime;
 use aws_smithy_types::date_time::Format;
 use jiff::{SignedDuration, Timestamp};
 
-/// How many seconds EC2's clock is ahead of this machine's, according to the `Date` of its latest answer. `Date` has
-/// whole seconds, so this never puts EC2's clock ahead of its real time.
+/// How many seconds EC2's clock is ahead of this machine's, according to the `Date` of its latest
+/// answer. `Date` has whole seconds, so this never puts EC2's clock ahead of its real time.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Clock(Arc<AtomicI64>);
 
 impl Clock {
     pub(super) fn now(&self) -> Timestamp {
         let ahead = SignedDuration::from_secs(self.0.load(Ordering::Relaxed));
-        Timestamp::now().checked_add(ahead).unwrap_or_else(|_| Timestamp::now())
+        Timestamp::now()
+            .checked_add(ahead)
+            .unwrap_or_else(|_| Timestamp::now())
     }
 
     fn hear(&self, date: &str) {
         if let Ok(date) = DateTime::from_str(date, Format::HttpDate) {
-            self.0.store(date.secs() - Timestamp::now().as_second(), Ordering::Relaxed);
+            self.0.store(
+                date.secs() - Timestamp::now().as_second(),
+                Ordering::Relaxed,
+            );
         }
     }
 }
@@ -62,6 +67,9 @@ mod tests {
         let said: Timestamp = "1994-11-15T08:12:31Z".parse().unwrap();
         assert!((0..60).contains(&clock.now().duration_since(said).as_secs()));
         clock.hear("yesterday");
-        assert!(clock.now() < "1995-01-01T00:00:00Z".parse().unwrap(), "what cannot be read changes nothing");
+        assert!(
+            clock.now() < "1995-01-01T00:00:00Z".parse().unwrap(),
+            "what cannot be read changes nothing"
+        );
     }
 }

@@ -15,76 +15,144 @@ pub(super) fn volume(volume: &types::Volume) -> Result<Volume, String> {
     let missing = |what: &str| format!("volume {id} without {what}");
     Ok(Volume {
         id: VolumeId::parse(id).map_err(|error| error.to_string())?,
-        state: volume.state().and_then(volume_state).ok_or_else(|| missing("a known state"))?,
-        zone: volume.availability_zone().and_then(|zone| Zone::parse(zone).ok()).ok_or_else(|| missing("a zone"))?,
-        size_gib: volume.size().and_then(|size| size.try_into().ok()).ok_or_else(|| missing("a size"))?,
-        volume_type: volume.volume_type().ok_or_else(|| missing("a type"))?.as_str().to_owned(),
+        state: volume
+            .state()
+            .and_then(volume_state)
+            .ok_or_else(|| missing("a known state"))?,
+        zone: volume
+            .availability_zone()
+            .and_then(|zone| Zone::parse(zone).ok())
+            .ok_or_else(|| missing("a zone"))?,
+        size_gib: volume
+            .size()
+            .and_then(|size| size.try_into().ok())
+            .ok_or_else(|| missing("a size"))?,
+        volume_type: volume
+            .volume_type()
+            .ok_or_else(|| missing("a type"))?
+            .as_str()
+            .to_owned(),
         iops: volume.iops().and_then(|iops| iops.try_into().ok()),
-        throughput: volume.throughput().and_then(|throughput| throughput.try_into().ok()),
+        throughput: volume
+            .throughput()
+            .and_then(|throughput| throughput.try_into().ok()),
         encrypted: volume.encrypted().unwrap_or(false),
         kms_key: volume.kms_key_id().map(str::to_owned),
-        snapshot: volume.snapshot_id().and_then(|id| SnapshotId::parse(id).ok()),
+        snapshot: volume
+            .snapshot_id()
+            .and_then(|id| SnapshotId::parse(id).ok()),
         attached_to: volume.attachments().iter().filter_map(holder).collect(),
         attached_since: volume.attachments().iter().find_map(attached_since),
-        created: volume.create_time().and_then(time).ok_or_else(|| missing("a creation time"))?,
+        created: volume
+            .create_time()
+            .and_then(time)
+            .ok_or_else(|| missing("a creation time"))?,
         tags: tags(volume.tags()),
     })
 }
 
 fn holder(attachment: &types::VolumeAttachment) -> Option<InstanceId> {
     let detached = attachment.state() == Some(&types::VolumeAttachmentState::Detached);
-    attachment.instance_id().filter(|_| !detached).and_then(|id| InstanceId::parse(id).ok())
+    attachment
+        .instance_id()
+        .filter(|_| !detached)
+        .and_then(|id| InstanceId::parse(id).ok())
 }
 
 fn attached_since(attachment: &types::VolumeAttachment) -> Option<Timestamp> {
     let is_attached = attachment.state() == Some(&types::VolumeAttachmentState::Attached);
-    attachment.attach_time().filter(|_| is_attached).and_then(time)
+    attachment
+        .attach_time()
+        .filter(|_| is_attached)
+        .and_then(time)
 }
 
 pub(super) fn instance(instance: &types::Instance) -> Result<Instance, String> {
     let id = instance.instance_id().ok_or("an instance without an id")?;
     let missing = |what: &str| format!("instance {id} without {what}");
-    let zone = instance.placement().and_then(types::Placement::availability_zone);
+    let zone = instance
+        .placement()
+        .and_then(types::Placement::availability_zone);
     let deleted = |mapping: &types::InstanceBlockDeviceMapping| {
-        let ebs = mapping.ebs().filter(|ebs| ebs.delete_on_termination() == Some(true))?;
-        Some((VolumeId::parse(ebs.volume_id()?).ok()?, mapping.device_name()?.to_owned()))
+        let ebs = mapping
+            .ebs()
+            .filter(|ebs| ebs.delete_on_termination() == Some(true))?;
+        Some((
+            VolumeId::parse(ebs.volume_id()?).ok()?,
+            mapping.device_name()?.to_owned(),
+        ))
     };
     Ok(Instance {
         id: InstanceId::parse(id).map_err(|error| error.to_string())?,
-        zone: zone.and_then(|zone| Zone::parse(zone).ok()).ok_or_else(|| missing("a zone"))?,
+        zone: zone
+            .and_then(|zone| Zone::parse(zone).ok())
+            .ok_or_else(|| missing("a zone"))?,
         state: match instance.state().and_then(types::InstanceState::name) {
             Some(types::InstanceStateName::Terminated) => InstanceState::Terminated,
             Some(types::InstanceStateName::ShuttingDown) => InstanceState::ShuttingDown,
             _ => InstanceState::Alive,
         },
         launched: instance.launch_time().and_then(time).unwrap_or_default(),
-        deletes: instance.block_device_mappings().iter().filter_map(deleted).collect(),
+        deletes: instance
+            .block_device_mappings()
+            .iter()
+            .filter_map(deleted)
+            .collect(),
         tags: tags(instance.tags()),
     })
 }
 
 pub(super) fn master(shown: &types::Instance) -> Result<Master, String> {
-    let Instance { id, zone, state, mut tags, .. } = instance(shown)?;
+    let Instance {
+        id,
+        zone,
+        state,
+        mut tags,
+        ..
+    } = instance(shown)?;
     let is_terminated = state == InstanceState::Terminated;
-    Ok(Master { instance: id, zone, group: tags.remove(AUTO_SCALING_GROUP), is_terminated })
+    Ok(Master {
+        instance: id,
+        zone,
+        group: tags.remove(AUTO_SCALING_GROUP),
+        is_terminated,
+    })
 }
 
-pub(super) fn snapshot(snapshot: &types::Snapshot, is_of_account: bool) -> Result<Snapshot, String> {
+pub(super) fn snapshot(
+    snapshot: &types::Snapshot,
+    is_of_account: bool,
+) -> Result<Snapshot, String> {
     let id = snapshot.snapshot_id().ok_or("a snapshot without an id")?;
     let missing = |what: &str| format!("snapshot {id} without {what}");
     Ok(Snapshot {
         id: SnapshotId::parse(id).map_err(|error| error.to_string())?,
-        volume: snapshot.volume_id().and_then(|id| VolumeId::parse(id).ok()).ok_or_else(|| missing("a volume"))?,
+        volume: snapshot
+            .volume_id()
+            .and_then(|id| VolumeId::parse(id).ok())
+            .ok_or_else(|| missing("a volume"))?,
         state: snapshot_state(snapshot.state()),
-        state_message: snapshot.state_message().filter(|message| !message.is_empty()).map(str::to_owned),
-        started: snapshot.start_time().and_then(time).ok_or_else(|| missing("a start time"))?,
-        size_gib: snapshot.volume_size().and_then(|size| size.try_into().ok()).ok_or_else(|| missing("a size"))?,
+        state_message: snapshot
+            .state_message()
+            .filter(|message| !message.is_empty())
+            .map(str::to_owned),
+        started: snapshot
+            .start_time()
+            .and_then(time)
+            .ok_or_else(|| missing("a start time"))?,
+        size_gib: snapshot
+            .volume_size()
+            .and_then(|size| size.try_into().ok())
+            .ok_or_else(|| missing("a size"))?,
         encrypted: snapshot.encrypted().unwrap_or(false),
         kms_key: snapshot.kms_key_id().map(str::to_owned),
         archived: snapshot.storage_tier() == Some(&types::StorageTier::Archive),
         description: snapshot.description().unwrap_or_default().to_owned(),
         is_of_account,
-        owner: snapshot.owner_id().ok_or_else(|| missing("an owner"))?.to_owned(),
+        owner: snapshot
+            .owner_id()
+            .ok_or_else(|| missing("an owner"))?
+            .to_owned(),
         tags: tags(snapshot.tags()),
     })
 }
@@ -116,5 +184,12 @@ pub(super) fn time(time: &DateTime) -> Option<Timestamp> {
 }
 
 fn tags(tags: &[types::Tag]) -> Tags {
-    tags.iter().filter_map(|tag| Some((tag.key()?.to_owned(), tag.value().unwrap_or_default().to_owned()))).collect()
+    tags.iter()
+        .filter_map(|tag| {
+            Some((
+                tag.key()?.to_owned(),
+                tag.value().unwrap_or_default().to_owned(),
+            ))
+        })
+        .collect()
 }

@@ -20,6 +20,9 @@ impl Ec2 {
         };
         let (is_on, key) = tokio::try_join!(is_on, key)?;
         let is_on = is_on.ebs_encryption_by_default().unwrap_or(false);
-        Ok(DefaultEncryption { is_on, key: key.kms_key_id().map(str::to_owned) })
+        Ok(DefaultEncryption {
+            is_on,
+            key: key.kms_key_id().map(str::to_owned),
+        })
     }
 }

@@ -17,10 +17,20 @@ const DESCRIBE: &str = "DescribeInstances";
 const TERMINATE: &str = "TerminateInstances";
 
 impl Ec2 {
-    /// Lists the masters of a cluster, running or not. EC2 lists a terminated one for about an hour.
-    pub async fn masters(&self, cluster: &Cluster, _permit: &Permit) -> Result<Listed<Vec<Master>>, Failure> {
-        let filters =
-            vec![of_cluster(cluster), tag_key([tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE_MASTER.to_owned()])];
+    /// Lists the masters of a cluster, running or not. EC2 lists a terminated one for about an
+    /// hour.
+    pub async fn masters(
+        &self,
+        cluster: &Cluster,
+        _permit: &Permit,
+    ) -> Result<Listed<Vec<Master>>, Failure> {
+        let filters = vec![
+            of_cluster(cluster),
+            tag_key([
+                tags::ROLE_CONTROL_PLANE.to_owned(),
+                tags::ROLE_MASTER.to_owned(),
+            ]),
+        ];
         let (mut masters, mut unreadable) = (Vec::new(), Vec::new());
         for master in self.instances(filters, convert::master).await? {
             match master {
@@ -31,25 +41,49 @@ impl Ec2 {
         Ok((masters, unreadable))
     }
 
-    /// Lists the instances of the control plane's groups. One that cannot be read is an error, because it might run.
+    /// Lists the instances of the control plane's groups. One that cannot be read is an error,
+    /// because it might run.
     pub async fn nodes(&self, cluster: &Cluster) -> Result<Vec<Instance>, Failure> {
-        let filters = vec![filter(&format!("tag:{}", tags::AUTO_SCALING_GROUP), group_names(cluster))];
+        let filters = vec![filter(
+            &format!("tag:{}", tags::AUTO_SCALING_GROUP),
+            group_names(cluster),
+        )];
         let listed = self.instances(filters, convert::instance).await?;
-        listed.into_iter().collect::<Result<_, _>>().map_err(|what| Failure::unreadable(DESCRIBE, what))
+        listed
+            .into_iter()
+            .collect::<Result<_, _>>()
+            .map_err(|what| Failure::unreadable(DESCRIBE, what))
     }
 
     /// Lists the instances with the cluster's tag, as far as they can be read.
     pub async fn instances_of(&self, cluster: &Cluster) -> Result<Vec<Instance>, Failure> {
-        Ok(self.instances(vec![of_cluster(cluster)], convert::instance).await?.into_iter().flatten().collect())
+        Ok(self
+            .instances(vec![of_cluster(cluster)], convert::instance)
+            .await?
+            .into_iter()
+            .flatten()
+            .collect())
     }
 
-    async fn instances<T>(&self, filters: Vec<Filter>, read: fn(&types::Instance) -> T) -> Result<Vec<T>, Failure> {
+    async fn instances<T>(
+        &self,
+        filters: Vec<Filter>,
+        read: fn(&types::Instance) -> T,
+    ) -> Result<Vec<T>, Failure> {
         let (mut instances, mut token) = (Vec::new(), None);
         loop {
-            let call = self.client.describe_instances().set_filters(Some(filters.clone()));
+            let call = self
+                .client
+                .describe_instances()
+                .set_filters(Some(filters.clone()));
             let page = call.max_results(500).set_next_token(token).send().await;
             let page = page.map_err(|error| Failure::of(DESCRIBE, &error))?;
-            instances.extend(page.reservations().iter().flat_map(Reservation::instances).map(read));
+            instances.extend(
+                page.reservations()
+                    .iter()
+                    .flat_map(Reservation::instances)
+                    .map(read),
+            );
             token = next(page.next_token());
             if token.is_none() {
                 return Ok(instances);
@@ -57,34 +91,75 @@ impl Ec2 {
         }
     }
 
-    /// Terminates an instance, without force: that could damage a volume that an undo needs. This is safe to repeat.
+    /// Terminates an instance, without force: that could damage a volume that an undo needs. This
+    /// is safe to repeat.
     pub async fn terminate(&self, instance: &InstanceId) -> Result<(), Failure> {
-        let terminated = self.client.terminate_instances().instance_ids(instance.as_str()).send().await;
-        terminated.map(drop).map_err(|error| Failure::of(TERMINATE, &error))
+        let terminated = self
+            .client
+            .terminate_instances()
+            .instance_ids(instance.as_str())
+            .send()
+            .await;
+        terminated
+            .map(drop)
+            .map_err(|error| Failure::of(TERMINATE, &error))
     }
 
     /// Whether a policy would allow that.
     pub async fn would_terminate(&self, instance: &InstanceId) -> Result<(), Failure> {
-        let tried = self.client.terminate_instances().instance_ids(instance.as_str()).dry_run(true).send().await;
+        let tried = self
+            .client
+            .terminate_instances()
+            .instance_ids(instance.as_str())
+            .dry_run(true)
+            .send()
+            .await;
         would(tried.map_err(|error| Failure::of(TERMINATE, &error)))
     }
 
     /// What a version of a launch template would launch.
     pub async fn launch_of_template(&self, id: &str, version: &str) -> Result<Launch, Failure> {
+        let listed = self
+            .client
+            .describe_launch_template_versions()
+            .launch_template_id(id)
+            .versions(version)
+            .send()
+            .await;
         let listed =
-            self.client.describe_launch_template_versions().launch_template_id(id).versions(version).send().await;
-        let listed = found(listed.map_err(|error| Failure::of("DescribeLaunchTemplateVersions", &error)))?;
-        let Some(version) = listed.as_ref().and_then(|listed| listed.launch_template_versions().first()) else {
+            found(listed.map_err(|error| Failure::of("DescribeLaunchTemplateVersions", &error)))?;
+        let Some(version) = listed
+            .as_ref()
+            .and_then(|listed| listed.launch_template_versions().first())
+        else {
             return Ok(Launch::TemplateGone);
         };
-        let image = version.launch_template_data().and_then(|data| data.image_id()).unwrap_or_default();
-        self.launch_of_image(image, version.version_number().map(|number| number.to_string())).await
+        let image = version
+            .launch_template_data()
+            .and_then(|data| data.image_id())
+            .unwrap_or_default();
+        self.launch_of_image(
+            image,
+            version.version_number().map(|number| number.to_string()),
+        )
+        .await
     }
 
-    /// Whether an image could be launched. One that a parameter of Systems Manager names is not known before the launch.
-    pub async fn launch_of_image(&self, image: &str, version: Option<String>) -> Result<Launch, Failure> {
+    /// Whether an image could be launched. One that a parameter of Systems Manager names is not
+    /// known before the launch.
+    pub async fn launch_of_image(
+        &self,
+        image: &str,
+        version: Option<String>,
+    ) -> Result<Launch, Failure> {
         if image.starts_with("ami-") {
-            let listed = self.client.describe_images().image_ids(image).include_deprecated(true).send().await;
+            let listed = self
+                .client
+                .describe_images()
+                .image_ids(image)
+                .include_deprecated(true)
+                .send()
+                .await;
             let listed = found(listed.map_err(|error| Failure::of("DescribeImages", &error)))?;
             if !listed
                 .iter()
@@ -104,7 +179,10 @@ fn of_cluster(cluster: &Cluster) -> Filter {
 
 fn found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
     match answer {
-        Err(Failure { meaning: Meaning::NotFound, .. }) => Ok(None),
+        Err(Failure {
+            meaning: Meaning::NotFound,
+            ..
+        }) => Ok(None),
         answer => answer.map(Some),
     }
 }

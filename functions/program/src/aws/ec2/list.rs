@@ -16,27 +16,38 @@ impl Ec2 {
     /// Lists all snapshots of etcd volumes in this account, also those that do not count.
     pub async fn etcd_snapshots(&self) -> Result<Listed<OwnAndDoubtful>, Failure> {
         let tagged = async { self.tagged_snapshots(&self.permit().await).await };
-        // A snapshot whose mark somebody has removed is missing in the list above. It must not look deleted.
+        // A snapshot whose mark somebody has removed is missing in the list above. It must not look
+        // deleted.
         let made = async { self.snapshots_by_description(&self.permit().await).await };
-        let ((mut snapshots, unreadable), (made, unreadable_made)) = tokio::try_join!(tagged, made)?;
+        let ((mut snapshots, unreadable), (made, unreadable_made)) =
+            tokio::try_join!(tagged, made)?;
         snapshots.join(made);
         Ok((snapshots, merged([unreadable, unreadable_made])))
     }
 
     /// If a recovery point is missing, adds to the refusal what exists of its etcd cluster instead.
-    pub async fn or_instead(&self, refusal: Refusal, etcd_cluster: &EtcdClusterId, until: Instant) -> Refusal {
+    pub async fn or_instead(
+        &self,
+        refusal: Refusal,
+        etcd_cluster: &EtcdClusterId,
+        until: Instant,
+    ) -> Refusal {
         if refusal.kind != RefusalKind::NoSuchRecoveryPoint {
             return refusal;
         }
         let listed = timeout_at(until, Box::pin(self.etcd_snapshots())).await;
-        refusal.and(match listed.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots"))) {
-            Ok((snapshots, _)) => Existing::of(&snapshots).instead(etcd_cluster),
-            Err(failure) => Some(text!["Nobody could look for snapshots that do not count: {failure}",]),
-        })
+        refusal.and(
+            match listed.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots"))) {
+                Ok((snapshots, _)) => Existing::of(&snapshots).instead(etcd_cluster),
+                Err(failure) => Some(text![
+                    "Nobody could look for snapshots that do not count: {failure}"
+                ]),
+            },
+        )
     }
 
-    /// Lists the etcd volumes and their snapshots at the same time. If one of these lists fails, the result is an error:
-    /// otherwise its entries would look deleted.
+    /// Lists the etcd volumes and their snapshots at the same time. If one of these lists fails,
+    /// the result is an error: otherwise its entries would look deleted.
     pub async fn list_for_backup(&self) -> Result<Observed, Failure> {
         let volumes = async { self.etcd_volumes(&self.permit().await).await };
         let snapshots = Box::pin(self.etcd_snapshots());
@@ -55,8 +66,8 @@ impl Ec2 {
         })
     }
 
-    /// Lists the same as [`Self::list_for_backup`], and beside it EC2's status checks and the volumes that restores have
-    /// replaced. Those show which restores can be undone.
+    /// Lists the same as [`Self::list_for_backup`], and beside it EC2's status checks and the
+    /// volumes that restores have replaced. Those show which restores can be undone.
     pub async fn list_for_dashboard(&self) -> Result<Observed, Failure> {
         let replaced = async {
             let _permit = self.permit().await;

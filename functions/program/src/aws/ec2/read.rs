@@ -19,21 +19,25 @@ use super::client::{Ec2, Permit};
 use super::convert;
 use crate::aws::failure::{Failure, Meaning};
 
-/// The most values that the filters of an EC2 call take. If there are more clusters, EC2 lists all, and the plan drops
-/// those outside the scope.
+/// The most values that the filters of an EC2 call take. If there are more clusters, EC2 lists all,
+/// and the plan drops those outside the scope.
 pub const MOST_FILTER_VALUES: usize = 200;
 
 /// What a listing contains, and warnings about entries that could not be read.
 pub type Listed<T> = (T, Vec<Warning>);
 
 impl Ec2 {
-    /// Lists volumes with an etcd tag or a restore's marks, in all clusters, because a volume may have lost its cluster
-    /// tag, or somebody may have written a name differently. Unreadable entries become warnings. While a restore waits,
-    /// retired volumes are listed too: their tags say which restore replaced them, and by which volume.
+    /// Lists volumes with an etcd tag or a restore's marks, in all clusters, because a volume may
+    /// have lost its cluster tag, or somebody may have written a name differently. Unreadable
+    /// entries become warnings. While a restore waits, retired volumes are listed too: their tags
+    /// say which restore replaced them, and by which volume.
     pub async fn etcd_volumes(&self, _permit: &Permit) -> Result<Listed<Vec<Volume>>, Failure> {
         let filters = vec![tag_key([any_etcd_key(), tags::LINEAGE.to_owned()])];
         let (mut volumes, mut unreadable) = self.volumes(filters).await?;
-        if volumes.iter().any(|volume| volume.tags.contains_key(tags::RESTORE)) {
+        if volumes
+            .iter()
+            .any(|volume| volume.tags.contains_key(tags::RESTORE))
+        {
             match self.retired_volumes().await {
                 Ok((retired, unreadable_retired)) => {
                     volumes.extend(retired);
@@ -41,8 +45,8 @@ impl Ec2 {
                 }
                 Err(failure) => {
                     let message = format!(
-                        "the retired volumes could not be listed, so the `undo` of an unfinished restore does not name \
-                         them: {failure}"
+                        "the retired volumes could not be listed, so the `undo` of an unfinished \
+                         restore does not name them: {failure}"
                     );
                     unreadable.push(Warning::new(WarningType::AnswerIncomplete, message));
                 }
@@ -51,19 +55,33 @@ impl Ec2 {
         Ok((unique(volumes), unreadable))
     }
 
-    /// Lists the volumes that restores have replaced, in all clusters. Unreadable entries become warnings.
+    /// Lists the volumes that restores have replaced, in all clusters. Unreadable entries become
+    /// warnings.
     pub(super) async fn retired_volumes(&self) -> Result<Listed<Vec<Volume>>, Failure> {
-        self.volumes(vec![tag_key([tags::REPLACED_BY.to_owned()])]).await
+        self.volumes(vec![tag_key([tags::REPLACED_BY.to_owned()])])
+            .await
     }
 
-    /// Lists all volumes that matter for a restore of this etcd cluster: those with its etcd tag in any cluster,
-    /// because etcd-manager does not filter by `KubernetesCluster`; those with one of our tags; and those that kops
-    /// finds by their `Name`. Unreadable entries become warnings.
-    pub async fn volumes_around(&self, etcd_cluster: &EtcdClusterId) -> Result<Listed<Vec<Volume>>, Failure> {
-        let by_key = vec![tag_key([etcd_cluster.etcd_key(), format!("{}*", tags::OURS_PREFIX)])];
+    /// Lists all volumes that matter for a restore of this etcd cluster: those with its etcd tag in
+    /// any cluster, because etcd-manager does not filter by `KubernetesCluster`; those with one of
+    /// our tags; and those that kops finds by their `Name`. Unreadable entries become warnings.
+    pub async fn volumes_around(
+        &self,
+        etcd_cluster: &EtcdClusterId,
+    ) -> Result<Listed<Vec<Volume>>, Failure> {
+        let by_key = vec![tag_key([
+            etcd_cluster.etcd_key(),
+            format!("{}*", tags::OURS_PREFIX),
+        ])];
         let by_name = vec![
-            filter(&format!("tag:{}", tags::CLUSTER), [etcd_cluster.cluster.to_string()]),
-            filter(&format!("tag:{}", tags::NAME), [etcd_cluster.volume_name("*")]),
+            filter(
+                &format!("tag:{}", tags::CLUSTER),
+                [etcd_cluster.cluster.to_string()],
+            ),
+            filter(
+                &format!("tag:{}", tags::NAME),
+                [etcd_cluster.volume_name("*")],
+            ),
         ];
         let list = |filters| {
             Box::pin(async move {
@@ -71,7 +89,8 @@ impl Ec2 {
                 self.volumes(filters).await
             })
         };
-        let ((mut volumes, unreadable), (named, unreadable_named)) = tokio::try_join!(list(by_key), list(by_name))?;
+        let ((mut volumes, unreadable), (named, unreadable_named)) =
+            tokio::try_join!(list(by_key), list(by_name))?;
         volumes.extend(named);
         Ok((unique(volumes), merged([unreadable, unreadable_named])))
     }
@@ -81,7 +100,10 @@ impl Ec2 {
         let mut unreadable = Vec::new();
         let mut token = None;
         loop {
-            let call = self.client.describe_volumes().set_filters(Some(filters.clone()));
+            let call = self
+                .client
+                .describe_volumes()
+                .set_filters(Some(filters.clone()));
             let page = call.max_results(500).set_next_token(token).send().await;
             let page = page.map_err(|error| Failure::of("DescribeVolumes", &error))?;
             for volume in page.volumes() {
@@ -97,56 +119,102 @@ impl Ec2 {
         }
     }
 
-    /// Lists all volumes that matter for a recovery: as [`Self::volumes_around`], but for every etcd cluster. One that
-    /// cannot be read is an error, because a member might find it.
+    /// Lists all volumes that matter for a recovery: as [`Self::volumes_around`], but for every
+    /// etcd cluster. One that cannot be read is an error, because a member might find it.
     pub async fn volumes_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Volume>, Failure> {
-        let by_key = self.all_volumes(vec![tag_key([any_etcd_key(), format!("{}*", tags::OURS_PREFIX)])]);
-        let by_name = self.all_volumes(vec![filter(&format!("tag:{}", tags::NAME), [format!("*.etcd-*.{cluster}")])]);
+        let by_key = self.all_volumes(vec![tag_key([
+            any_etcd_key(),
+            format!("{}*", tags::OURS_PREFIX),
+        ])]);
+        let by_name = self.all_volumes(vec![filter(
+            &format!("tag:{}", tags::NAME),
+            [format!("*.etcd-*.{cluster}")],
+        )]);
         let (by_key, by_name) = tokio::try_join!(Box::pin(by_key), Box::pin(by_name))?;
         Ok(unique([by_key, by_name].concat()))
     }
 
     /// Lists those of these volumes that exist.
-    pub async fn volumes_by_id(&self, ids: impl IntoIterator<Item = &VolumeId>) -> Result<Vec<Volume>, Failure> {
+    pub async fn volumes_by_id(
+        &self,
+        ids: impl IntoIterator<Item = &VolumeId>,
+    ) -> Result<Vec<Volume>, Failure> {
         let mut volumes = Vec::new();
-        for ids in ids.into_iter().map(ToString::to_string).collect::<Vec<_>>().chunks(MOST_FILTER_VALUES) {
-            volumes.extend(self.all_volumes(vec![filter("volume-id", ids.to_vec())]).await?);
+        for ids in ids
+            .into_iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .chunks(MOST_FILTER_VALUES)
+        {
+            volumes.extend(
+                self.all_volumes(vec![filter("volume-id", ids.to_vec())])
+                    .await?,
+            );
         }
         Ok(volumes)
     }
 
     async fn all_volumes(&self, filters: Vec<Filter>) -> Result<Vec<Volume>, Failure> {
         let (volumes, unreadable) = self.volumes(filters).await?;
-        unreadable.first().map_or(Ok(volumes), |one| Err(Failure::unreadable("DescribeVolumes", one.message.as_str())))
+        unreadable.first().map_or(Ok(volumes), |one| {
+            Err(Failure::unreadable("DescribeVolumes", one.message.as_str()))
+        })
     }
 
     /// Lists this account's recovery points and probes of a cluster.
     pub async fn snapshots_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Snapshot>, Failure> {
-        Ok(self.snapshots(vec![filter(&format!("tag:{}", tags::SNAPSHOT_CLUSTER), [cluster.to_string()])]).await?.0)
+        Ok(self
+            .snapshots(vec![filter(
+                &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
+                [cluster.to_string()],
+            )])
+            .await?
+            .0)
     }
 
     /// Lists only those that a recovery has written to: they change while it runs.
-    pub async fn snapshots_of_recoveries(&self, cluster: &Cluster) -> Result<Vec<Snapshot>, Failure> {
-        let of_cluster = filter(&format!("tag:{}", tags::SNAPSHOT_CLUSTER), [cluster.to_string()]);
+    pub async fn snapshots_of_recoveries(
+        &self,
+        cluster: &Cluster,
+    ) -> Result<Vec<Snapshot>, Failure> {
+        let of_cluster = filter(
+            &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
+            [cluster.to_string()],
+        );
         Ok(self
-            .snapshots(vec![of_cluster, tag_key([tags::PROBE.to_owned(), format!("{}*", tags::RECOVERY_PREFIX)])])
+            .snapshots(vec![
+                of_cluster,
+                tag_key([
+                    tags::PROBE.to_owned(),
+                    format!("{}*", tags::RECOVERY_PREFIX),
+                ]),
+            ])
             .await?
             .0)
     }
 
     /// One snapshot of this account.
-    pub async fn account_snapshot(&self, id: &SnapshotId, permit: &Permit) -> Result<Listed<Vec<Snapshot>>, Failure> {
+    pub async fn account_snapshot(
+        &self,
+        id: &SnapshotId,
+        permit: &Permit,
+    ) -> Result<Listed<Vec<Snapshot>>, Failure> {
         self.account_snapshots(&[id.clone()].into(), permit).await
     }
 
-    /// Lists this account's snapshots with these ids, at most [`MOST_FILTER_VALUES`]. The call uses a filter, because
-    /// with `SnapshotIds` EC2 would refuse the whole call if one snapshot is gone.
+    /// Lists this account's snapshots with these ids, at most [`MOST_FILTER_VALUES`]. The call uses
+    /// a filter, because with `SnapshotIds` EC2 would refuse the whole call if one snapshot is
+    /// gone.
     pub async fn account_snapshots(
         &self,
         ids: &BTreeSet<SnapshotId>,
         _permit: &Permit,
     ) -> Result<Listed<Vec<Snapshot>>, Failure> {
-        self.snapshots(vec![filter("snapshot-id", ids.iter().map(ToString::to_string))]).await
+        self.snapshots(vec![filter(
+            "snapshot-id",
+            ids.iter().map(ToString::to_string),
+        )])
+        .await
     }
 
     /// Finds one snapshot, whoever owns it.
@@ -157,23 +225,41 @@ impl Ec2 {
         }
         // A filter would make EC2 search all public snapshots, page by page.
         let _permit = self.permit().await;
-        match self.client.describe_snapshots().snapshot_ids(id.as_str()).send().await {
+        match self
+            .client
+            .describe_snapshots()
+            .snapshot_ids(id.as_str())
+            .send()
+            .await
+        {
             Ok(found) => Ok(readable(found.snapshots())),
             Err(error) => match Failure::of("DescribeSnapshots", &error) {
-                Failure { meaning: Meaning::NotFound, .. } => Ok((Vec::new(), Vec::new())),
+                Failure {
+                    meaning: Meaning::NotFound,
+                    ..
+                } => Ok((Vec::new(), Vec::new())),
                 failure => Err(failure),
             },
         }
     }
 
     /// Lists this account's locked snapshots. Nobody can delete them before their lock expires.
-    pub async fn locked_snapshots(&self, _permit: &Permit) -> Result<BTreeSet<SnapshotId>, Failure> {
+    pub async fn locked_snapshots(
+        &self,
+        _permit: &Permit,
+    ) -> Result<BTreeSet<SnapshotId>, Failure> {
         const CALL: &str = "DescribeLockedSnapshots";
-        let states = filter("lock-state", ["compliance-cooloff", "compliance", "governance"].map(str::to_owned));
+        let states = filter(
+            "lock-state",
+            ["compliance-cooloff", "compliance", "governance"].map(str::to_owned),
+        );
         let mut locked = BTreeSet::new();
         let mut token = None;
         loop {
-            let call = self.client.describe_locked_snapshots().filters(states.clone());
+            let call = self
+                .client
+                .describe_locked_snapshots()
+                .filters(states.clone());
             let page = call.max_results(500).set_next_token(token).send().await;
             let page = page.map_err(|error| Failure::of(CALL, &error))?;
             for snapshot in page.snapshots() {
@@ -187,8 +273,9 @@ impl Ec2 {
         }
     }
 
-    /// Lists this account's snapshots with our mark in the scope's clusters. Unreadable entries become warnings. The
-    /// type `S` decides what is kept of each snapshot: there may be a hundred thousand, each with a kilobyte of tags.
+    /// Lists this account's snapshots with our mark in the scope's clusters. Unreadable entries
+    /// become warnings. The type `S` decides what is kept of each snapshot: there may be a hundred
+    /// thousand, each with a kilobyte of tags.
     pub async fn marked_snapshots<S: Default + Extend<Snapshot>>(
         &self,
         scope: &Scope,
@@ -205,45 +292,86 @@ impl Ec2 {
         slots: &BTreeSet<Slot>,
         _permit: &Permit,
     ) -> Result<Listed<Vec<Snapshot>>, Failure> {
-        let of_slots = filter(&format!("tag:{}", tags::RECOVERY_POINT), slots.iter().map(ToString::to_string));
+        let of_slots = filter(
+            &format!("tag:{}", tags::RECOVERY_POINT),
+            slots.iter().map(ToString::to_string),
+        );
         self.snapshots(snapshot_filters(scope, of_slots)).await
     }
 
     /// Lists this account's snapshots with our mark or a tag of an etcd volume, in all clusters.
-    pub(super) async fn tagged_snapshots(&self, _permit: &Permit) -> Result<Listed<OwnAndDoubtful>, Failure> {
-        self.snapshots_that(vec![tag_key([tags::RECOVERY_POINT.to_owned(), any_etcd_key()])], |_| true).await
+    pub(super) async fn tagged_snapshots(
+        &self,
+        _permit: &Permit,
+    ) -> Result<Listed<OwnAndDoubtful>, Failure> {
+        self.snapshots_that(
+            vec![tag_key([tags::RECOVERY_POINT.to_owned(), any_etcd_key()])],
+            |_| true,
+        )
+        .await
     }
 
     /// Lists this account's snapshots that have one of our descriptions, but lost our mark, so that
     /// [`Self::tagged_snapshots`] may not list them.
-    pub(super) async fn snapshots_by_description(&self, _permit: &Permit) -> Result<Listed<OwnAndDoubtful>, Failure> {
+    pub(super) async fn snapshots_by_description(
+        &self,
+        _permit: &Permit,
+    ) -> Result<Listed<OwnAndDoubtful>, Failure> {
         let filters = vec![filter("description", [Description::FILTER.to_owned()])];
         let has_lost_it = |snapshot: &Snapshot| !snapshot.tags.contains_key(tags::RECOVERY_POINT);
         self.snapshots_that(filters, has_lost_it).await
     }
 
-    /// Lists this account's snapshots that have one of our descriptions and kops' tag of a cluster, as version 0.1 took
-    /// them.
+    /// Lists this account's snapshots that have one of our descriptions and kops' tag of a cluster,
+    /// as version 0.1 took them.
     pub async fn former_snapshots(&self) -> Result<Listed<Vec<Snapshot>>, Failure> {
         let _permit = self.permit().await;
-        let filters =
-            vec![filter("description", [Description::FILTER.to_owned()]), tag_key([tags::CLUSTER.to_owned()])];
+        let filters = vec![
+            filter("description", [Description::FILTER.to_owned()]),
+            tag_key([tags::CLUSTER.to_owned()]),
+        ];
         self.snapshots(filters).await
     }
 
-    /// Lists what may belong to trials: their first snapshots, backups of their clusters, and what was made from all this.
-    pub async fn around_trials(&self, known: &Belongings) -> Result<(Vec<Volume>, Vec<Snapshot>), Failure> {
-        let mut snapshots = self.snapshots(vec![filter("description", [known.descriptions()])]).await?.0;
-        let of_trials = filter(&format!("tag:{}", tags::SNAPSHOT_CLUSTER), [known.clusters()]);
+    /// Lists what may belong to trials: their first snapshots, backups of their clusters, and what
+    /// was made from all this.
+    pub async fn around_trials(
+        &self,
+        known: &Belongings,
+    ) -> Result<(Vec<Volume>, Vec<Snapshot>), Failure> {
+        let mut snapshots = self
+            .snapshots(vec![filter("description", [known.descriptions()])])
+            .await?
+            .0;
+        let of_trials = filter(
+            &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
+            [known.clusters()],
+        );
         snapshots.extend(self.snapshots(vec![of_trials]).await?.0);
         let mut volumes = Vec::new();
-        let made_from = known.snapshots.iter().chain(snapshots.iter().map(|one| &one.id)).map(ToString::to_string);
+        let made_from = known
+            .snapshots
+            .iter()
+            .chain(snapshots.iter().map(|one| &one.id))
+            .map(ToString::to_string);
         for ids in made_from.collect::<Vec<_>>().chunks(MOST_FILTER_VALUES) {
-            volumes.extend(self.volumes(vec![filter("snapshot-id", ids.to_vec())]).await?.0);
+            volumes.extend(
+                self.volumes(vec![filter("snapshot-id", ids.to_vec())])
+                    .await?
+                    .0,
+            );
         }
-        let taken_of = known.volumes.iter().chain(volumes.iter().map(|one| &one.id)).map(ToString::to_string);
+        let taken_of = known
+            .volumes
+            .iter()
+            .chain(volumes.iter().map(|one| &one.id))
+            .map(ToString::to_string);
         for ids in taken_of.collect::<Vec<_>>().chunks(MOST_FILTER_VALUES) {
-            snapshots.extend(self.snapshots(vec![filter("volume-id", ids.to_vec())]).await?.0);
+            snapshots.extend(
+                self.snapshots(vec![filter("volume-id", ids.to_vec())])
+                    .await?
+                    .0,
+            );
         }
         snapshots.sort_by(|a, b| a.id.cmp(&b.id));
         snapshots.dedup_by(|a, b| a.id == b.id);
@@ -253,19 +381,37 @@ impl Ec2 {
     /// A zone in which volumes can be made now.
     pub async fn zone(&self) -> Result<String, Failure> {
         const CALL: &str = "DescribeAvailabilityZones";
-        let filters =
-            [filter("zone-type", ["availability-zone".to_owned()]), filter("state", ["available".to_owned()])];
-        let zones = self.client.describe_availability_zones().set_filters(Some(filters.into())).send().await;
+        let filters = [
+            filter("zone-type", ["availability-zone".to_owned()]),
+            filter("state", ["available".to_owned()]),
+        ];
+        let zones = self
+            .client
+            .describe_availability_zones()
+            .set_filters(Some(filters.into()))
+            .send()
+            .await;
         let zones = zones.map_err(|error| Failure::of(CALL, &error))?;
-        let zone = zones.availability_zones().first().and_then(|zone| zone.zone_name());
-        zone.map(str::to_owned).ok_or_else(|| Failure::unreadable(CALL, "no zone"))
+        let zone = zones
+            .availability_zones()
+            .first()
+            .and_then(|zone| zone.zone_name());
+        zone.map(str::to_owned)
+            .ok_or_else(|| Failure::unreadable(CALL, "no zone"))
     }
 
     /// Lists the snapshots that a volume has for a slot.
-    pub async fn snapshots_in_slot(&self, new: &NewSnapshot, _permit: &Permit) -> Result<Vec<Snapshot>, Failure> {
+    pub async fn snapshots_in_slot(
+        &self,
+        new: &NewSnapshot,
+        _permit: &Permit,
+    ) -> Result<Vec<Snapshot>, Failure> {
         let filters = vec![
             filter("volume-id", [new.volume.to_string()]),
-            filter(&format!("tag:{}", tags::RECOVERY_POINT), [new.slot.to_string()]),
+            filter(
+                &format!("tag:{}", tags::RECOVERY_POINT),
+                [new.slot.to_string()],
+            ),
         ];
         Ok(self.snapshots(filters).await?.0)
     }
@@ -284,7 +430,11 @@ impl Ec2 {
         let mut unreadable = Vec::new();
         let mut token = None;
         loop {
-            let call = self.client.describe_snapshots().owner_ids("self").set_filters(Some(filters.clone()));
+            let call = self
+                .client
+                .describe_snapshots()
+                .owner_ids("self")
+                .set_filters(Some(filters.clone()));
             let page = call.max_results(1000).set_next_token(token).send().await;
             let page = page.map_err(|error| Failure::of("DescribeSnapshots", &error))?;
             for snapshot in page.snapshots() {
@@ -341,7 +491,10 @@ pub(super) fn next(token: Option<&str>) -> Option<String> {
 fn cluster_filter(scope: &Scope) -> Vec<Filter> {
     match &scope.clusters {
         ClusterSet::Named(names) if names.len() <= MOST_FILTER_VALUES => {
-            vec![filter(&format!("tag:{}", tags::SNAPSHOT_CLUSTER), names.iter().map(ToString::to_string))]
+            vec![filter(
+                &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
+                names.iter().map(ToString::to_string),
+            )]
         }
         ClusterSet::Named(_) | ClusterSet::All => Vec::new(),
     }
@@ -352,7 +505,10 @@ fn snapshot_filters(scope: &Scope, marked: Filter) -> Vec<Filter> {
     let mut filters = cluster_filter(scope);
     filters.push(marked);
     if let Some(name) = &scope.etcd_cluster {
-        filters.push(filter(&format!("tag:{}", tags::SNAPSHOT_ETCD_CLUSTER), [name.to_string()]));
+        filters.push(filter(
+            &format!("tag:{}", tags::SNAPSHOT_ETCD_CLUSTER),
+            [name.to_string()],
+        ));
     }
     filters
 }
@@ -367,5 +523,8 @@ pub(super) fn tag_key(keys: impl IntoIterator<Item = String>) -> Filter {
 }
 
 pub(super) fn filter(name: &str, values: impl IntoIterator<Item = String>) -> Filter {
-    Filter::builder().name(name).set_values(Some(values.into_iter().collect())).build()
+    Filter::builder()
+        .name(name)
+        .set_values(Some(values.into_iter().collect()))
+        .build()
 }

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use aws_sdk_ec2::types::{InstanceStatus, SummaryStatus, VolumeStatusInfo, VolumeStatusInfoStatus, VolumeStatusName};
+use aws_sdk_ec2::types::{
+    InstanceStatus, SummaryStatus, VolumeStatusInfo, VolumeStatusInfoStatus, VolumeStatusName,
+};
 use etcd_backup_core::ec2::ids::{InstanceId, VolumeId};
 use etcd_backup_core::ec2::status_checks::{StatusChecks, VolumeFault};
 use tokio::time::timeout;
@@ -16,21 +18,33 @@ const OF_VOLUMES: &str = "DescribeVolumeStatus";
 const OF_INSTANCES: &str = "DescribeInstanceStatus";
 const IMPAIRED: &str = "impaired";
 
-/// These calls may hang in the very outage that they would show, and nothing must wait long for them.
+/// These calls may hang in the very outage that they would show, and nothing must wait long for
+/// them.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(5);
 
 impl Ec2 {
-    /// The failed checks of the whole region. The calls name no ids, so they can run beside the listings that find the ids.
-    /// Everything works without them, so a failure is only noted.
+    /// The failed checks of the whole region. The calls name no ids, so they can run beside the
+    /// listings that find the ids. Everything works without them, so a failure is only noted.
     pub async fn status_checks(&self) -> StatusChecks {
         let system = |status: &InstanceStatus| status.system_status()?.status().cloned();
-        let attached_ebs = |status: &InstanceStatus| status.attached_ebs_status()?.status().cloned();
+        let attached_ebs =
+            |status: &InstanceStatus| status.attached_ebs_status()?.status().cloned();
         let (volumes, bad_hosts, cut_off_from_ebs) = tokio::join!(
             Box::pin(in_time(OF_VOLUMES, self.impaired_volumes())),
-            Box::pin(in_time(OF_INSTANCES, self.impaired_instances("system-status.status", system))),
-            Box::pin(in_time(OF_INSTANCES, self.impaired_instances("attached-ebs-status.status", attached_ebs))),
+            Box::pin(in_time(
+                OF_INSTANCES,
+                self.impaired_instances("system-status.status", system)
+            )),
+            Box::pin(in_time(
+                OF_INSTANCES,
+                self.impaired_instances("attached-ebs-status.status", attached_ebs)
+            )),
         );
-        let failure = volumes.as_ref().err().or(bad_hosts.as_ref().err()).or(cut_off_from_ebs.as_ref().err());
+        let failure = volumes
+            .as_ref()
+            .err()
+            .or(bad_hosts.as_ref().err())
+            .or(cut_off_from_ebs.as_ref().err());
         StatusChecks {
             unknown: failure.map(why_unknown),
             volumes: volumes.unwrap_or_default(),
@@ -42,8 +56,10 @@ impl Ec2 {
     async fn impaired_volumes(&self) -> Result<BTreeMap<VolumeId, VolumeFault>, Failure> {
         let (mut impaired, mut token) = (BTreeMap::new(), None);
         loop {
-            let call =
-                self.client.describe_volume_status().filters(filter("volume-status.status", [IMPAIRED.to_owned()]));
+            let call = self
+                .client
+                .describe_volume_status()
+                .filters(filter("volume-status.status", [IMPAIRED.to_owned()]));
             let page = call.max_results(1000).set_next_token(token).send().await;
             let page = page.map_err(|error| Failure::of(OF_VOLUMES, &error))?;
             for listed in page.volume_statuses() {
@@ -59,7 +75,8 @@ impl Ec2 {
         }
     }
 
-    /// The running instances that fail one check. `check` is its filter, and `status_of` finds it in a response.
+    /// The running instances that fail one check. `check` is its filter, and `status_of` finds it
+    /// in a response.
     async fn impaired_instances(
         &self,
         check: &str,
@@ -67,7 +84,10 @@ impl Ec2 {
     ) -> Result<BTreeSet<InstanceId>, Failure> {
         let (mut impaired, mut token) = (BTreeSet::new(), None);
         loop {
-            let call = self.client.describe_instance_status().filters(filter(check, [IMPAIRED.to_owned()]));
+            let call = self
+                .client
+                .describe_instance_status()
+                .filters(filter(check, [IMPAIRED.to_owned()]));
             let page = call.max_results(1000).set_next_token(token).send().await;
             let page = page.map_err(|error| Failure::of(OF_INSTANCES, &error))?;
             for listed in page.instance_statuses() {
@@ -84,8 +104,13 @@ impl Ec2 {
     }
 }
 
-async fn in_time<T>(call: &'static str, listing: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
-    timeout(ANSWERED_WITHIN, listing).await.unwrap_or_else(|_| Err(Failure::no_answer(call)))
+async fn in_time<T>(
+    call: &'static str,
+    listing: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    timeout(ANSWERED_WITHIN, listing)
+        .await
+        .unwrap_or_else(|_| Err(Failure::no_answer(call)))
 }
 
 fn fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {
@@ -93,9 +118,14 @@ fn fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {
         return None;
     }
     let mut details = status.details().iter();
-    let is_disabled =
-        details.any(|one| one.name() == Some(&VolumeStatusName::IoEnabled) && one.status() == Some("failed"));
-    Some(if is_disabled { VolumeFault::IoDisabled } else { VolumeFault::Stalled })
+    let is_disabled = details.any(|one| {
+        one.name() == Some(&VolumeStatusName::IoEnabled) && one.status() == Some("failed")
+    });
+    Some(if is_disabled {
+        VolumeFault::IoDisabled
+    } else {
+        VolumeFault::Stalled
+    })
 }
 
 /// The roles and the policy of version 0.4 lack these permissions.

@@ -20,16 +20,33 @@ const CREATE_SNAPSHOT: &str = "CreateSnapshot";
 const CREATE_VOLUME: &str = "CreateVolume";
 
 impl Ec2 {
-    /// Takes a snapshot, and writes these of its tags in the same call. There is only one attempt: `CreateSnapshot` has
-    /// no client token, so a repeated call makes a second snapshot.
-    pub async fn create_snapshot(&self, new: &NewSnapshot, tags: &Tags, _permit: &Permit) -> Result<Taken, Failure> {
-        self.take_snapshot(&new.volume, &new.description.to_string(), tags).await
+    /// Takes a snapshot, and writes these of its tags in the same call. There is only one attempt:
+    /// `CreateSnapshot` has no client token, so a repeated call makes a second snapshot.
+    pub async fn create_snapshot(
+        &self,
+        new: &NewSnapshot,
+        tags: &Tags,
+        _permit: &Permit,
+    ) -> Result<Taken, Failure> {
+        self.take_snapshot(&new.volume, &new.description.to_string(), tags)
+            .await
     }
 
     /// The same with any description.
-    pub async fn take_snapshot(&self, volume: &VolumeId, description: &str, tags: &Tags) -> Result<Taken, Failure> {
-        let call = self.snapshot_of(volume, description, tags).customize().config_override(one_attempt());
-        let answer = call.send().await.map_err(|error| Failure::of(CREATE_SNAPSHOT, &error))?;
+    pub async fn take_snapshot(
+        &self,
+        volume: &VolumeId,
+        description: &str,
+        tags: &Tags,
+    ) -> Result<Taken, Failure> {
+        let call = self
+            .snapshot_of(volume, description, tags)
+            .customize()
+            .config_override(one_attempt());
+        let answer = call
+            .send()
+            .await
+            .map_err(|error| Failure::of(CREATE_SNAPSHOT, &error))?;
         let missing = |what| Failure::unreadable(CREATE_SNAPSHOT, what);
         Ok(Taken {
             snapshot: answer
@@ -37,18 +54,37 @@ impl Ec2 {
                 .and_then(|id| SnapshotId::parse(id).ok())
                 .ok_or_else(|| missing("no snapshot id"))?,
             state: convert::snapshot_state(answer.state()),
-            started: answer.start_time().and_then(convert::time).ok_or_else(|| missing("no start time"))?,
+            started: answer
+                .start_time()
+                .and_then(convert::time)
+                .ok_or_else(|| missing("no start time"))?,
         })
     }
 
     /// Whether a policy would allow that.
-    pub async fn would_take_snapshot(&self, volume: &VolumeId, description: &str, tags: &Tags) -> Result<(), Failure> {
-        let tried = self.snapshot_of(volume, description, tags).dry_run(true).send().await;
+    pub async fn would_take_snapshot(
+        &self,
+        volume: &VolumeId,
+        description: &str,
+        tags: &Tags,
+    ) -> Result<(), Failure> {
+        let tried = self
+            .snapshot_of(volume, description, tags)
+            .dry_run(true)
+            .send()
+            .await;
         would(tried.map_err(|error| Failure::of(CREATE_SNAPSHOT, &error)))
     }
 
-    fn snapshot_of(&self, volume: &VolumeId, description: &str, tags: &Tags) -> CreateSnapshotFluentBuilder {
-        let tags = TagSpecification::builder().resource_type(ResourceType::Snapshot).set_tags(Some(sdk_tags(tags)));
+    fn snapshot_of(
+        &self,
+        volume: &VolumeId,
+        description: &str,
+        tags: &Tags,
+    ) -> CreateSnapshotFluentBuilder {
+        let tags = TagSpecification::builder()
+            .resource_type(ResourceType::Snapshot)
+            .set_tags(Some(sdk_tags(tags)));
         self.client
             .create_snapshot()
             .volume_id(volume.as_str())
@@ -56,40 +92,74 @@ impl Ec2 {
             .tag_specifications(tags.build())
     }
 
-    /// Deletes a snapshot. It succeeds if the snapshot is already gone. There is only one attempt, so that the caller
-    /// sees each refusal and keeps to EC2's pace.
-    pub async fn delete_snapshot(&self, snapshot: &SnapshotId, _permit: &Permit) -> Result<(), Failure> {
-        let call = self.client.delete_snapshot().snapshot_id(snapshot.as_str()).customize();
+    /// Deletes a snapshot. It succeeds if the snapshot is already gone. There is only one attempt,
+    /// so that the caller sees each refusal and keeps to EC2's pace.
+    pub async fn delete_snapshot(
+        &self,
+        snapshot: &SnapshotId,
+        _permit: &Permit,
+    ) -> Result<(), Failure> {
+        let call = self
+            .client
+            .delete_snapshot()
+            .snapshot_id(snapshot.as_str())
+            .customize();
         match call.config_override(one_attempt()).send().await {
             Ok(_) => Ok(()),
             Err(error) => match Failure::of("DeleteSnapshot", &error) {
-                Failure { meaning: Meaning::NotFound, .. } => Ok(()),
+                Failure {
+                    meaning: Meaning::NotFound,
+                    ..
+                } => Ok(()),
                 failure => Err(failure),
             },
         }
     }
 
-    /// Deletes a volume. It succeeds if the volume is already gone. Only a trial's own volumes are ever deleted.
+    /// Deletes a volume. It succeeds if the volume is already gone. Only a trial's own volumes are
+    /// ever deleted.
     pub async fn delete_volume(&self, volume: &VolumeId, _permit: &Permit) -> Result<(), Failure> {
-        match self.client.delete_volume().volume_id(volume.as_str()).send().await {
+        match self
+            .client
+            .delete_volume()
+            .volume_id(volume.as_str())
+            .send()
+            .await
+        {
             Ok(_) => Ok(()),
             Err(error) => match Failure::of("DeleteVolume", &error) {
-                Failure { meaning: Meaning::NotFound, .. } => Ok(()),
+                Failure {
+                    meaning: Meaning::NotFound,
+                    ..
+                } => Ok(()),
                 failure => Err(failure),
             },
         }
     }
 
-    /// Makes a volume from a snapshot, and writes its tags in the same call. Because of its client token, a repeated
-    /// call makes no second volume.
-    pub async fn create_volume(&self, new: &NewVolume, _permit: &Permit) -> Result<VolumeId, Failure> {
-        let answer = self.creation_of(new).send().await.map_err(|error| Failure::of(CREATE_VOLUME, &error))?;
+    /// Makes a volume from a snapshot, and writes its tags in the same call. Because of its client
+    /// token, a repeated call makes no second volume.
+    pub async fn create_volume(
+        &self,
+        new: &NewVolume,
+        _permit: &Permit,
+    ) -> Result<VolumeId, Failure> {
+        let answer = self
+            .creation_of(new)
+            .send()
+            .await
+            .map_err(|error| Failure::of(CREATE_VOLUME, &error))?;
         let id = answer.volume_id().and_then(|id| VolumeId::parse(id).ok());
         id.ok_or_else(|| Failure::unreadable(CREATE_VOLUME, "no volume id"))
     }
 
-    /// The same, but without the volume's labels if a policy of the organisation refuses one. The volume matters more.
-    pub async fn create_volume_anyhow(&self, new: &NewVolume, permit: &Permit) -> Result<VolumeId, Failure> {
+    /// The same, but without the volume's labels if a policy of the organisation refuses one. The
+    /// volume matters more.
+    pub async fn create_volume_anyhow(
+        &self,
+        new: &NewVolume,
+        permit: &Permit,
+    ) -> Result<VolumeId, Failure> {
         match self.create_volume(new, permit).await {
             Err(denied) if denied.meaning == Meaning::Denied && !new.labels.is_empty() => {
                 self.create_volume(&new.without_labels(), permit).await
@@ -98,8 +168,13 @@ impl Ec2 {
         }
     }
 
-    /// Whether EC2 would make this volume. This is a dry run, which checks policies, but not quotas.
-    pub async fn would_create_volume(&self, new: &NewVolume, _permit: &Permit) -> Result<(), Failure> {
+    /// Whether EC2 would make this volume. This is a dry run, which checks policies, but not
+    /// quotas.
+    pub async fn would_create_volume(
+        &self,
+        new: &NewVolume,
+        _permit: &Permit,
+    ) -> Result<(), Failure> {
         let tried = self.creation_of(new).dry_run(true).send().await;
         would(tried.map_err(|error| Failure::of(CREATE_VOLUME, &error)))
     }
@@ -107,7 +182,10 @@ impl Ec2 {
     fn creation_of(&self, new: &NewVolume) -> CreateVolumeFluentBuilder {
         let settings = &new.settings;
         let tags = Some(sdk_tags(&new.all_tags()));
-        let tags = TagSpecification::builder().resource_type(ResourceType::Volume).set_tags(tags).build();
+        let tags = TagSpecification::builder()
+            .resource_type(ResourceType::Volume)
+            .set_tags(tags)
+            .build();
         self.client
             .create_volume()
             .snapshot_id(new.snapshot.as_str())
@@ -124,7 +202,12 @@ impl Ec2 {
     }
 
     /// Writes tags on a volume, either all of them or none. This is safe to repeat.
-    pub async fn tag_volume(&self, volume: &VolumeId, tags: &Tags, _permit: &Permit) -> Result<(), Failure> {
+    pub async fn tag_volume(
+        &self,
+        volume: &VolumeId,
+        tags: &Tags,
+        _permit: &Permit,
+    ) -> Result<(), Failure> {
         self.tag(volume.as_str(), tags).await
     }
 
@@ -142,8 +225,18 @@ impl Ec2 {
         if take.is_empty() {
             return Ok(());
         }
-        let taken = self.client.delete_tags().resources(volume.as_str()).set_tags(Some(sdk_tags(take))).dry_run(true);
-        would(taken.send().await.map_err(|error| Failure::of("DeleteTags", &error)))
+        let taken = self
+            .client
+            .delete_tags()
+            .resources(volume.as_str())
+            .set_tags(Some(sdk_tags(take)))
+            .dry_run(true);
+        would(
+            taken
+                .send()
+                .await
+                .map_err(|error| Failure::of("DeleteTags", &error)),
+        )
     }
 
     /// Whether EC2 would allow writing these tags on a snapshot.
@@ -158,23 +251,50 @@ impl Ec2 {
 
     /// Whether EC2 would delete a snapshot.
     pub async fn would_delete_snapshot(&self, snapshot: &SnapshotId) -> Result<(), Failure> {
-        let deleted = self.client.delete_snapshot().snapshot_id(snapshot.as_str()).dry_run(true).send().await;
+        let deleted = self
+            .client
+            .delete_snapshot()
+            .snapshot_id(snapshot.as_str())
+            .dry_run(true)
+            .send()
+            .await;
         would(deleted.map_err(|error| Failure::of("DeleteSnapshot", &error)))
     }
 
     /// Whether EC2 would delete a volume.
     pub async fn would_delete_volume(&self, volume: &VolumeId) -> Result<(), Failure> {
-        let deleted = self.client.delete_volume().volume_id(volume.as_str()).dry_run(true).send().await;
+        let deleted = self
+            .client
+            .delete_volume()
+            .volume_id(volume.as_str())
+            .dry_run(true)
+            .send()
+            .await;
         would(deleted.map_err(|error| Failure::of("DeleteVolume", &error)))
     }
 
     async fn would_tag(&self, resource: &str, tags: &Tags) -> Result<(), Failure> {
-        let written = self.client.create_tags().resources(resource).set_tags(Some(sdk_tags(tags))).dry_run(true);
-        would(written.send().await.map_err(|error| Failure::of("CreateTags", &error)))
+        let written = self
+            .client
+            .create_tags()
+            .resources(resource)
+            .set_tags(Some(sdk_tags(tags)))
+            .dry_run(true);
+        would(
+            written
+                .send()
+                .await
+                .map_err(|error| Failure::of("CreateTags", &error)),
+        )
     }
 
     /// Writes tags on a snapshot. This is safe to repeat.
-    pub async fn tag_snapshot(&self, snapshot: &SnapshotId, tags: &Tags, _permit: &Permit) -> Result<(), Failure> {
+    pub async fn tag_snapshot(
+        &self,
+        snapshot: &SnapshotId,
+        tags: &Tags,
+        _permit: &Permit,
+    ) -> Result<(), Failure> {
         self.tag(snapshot.as_str(), tags).await
     }
 
@@ -185,20 +305,50 @@ impl Ec2 {
         keys: &BTreeSet<String>,
         _permit: &Permit,
     ) -> Result<(), Failure> {
-        let tags = keys.iter().map(|key| Tag::builder().key(key).build()).collect();
-        let call = self.client.delete_tags().resources(snapshot.as_str()).set_tags(Some(tags));
-        call.send().await.map(|_| ()).map_err(|error| Failure::of("DeleteTags", &error))
+        let tags = keys
+            .iter()
+            .map(|key| Tag::builder().key(key).build())
+            .collect();
+        let call = self
+            .client
+            .delete_tags()
+            .resources(snapshot.as_str())
+            .set_tags(Some(tags));
+        call.send()
+            .await
+            .map(|_| ())
+            .map_err(|error| Failure::of("DeleteTags", &error))
     }
 
     async fn tag(&self, resource: &str, tags: &Tags) -> Result<(), Failure> {
-        let call = self.client.create_tags().resources(resource).set_tags(Some(sdk_tags(tags)));
-        call.send().await.map(|_| ()).map_err(|error| Failure::of("CreateTags", &error))
+        let call = self
+            .client
+            .create_tags()
+            .resources(resource)
+            .set_tags(Some(sdk_tags(tags)));
+        call.send()
+            .await
+            .map(|_| ())
+            .map_err(|error| Failure::of("CreateTags", &error))
     }
 
-    /// Removes tags from a volume, but only tags that still have these values. This is safe to repeat.
-    pub async fn untag_volume(&self, volume: &VolumeId, tags: &Tags, _permit: &Permit) -> Result<(), Failure> {
-        let call = self.client.delete_tags().resources(volume.as_str()).set_tags(Some(sdk_tags(tags)));
-        call.send().await.map(|_| ()).map_err(|error| Failure::of("DeleteTags", &error))
+    /// Removes tags from a volume, but only tags that still have these values. This is safe to
+    /// repeat.
+    pub async fn untag_volume(
+        &self,
+        volume: &VolumeId,
+        tags: &Tags,
+        _permit: &Permit,
+    ) -> Result<(), Failure> {
+        let call = self
+            .client
+            .delete_tags()
+            .resources(volume.as_str())
+            .set_tags(Some(sdk_tags(tags)));
+        call.send()
+            .await
+            .map(|_| ())
+            .map_err(|error| Failure::of("DeleteTags", &error))
     }
 }
 
@@ -209,7 +359,11 @@ fn one_attempt() -> Builder {
 /// EC2 answers a successful dry run with an error that says so.
 pub(super) fn would<T>(tried: Result<T, Failure>) -> Result<(), Failure> {
     match tried {
-        Ok(_) | Err(Failure { meaning: Meaning::DryRunAccepted, .. }) => Ok(()),
+        Ok(_)
+        | Err(Failure {
+            meaning: Meaning::DryRunAccepted,
+            ..
+        }) => Ok(()),
         Err(failure) => Err(failure),
     }
 }
@@ -220,5 +374,7 @@ fn sdk_number(number: u32) -> i32 {
 }
 
 fn sdk_tags(tags: &Tags) -> Vec<Tag> {
-    tags.iter().map(|(key, value)| Tag::builder().key(key).value(value).build()).collect()
+    tags.iter()
+        .map(|(key, value)| Tag::builder().key(key).value(value).build())
+        .collect()
 }

@@ -7,8 +7,8 @@ pub enum Meaning {
     Throttled,
     /// EC2 refused it for now, because this volume is at a limit. Nothing happened.
     VolumeAtLimit,
-    /// EC2 refused it for now, because the account has the maximum number of pending snapshots. Nothing happened. One
-    /// of them must be complete first.
+    /// EC2 refused it for now, because the account has the maximum number of pending snapshots.
+    /// Nothing happened. One of them must be complete first.
     PendingAtLimit,
     /// The resource does not exist.
     NotFound,
@@ -16,16 +16,19 @@ pub enum Meaning {
     Exists,
     /// The answer was lost. The call may have succeeded or not.
     Unknown,
-    /// It was refused for now, and nothing happened. The same call succeeds when something else has ended.
+    /// It was refused for now, and nothing happened. The same call succeeds when something else has
+    /// ended.
     Busy,
-    /// The credentials have expired, and nothing happened. Lambda renews a function's, but nobody renews a terminal's.
+    /// The credentials have expired, and nothing happened. Lambda renews a function's, but nobody
+    /// renews a terminal's.
     Expired,
     /// It was a dry run, and the real call would be accepted.
     DryRunAccepted,
-    /// A policy denies it, and nothing happened. The same call is denied until somebody changes the policy. Without
-    /// some of its tags it may be accepted.
+    /// A policy denies it, and nothing happened. The same call is denied until somebody changes the
+    /// policy. Without some of its tags it may be accepted.
     Denied,
-    /// It was refused for good, and nothing happened. The same call is refused until somebody changes something.
+    /// It was refused for good, and nothing happened. The same call is refused until somebody
+    /// changes something.
     Refused,
     /// The call itself is wrong, and nothing happened. Only another call can succeed.
     Wrong,
@@ -41,7 +44,12 @@ impl Meaning {
             | Self::Unknown
             | Self::Busy
             | Self::Expired => true,
-            Self::NotFound | Self::Exists | Self::DryRunAccepted | Self::Denied | Self::Refused | Self::Wrong => false,
+            Self::NotFound
+            | Self::Exists
+            | Self::DryRunAccepted
+            | Self::Denied
+            | Self::Refused
+            | Self::Wrong => false,
         }
     }
 }

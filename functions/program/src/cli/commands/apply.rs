@@ -54,18 +54,31 @@ impl Command for Apply {
         let saved = saved::event(saved, &["apply", "then"], "apply").map_err(Stopped::invalid)?;
         // Only a plan of `export` names a backup.
         if saved.contains_key("backup") {
-            let event = export::Event { mode: Some(export::Mode::Apply), ..typed(saved, export::Event::FIELDS)? };
-            let plan = export::Event { mode: Some(export::Mode::Restore), plan: None, ..event.clone() };
+            let event = export::Event {
+                mode: Some(export::Mode::Apply),
+                ..typed(saved, export::Event::FIELDS)?
+            };
+            let plan = export::Event {
+                mode: Some(export::Mode::Restore),
+                plan: None,
+                ..event.clone()
+            };
             session.related.asked = restored::again(Line::of(event.clone()), &self.file, session);
             session.related.plan = Some(Line::of(plan));
             let answered = session.ask::<Export>(event).await?;
             return Ok(super::export::shown(answered, session));
         }
         let risks = self.risks.event();
-        let saved = restore::Event { mode: Some(restore::Mode::Apply), ..typed(saved, restore::Event::FIELDS)? };
-        session.related.asked = restored::again(Line::of(saved.clone()), &self.file, session).with(&fields(&risks));
+        let saved = restore::Event {
+            mode: Some(restore::Mode::Apply),
+            ..typed(saved, restore::Event::FIELDS)?
+        };
+        session.related.asked =
+            restored::again(Line::of(saved.clone()), &self.file, session).with(&fields(&risks));
         session.related.plan = Some(Line::of(saved.as_plan()));
-        session.related.undo = has_undo.then(|| Line::reading("undo", &self.file)).filter(|_| self.file.is_file());
+        session.related.undo = has_undo
+            .then(|| Line::reading("undo", &self.file))
+            .filter(|_| self.file.is_file());
         restored::change(risks.or(saved), session).await
     }
 }

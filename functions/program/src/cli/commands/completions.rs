@@ -30,9 +30,16 @@ impl Command for Completions {
 
     async fn run(self, _: &mut Session, _: Saved) -> Result<Shown, Stopped> {
         let mut script = Vec::new();
-        generate(self.shell, &mut Arguments::as_shown(), "etcd-backup", &mut script);
-        // For bash, clap_complete spells a program with a hyphen in two ways, and then completes no flag.
-        let script = String::from_utf8_lossy(&script).replace("etcd__subcmd__backup", "etcd__backup");
+        generate(
+            self.shell,
+            &mut Arguments::as_shown(),
+            "etcd-backup",
+            &mut script,
+        );
+        // For bash, clap_complete spells a program with a hyphen in two ways, and then completes no
+        // flag.
+        let script =
+            String::from_utf8_lossy(&script).replace("etcd__subcmd__backup", "etcd__backup");
         Ok(Shown::Script(script.into_bytes()))
     }
 }

@@ -70,7 +70,12 @@ pub(crate) struct Export {
 }
 
 fn modes() -> impl TypedValueParser<Value = Mode> {
-    let named = |name: String| Mode::ALL.iter().copied().find(|mode| mode.name().eq_ignore_ascii_case(&name));
+    let named = |name: String| {
+        Mode::ALL
+            .iter()
+            .copied()
+            .find(|mode| mode.name().eq_ignore_ascii_case(&name))
+    };
     PossibleValuesParser::new(Mode::ALL.iter().map(|mode| mode.name()))
         .try_map(move |name| named(name).ok_or("unknown"))
 }
@@ -106,13 +111,20 @@ impl Command for Export {
         event.mode = event.mode.or(event.limit.and(Some(Mode::List)));
         let save = session.options.save.clone();
         session.related.asked = Line::of(event.clone()).saving(save.as_deref());
-        let needs_none = event == Event::default() || event.mode == Some(Mode::List) || event.snapshot.is_some();
+        let needs_none =
+            event == Event::default() || event.mode == Some(Mode::List) || event.snapshot.is_some();
         if !needs_none || self.when.at.is_some() {
-            session.choose(named!(event), self.when.at.as_deref()).await?;
+            session
+                .choose(named!(event), self.when.at.as_deref())
+                .await?;
         }
         session.related = restored::after_plan(Line::of(event.clone()), save.as_deref());
         if event.mode == Some(Mode::Apply) {
-            session.related.plan = Some(Line::of(Event { mode: Some(Mode::Restore), plan: None, ..event.clone() }));
+            session.related.plan = Some(Line::of(Event {
+                mode: Some(Mode::Restore),
+                plan: None,
+                ..event.clone()
+            }));
         }
         let answered = session.ask::<operations::export::Export>(event).await?;
         Ok(shown(answered, session))
@@ -125,39 +137,81 @@ pub(super) fn shown(Answered { answer, json }: Answered<Answer>, session: &Sessi
         Answer::Export(result) => exported(result, in_full),
         Answer::Restore(result) => restore(result, &session.related.asked, in_full),
         Answer::List(result) => listed(result),
-        Answer::Nothing(nothing) => Screen::new(Tone::Good, text!["There is nothing to do: ", &*nothing.reason]),
+        Answer::Nothing(nothing) => Screen::new(
+            Tone::Good,
+            text!["There is nothing to do: ", &*nothing.reason],
+        ),
         Answer::Watch(_) => Screen::new(Tone::Good, "The stores were checked"),
     };
-    Shown::Result { screen, json, is_trouble: false }
+    Shown::Result {
+        screen,
+        json,
+        is_trouble: false,
+    }
 }
 
 fn exported(result: &ExportResult, in_full: bool) -> Screen {
-    let ExportResult { cluster, etcd_cluster, recovery_point, member, backup, bytes, next_steps, .. } = result;
+    let ExportResult {
+        cluster,
+        etcd_cluster,
+        recovery_point,
+        member,
+        backup,
+        bytes,
+        next_steps,
+        ..
+    } = result;
     let at = moment(*recovery_point, time::now());
-    let mut screen = Screen::new(Tone::Good, format!("Exported: {etcd_cluster} of {cluster}, as of {at}"));
-    let row = [backup.clone(), member.clone(), result.etcd_version.clone(), HumanBytes(*bytes).to_string()];
+    let mut screen = Screen::new(
+        Tone::Good,
+        format!("Exported: {etcd_cluster} of {cluster}, as of {at}"),
+    );
+    let row = [
+        backup.clone(),
+        member.clone(),
+        result.etcd_version.clone(),
+        HumanBytes(*bytes).to_string(),
+    ];
     screen.table(None, ["BACKUP", "MEMBER", "VERSION", "SIZE"], [row]);
     screen.warn(&result.warnings);
     // The plan of its restore has the later steps too.
-    match next_steps.iter().position(|step| step.what.parts().next().is_some()).filter(|_| !in_full) {
-        Some(last) => next_steps[..=last].iter().for_each(|step| screen.say(&step.what)),
+    match next_steps
+        .iter()
+        .position(|step| step.what.parts().next().is_some())
+        .filter(|_| !in_full)
+    {
+        Some(last) => next_steps[..=last]
+            .iter()
+            .for_each(|step| screen.say(&step.what)),
         None => screen.steps("Next steps", next_steps, true),
     }
     screen
 }
 
 fn restore(result: &RestoreAnswer, asked: &Line, in_full: bool) -> Screen {
-    let RestoreAnswer { cluster, etcd_cluster, backup, refusals, next_steps, .. } = result;
+    let RestoreAnswer {
+        cluster,
+        etcd_cluster,
+        backup,
+        refusals,
+        next_steps,
+        ..
+    } = result;
     let what = format!("{etcd_cluster} of {cluster} from {backup}");
     let is_written = result.outcome == Outcome::Commanded;
     let mut screen = match refusals.first() {
-        Some(_) => {
-            Screen::new(Tone::Bad, format!("Refused: etcd-manager must not restore {what}. Nothing was changed"))
-        }
-        None if is_written => {
-            Screen::new(Tone::Attention, format!("The command is written: etcd-manager will restore {what}"))
-        }
-        None => Screen::new(Tone::Good, format!("Ready: etcd-manager can restore {what}. Nothing was changed yet")),
+        Some(_) => Screen::new(
+            Tone::Bad,
+            format!("Refused: etcd-manager must not restore {what}. Nothing was changed"),
+        ),
+        None if is_written => Screen::new(
+            Tone::Attention,
+            format!("The command is written: etcd-manager will restore {what}"),
+        ),
+        None => Screen::new(
+            Tone::Good,
+            format!("Ready: etcd-manager can restore {what}. Nothing was changed yet"),
+        ),
     };
     screen.warn(&result.warnings);
     restored::refusals(&mut screen, refusals, in_full);
@@ -172,14 +226,33 @@ fn restore(result: &RestoreAnswer, asked: &Line, in_full: bool) -> Screen {
     screen
 }
 
-fn listed(ListResult { backups, warnings, .. }: &ListResult) -> Screen {
+fn listed(
+    ListResult {
+        backups, warnings, ..
+    }: &ListResult,
+) -> Screen {
     let now = time::now();
-    let stored = || backups.iter().filter_map(|one| if let Listed::Backup(backup) = one { Some(backup) } else { None });
+    let stored = || {
+        backups.iter().filter_map(|one| {
+            if let Listed::Backup(backup) = one {
+                Some(backup)
+            } else {
+                None
+            }
+        })
+    };
     let mut screen = match stored().filter_map(|backup| backup.at).max() {
-        Some(newest) => {
-            Screen::new(Tone::Good, format!("The store has backups. The newest is of {}", moment(newest, now)))
-        }
-        None => Screen::new(Tone::Attention, format!("The store has {}", count(stored().count(), "backup"))),
+        Some(newest) => Screen::new(
+            Tone::Good,
+            format!(
+                "The store has backups. The newest is of {}",
+                moment(newest, now)
+            ),
+        ),
+        None => Screen::new(
+            Tone::Attention,
+            format!("The store has {}", count(stored().count(), "backup")),
+        ),
     };
     let of = |one: &Listed| match one {
         Listed::Backup(one) => format!("{} of {}", one.etcd_cluster, one.cluster),
@@ -188,20 +261,39 @@ fn listed(ListResult { backups, warnings, .. }: &ListResult) -> Screen {
     let row = |one: &Listed| match one {
         Listed::Backup(one) => {
             let age = one.at.map(|at| age(at, now)).unwrap_or_default();
-            [one.backup.clone(), age, format!("backup, {}", HumanBytes(one.bytes))]
+            [
+                one.backup.clone(),
+                age,
+                format!("backup, {}", HumanBytes(one.bytes)),
+            ]
         }
-        Listed::RecoveryPoint(one) => {
-            [one.recovery_point.to_string(), age(one.recovery_point, now), format!("recovery point, {}", one.state)]
-        }
+        Listed::RecoveryPoint(one) => [
+            one.recovery_point.to_string(),
+            age(one.recovery_point, now),
+            format!("recovery point, {}", one.state),
+        ],
     };
     for entries in backups.chunk_by(|a, b| of(a) == of(b)) {
-        screen.table(Some(of(&entries[0])), ["NAME", "AGE", "WHAT"], entries.iter().map(row));
+        screen.table(
+            Some(of(&entries[0])),
+            ["NAME", "AGE", "WHAT"],
+            entries.iter().map(row),
+        );
     }
     screen.warn(warnings);
     if let Some(newest) = stored().min_by_key(|backup| backup.etcd_cluster != "main") {
-        let (cluster, etcd_cluster) = (Some(newest.cluster.clone()), Some(newest.etcd_cluster.clone()));
+        let (cluster, etcd_cluster) = (
+            Some(newest.cluster.clone()),
+            Some(newest.etcd_cluster.clone()),
+        );
         let (mode, backup) = (Some(Mode::Restore), Some(newest.backup.clone()));
-        let plan = Line::of(Event { mode, cluster, etcd_cluster, backup, ..Event::default() });
+        let plan = Line::of(Event {
+            mode,
+            cluster,
+            etcd_cluster,
+            backup,
+            ..Event::default()
+        });
         screen.otherwise("To see what a restore by etcd-manager would do", plan);
     }
     screen

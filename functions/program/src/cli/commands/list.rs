@@ -55,45 +55,90 @@ impl Command for List {
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         let (cluster, etcd_cluster) = (text(self.only.cluster), text(self.only.etcd_cluster));
-        let event = Event { mode: Some(Mode::List), cluster, etcd_cluster, limit: self.limit, ..Event::default() };
+        let event = Event {
+            mode: Some(Mode::List),
+            cluster,
+            etcd_cluster,
+            limit: self.limit,
+            ..Event::default()
+        };
         let event = event.or(typed(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
         let names_cluster = event.cluster.is_some();
         let Answered { answer, json } = session.list(event).await?;
-        // A function only warns of a name that it does not find, but a script must not go on after a mistyped one.
+        // A function only warns of a name that it does not find, but a script must not go on after
+        // a mistyped one.
         let is_trouble = names_cluster
             && answer.recovery_points.is_empty()
             && matches!(&answer.warnings[..], [only] if only.kind == WarningType::NotFound);
         if is_trouble && answer.etcd_clusters.is_empty() {
-            let unknown = Refusal::new(RefusalKind::NoSuchRecoveryPoint, &answer.warnings[0].message);
+            let unknown = Refusal::new(
+                RefusalKind::NoSuchRecoveryPoint,
+                &answer.warnings[0].message,
+            );
             return Err(Stopped::from(unknown).after(Done::Other(json)));
         }
-        Ok(Shown::Result { screen: screen(&answer, session), json, is_trouble })
+        Ok(Shown::Result {
+            screen: screen(&answer, session),
+            json,
+            is_trouble,
+        })
     }
 }
 
-fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResult, session: &Session) -> Screen {
+fn screen(
+    ListResult {
+        recovery_points,
+        etcd_clusters,
+        warnings,
+        ..
+    }: &ListResult,
+    session: &Session,
+) -> Screen {
     let asked = &session.related.asked;
     let now = recovery_points.first().map_or_else(time::now, now_of);
     let Some(mut screen) = status::verdict(etcd_clusters, warnings, now).or_else(|| {
-        let found = format!("{} found. The volumes were not checked", count(recovery_points.len(), "recovery point"));
+        let found = format!(
+            "{} found. The volumes were not checked",
+            count(recovery_points.len(), "recovery point")
+        );
         (!recovery_points.is_empty()).then(|| Screen::new(Tone::Attention, found))
     }) else {
         let mut screen = status::nothing(warnings);
-        screen.warn(warnings.iter().filter(|warning| warning.kind != WarningType::NotFound));
+        screen.warn(
+            warnings
+                .iter()
+                .filter(|warning| warning.kind != WarningType::NotFound),
+        );
         return screen;
     };
     let mut all = None;
-    for points in recovery_points.chunk_by(|a, b| (&a.cluster, &a.etcd_cluster) == (&b.cluster, &b.etcd_cluster)) {
-        let ListedPoint { cluster, etcd_cluster, .. } = &points[0];
-        let state = etcd_clusters.iter().find(|one| (&one.cluster, &one.etcd_cluster) == (cluster, etcd_cluster));
+    for points in recovery_points
+        .chunk_by(|a, b| (&a.cluster, &a.etcd_cluster) == (&b.cluster, &b.etcd_cluster))
+    {
+        let ListedPoint {
+            cluster,
+            etcd_cluster,
+            ..
+        } = &points[0];
+        let state = etcd_clusters
+            .iter()
+            .find(|one| (&one.cluster, &one.etcd_cluster) == (cluster, etcd_cluster));
         let title = state.map_or_else(String::new, |state| {
-            let cut = (state.points > points.len()).then(|| format!("the newest {} of ", points.len()));
+            let cut =
+                (state.points > points.len()).then(|| format!("the newest {} of ", points.len()));
             all = all.max(cut.as_ref().map(|_| state.points));
-            format!(": volumes {}, {}{}", status::volumes(state), cut.unwrap_or_default(), count(state.points, "point"))
+            format!(
+                ": volumes {}, {}{}",
+                status::volumes(state),
+                cut.unwrap_or_default(),
+                count(state.points, "point")
+            )
         });
         let row = |point: &ListedPoint| {
-            let verified = point.verified.map_or("not yet".to_owned(), |verdict| verdict.to_string());
+            let verified = point
+                .verified
+                .map_or("not yet".to_owned(), |verdict| verdict.to_string());
             [
                 point.recovery_point.to_string(),
                 age(point.recovery_point, now),
@@ -103,31 +148,59 @@ fn screen(ListResult { recovery_points, etcd_clusters, warnings, .. }: &ListResu
             ]
         };
         let columns = ["RECOVERY POINT", "AGE", "STATE", "VERIFIED", "NOTES"];
-        screen.table(Some(format!("{etcd_cluster} of {cluster}{title}")), columns, points.iter().map(row));
-        for (point, flaw) in points.iter().filter_map(|point| Some((point.recovery_point, point.flaw.as_ref()?))) {
+        screen.table(
+            Some(format!("{etcd_cluster} of {cluster}{title}")),
+            columns,
+            points.iter().map(row),
+        );
+        for (point, flaw) in points
+            .iter()
+            .filter_map(|point| Some((point.recovery_point, point.flaw.as_ref()?)))
+        {
             screen.say(format!("The flaw of {point}: {flaw}"));
         }
     }
     if let Some(all) = all {
-        screen.command("To see all recovery points", asked.clone().flag("limit", Some(all)));
+        screen.command(
+            "To see all recovery points",
+            asked.clone().flag("limit", Some(all)),
+        );
     }
     screen.warn(warnings);
     // The warning about an unfinished restore has its commands.
-    let is_told = etcd_clusters.first().is_some_and(|first| first.need == Need::FinishRestore)
-        && warnings.iter().any(|warning| warning.kind == WarningType::RestoreUnderWay);
+    let is_told = etcd_clusters
+        .first()
+        .is_some_and(|first| first.need == Need::FinishRestore)
+        && warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::RestoreUnderWay);
     if !is_told && !status::next_step(&mut screen, etcd_clusters, session) {
-        let is_alone = recovery_points.iter().all(|point| point.cluster == recovery_points[0].cluster);
-        let newest =
-            recovery_points.iter().filter(|point| is_usable(point)).min_by_key(|point| point.etcd_cluster != "main");
+        let is_alone = recovery_points
+            .iter()
+            .all(|point| point.cluster == recovery_points[0].cluster);
+        let newest = recovery_points
+            .iter()
+            .filter(|point| is_usable(point))
+            .min_by_key(|point| point.etcd_cluster != "main");
         if let Some(point) = newest.filter(|_| is_alone) {
-            plan_of(&mut screen, &point.cluster, &point.etcd_cluster, point.recovery_point);
+            plan_of(
+                &mut screen,
+                &point.cluster,
+                &point.etcd_cluster,
+                point.recovery_point,
+            );
         }
     }
     screen
 }
 
 /// Ends the screen with the command that plans the restore of a point.
-pub(super) fn plan_of(screen: &mut Screen, cluster: &str, etcd_cluster: &str, point: jiff::Timestamp) {
+pub(super) fn plan_of(
+    screen: &mut Screen,
+    cluster: &str,
+    etcd_cluster: &str,
+    point: jiff::Timestamp,
+) {
     let plan = Line::of(Event {
         cluster: Some(cluster.to_owned()),
         etcd_cluster: Some(etcd_cluster.to_owned()),
@@ -135,18 +208,33 @@ pub(super) fn plan_of(screen: &mut Screen, cluster: &str, etcd_cluster: &str, po
         replace: Some(true),
         ..Event::default()
     });
-    screen.otherwise("To see what a restore would do (this changes nothing)", plan);
+    screen.otherwise(
+        "To see what a restore would do (this changes nothing)",
+        plan,
+    );
 }
 
 fn notes(point: &ListedPoint) -> String {
     let is_missing = |state| !matches!(state, ListedState::Completed | ListedState::Pending);
-    let missing: Vec<&str> = point.members.iter().filter(|one| is_missing(one.state)).map(|one| &*one.member).collect();
+    let missing: Vec<&str> = point
+        .members
+        .iter()
+        .filter(|one| is_missing(one.state))
+        .map(|one| &*one.member)
+        .collect();
     let notes = [
         (point.flaw.is_some(), "FLAWED".to_owned()),
-        (point.set.set.as_ref().is_some_and(|set| set.contradicts), "members disagree".to_owned()),
+        (
+            point.set.set.as_ref().is_some_and(|set| set.contradicts),
+            "members disagree".to_owned(),
+        ),
         (!missing.is_empty(), format!("lacks {}", missing.join(", "))),
         (point.skewed, "skewed".to_owned()),
         (point.pinned, "pinned".to_owned()),
     ];
-    notes.into_iter().filter_map(|(applies, note)| applies.then_some(note)).collect::<Vec<_>>().join("; ")
+    notes
+        .into_iter()
+        .filter_map(|(applies, note)| applies.then_some(note))
+        .collect::<Vec<_>>()
+        .join("; ")
 }

@@ -42,7 +42,8 @@ pub(crate) struct Plan {
     /// Exits with 1 if the plan is refused
     #[arg(long)]
     exit_code: bool,
-    /// With --invoke: asks the function restore, which also tries whether a policy would deny the restore
+    /// With --invoke: asks the function restore, which also tries whether a policy would deny the
+    /// restore
     #[arg(long, hide_short_help = true)]
     check_policies: bool,
     /// Only looks at the restore with this id, which is under way
@@ -167,7 +168,14 @@ impl Command for Plan {
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         session.must_judge = self.exit_code;
-        let NewVolumes { volume_type, size, iops, throughput, kms_key, initialization_rate } = self.volumes;
+        let NewVolumes {
+            volume_type,
+            size,
+            iops,
+            throughput,
+            kms_key,
+            initialization_rate,
+        } = self.volumes;
         let event = Event {
             mode: Some(Mode::Plan),
             cluster: text(self.which.cluster),
@@ -176,7 +184,9 @@ impl Command for Plan {
             verified: self.verified,
             replace: self.replace,
             id: text(self.id),
-            members: self.members.map(|members| members.iter().map(Member::to_string).collect()),
+            members: self
+                .members
+                .map(|members| members.iter().map(Member::to_string).collect()),
             others: self.others,
             cut_over: self.cut_over,
             snapshot: text(self.snapshot),
@@ -196,7 +206,9 @@ impl Command for Plan {
         let save = session.options.save.clone();
         session.related.asked = Line::of(event.clone()).saving(save.as_deref());
         if (event.snapshot.is_none() && event.snapshots.is_none()) || self.when.at.is_some() {
-            session.choose(named!(event), self.when.at.as_deref()).await?;
+            session
+                .choose(named!(event), self.when.at.as_deref())
+                .await?;
         }
         session.related = restored::after_plan(Line::of(event.clone()), save.as_deref());
         let answered = if self.check_policies && session.options.invoke {

@@ -54,17 +54,30 @@ impl Command for Try {
         session.tell_account(sdk).await;
         if self.clean_up {
             let deleted = Box::pin(trial::clean_up_all(sdk, run)).await?;
-            let screen = Screen::new(Tone::Good, format!("Cleaned up: {deleted} volumes and snapshots were deleted"));
+            let screen = Screen::new(
+                Tone::Good,
+                format!("Cleaned up: {deleted} volumes and snapshots were deleted"),
+            );
             return Ok(Shown::Result {
                 screen,
                 json: json!({"outcome": "cleaned-up", "deleted": deleted}),
                 is_trouble: false,
             });
         }
-        let extras = Extras { export: self.with_export, mail: self.with_mail, needs_stack: session.options.invoke };
+        let extras = Extras {
+            export: self.with_export,
+            mail: self.with_mail,
+            needs_stack: session.options.invoke,
+        };
         let trial = Box::pin(Trial::new(sdk, session.options.stack(), extras, run)).await?;
-        let report = Box::pin(trial.run(async |cluster, how| self.agrees(cluster, how, session).await)).await?;
-        Ok(Shown::Result { screen: screen(&report), is_trouble: !report.has_worked(), json: json!(report) })
+        let report =
+            Box::pin(trial.run(async |cluster, how| self.agrees(cluster, how, session).await))
+                .await?;
+        Ok(Shown::Result {
+            screen: screen(&report),
+            is_trouble: !report.has_worked(),
+            json: json!(report),
+        })
     }
 }
 
@@ -74,9 +87,10 @@ impl Try {
         session.spinner.clear();
         let mut screen = Screen::default();
         screen.say(format!(
-            "This makes {cluster}, a cluster without instances, from a volume of 1 GiB. It is backed up, read, \
-             restored and deleted, {how}. That takes some minutes, and costs less than $0.01. It stops as soon as EC2 \
-             says in a dry run that you could not clean up"
+            "This makes {cluster}, a cluster without instances, from a volume of 1 GiB. It is \
+             backed up, read, restored and deleted, {how}. That takes some minutes, and costs \
+             less than $0.01. It stops as soon as EC2 says in a dry run that you could not clean \
+             up"
         ));
         // Nobody has to read it.
         drop(print(&mut io::stderr(), &screen, session));
@@ -98,22 +112,44 @@ impl Try {
 }
 
 fn screen(report: &Report) -> Screen {
-    let failed = report.steps.iter().find(|step| matches!(step.state, State::Failed | State::Stopped));
+    let failed = report
+        .steps
+        .iter()
+        .find(|step| matches!(step.state, State::Failed | State::Stopped));
     let mut screen = match failed {
-        Some(step) => Screen::new(Tone::Bad, format!("Failed: the trial ended at the step \"{}\"", step.name)),
+        Some(step) => Screen::new(
+            Tone::Bad,
+            format!("Failed: the trial ended at the step \"{}\"", step.name),
+        ),
         None => Screen::new(Tone::Good, "It works in your account"),
     };
     let is_ok = |state| matches!(state, State::Ok);
     let rows = report.steps.iter().map(|step| {
-        let found = if is_ok(step.state) { step.message.clone() } else { String::new() };
-        [step.name.to_owned(), step.state.name().to_owned(), format!("{}s", step.seconds), found]
+        let found = if is_ok(step.state) {
+            step.message.clone()
+        } else {
+            String::new()
+        };
+        [
+            step.name.to_owned(),
+            step.state.name().to_owned(),
+            format!("{}s", step.seconds),
+            found,
+        ]
     });
     screen.table(None, ["STEP", "STATE", "TIME", "FOUND"], rows);
-    for step in report.steps.iter().filter(|step| !is_ok(step.state) && !step.message.is_empty()) {
+    for step in report
+        .steps
+        .iter()
+        .filter(|step| !is_ok(step.state) && !step.message.is_empty())
+    {
         screen.say(format!("About \"{}\": {}", step.name, step.message));
     }
     if report.has_left_something() {
-        screen.command("To delete what is left", Line::new("try").switch("clean_up"));
+        screen.command(
+            "To delete what is left",
+            Line::new("try").switch("clean_up"),
+        );
     } else if failed.is_none() {
         screen.command("To see your own clusters", Line::status(None));
     }

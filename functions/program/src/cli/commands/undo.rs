@@ -46,7 +46,10 @@ impl Command for Undo {
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         let saved = saved::event(saved, &["undo"], "undo").map_err(Stopped::invalid)?;
-        let event = Event { mode: Some(Mode::Undo), ..typed(saved, Event::FIELDS)? };
+        let event = Event {
+            mode: Some(Mode::Undo),
+            ..typed(saved, Event::FIELDS)?
+        };
         session.related.asked = restored::again(Line::of(event.clone()), &self.file, session);
         restored::change(event, session).await
     }

@@ -77,44 +77,80 @@ impl Command for Verify {
         session.related.asked = Line::of(event.clone());
         let names_point = event.recovery_point.is_some() || self.when.at.is_some();
         if event.snapshot.is_none() || self.when.at.is_some() {
-            session.choose(named!(event), self.when.at.as_deref()).await?;
+            session
+                .choose(named!(event), self.when.at.as_deref())
+                .await?;
             session.related.asked = Line::of(event.clone());
         }
         let Answered { answer, json } = session.ask::<operations::verify::Verify>(event).await?;
         let (screen, is_ok) = match &answer {
             Answer::Point(point) => screen(point, names_point),
-            Answer::Nothing(nothing) => {
-                (Screen::new(Tone::Attention, text!["Nothing was read: ", &*nothing.reason]), false)
-            }
+            Answer::Nothing(nothing) => (
+                Screen::new(
+                    Tone::Attention,
+                    text!["Nothing was read: ", &*nothing.reason],
+                ),
+                false,
+            ),
             Answer::Sweep(_) => (Screen::new(Tone::Attention, "Nothing was read"), false),
         };
-        Ok(Shown::Result { screen, json, is_trouble: !is_ok && self.exit_code })
+        Ok(Shown::Result {
+            screen,
+            json,
+            is_trouble: !is_ok && self.exit_code,
+        })
     }
 }
 
 /// The screen, and whether all is `ok`. Whoever names a point probably wants to restore it.
 fn screen(point: &VerifyResult, names_point: bool) -> (Screen, bool) {
-    let VerifyResult { cluster, etcd_cluster, recovery_point, members, set, .. } = point;
-    let worst = members.iter().map(|member| member.found.verdict).max().unwrap_or_default();
+    let VerifyResult {
+        cluster,
+        etcd_cluster,
+        recovery_point,
+        members,
+        set,
+        ..
+    } = point;
+    let worst = members
+        .iter()
+        .map(|member| member.found.verdict)
+        .max()
+        .unwrap_or_default();
     let contradicts = set.set.as_ref().is_some_and(|set| set.contradicts);
     let from = match &members[..] {
-        [only] if set.set.is_none() => format!("member {} of {etcd_cluster} of {cluster}", only.member),
+        [only] if set.set.is_none() => {
+            format!("member {} of {etcd_cluster} of {cluster}", only.member)
+        }
         _ => format!("{etcd_cluster} of {cluster}"),
     };
     let at = moment(*recovery_point, time::now());
     let (tone, verdict) = match worst {
-        Verdict::Corrupt => (Tone::Bad, format!("Corrupt: {from} has a snapshot of {at} from which etcd cannot start")),
-        _ if contradicts => (Tone::Bad, format!("Not sound: the members of {from} contradict each other at {at}")),
-        Verdict::Unsupported => {
-            (Tone::Attention, format!("Unreadable: nobody knows whether {from} can be restored to {at}"))
-        }
-        Verdict::Degraded => (Tone::Attention, format!("Degraded: {from} can be restored to {at}, but has damage")),
+        Verdict::Corrupt => (
+            Tone::Bad,
+            format!("Corrupt: {from} has a snapshot of {at} from which etcd cannot start"),
+        ),
+        _ if contradicts => (
+            Tone::Bad,
+            format!("Not sound: the members of {from} contradict each other at {at}"),
+        ),
+        Verdict::Unsupported => (
+            Tone::Attention,
+            format!("Unreadable: nobody knows whether {from} can be restored to {at}"),
+        ),
+        Verdict::Degraded => (
+            Tone::Attention,
+            format!("Degraded: {from} can be restored to {at}, but has damage"),
+        ),
         Verdict::Ok => (Tone::Good, format!("Sound: {from} can be restored to {at}")),
     };
     let mut screen = Screen::new(tone, verdict);
     found(&mut screen, point);
     if !worst.is_restorable() || contradicts {
-        screen.otherwise("To see the other recovery points", Line::list(cluster, etcd_cluster));
+        screen.otherwise(
+            "To see the other recovery points",
+            Line::list(cluster, etcd_cluster),
+        );
     } else if names_point {
         plan_of(&mut screen, cluster, etcd_cluster, *recovery_point);
     } else {
@@ -134,7 +170,12 @@ pub(crate) fn failed(answer: &Answer, why: &Text, asked: &Line) -> Screen {
 }
 
 fn found(screen: &mut Screen, point: &VerifyResult) {
-    let row = |MemberReport { member, snapshot, found, .. }: &MemberReport| {
+    let row = |MemberReport {
+                   member,
+                   snapshot,
+                   found,
+                   ..
+               }: &MemberReport| {
         let (version, revision) = (text(found.etcd_version.as_ref()), text(found.revision));
         [
             member.clone(),
@@ -144,8 +185,16 @@ fn found(screen: &mut Screen, point: &VerifyResult) {
             snapshot.clone(),
         ]
     };
-    screen.table(None, ["MEMBER", "VERDICT", "VERSION", "REVISION", "SNAPSHOT"], point.members.iter().map(row));
-    for (member, reason) in point.members.iter().filter_map(|one| Some((&one.member, one.found.reason.as_ref()?))) {
+    screen.table(
+        None,
+        ["MEMBER", "VERDICT", "VERSION", "REVISION", "SNAPSHOT"],
+        point.members.iter().map(row),
+    );
+    for (member, reason) in point
+        .members
+        .iter()
+        .filter_map(|one| Some((&one.member, one.found.reason.as_ref()?)))
+    {
         screen.say(format!("Member {member}: {reason}"));
     }
     screen.warn(&point.warnings);

@@ -14,7 +14,8 @@ pub(super) use self::words::{age, count, moment, shown};
 use super::line::Line;
 use super::suggest::Suggester;
 
-/// The columns of a screen. A command may be longer: it stays on one line, so that it can be copied.
+/// The columns of a screen. A command may be longer: it stays on one line, so that it can be
+/// copied.
 pub(super) const WIDTH: usize = 80;
 
 /// Paragraphs, tables and commands, with empty lines between them.
@@ -63,20 +64,38 @@ impl Screen {
         rows: impl IntoIterator<Item = [String; N]>,
     ) {
         let rows: Vec<[String; N]> = rows.into_iter().collect();
-        let filled: Vec<usize> = (0..N).filter(|at| rows.iter().any(|row| !row[*at].is_empty())).collect();
+        let filled: Vec<usize> = (0..N)
+            .filter(|at| rows.iter().any(|row| !row[*at].is_empty()))
+            .collect();
         let mut table = Table::new();
-        table.load_preset(presets::NOTHING).set_header(filled.iter().map(|at| columns[*at]));
-        table.add_rows(rows.iter().map(|row| filled.iter().map(|at| words::shown(&row[*at]))));
+        table
+            .load_preset(presets::NOTHING)
+            .set_header(filled.iter().map(|at| columns[*at]));
+        table.add_rows(
+            rows.iter()
+                .map(|row| filled.iter().map(|at| words::shown(&row[*at]))),
+        );
         for column in table.column_iter_mut() {
             column.set_padding((0, 2));
         }
-        self.0.extend((!rows.is_empty()).then(|| Block::Table(title, Box::new(table))));
+        self.0
+            .extend((!rows.is_empty()).then(|| Block::Table(title, Box::new(table))));
     }
 
     /// Numbered steps, with their details if the person wants all.
     pub(super) fn steps(&mut self, title: impl Into<String>, steps: &[Step], in_full: bool) {
-        let steps: Vec<Text> = steps.iter().map(|one| if in_full { one.whole() } else { one.what.clone() }).collect();
-        self.0.extend((!steps.is_empty()).then(|| Block::Steps(title.into(), steps)));
+        let steps: Vec<Text> = steps
+            .iter()
+            .map(|one| {
+                if in_full {
+                    one.whole()
+                } else {
+                    one.what.clone()
+                }
+            })
+            .collect();
+        self.0
+            .extend((!steps.is_empty()).then(|| Block::Steps(title.into(), steps)));
     }
 
     /// A command, after what it is for.
@@ -96,14 +115,22 @@ impl Screen {
         for block in &self.0 {
             let rows = match block {
                 Block::Otherwise(..) if ends_in_command => continue,
-                Block::Verdict(_, text) | Block::Paragraph(text) => paragraph::rows(text, suggester, ""),
-                Block::Table(title, table) => {
-                    title.iter().map(|title| words::shown(title)).chain([table.trim_fmt()]).map(Row::Words).collect()
+                Block::Verdict(_, text) | Block::Paragraph(text) => {
+                    paragraph::rows(text, suggester, "")
                 }
+                Block::Table(title, table) => title
+                    .iter()
+                    .map(|title| words::shown(title))
+                    .chain([table.trim_fmt()])
+                    .map(Row::Words)
+                    .collect(),
                 Block::Steps(title, steps) => {
                     let rows = |(step, nth)| paragraph::rows(step, suggester, &format!("{nth}. "));
                     let title = paragraph::rows(&text!["{title}:"], suggester, "");
-                    title.into_iter().chain(steps.iter().zip(1..).flat_map(rows)).collect()
+                    title
+                        .into_iter()
+                        .chain(steps.iter().zip(1..).flat_map(rows))
+                        .collect()
                 }
                 Block::Command(purpose, line) | Block::Otherwise(purpose, line) => {
                     let mut rows = paragraph::rows(&text!["{purpose}:"], suggester, "");
@@ -112,14 +139,24 @@ impl Screen {
                 }
             };
             ends_in_command = matches!(rows.last(), Some(Row::Command(_)));
-            let verdict = if let Block::Verdict(tone, _) = block { tone.style() } else { Style::new() };
+            let verdict = if let Block::Verdict(tone, _) = block {
+                tone.style()
+            } else {
+                Style::new()
+            };
             let (verdict, bold) = (style(verdict), style(Style::new().bold()));
             let line = |(nth, row): (usize, &Row)| match row {
                 Row::Words(words) if nth == 0 => format!("{verdict}{words}{verdict:#}\n"),
                 Row::Words(words) => format!("{words}\n"),
                 Row::Command(command) => format!("{bold}{command}{bold:#}\n"),
             };
-            blocks.push(rows.iter().enumerate().map(line).collect::<Vec<_>>().concat());
+            blocks.push(
+                rows.iter()
+                    .enumerate()
+                    .map(line)
+                    .collect::<Vec<_>>()
+                    .concat(),
+            );
         }
         blocks.join("\n")
     }

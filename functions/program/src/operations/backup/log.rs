@@ -1,5 +1,5 @@
-//! Writes the log of a run: one line for each warning and each failed member, and one event with all facts, so that one
-//! line answers a question about the run.
+//! Writes the log of a run: one line for each warning and each failed member, and one event with
+//! all facts, so that one line answers a question about the run.
 
 use std::time::Duration;
 
@@ -12,17 +12,34 @@ pub(crate) fn run(request: &Request, report: &Report, took: Duration) {
         warn!("{warning}");
     }
     for point in &result.recovery_points {
-        for member in point.members.iter().filter(|member| member.action == Action::Failed) {
+        for member in point
+            .members
+            .iter()
+            .filter(|member| member.action == Action::Failed)
+        {
             error!("No sound snapshot: {}", cause(point, member).as_str());
         }
     }
     if let Some(failure) = &report.failure {
         error!("Backup incomplete: {}", failure.as_str());
     }
-    let members = || result.recovery_points.iter().flat_map(|point| &point.members);
+    let members = || {
+        result
+            .recovery_points
+            .iter()
+            .flat_map(|point| &point.members)
+    };
     let count = |action| members().filter(|member| member.action == action).count();
-    let skew_ms = result.recovery_points.iter().filter_map(|point| point.skew_ms).max();
-    let (created, existing, failed) = (count(Action::Created), count(Action::Existing), count(Action::Failed));
+    let skew_ms = result
+        .recovery_points
+        .iter()
+        .filter_map(|point| point.skew_ms)
+        .max();
+    let (created, existing, failed) = (
+        count(Action::Created),
+        count(Action::Existing),
+        count(Action::Failed),
+    );
     info!(
         outcome = ?result.outcome,
         failure = report.failure.as_deref(),
@@ -41,7 +58,8 @@ pub(crate) fn run(request: &Request, report: &Report, took: Duration) {
         skew_ms,
         warnings = result.warnings.len(),
         took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX),
-        "Slot {}: {created} snapshots created, {existing} existing, {failed} failed; {} pruned, {} points kept",
+        "Slot {}: {created} snapshots created, {existing} existing, {failed} failed; {} pruned, \
+         {} points kept",
         result.slot,
         result.pruned.len(),
         result.kept

@@ -1,4 +1,5 @@
-//! Takes over the recovery points of version 0.1. Every call may be repeated, so the same event continues after a stop.
+//! Takes over the recovery points of version 0.1. Every call may be repeated, so the same event
+//! continues after a stop.
 
 use std::future::Future;
 
@@ -25,15 +26,24 @@ pub(crate) async fn migrate(
     dry_run: bool,
     Run { deadline, sink, .. }: Run<'_>,
 ) -> Result<MigrationAnswer, Stopped> {
-    let stopped = |why: Text| Stopped::failed(FailureKind::MigrationIncomplete, text!["nothing was changed: ", why]);
+    let stopped = |why: Text| {
+        Stopped::failed(
+            FailureKind::MigrationIncomplete,
+            text!["nothing was changed: ", why],
+        )
+    };
     let observed = observe.await.map_err(stopped)?;
-    let (former, unreadable) = ec2.former_snapshots().await.map_err(|failure| stopped(failure.message))?;
+    let (former, unreadable) = ec2
+        .former_snapshots()
+        .await
+        .map_err(|failure| stopped(failure.message))?;
     let mut plan = migration::plan(&former, &observed, scope);
     plan.warnings.extend(unreadable);
     if dry_run {
         return Ok(plan.answer(Outcome::Planned));
     }
-    let (mut done, mut failures, waiting) = (Vec::new(), Vec::new(), std::mem::take(&mut plan.points));
+    let (mut done, mut failures, waiting) =
+        (Vec::new(), Vec::new(), std::mem::take(&mut plan.points));
     let all = waiting.len();
     for point in waiting {
         if Instant::now() >= deadline.stop_starting {
@@ -47,36 +57,62 @@ pub(crate) async fn migrate(
                 done.push(point);
             }
             // The others may be taken over all the same.
-            Ok(Err(failure)) => failures.push(format!("{} of {}: {failure}", point.slot, point.etcd_cluster)),
+            Ok(Err(failure)) => failures.push(format!(
+                "{} of {}: {failure}",
+                point.slot, point.etcd_cluster
+            )),
             Err(_) => failures.push("EC2 did not respond before the deadline".to_owned()),
         }
     }
     let left = all - done.len();
-    let result = MigrationPlan { points: done, ..plan }.answer(Outcome::Migrated);
-    let Some(why) = failures.first() else { return Ok(result) };
+    let result = MigrationPlan {
+        points: done,
+        ..plan
+    }
+    .answer(Outcome::Migrated);
+    let Some(why) = failures.first() else {
+        return Ok(result);
+    };
     let sentence = text![
-        format!("recovery points that were taken over: {}; that still wait: {left}. ", result.recovery_points.len()),
+        format!(
+            "recovery points that were taken over: {}; that still wait: {left}. ",
+            result.recovery_points.len()
+        ),
         Remedy::again(),
         ". The first reason: {why}",
     ];
     Err(Stopped::failed(FailureKind::MigrationIncomplete, sentence).after(Done::Migration(result)))
 }
 
-/// All snapshots get their marks before one of them loses its old tags: then `backup` sees a migration that has
-/// stopped.
+/// All snapshots get their marks before one of them loses its old tags: then `backup` sees a
+/// migration that has stopped.
 async fn take_over(point: &FormerPoint, ec2: &Ec2) -> Result<(), Failure> {
-    let write = async |change: &Change| ec2.tag_snapshot(&change.snapshot, &change.write, &ec2.permit().await).await;
+    let write = async |change: &Change| {
+        ec2.tag_snapshot(&change.snapshot, &change.write, &ec2.permit().await)
+            .await
+    };
     try_join_all(point.snapshots.iter().map(write)).await?;
     try_join_all(point.snapshots.iter().map(|change| untag(change, ec2))).await?;
     Ok(())
 }
 
-/// Removes the old tags. If the answer is lost, the SDK sends the call again, and the role's right has ended with the
-/// tags.
+/// Removes the old tags. If the answer is lost, the SDK sends the call again, and the role's right
+/// has ended with the tags.
 async fn untag(change: &Change, ec2: &Ec2) -> Result<(), Failure> {
     let permit = ec2.permit().await;
-    let Err(failure) = ec2.untag_snapshot(&change.snapshot, &change.remove, &permit).await else { return Ok(()) };
+    let Err(failure) = ec2
+        .untag_snapshot(&change.snapshot, &change.remove, &permit)
+        .await
+    else {
+        return Ok(());
+    };
     let (now, _) = ec2.account_snapshot(&change.snapshot, &permit).await?;
-    let is_left = now.iter().any(|one| one.tags.keys().any(|key| change.remove.contains(key)));
-    if now.is_empty() || is_left { Err(failure) } else { Ok(()) }
+    let is_left = now
+        .iter()
+        .any(|one| one.tags.keys().any(|key| change.remove.contains(key)));
+    if now.is_empty() || is_left {
+        Err(failure)
+    } else {
+        Ok(())
+    }
 }

@@ -48,26 +48,35 @@ impl Operation for Backup {
     fn new(config: BackupConfig, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.shared.concurrency);
         let events = Events::new(sdk, config.shared.event_bus.clone());
-        Self { config, ec2, events }
+        Self {
+            config,
+            ec2,
+            events,
+        }
     }
 
     fn accept(&self, event: Event, run: Run<'_>) -> Result<Asked, Text> {
         let clusters = &self.config.shared.clusters;
         if event.migrate == Some(true) {
             let scope = Request::accept_migration(&event, clusters)?;
-            return Ok(Asked::Migration { scope, dry_run: event.dry_run == Some(true) });
+            return Ok(Asked::Migration {
+                scope,
+                dry_run: event.dry_run == Some(true),
+            });
         }
         Request::accept(&event, run.id, clusters).map(Asked::Backup)
     }
 
-    /// A run fails if a member got no snapshot, so that Lambda's retry, the alarm and the failure destination work.
-    /// Everything that was possible has been done by then.
+    /// A run fails if a member got no snapshot, so that Lambda's retry, the alarm and the failure
+    /// destination work. Everything that was possible has been done by then.
     async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Answer, Stopped> {
         let started = Instant::now();
         let request = match asked {
             Asked::Backup(request) => request,
             Asked::Migration { scope, dry_run } => {
-                return migrate(&self.ec2, observe(&self.ec2, run), &scope, dry_run, run).await.map(Answer::Migration);
+                return migrate(&self.ec2, observe(&self.ec2, run), &scope, dry_run, run)
+                    .await
+                    .map(Answer::Migration);
             }
         };
         let mut report = self.report(&request, run).await;
@@ -77,13 +86,14 @@ impl Operation for Backup {
         log::run(&request, &report, started.elapsed());
         match report.failure {
             None => Ok(Answer::Backup(report.result)),
-            Some(why) => Err(Stopped::failed(FailureKind::BackupIncomplete, why).after(Done::Backup(report.result))),
+            Some(why) => Err(Stopped::failed(FailureKind::BackupIncomplete, why)
+                .after(Done::Backup(report.result))),
         }
     }
 }
 
-/// Lists again if EC2 refuses for now, because nothing is backed up without a list. After a fifth of its time the
-/// function gives up, so that the alarm comes early. Lambda's retries go on.
+/// Lists again if EC2 refuses for now, because nothing is backed up without a list. After a fifth
+/// of its time the function gives up, so that the alarm comes early. Lambda's retries go on.
 async fn observe(ec2: &Ec2, Run { deadline, sink, .. }: Run<'_>) -> Result<Observed, Text> {
     sink.progress(Progress::LISTING);
     let (mut backoff, tried_until) = (Backoff::new(), deadline.at_most(deadline.left() / 5));
@@ -91,9 +101,13 @@ async fn observe(ec2: &Ec2, Run { deadline, sink, .. }: Run<'_>) -> Result<Obser
         match timeout_at(deadline.stop_waiting, Box::pin(ec2.list_for_backup())).await {
             Ok(Ok(observed)) => return Ok(observed),
             Ok(Err(failure)) if failure.is_passing() && backoff.pause(tried_until).await => {
-                sink.progress(Progress::Waiting(&format!("the volumes and snapshots are listed again: {failure}")));
+                sink.progress(Progress::Waiting(&format!(
+                    "the volumes and snapshots are listed again: {failure}"
+                )));
             }
-            Ok(Err(failure)) if failure.is_passing() => return Err(text![failure.message, "; try again"]),
+            Ok(Err(failure)) if failure.is_passing() => {
+                return Err(text![failure.message, "; try again"]);
+            }
             Ok(Err(failure)) => return Err(failure.message),
             Err(_) => return Err("EC2 did not respond before the deadline; try again".into()),
         }
@@ -110,10 +124,16 @@ impl Backup {
         };
         let now = ec2.now();
         let plan = backup::plan(observed, request, settings, now);
-        let until_the_next = request.time_left(settings, now).map(|left| run.deadline.at_most(left));
+        let until_the_next = request
+            .time_left(settings, now)
+            .map(|left| run.deadline.at_most(left));
         let deadline = until_the_next.unwrap_or(run.deadline);
         if !plan.dry_run {
-            let snapshots: usize = plan.etcd_clusters.iter().map(|one| one.new_snapshots().count()).sum();
+            let snapshots: usize = plan
+                .etcd_clusters
+                .iter()
+                .map(|one| one.new_snapshots().count())
+                .sum();
             let why = format!("EC2 takes {snapshots} snapshots, as fast as its limits allow");
             run.sink.progress(Progress::Waiting(&why));
         }
@@ -121,7 +141,8 @@ impl Backup {
         backup::report(&plan, &outcomes, settings.max_skew, time::now())
     }
 
-    /// Writes the metrics and sends the notification. If one of them fails, the backup still succeeds.
+    /// Writes the metrics and sends the notification. If one of them fails, the backup still
+    /// succeeds.
     async fn announce(&self, request: &Request, report: &mut Report, run: Run<'_>) {
         let is_about_all = request.scope.is_all_of(&self.config.shared.clusters);
         let period = self.config.settings.period;
@@ -131,9 +152,20 @@ impl Backup {
         if request.only_prune && report.failure.is_none() {
             return;
         }
-        let detail_type = if report.failure.is_none() { DetailType::BackupTaken } else { DetailType::BackupFailed };
-        let detail = with_failure(|most| fit(&report.result, most), report.failure.as_deref(), MOST_DETAIL);
-        let published = self.events.publish(detail_type, &detail, run.deadline.left()).await;
+        let detail_type = if report.failure.is_none() {
+            DetailType::BackupTaken
+        } else {
+            DetailType::BackupFailed
+        };
+        let detail = with_failure(
+            |most| fit(&report.result, most),
+            report.failure.as_deref(),
+            MOST_DETAIL,
+        );
+        let published = self
+            .events
+            .publish(detail_type, &detail, run.deadline.left())
+            .await;
         report.result.warnings.extend(published.err());
     }
 }

@@ -23,16 +23,24 @@ impl Export {
         name: &Name,
         until: Instant,
     ) -> Result<Option<Soundness>, Failure> {
-        let Some(meta) = self.s3.get(&object(place, place.meta(name)), MOST_BYTES as u64).await? else {
+        let Some(meta) = self
+            .s3
+            .get(&object(place, place.meta(name)), MOST_BYTES as u64)
+            .await?
+        else {
             return Ok(None);
         };
         let read = match Meta::read(&meta) {
             Ok(read) => read,
             Err(why) => {
-                return Ok(Some(Soundness::Unsound(format!("etcd-manager could not read its meta file: {why}"))));
+                return Ok(Some(Soundness::Unsound(format!(
+                    "etcd-manager could not read its meta file: {why}"
+                ))));
             }
         };
-        let Some((_, body)) = self.s3.read(&object(place, place.data(name))).await? else { return Ok(None) };
+        let Some((_, body)) = self.s3.read(&object(place, place.data(name))).await? else {
+            return Ok(None);
+        };
         let late = |_| Failure::late("GetObject", "the backup was not read before the deadline");
         let found = timeout_at(until, unpacked(body)).await.map_err(late)??;
         Ok(Some(match found {
@@ -46,7 +54,12 @@ fn judged(meta: &Meta, facts: &DbFacts, data: &DbDigest, bytes: &[u8]) -> Soundn
     if let Some(why) = unrestorable(&meta.etcd_version, facts.etcd_version.as_deref()) {
         return Soundness::Unsound(why);
     }
-    let sha256: String = data.sha256.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
+    let sha256: String = data
+        .sha256
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .concat();
     Soundness::Sound {
         etcd_version: meta.etcd_version.clone(),
         revision: facts.revision,
@@ -55,10 +68,17 @@ fn judged(meta: &Meta, facts: &DbFacts, data: &DbDigest, bytes: &[u8]) -> Soundn
     }
 }
 
-/// Unpacks the data while they arrive, and judges them. The inner error means that the backup is damaged.
+/// Unpacks the data while they arrive, and judges them. The inner error means that the backup is
+/// damaged.
 async fn unpacked(mut body: ByteStream) -> Result<Result<(DbFacts, DbDigest), String>, Failure> {
     let (into, from) = mpsc::channel(4);
-    let judging = tokio::task::spawn_blocking(move || judge(Pieces { from, piece: Vec::new(), at: 0 }));
+    let judging = tokio::task::spawn_blocking(move || {
+        judge(Pieces {
+            from,
+            piece: Vec::new(),
+            at: 0,
+        })
+    });
     while let Some(piece) = body.next().await {
         let piece = piece.map_err(|error| Failure::late("GetObject", &error.to_string()))?;
         // The judging thread may already have found damage, and may read no further.
@@ -67,21 +87,27 @@ async fn unpacked(mut body: ByteStream) -> Result<Result<(DbFacts, DbDigest), St
         }
     }
     drop(into);
-    let judged = judging.await.map_err(|panicked| Failure::late("GetObject", &panicked.to_string()))?;
+    let judged = judging
+        .await
+        .map_err(|panicked| Failure::late("GetObject", &panicked.to_string()))?;
     judged.map_err(|error| Failure::too_large("GetObject", &error.to_string()))
 }
 
 /// The outer error is this machine's, and says nothing about the backup.
 fn judge(pieces: Pieces) -> io::Result<Result<(DbFacts, DbDigest), String>> {
     let mut local = LocalFile::temporary()?;
-    let read = match etcd_backup_etcd::etcd_manager::read(pieces, LocalFile::LARGEST, |piece| local.write_all(piece)) {
+    let read = match etcd_backup_etcd::etcd_manager::read(pieces, LocalFile::LARGEST, |piece| {
+        local.write_all(piece)
+    }) {
         Ok(read) => read,
         Err(ReadError::Taken(error)) => return Err(error),
         Err(damage) => return Ok(Err(format!("its data: {damage}"))),
     };
     match check_db(&local) {
         Err(Fault::Unreadable(unreadable)) => Err(io::Error::other(unreadable)),
-        checked => Ok(checked.map(|facts| (facts, read)).map_err(|fault| format!("its db: {fault}"))),
+        checked => Ok(checked
+            .map(|facts| (facts, read))
+            .map_err(|fault| format!("its db: {fault}"))),
     }
 }
 
@@ -95,7 +121,9 @@ struct Pieces {
 impl BufRead for Pieces {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         while self.at == self.piece.len() {
-            let Some(piece) = self.from.blocking_recv() else { break };
+            let Some(piece) = self.from.blocking_recv() else {
+                break;
+            };
             (self.piece, self.at) = (piece, 0);
         }
         Ok(&self.piece[self.at..])

@@ -1,7 +1,9 @@
 //! The command that makes etcd-manager restore a backup.
 
 use etcd_backup_core::contract::advice::{Remedy, about};
-use etcd_backup_core::export::{RestoreAnswer, RestorePlan, RestoreRequest, Spec, pending, plan_restore};
+use etcd_backup_core::export::{
+    RestoreAnswer, RestorePlan, RestoreRequest, Spec, pending, plan_restore,
+};
 use etcd_backup_core::restore::{Refusal, RefusalKind};
 use etcd_backup_core::text;
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Name, restore_command};
@@ -24,11 +26,22 @@ impl Export {
         shown: Option<&str>,
         deadline: Deadline,
     ) -> Result<(RestorePlan, Option<ClusterSpec>), ExportError> {
-        let RestoreRequest { etcd_cluster, backup, .. } = request;
-        let name = Name::parse(backup)
-            .map_err(|why| Refusal::new(RefusalKind::InvalidRequest, about("backup", why.to_string())))?;
+        let RestoreRequest {
+            etcd_cluster,
+            backup,
+            ..
+        } = request;
+        let name = Name::parse(backup).map_err(|why| {
+            Refusal::new(
+                RefusalKind::InvalidRequest,
+                about("backup", why.to_string()),
+            )
+        })?;
         let place = self.place(etcd_cluster);
-        let (list, spec) = (Box::pin(self.listed(etcd_cluster)), Box::pin(self.spec(&place)));
+        let (list, spec) = (
+            Box::pin(self.listed(etcd_cluster)),
+            Box::pin(self.spec(&place)),
+        );
         let read = Box::pin(self.read_back(&place, &name, deadline.stop_starting));
         let (store, bytes, found) = tokio::try_join!(list, spec, read)?;
         let spec = bytes.as_deref().map(ClusterSpec::read).transpose();
@@ -36,14 +49,20 @@ impl Export {
             Ok(spec) => Ok(spec
                 .as_ref()
                 .zip(bytes.as_deref())
-                .map(|(spec, bytes)| Spec { bytes, etcd_version: &spec.etcd_version })),
+                .map(|(spec, bytes)| Spec {
+                    bytes,
+                    etcd_version: &spec.etcd_version,
+                })),
             Err(why) => Err(why.to_string()),
         };
-        Ok((plan_restore(request, (&store, usable), found, shown, time::now()), spec.ok().flatten()))
+        Ok((
+            plan_restore(request, (&store, usable), found, shown, time::now()),
+            spec.ok().flatten(),
+        ))
     }
 
-    /// Writes the command that a plan showed. A plan is applied once: etcd-manager deletes a command that it has
-    /// executed, and would execute a second one at its next start.
+    /// Writes the command that a plan showed. A plan is applied once: etcd-manager deletes a
+    /// command that it has executed, and would execute a second one at its next start.
     pub(crate) async fn command(
         &self,
         request: &RestoreRequest,
@@ -54,13 +73,24 @@ impl Export {
         if let Some(refusal) = Refusal::all(&plan.refusals) {
             return Err(refusal.into());
         }
-        let RestoreRequest { etcd_cluster, backup, .. } = request;
+        let RestoreRequest {
+            etcd_cluster,
+            backup,
+            ..
+        } = request;
         let name = Name::parse(backup).map_err(|why| ExportError::Failed(why.to_string()))?;
-        let spec = spec.ok_or_else(|| ExportError::Failed("the etcd cluster's spec could not be read".to_owned()))?;
+        let spec = spec.ok_or_else(|| {
+            ExportError::Failed("the etcd cluster's spec could not be read".to_owned())
+        })?;
         let (place, now) = (self.place(etcd_cluster), time::now());
-        let (command, to) = (restore_command(&spec, &name, now), object(&place, place.command(now)));
+        let (command, to) = (
+            restore_command(&spec, &name, now),
+            object(&place, place.command(now)),
+        );
         let mark = object(&place, place.applied(shown));
-        if Box::pin(self.put_before_deadline(&mark, command.clone(), deadline)).await? == Put::Exists {
+        if Box::pin(self.put_before_deadline(&mark, command.clone(), deadline)).await?
+            == Put::Exists
+        {
             return Err(already_applied().into());
         }
         // Reading the backup took a while. Somebody may have written another command meanwhile.
@@ -70,7 +100,11 @@ impl Export {
         if let Some(refusal) = pending(&listed) {
             return Err(refusal.into());
         }
-        let put = timeout_at(deadline.stop_waiting, Box::pin(self.s3.put_once(&to, command))).await;
+        let put = timeout_at(
+            deadline.stop_waiting,
+            Box::pin(self.s3.put_once(&to, command)),
+        )
+        .await;
         let put = put.unwrap_or_else(|_| Err(Failure::no_answer("PutObject")));
         match put.map_err(|failure| match failure.meaning {
             Meaning::Unknown => ExportError::Commanding(failure.to_string(), to.to_string()),
@@ -82,7 +116,10 @@ impl Export {
             }
             Put::Exists => Err(Refusal::new(
                 RefusalKind::CommandPending,
-                text!["{to} already exists. Wait until etcd-manager has executed it, then ", Remedy::plan_again(),],
+                text![
+                    "{to} already exists. Wait until etcd-manager has executed it, then ",
+                    Remedy::plan_again()
+                ],
             )
             .into()),
         }
@@ -91,8 +128,8 @@ impl Export {
 
 fn already_applied() -> Refusal {
     let message = text![
-        "this plan was applied before. Check whether etcd-manager has restored the backup. If it has not, or if you \
-         want to restore it once more, ",
+        "this plan was applied before. Check whether etcd-manager has restored the backup. If it \
+         has not, or if you want to restore it once more, ",
         Remedy::plan_again(),
     ];
     Refusal::new(RefusalKind::AlreadyApplied, message)

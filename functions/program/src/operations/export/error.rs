@@ -18,12 +18,13 @@ pub(crate) enum ExportError {
     Refused(Refusal),
     /// The run failed. It wrote nothing that etcd-manager would use as a backup or a command.
     Failed(String),
-    /// The run failed, and will fail again until somebody changes something. It wrote nothing either.
+    /// The run failed, and will fail again until somebody changes something. It wrote nothing
+    /// either.
     Denied(String),
     /// The last answer was lost, so the backup or the command may exist.
     Unknown(String),
-    /// The call that writes the command failed, for this reason. The command may exist at this place, or etcd-manager
-    /// may have executed it already.
+    /// The call that writes the command failed, for this reason. The command may exist at this
+    /// place, or etcd-manager may have executed it already.
     Commanding(String, String),
     /// The command was not written, for this reason. The plan cannot be applied again.
     NotCommanded(String),
@@ -31,13 +32,21 @@ pub(crate) enum ExportError {
 
 impl From<Failure> for ExportError {
     fn from(failure: Failure) -> Self {
-        if failure.is_passing() { Self::Failed(failure.to_string()) } else { Self::Denied(failure.to_string()) }
+        if failure.is_passing() {
+            Self::Failed(failure.to_string())
+        } else {
+            Self::Denied(failure.to_string())
+        }
     }
 }
 
 impl From<Unreadable> for ExportError {
     fn from(Unreadable { why, is_passing }: Unreadable) -> Self {
-        if is_passing { Self::Failed(why) } else { Self::Denied(why) }
+        if is_passing {
+            Self::Failed(why)
+        } else {
+            Self::Denied(why)
+        }
     }
 }
 
@@ -51,16 +60,27 @@ impl From<ExportError> for Stopped {
     fn from(error: ExportError) -> Self {
         let message = match error {
             ExportError::Refused(refusal) => return refusal.into(),
-            ExportError::Failed(why) => text!["{why}; no backup and no command was written. ", Remedy::again()],
+            ExportError::Failed(why) => text![
+                "{why}; no backup and no command was written. ",
+                Remedy::again()
+            ],
             ExportError::Denied(why) => {
-                text!["{why}; no backup and no command was written. Correct that first, then ", Remedy::again()]
+                text![
+                    "{why}; no backup and no command was written. Correct that first, then ",
+                    Remedy::again()
+                ]
             }
             ExportError::Unknown(why) => {
-                text!["{why}; it is not known whether anything was written. ", Remedy::again(), " to find out"]
+                text![
+                    "{why}; it is not known whether anything was written. ",
+                    Remedy::again(),
+                    " to find out"
+                ]
             }
             ExportError::Commanding(why, to) => text![
-                "{why}; it is not known whether the command {to} was written. Do not apply this plan again. Check \
-                 whether that file exists, and whether etcd-manager has restored the backup. If neither is so, ",
+                "{why}; it is not known whether the command {to} was written. Do not apply this \
+                 plan again. Check whether that file exists, and whether etcd-manager has \
+                 restored the backup. If neither is so, ",
                 Remedy::plan_again(),
             ],
             ExportError::NotCommanded(why) => {
@@ -71,7 +91,10 @@ impl From<ExportError> for Stopped {
                 ]
             }
         };
-        let nothing = IncompleteResult { outcome: Outcome::Incomplete, warnings: Vec::new() };
+        let nothing = IncompleteResult {
+            outcome: Outcome::Incomplete,
+            warnings: Vec::new(),
+        };
         Self::failed(FailureKind::ExportIncomplete, message).after(Done::Other(json!(nothing)))
     }
 }

@@ -4,12 +4,14 @@ use std::io::{self, Write};
 
 use tokio::sync::mpsc::Sender;
 
-/// The size of a part in bytes. S3 accepts at most 10,000 parts of at least 5 MiB; only the last one may be smaller.
+/// The size of a part in bytes. S3 accepts at most 10,000 parts of at least 5 MiB; only the last
+/// one may be smaller.
 const PART: usize = 8 << 20;
 /// How many parts are sent at once.
 pub(crate) const AT_ONCE: usize = 4;
 
-/// Collects data, and hands over each full part. It waits while the maximum number of parts is being sent.
+/// Collects data, and hands over each full part. It waits while the maximum number of parts is
+/// being sent.
 pub(crate) struct Parts {
     part: Vec<u8>,
     into: Sender<Vec<u8>>,
@@ -17,7 +19,10 @@ pub(crate) struct Parts {
 
 impl Parts {
     pub(crate) fn new(into: Sender<Vec<u8>>) -> Self {
-        Self { part: Vec::with_capacity(PART), into }
+        Self {
+            part: Vec::with_capacity(PART),
+            into,
+        }
     }
 
     /// Hands over the last part.

@@ -18,39 +18,67 @@ use crate::operations::export::error::ExportError;
 impl Export {
     /// The place of an etcd cluster's store.
     pub(crate) fn place(&self, etcd_cluster: &EtcdClusterId) -> Place {
-        self.config.store.of(etcd_cluster.cluster.as_str(), etcd_cluster.name.as_str())
+        self.config
+            .store
+            .of(etcd_cluster.cluster.as_str(), etcd_cluster.name.as_str())
     }
 
     /// The contents of an etcd cluster's store.
     pub(crate) async fn listed(&self, etcd_cluster: &EtcdClusterId) -> Result<Store, Failure> {
         let place = self.place(etcd_cluster);
         let objects = self.s3.list(&place.bucket, &place.keys()).await?;
-        let listing = Listing::of(&place, objects.iter().map(|object| (object.key.as_str(), object.bytes)));
-        let Listing { backups, has_created, commands } = listing;
-        Ok(Store { backups: backups.iter().map(backup).collect(), control: Control { has_created, commands } })
+        let listing = Listing::of(
+            &place,
+            objects
+                .iter()
+                .map(|object| (object.key.as_str(), object.bytes)),
+        );
+        let Listing {
+            backups,
+            has_created,
+            commands,
+        } = listing;
+        Ok(Store {
+            backups: backups.iter().map(backup).collect(),
+            control: Control {
+                has_created,
+                commands,
+            },
+        })
     }
 
     /// The file with the etcd cluster's spec, as etcd-manager wrote it.
     pub(crate) async fn spec(&self, place: &Place) -> Result<Option<Vec<u8>>, Failure> {
-        self.s3.get(&object(place, place.spec()), MOST_BYTES as u64).await
+        self.s3
+            .get(&object(place, place.spec()), MOST_BYTES as u64)
+            .await
     }
 
-    /// The stores of the etcd clusters that have recovery points, and the store of the one that the event names.
+    /// The stores of the etcd clusters that have recovery points, and the store of the one that the
+    /// event names.
     pub(crate) async fn stores(
         &self,
         observed: &Observed,
         scope: &Scope,
     ) -> BTreeMap<EtcdClusterId, Result<Store, String>> {
         let etcd_clusters = observed.etcd_clusters(scope);
-        let listed = join_all(etcd_clusters.iter().map(|etcd_cluster| self.listed(etcd_cluster))).await;
+        let listed = join_all(
+            etcd_clusters
+                .iter()
+                .map(|etcd_cluster| self.listed(etcd_cluster)),
+        )
+        .await;
         etcd_clusters
             .into_iter()
             .zip(listed)
-            .map(|(etcd_cluster, store)| (etcd_cluster, store.map_err(|failure| failure.to_string())))
+            .map(|(etcd_cluster, store)| {
+                (etcd_cluster, store.map_err(|failure| failure.to_string()))
+            })
             .collect()
     }
 
-    /// Writes the file that completes a backup or a command. If its answer is lost, the file may exist.
+    /// Writes the file that completes a backup or a command. If its answer is lost, the file may
+    /// exist.
     pub(crate) async fn put_before_deadline(
         &self,
         to: &s3::Place,
@@ -58,7 +86,9 @@ impl Export {
         deadline: Deadline,
     ) -> Result<s3::Put, ExportError> {
         let put = timeout_at(deadline.stop_waiting, Box::pin(self.s3.put_new(to, bytes))).await;
-        let put = put.map_err(|_| ExportError::Unknown(format!("S3 did not confirm in time that it stored {to}")))?;
+        let put = put.map_err(|_| {
+            ExportError::Unknown(format!("S3 did not confirm in time that it stored {to}"))
+        })?;
         put.map_err(|failure| match failure.meaning {
             Meaning::Unknown => ExportError::Unknown(failure.to_string()),
             _ => failure.into(),
@@ -68,7 +98,10 @@ impl Export {
 
 /// An object of a store.
 pub(crate) fn object(place: &Place, key: String) -> s3::Place {
-    s3::Place { bucket: place.bucket.clone(), key }
+    s3::Place {
+        bucket: place.bucket.clone(),
+        key,
+    }
 }
 
 fn backup(folder: &BackupFolder) -> Backup {

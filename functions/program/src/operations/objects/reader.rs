@@ -41,8 +41,9 @@ pub(crate) struct Read {
 }
 
 /// Why a database has nothing at all.
-const NO_KEYS: &str = "the database has no keys. Its etcd is new, or it keeps data of etcd v2, which lie outside the \
-                       database: `etcdctl migrate` of etcd 3.4 or older converts a copy of its data directory";
+const NO_KEYS: &str = "the database has no keys. Its etcd is new, or it keeps data of etcd v2, \
+                       which lie outside the database: `etcdctl migrate` of etcd 3.4 or older \
+                       converts a copy of its data directory";
 
 pub(crate) struct Reader<'a> {
     pub(crate) wanted: &'a Wanted,
@@ -64,27 +65,40 @@ impl Reader<'_> {
         which: Option<WhichSnapshot>,
         is_enough: fn(&Index) -> bool,
     ) -> Result<Read, Failed> {
-        let (None, Some(which)) = (&have, which) else { return self.file(have.ok_or_else(unnamed)?).await };
-        match self.search(which, async |read: Read| Ok(is_enough(&read.index).then_some(read))).await? {
+        let (None, Some(which)) = (&have, which) else {
+            return self.file(have.ok_or_else(unnamed)?).await;
+        };
+        match self
+            .search(which, async |read: Read| {
+                Ok(is_enough(&read.index).then_some(read))
+            })
+            .await?
+        {
             Searched::Found(read) => Ok(read),
             Searched::NotFound(refusal) => Err(refusal.into()),
         }
     }
 
-    /// Reads the recovery points that are meant, the newest first, until `judge` makes something of one.
+    /// Reads the recovery points that are meant, the newest first, until `judge` makes something of
+    /// one.
     pub(crate) async fn search<T>(
         &self,
         which: WhichSnapshot,
         mut judge: impl AsyncFnMut(Read) -> Result<Option<T>, Failed>,
     ) -> Result<Searched<T>, Failed> {
-        let aws @ (Objects { ec2, config, .. }, Run { deadline, .. }) = self.aws.ok_or_else(unnamed)?;
+        let aws @ (Objects { ec2, config, .. }, Run { deadline, .. }) =
+            self.aws.ok_or_else(unnamed)?;
         let observed = Box::pin(observe(ec2, &which)).await?;
         let (mut without, mut skipped) = (0, Vec::<Refusal>::new());
         for choice in backwards(&observed, &which, self.before, &config.clusters) {
             match Box::pin(async { self.point(aws, choice?).await }).await {
                 Ok(mut read) => {
-                    let told = skipped.iter().map(|one| text!["a newer recovery point was skipped: ", &one.message]);
-                    read.warnings.extend(told.map(|told| Warning::new(WarningType::ObjectsIncomplete, told)));
+                    let told = skipped
+                        .iter()
+                        .map(|one| text!["a newer recovery point was skipped: ", &one.message]);
+                    read.warnings.extend(
+                        told.map(|told| Warning::new(WarningType::ObjectsIncomplete, told)),
+                    );
                     match Box::pin(judge(read)).await? {
                         Some(found) => return Ok(Searched::Found(found)),
                         None => without += 1,
@@ -95,12 +109,21 @@ impl Reader<'_> {
             }
         }
         // What was named is enough if it can be read, so it was refused.
-        let WhichSnapshot::Point { etcd_cluster, point, .. } = which else { return Err(skipped.remove(0).into()) };
+        let WhichSnapshot::Point {
+            etcd_cluster,
+            point,
+            ..
+        } = which
+        else {
+            return Err(skipped.remove(0).into());
+        };
         let refusal = match point {
             WhichPoint::Latest => not_found(&etcd_cluster, self.before, without, &skipped),
             WhichPoint::Slot(_) => skipped.remove(0),
         };
-        Ok(Searched::NotFound(Box::pin(ec2.or_instead(refusal, &etcd_cluster, deadline.stop_waiting)).await))
+        Ok(Searched::NotFound(
+            Box::pin(ec2.or_instead(refusal, &etcd_cluster, deadline.stop_waiting)).await,
+        ))
     }
 
     async fn index(&self, db: LocalFile) -> Result<Index, Failed> {
@@ -109,25 +132,57 @@ impl Reader<'_> {
     }
 
     /// Reads the caller's file. There may be two, so each message names it.
-    async fn file(&self, Opened { name, file, doubts, .. }: Opened) -> Result<Read, Failed> {
-        let index = self.index(file).await.map_err(|failed| failed.about(&name))?;
+    async fn file(
+        &self,
+        Opened {
+            name, file, doubts, ..
+        }: Opened,
+    ) -> Result<Read, Failed> {
+        let index = self
+            .index(file)
+            .await
+            .map_err(|failed| failed.about(&name))?;
         if !index.has_keys {
-            return Err(Failed::from(Refusal::new(RefusalKind::UnsupportedSnapshot, NO_KEYS)).about(&name));
+            return Err(
+                Failed::from(Refusal::new(RefusalKind::UnsupportedSnapshot, NO_KEYS)).about(&name),
+            );
         }
-        let warning = |doubt| Warning::new(WarningType::ObjectsIncomplete, format!("{name}: {doubt}"));
-        Ok(Read { warnings: doubts.iter().chain(&index.doubts).map(warning).collect(), index, source: None })
+        let warning =
+            |doubt| Warning::new(WarningType::ObjectsIncomplete, format!("{name}: {doubt}"));
+        Ok(Read {
+            warnings: doubts.iter().chain(&index.doubts).map(warning).collect(),
+            index,
+            source: None,
+        })
     }
 
     /// Reads the first snapshot of a recovery point whose database is not damaged.
-    async fn point(&self, aws: (&Objects, Run<'_>), Choice { candidates, warnings }: Choice) -> Result<Read, Failed> {
+    async fn point(
+        &self,
+        aws: (&Objects, Run<'_>),
+        Choice {
+            candidates,
+            warnings,
+        }: Choice,
+    ) -> Result<Read, Failed> {
         let mut refused = Refusal::new(RefusalKind::IncompleteRecoveryPoint, "it has no snapshot");
         for candidate in candidates {
             match self.snapshot(aws, &candidate).await {
                 Err(Failed::Refused(Refusal { kind, message })) => {
-                    refused =
-                        Refusal::new(kind, text![format!("{}: {}: ", candidate.slot, candidate.snapshot), message]);
+                    refused = Refusal::new(
+                        kind,
+                        text![
+                            format!("{}: {}: ", candidate.slot, candidate.snapshot),
+                            message
+                        ],
+                    );
                 }
-                read => return read.map(|read| Read { warnings: [read.warnings, warnings].concat(), ..read }),
+                read => {
+                    return read.map(|read| Read {
+                        warnings: [read.warnings, warnings].concat(),
+                        ..read
+                    });
+                }
             }
         }
         Err(refused.into())
@@ -136,19 +191,48 @@ impl Reader<'_> {
     async fn snapshot(
         &self,
         (Objects { ec2, ebs, .. }, Run { deadline, sink, .. }): (&Objects, Run<'_>),
-        Candidate { snapshot, lineage, slot, .. }: &Candidate,
+        Candidate {
+            snapshot,
+            lineage,
+            slot,
+            ..
+        }: &Candidate,
     ) -> Result<Read, Failed> {
         sink.progress(Progress::Doing(&format!("Reading {snapshot}, of {slot}")));
-        let limits = ReadLimits { concurrency: ec2.concurrency(), memory: MEMORY, deadline: deadline.stop_starting };
+        let limits = ReadLimits {
+            concurrency: ec2.concurrency(),
+            memory: MEMORY,
+            deadline: deadline.stop_starting,
+        };
         let (findings, db) = downloaded_database(ebs, snapshot, limits).await?;
-        let why = findings.reason.clone().unwrap_or_else(|| "it has no database".to_owned());
-        let index = self.index(db.ok_or(Refusal::new(RefusalKind::CorruptSnapshot, why))?).await?;
-        let told =
-            [doubts(&findings), index.doubts.clone(), Vec::from_iter((!index.has_keys).then(|| NO_KEYS.to_owned()))];
-        let warning = |doubt| lineage.warning(WarningType::ObjectsIncomplete, format!("{snapshot}: {doubt}"));
-        let source =
-            Source { recovery_point: slot.time(), snapshot: snapshot.to_string(), member: lineage.member.to_string() };
-        Ok(Read { index, source: Some(source), warnings: told.iter().flatten().map(warning).collect() })
+        let why = findings
+            .reason
+            .clone()
+            .unwrap_or_else(|| "it has no database".to_owned());
+        let index = self
+            .index(db.ok_or(Refusal::new(RefusalKind::CorruptSnapshot, why))?)
+            .await?;
+        let told = [
+            doubts(&findings),
+            index.doubts.clone(),
+            Vec::from_iter((!index.has_keys).then(|| NO_KEYS.to_owned())),
+        ];
+        let warning = |doubt| {
+            lineage.warning(
+                WarningType::ObjectsIncomplete,
+                format!("{snapshot}: {doubt}"),
+            )
+        };
+        let source = Source {
+            recovery_point: slot.time(),
+            snapshot: snapshot.to_string(),
+            member: lineage.member.to_string(),
+        };
+        Ok(Read {
+            index,
+            source: Some(source),
+            warnings: told.iter().flatten().map(warning).collect(),
+        })
     }
 }
 
@@ -160,9 +244,15 @@ async fn observe(ec2: &Ec2, which: &WhichSnapshot) -> Result<Observed, Failure> 
     let permit = ec2.permit().await;
     let (snapshots, unreadable) = match which {
         WhichSnapshot::Snapshot(id) => ec2.account_snapshot(id, &permit).await?,
-        WhichSnapshot::Point { etcd_cluster, .. } => ec2.marked_snapshots(&Scope::from(etcd_cluster), &permit).await?,
+        WhichSnapshot::Point { etcd_cluster, .. } => {
+            ec2.marked_snapshots(&Scope::from(etcd_cluster), &permit)
+                .await?
+        }
     };
-    Ok(Observed { snapshots, unreadable })
+    Ok(Observed {
+        snapshots,
+        unreadable,
+    })
 }
 
 /// Why there is no answer. Nothing was changed.
@@ -180,7 +270,9 @@ pub(crate) enum Failed {
 impl Failed {
     fn about(self, name: &str) -> Self {
         match self {
-            Self::Refused(Refusal { kind, message }) => Refusal::new(kind, text!["{name}: ", message]).into(),
+            Self::Refused(Refusal { kind, message }) => {
+                Refusal::new(kind, text!["{name}: ", message]).into()
+            }
             Self::Unclear(why) => Self::Unclear(text!["{name}: ", why]),
             Self::NotRead(why) => Self::NotRead(format!("{name}: {why}")),
             Self::NotTaken(_) => self,
@@ -193,8 +285,13 @@ impl From<NoIndex> for Failed {
         match why {
             NoIndex::Fault(fault) => fault.into(),
             NoIndex::Shared(ref prefixes) => {
-                let first = prefixes.first().map(|prefix| printable::sentence(prefix).to_string());
-                Self::Unclear(text!["{why}. To choose the first, ", Remedy::Again(valued("etcd_prefix", first))])
+                let first = prefixes
+                    .first()
+                    .map(|prefix| printable::sentence(prefix).to_string());
+                Self::Unclear(text![
+                    "{why}. To choose the first, ",
+                    Remedy::Again(valued("etcd_prefix", first))
+                ])
             }
         }
     }
@@ -223,7 +320,11 @@ impl From<Fault> for Failed {
         match fault {
             Fault::Unreadable(unreadable) => unreadable.into(),
             Fault::Unsupported(why) => Refusal::new(RefusalKind::UnsupportedSnapshot, why).into(),
-            fault => Refusal::new(RefusalKind::CorruptSnapshot, format!("the database is damaged: {fault}")).into(),
+            fault => Refusal::new(
+                RefusalKind::CorruptSnapshot,
+                format!("the database is damaged: {fault}"),
+            )
+            .into(),
         }
     }
 }

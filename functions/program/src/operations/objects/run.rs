@@ -29,7 +29,11 @@ impl Operation for Objects {
 
     fn new(config: Shared, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.concurrency);
-        Self { config, ec2, ebs: Ebs::new(sdk) }
+        Self {
+            config,
+            ec2,
+            ebs: Ebs::new(sdk),
+        }
     }
 
     fn accept(&self, event: Event, _: Run<'_>) -> Result<Asked, Text> {
@@ -38,17 +42,28 @@ impl Operation for Objects {
 
     /// The answer has all objects at once, so there is a limit. [`Asked::answer`] has none.
     async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Answer, Stopped> {
-        Ok(match asked.answer(Databases::default(), Some((self, run))).await? {
-            Found::Whole(answer) => answer,
-            Found::Objects(got) => Answer::Get(blocking(move || got.collected()).await.map_err(Failed::from)??),
-        })
+        Ok(
+            match asked
+                .answer(Databases::default(), Some((self, run)))
+                .await?
+            {
+                Found::Whole(answer) => answer,
+                Found::Objects(got) => Answer::Get(
+                    blocking(move || got.collected())
+                        .await
+                        .map_err(Failed::from)??,
+                ),
+            },
+        )
     }
 }
 
-/// The refusal of an answer that Lambda would not take. A part of a namespace would look like all of it.
+/// The refusal of an answer that Lambda would not take. A part of a namespace would look like all
+/// of it.
 pub(crate) fn too_long() -> Refusal {
     let message = text![
-        "the result has more than {MOST_ANSWER} bytes, the most that a function can return. Ask for one ",
+        "the result has more than {MOST_ANSWER} bytes, the most that a function can return. Ask \
+         for one ",
         field("namespace"),
         ", ",
         field("kind"),
@@ -86,20 +101,40 @@ impl Got {
     }
 
     /// Passes on each object, and returns what the operator should know.
-    pub(crate) fn each(&self, take: impl FnMut(Object) -> Result<(), Failed>) -> Result<Vec<Warning>, Failed> {
-        Ok([self.read.warnings.clone(), self.read.index.get(self.form, take)?].concat())
+    pub(crate) fn each(
+        &self,
+        take: impl FnMut(Object) -> Result<(), Failed>,
+    ) -> Result<Vec<Warning>, Failed> {
+        Ok([
+            self.read.warnings.clone(),
+            self.read.index.get(self.form, take)?,
+        ]
+        .concat())
     }
 
-    /// The whole answer. It stops as soon as the objects have more bytes than a function can return.
+    /// The whole answer. It stops as soon as the objects have more bytes than a function can
+    /// return.
     fn collected(&self) -> Result<ObjectsResult, Failed> {
         let (mut items, mut bytes) = (Vec::new(), 0);
         let warnings = self.each(|object| {
             bytes += serde_json::to_vec(&object).map_or(0, |json| json.len());
             items.push(object);
-            if bytes > MOST_ANSWER { Err(too_long().into()) } else { Ok(()) }
+            if bytes > MOST_ANSWER {
+                Err(too_long().into())
+            } else {
+                Ok(())
+            }
         })?;
-        let list = List { api_version: "v1".to_owned(), kind: "List".to_owned(), items };
-        Ok(ObjectsResult { source: self.read.source.clone(), list, warnings })
+        let list = List {
+            api_version: "v1".to_owned(),
+            kind: "List".to_owned(),
+            items,
+        };
+        Ok(ObjectsResult {
+            source: self.read.source.clone(),
+            list,
+            warnings,
+        })
     }
 }
 
@@ -112,47 +147,115 @@ pub(crate) struct Asked {
 
 impl Asked {
     /// `files`: whether the caller has a database, and one to compare with.
-    pub(crate) fn accept(event: Event, clusters: &ClusterSet, files: (bool, bool)) -> Result<Self, Text> {
+    pub(crate) fn accept(
+        event: Event,
+        clusters: &ClusterSet,
+        files: (bool, bool),
+    ) -> Result<Self, Text> {
         let request = Request::accept(&event, clusters, files)?;
-        let Event { namespace, kind, name, selector, etcd_prefix: prefix, .. } = event.clone();
+        let Event {
+            namespace,
+            kind,
+            name,
+            selector,
+            etcd_prefix: prefix,
+            ..
+        } = event.clone();
         let kind = kind.filter(|kind| !kind.eq_ignore_ascii_case("all"));
-        let selector = selector.map(|text| text.parse().map_err(|why: String| about("selector", why))).transpose()?;
-        Ok(Self { event, request, wanted: Wanted { namespace, kind, name, selector, prefix, ..Wanted::default() } })
+        let selector = selector
+            .map(|text| text.parse().map_err(|why: String| about("selector", why)))
+            .transpose()?;
+        Ok(Self {
+            event,
+            request,
+            wanted: Wanted {
+                namespace,
+                kind,
+                name,
+                selector,
+                prefix,
+                ..Wanted::default()
+            },
+        })
     }
 
     /// Answers it. `aws` reads the databases that the caller does not have.
-    pub(crate) async fn answer(self, have: Databases, aws: Option<(&Objects, Run<'_>)>) -> Result<Found, Failed> {
-        let Self { event, request, wanted } = self;
-        let reader = Reader { wanted: &wanted, before: request.before, aws };
-        let is_enough = if request.mode == Mode::Find { Index::has_one } else { |_: &Index| true };
+    pub(crate) async fn answer(
+        self,
+        have: Databases,
+        aws: Option<(&Objects, Run<'_>)>,
+    ) -> Result<Found, Failed> {
+        let Self {
+            event,
+            request,
+            wanted,
+        } = self;
+        let reader = Reader {
+            wanted: &wanted,
+            before: request.before,
+            aws,
+        };
+        let is_enough = if request.mode == Mode::Find {
+            Index::has_one
+        } else {
+            |_: &Index| true
+        };
         let read = reader.read(have.from, request.from, is_enough).await?;
         Ok(match request.mode {
             Mode::List => {
-                let Read { index, source, warnings } = read;
-                let answer = Answer::List(Inventory { source, objects: index.counts(), warnings });
+                let Read {
+                    index,
+                    source,
+                    warnings,
+                } = read;
+                let answer = Answer::List(Inventory {
+                    source,
+                    objects: index.counts(),
+                    warnings,
+                });
                 // Freeing a large file takes time, for which nobody has to wait.
                 tokio::task::spawn_blocking(|| drop(index));
                 Found::Whole(answer)
             }
             Mode::Diff => {
                 let (from, of_from) = contents(read).await?;
-                let (to, of_to) = contents(reader.read(have.to, request.to, is_enough).await?).await?;
+                let (to, of_to) =
+                    contents(reader.read(have.to, request.to, is_enough).await?).await?;
                 Found::Whole(Answer::Diff(diff(from, to, [of_from, of_to].concat())))
             }
             Mode::Get => {
-                let form = Form { secrets: event.secrets == Some(true), as_stored: event.as_stored == Some(true) };
+                let form = Form {
+                    secrets: event.secrets == Some(true),
+                    as_stored: event.as_stored == Some(true),
+                };
                 Found::Objects(Box::new(Got { read, form }))
             }
             Mode::Find => {
-                let source: Source = read.source.ok_or_else(|| Refusal::invalid("cluster: is missing"))?;
-                let objects: Vec<Named> = read.index.heads().into_iter().map(|head| head.identity.into()).collect();
+                let source: Source = read
+                    .source
+                    .ok_or_else(|| Refusal::invalid("cluster: is missing"))?;
+                let objects: Vec<Named> = read
+                    .index
+                    .heads()
+                    .into_iter()
+                    .map(|head| head.identity.into())
+                    .collect();
                 let next_steps = steps_to_get(&event, &source, &objects);
-                Found::Whole(Answer::Find(FoundAt { source, objects, next_steps, warnings: read.warnings }))
+                Found::Whole(Answer::Find(FoundAt {
+                    source,
+                    objects,
+                    next_steps,
+                    warnings: read.warnings,
+                }))
             }
         })
     }
 }
 
-async fn contents(Read { index, warnings, .. }: Read) -> Result<(Contents, Vec<Warning>), Failed> {
+async fn contents(
+    Read {
+        index, warnings, ..
+    }: Read,
+) -> Result<(Contents, Vec<Warning>), Failed> {
     Ok((blocking(move || index.contents()).await??, warnings))
 }

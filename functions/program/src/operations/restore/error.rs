@@ -10,8 +10,17 @@ use crate::operations::{Done, Stopped};
 
 /// EC2 could not be asked. Nothing was changed.
 pub(super) fn unobserved(failure: Failure) -> Stopped {
-    let first = if failure.is_passing() { "" } else { "correct that first, then " };
-    let message = text!["nothing was changed: ", failure.message, "; {first}", Remedy::again()];
+    let first = if failure.is_passing() {
+        ""
+    } else {
+        "correct that first, then "
+    };
+    let message = text![
+        "nothing was changed: ",
+        failure.message,
+        "; {first}",
+        Remedy::again()
+    ];
     let nothing = json!({"outcome": "interrupted", "steps": [], "warnings": []});
     Stopped::failed(FailureKind::RestoreInterrupted, message).after(Done::Other(nothing))
 }

@@ -1,4 +1,5 @@
-//! Writes the result of a run to the log: a line for each warning, one with all facts, and the next events.
+//! Writes the result of a run to the log: a line for each warning, one with all facts, and the next
+//! events.
 
 use etcd_backup_core::restore::{RestoreResult, StepState};
 use tracing::{info, warn};
@@ -8,8 +9,18 @@ pub(crate) fn result(result: &RestoreResult) {
     for warning in &result.warnings {
         warn!("{warning}");
     }
-    let count = |state| result.steps.iter().filter(|step| step.state == state).count();
-    let (done, already, planned) = (count(StepState::Done), count(StepState::Already), count(StepState::Planned));
+    let count = |state| {
+        result
+            .steps
+            .iter()
+            .filter(|step| step.state == state)
+            .count()
+    };
+    let (done, already, planned) = (
+        count(StepState::Done),
+        count(StepState::Already),
+        count(StepState::Planned),
+    );
     info!(
         outcome = ?result.outcome,
         cluster = %result.cluster,
@@ -26,7 +37,10 @@ pub(crate) fn result(result: &RestoreResult) {
         result.cluster
     );
     // The caller's connection may be gone.
-    for (what, event) in [("starts the next stage", &result.then), ("undoes it", &result.undo)] {
+    for (what, event) in [
+        ("starts the next stage", &result.then),
+        ("undoes it", &result.undo),
+    ] {
         if let Some(event) = event {
             info!("This event {what}: {event}");
         }

@@ -1,5 +1,5 @@
-//! Makes volumes from etcd snapshots, gives them to the members of kops clusters, and can undo that. It also lists the
-//! recovery points, and plans restores.
+//! Makes volumes from etcd snapshots, gives them to the members of kops clusters, and can undo
+//! that. It also lists the recovery points, and plans restores.
 
 mod error;
 mod execute;

@@ -1,4 +1,5 @@
-//! Handles a batch of EC2's notifications. One listing is enough to ignore all that are about other people's snapshots.
+//! Handles a batch of EC2's notifications. One listing is enough to ignore all that are about other
+//! people's snapshots.
 
 use etcd_backup_core::backup::Report;
 use etcd_backup_core::contract::notification::DetailType;
@@ -16,9 +17,14 @@ use crate::aws::time;
 use crate::operations::{Run, Stopped};
 
 impl Verify {
-    /// Returns the ids of the messages that have to be delivered again. If EC2 does not answer for now, these are all.
-    /// That is no failure, because most messages are about other people's snapshots.
-    pub(crate) async fn notified(&self, batch: &Batch, run: Run<'_>) -> Result<Vec<String>, Stopped> {
+    /// Returns the ids of the messages that have to be delivered again. If EC2 does not answer for
+    /// now, these are all. That is no failure, because most messages are about other people's
+    /// snapshots.
+    pub(crate) async fn notified(
+        &self,
+        batch: &Batch,
+        run: Run<'_>,
+    ) -> Result<Vec<String>, Stopped> {
         answer(&Running { verify: self, run }, batch).await
     }
 }
@@ -27,7 +33,10 @@ async fn answer(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Sto
     let observed = match observe(running, batch).await {
         Ok(observed) => observed,
         Err(failure) if failure.is_passing() => {
-            warn!("{} notifications were not handled and must be delivered again: {failure}", batch.0.len());
+            warn!(
+                "{} notifications were not handled and must be delivered again: {failure}",
+                batch.0.len()
+            );
             return Ok(batch.0.iter().map(|message| message.id.clone()).collect());
         }
         Err(failure) => return Err(failed(format!("nothing was examined: {failure}"))),
@@ -36,7 +45,10 @@ async fn answer(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Sto
     for why in &plan.passed_over {
         info!("Nothing to do: {why}");
     }
-    let unreadable = batch.unreadable().inspect(|why| warn!("A notification cannot be read: {why}")).count();
+    let unreadable = batch
+        .unreadable()
+        .inspect(|why| warn!("A notification cannot be read: {why}"))
+        .count();
     let untold = announce(running, &plan).await;
     let mut examinations = plan.examinations();
     let (_, outcomes) = running.examine(&mut examinations, &observed).await;
@@ -45,8 +57,18 @@ async fn answer(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Sto
     if let Err(why) = metrics::notifications_failed(failed, running.run.sink) {
         warn!("{why}");
     }
-    let again: Vec<String> = untold.into_iter().chain(unread.again).map(str::to_owned).collect();
-    info!(messages = batch.0.len(), points = plan.points.len(), failed, again = again.len(), "Notifications handled");
+    let again: Vec<String> = untold
+        .into_iter()
+        .chain(unread.again)
+        .map(str::to_owned)
+        .collect();
+    info!(
+        messages = batch.0.len(),
+        points = plan.points.len(),
+        failed,
+        again = again.len(),
+        "Notifications handled"
+    );
     Ok(again)
 }
 
@@ -54,24 +76,45 @@ async fn answer(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Sto
 async fn observe(running: &Running<'_>, batch: &Batch) -> Result<Observed, Failure> {
     let settings = &running.verify.config.settings;
     let notified = running.observe(&batch.to_observe(settings)).await?;
-    let around = running.observe(&batch.to_observe_around(&notified, settings)).await?;
+    let around = running
+        .observe(&batch.to_observe_around(&notified, settings))
+        .await?;
     Ok(notified.and(around))
 }
 
 /// Announces our snapshots that failed. Returns the messages of those that it could not announce.
 async fn announce<'a>(running: &Running<'_>, plan: &'a BatchPlan) -> Vec<&'a str> {
-    let told = plan.failed.iter().map(|Announcement { report, messages }| async move {
-        let unsent = publish(running, report).await.err()?;
-        warn!("A failed backup could not be announced and must be delivered again: {}", unsent.message.as_str());
-        Some(messages.iter().map(String::as_str))
-    });
-    join_all(told).await.into_iter().flatten().flatten().collect()
+    let told = plan
+        .failed
+        .iter()
+        .map(|Announcement { report, messages }| async move {
+            let unsent = publish(running, report).await.err()?;
+            warn!(
+                "A failed backup could not be announced and must be delivered again: {}",
+                unsent.message.as_str()
+            );
+            Some(messages.iter().map(String::as_str))
+        });
+    join_all(told)
+        .await
+        .into_iter()
+        .flatten()
+        .flatten()
+        .collect()
 }
 
 async fn publish(running: &Running<'_>, report: &Report) -> Result<(), Warning> {
     let failure = report.failure.as_deref();
     let detail = with_failure(|most| fit(&report.result, most), failure, MOST_DETAIL);
-    running.verify.events.publish(DetailType::BackupFailed, &detail, running.run.deadline.left()).await?;
+    running
+        .verify
+        .events
+        .publish(
+            DetailType::BackupFailed,
+            &detail,
+            running.run.deadline.left(),
+        )
+        .await?;
     warn!("Announced a failed backup: {}", failure.unwrap_or_default());
     Ok(())
 }

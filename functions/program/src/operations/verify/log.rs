@@ -9,7 +9,10 @@ pub(crate) fn warnings(answer: &Answer) {
         Answer::Point(_) | Answer::Nothing(_) => &[],
         Answer::Sweep(sweep) => &sweep.warnings,
     };
-    let of_points = answer.points().iter().flat_map(|point: &VerifyResult| &point.warnings);
+    let of_points = answer
+        .points()
+        .iter()
+        .flat_map(|point: &VerifyResult| &point.warnings);
     for warning in own.iter().chain(of_points) {
         warn!("{warning}");
     }

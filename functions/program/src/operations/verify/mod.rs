@@ -36,7 +36,12 @@ impl Operation for Verify {
     fn new(config: VerifyConfig, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.shared.concurrency);
         let events = Events::new(sdk, config.shared.event_bus.clone());
-        Self { config, ec2, ebs: Ebs::new(sdk), events }
+        Self {
+            config,
+            ec2,
+            ebs: Ebs::new(sdk),
+            events,
+        }
     }
 
     fn accept(&self, event: Event, _: Run<'_>) -> Result<Request, Text> {
@@ -50,7 +55,11 @@ impl Operation for Verify {
 
 /// The error if nothing was examined.
 pub(crate) fn failed(why: impl Into<Text>) -> Stopped {
-    let nothing =
-        SweepResult { outcome: Outcome::Incomplete, recovery_points: Vec::new(), left: 0, warnings: Vec::new() };
+    let nothing = SweepResult {
+        outcome: Outcome::Incomplete,
+        recovery_points: Vec::new(),
+        left: 0,
+        warnings: Vec::new(),
+    };
     Stopped::failed(FailureKind::VerifyIncomplete, why).after(Done::Verify(Answer::Sweep(nothing)))
 }

@@ -12,7 +12,8 @@ use etcd_backup_core::contract::error::Refusal;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::ec2::ids::{Cluster, SnapshotId, VolumeId};
 use etcd_backup_core::recover::{
-    self, Action, Answer, Call, Job, Next, Observed, Phase, Proposal, Proposed, Request, Settings, Stop, Way,
+    self, Action, Answer, Call, Job, Next, Observed, Phase, Proposal, Proposed, Request, Settings,
+    Stop, Way,
 };
 use etcd_backup_core::restore::RestoreId;
 use etcd_backup_core::text;
@@ -31,13 +32,15 @@ use crate::operations::sink::{Progress, Sink};
 
 /// The pause between two looks while the recovery keeps the API down, and at other times.
 const PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
-/// How often the snapshots that a proposal could not read are read again. One block that fails ends a reading.
+/// How often the snapshots that a proposal could not read are read again. One block that fails ends
+/// a reading.
 const READ_AGAIN: u32 = 5;
 /// How long a call is repeated that fails for now, or has no effect.
 const REPEATED_FOR: SignedDuration = SignedDuration::from_mins(15);
 
 /// The beginning of the message about credentials that have expired.
-pub(crate) const RENEW_CREDENTIALS: &str = "your AWS credentials have expired. Renew them, and run the same command";
+pub(crate) const RENEW_CREDENTIALS: &str =
+    "your AWS credentials have expired. Renew them, and run the same command";
 
 /// One run for one cluster.
 pub(crate) struct Recovery<'a> {
@@ -85,7 +88,10 @@ impl Halt {
     fn into_text(self) -> Text {
         match self {
             Self::GaveUp(why) | Self::Expired(why) => why,
-            Self::Refused(refusals) => Text::join(refusals.into_iter().map(|refusal| refusal.message), ". Also, "),
+            Self::Refused(refusals) => Text::join(
+                refusals.into_iter().map(|refusal| refusal.message),
+                ". Also, ",
+            ),
         }
     }
 }
@@ -126,7 +132,8 @@ impl<'a> Recovery<'a> {
             let id = RestoreId::new(self.ec2.now(), fastrand::u32(..));
             match recover::propose(&self.observed, request, &self.settings, &id) {
                 Proposed::Read(snapshots) => {
-                    self.sink.progress(Progress::Doing("Reading a recovery point"));
+                    self.sink
+                        .progress(Progress::Doing("Reading a recovery point"));
                     match self.read(&snapshots).await {
                         Err(failure) if failure.is_passing() && failed < READ_AGAIN => failed += 1,
                         read => read?,
@@ -137,51 +144,97 @@ impl<'a> Recovery<'a> {
         }
     }
 
-    /// Does what the operator has confirmed, until it has ended or has to stop. `tell` shows her advice while it waits.
+    /// Does what the operator has confirmed, until it has ended or has to stop. `tell` shows her
+    /// advice while it waits.
     pub(crate) async fn run(
         &mut self,
-        Proposal { record, answer, begin, .. }: Proposal,
+        Proposal {
+            record,
+            answer,
+            begin,
+            ..
+        }: Proposal,
         tell: &dyn Fn(Text),
     ) -> Answer {
-        let mut job = Job { id: record.id, way: answer.way, since: self.ec2.now(), phase: None };
-        let was_warned = answer.warnings.iter().any(|warning| warning.kind == WarningType::StatusChecksUnknown);
+        let mut job = Job {
+            id: record.id,
+            way: answer.way,
+            since: self.ec2.now(),
+            phase: None,
+        };
+        let was_warned = answer
+            .warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::StatusChecksUnknown);
         let mut answer = match self.begin_and_drive(&begin, &mut job, tell).await {
-            Ok(()) => match self.observed.records().iter().find(|record| record.id == job.id) {
+            Ok(()) => match self
+                .observed
+                .records()
+                .iter()
+                .find(|record| record.id == job.id)
+            {
                 Some(record) => recover::ended(&self.observed, record),
                 None => self.stopped(&job, "its record is gone".into(), None),
             },
-            Err(Halt::Refused(refusals)) => recover::refused(&self.observed.cluster, job.way, refusals),
+            Err(Halt::Refused(refusals)) => {
+                recover::refused(&self.observed.cluster, job.way, refusals)
+            }
             Err(Halt::Expired(why)) => self.stopped(&job, why, None),
             Err(Halt::GaveUp(why)) => {
                 // The phase has not ended, so it is not shown as passed.
-                let mut giving_up = Job { phase: None, ..job.clone() };
-                let given_back = self.drive(recover::after_giving_up, &mut giving_up, tell).await;
+                let mut giving_up = Job {
+                    phase: None,
+                    ..job.clone()
+                };
+                let given_back = self
+                    .drive(recover::after_giving_up, &mut giving_up, tell)
+                    .await;
                 self.stopped(&job, why, given_back.err().map(Halt::into_text))
             }
         };
         if !was_warned {
-            answer.warnings.extend(self.observed.status_checks.warning());
+            answer
+                .warnings
+                .extend(self.observed.status_checks.warning());
         }
-        answer.warnings.extend(self.left_out.iter().map(|(call, failure)| match call {
-            Call::Snapshot(new) => {
-                Warning::new(WarningType::NotExamined, format!("{} got no snapshot: {failure}", new.volume))
-            }
-            Call::Delete(probe) => {
-                Warning::new(WarningType::DeletionRefused, format!("the probe {probe} is left: {failure}"))
-            }
-            _ => Warning::new(
-                WarningType::LabelsRefused,
-                format!("a new volume has other custom tags than the old one: {failure}"),
-            ),
-        }));
+        answer
+            .warnings
+            .extend(self.left_out.iter().map(|(call, failure)| match call {
+                Call::Snapshot(new) => Warning::new(
+                    WarningType::NotExamined,
+                    format!("{} got no snapshot: {failure}", new.volume),
+                ),
+                Call::Delete(probe) => Warning::new(
+                    WarningType::DeletionRefused,
+                    format!("the probe {probe} is left: {failure}"),
+                ),
+                _ => Warning::new(
+                    WarningType::LabelsRefused,
+                    format!("a new volume has other custom tags than the old one: {failure}"),
+                ),
+            }));
         answer
     }
 
     fn stopped(&self, job: &Job, why: Text, nodes_stay_down: Option<Text>) -> Answer {
-        recover::stopped(&self.observed, job, Stop { why, nodes_stay_down }, &self.settings, self.ec2.now())
+        recover::stopped(
+            &self.observed,
+            job,
+            Stop {
+                why,
+                nodes_stay_down,
+            },
+            &self.settings,
+            self.ec2.now(),
+        )
     }
 
-    async fn begin_and_drive(&mut self, begin: &[Call], job: &mut Job, tell: &dyn Fn(Text)) -> Result<(), Halt> {
+    async fn begin_and_drive(
+        &mut self,
+        begin: &[Call],
+        job: &mut Job,
+        tell: &dyn Fn(Text),
+    ) -> Result<(), Halt> {
         for call in begin {
             self.make(std::slice::from_ref(call)).await?;
         }
@@ -192,19 +245,34 @@ impl<'a> Recovery<'a> {
     }
 
     /// Does what `decide` says, until that is done or has to stop.
-    async fn drive(&mut self, decide: Decide, job: &mut Job, tell: &dyn Fn(Text)) -> Result<(), Halt> {
-        let (mut actions, mut failures, mut long_wait) = (Streak::default(), Streak::default(), LongWait::default());
+    async fn drive(
+        &mut self,
+        decide: Decide,
+        job: &mut Job,
+        tell: &dyn Fn(Text),
+    ) -> Result<(), Halt> {
+        let (mut actions, mut failures, mut long_wait) =
+            (Streak::default(), Streak::default(), LongWait::default());
         loop {
             let done = match self.look_and_decide(decide, job).await {
-                Ok(Next { action: Action::Done, .. }) => {
+                Ok(Next {
+                    action: Action::Done,
+                    ..
+                }) => {
                     self.enter(job, None);
                     return Ok(());
                 }
-                Ok(Next { action: Action::Stop(why, probes), .. }) => {
+                Ok(Next {
+                    action: Action::Stop(why, probes),
+                    ..
+                }) => {
                     self.delete(probes).await;
                     return Err(Halt::GaveUp(why));
                 }
-                Ok(Next { action: Action::Refuse(refusals, probes), .. }) => {
+                Ok(Next {
+                    action: Action::Refuse(refusals, probes),
+                    ..
+                }) => {
                     self.delete(probes).await;
                     return Err(Halt::Refused(refusals));
                 }
@@ -217,7 +285,8 @@ impl<'a> Recovery<'a> {
                     if repeated.is_some() && !matches!(action, Action::Wait { .. }) {
                         sleep(PAUSES.0).await;
                         if repeated > Some(REPEATED_FOR) && failures.is_empty() {
-                            let why = "AWS accepts a change, and does not show it. Does something else undo it?";
+                            let why = "AWS accepts a change, and does not show it. Does something \
+                                       else undo it?";
                             return Err(Halt::GaveUp(why.into()));
                         }
                     }
@@ -229,8 +298,9 @@ impl<'a> Recovery<'a> {
                 failures = Streak::default();
                 continue;
             };
-            // Every failure gets a second try. A second operator may have been faster, and then the next look leads to
-            // another action. Or a request has expired on its way, while the laptop slept.
+            // Every failure gets a second try. A second operator may have been faster, and then the
+            // next look leads to another action. Or a request has expired on its way, while the
+            // laptop slept.
             let lasts = failures.again(failure.meaning, self.ec2.now());
             let may_pass = failure.is_passing() && failure.meaning != Meaning::Expired;
             if lasts > Some(REPEATED_FOR) || (lasts.is_some() && !may_pass) {
@@ -242,19 +312,25 @@ impl<'a> Recovery<'a> {
     }
 
     async fn delete(&mut self, probes: Vec<SnapshotId>) {
-        self.try_out(&probes.into_iter().map(Call::Delete).collect::<Vec<_>>()).await;
+        self.try_out(&probes.into_iter().map(Call::Delete).collect::<Vec<_>>())
+            .await;
     }
 
     async fn look_and_decide(&mut self, decide: Decide, job: &Job) -> Result<Next, Failure> {
         let phase = job.phase.map_or(Phase::Prepare, |(phase, _)| phase);
         self.look(phase).await?;
         let known = &self.observed.snapshots;
-        self.unlisted
-            .retain(|id, taken| taken.elapsed() < recover::LAG.unsigned_abs() && known.iter().all(|one| one.id != *id));
+        self.unlisted.retain(|id, taken| {
+            taken.elapsed() < recover::LAG.unsigned_abs() && known.iter().all(|one| one.id != *id)
+        });
         Ok(match self.unlisted.keys().next() {
-            Some(snapshot) => {
-                Next { phase, action: Action::Wait { why: text!["EC2 does not list {snapshot} yet"], help: None } }
-            }
+            Some(snapshot) => Next {
+                phase,
+                action: Action::Wait {
+                    why: text!["EC2 does not list {snapshot} yet"],
+                    help: None,
+                },
+            },
             None => decide(&self.observed, job, &self.settings, self.ec2.now()),
         })
     }
@@ -262,18 +338,24 @@ impl<'a> Recovery<'a> {
     async fn act(&mut self, action: Action, job: &mut Job, phase: Phase) -> Result<(), Failure> {
         match action {
             Action::Read(snapshots) => self.read(&snapshots).await?,
-            Action::Call { asked, optional, needed } => {
+            Action::Call {
+                asked,
+                optional,
+                needed,
+            } => {
                 self.ask(&asked).await?;
                 self.try_out(&optional).await;
                 self.make(&needed).await?;
             }
             Action::Wait { why, .. } => {
                 self.sink.progress(Progress::Waiting(&why));
-                sleep(if matches!(phase, Phase::Stop | Phase::GiveBack | Phase::CutOver) {
-                    PAUSES.0
-                } else {
-                    PAUSES.1
-                })
+                sleep(
+                    if matches!(phase, Phase::Stop | Phase::GiveBack | Phase::CutOver) {
+                        PAUSES.0
+                    } else {
+                        PAUSES.1
+                    },
+                )
                 .await;
             }
             Action::Adopt(other) => job.id = other,
@@ -290,7 +372,10 @@ impl<'a> Recovery<'a> {
         }
         let now = self.ec2.now();
         if let Some((passed, since)) = phase {
-            self.sink.progress(Progress::Passed(in_words(*passed, way), now.duration_since(*since).as_secs().max(0)));
+            self.sink.progress(Progress::Passed(
+                in_words(*passed, way),
+                now.duration_since(*since).as_secs().max(0),
+            ));
         }
         *phase = next.map(|next| (next, now));
         next.inspect(|next| self.sink.progress(Progress::Doing(in_words(*next, way))));

@@ -31,7 +31,8 @@ impl<T: PartialEq> Streak<T> {
     }
 }
 
-/// A wait that may last so long that the operator should see what helps. Calls in between, such as probes, do not end it.
+/// A wait that may last so long that the operator should see what helps. Calls in between, such as
+/// probes, do not end it.
 #[derive(Default)]
 pub(super) struct LongWait {
     same_help: Streak<Text>,
@@ -41,12 +42,23 @@ pub(super) struct LongWait {
 impl LongWait {
     /// The advice to show now. Each is shown once.
     pub(super) fn advice(&mut self, action: &Action, now: Timestamp) -> Option<Text> {
-        let Action::Wait { why, help: Some(help) } = action else { return None };
+        let Action::Wait {
+            why,
+            help: Some(help),
+        } = action
+        else {
+            return None;
+        };
         let lasts = self.same_help.again(help.clone(), now)?;
         if lasts < HELP_AFTER || self.shown.as_ref() == Some(help) {
             return None;
         }
         self.shown = Some(help.clone());
-        Some(text![format!("Still waiting after {} minutes: ", lasts.as_mins()), why, ". ", help])
+        Some(text![
+            format!("Still waiting after {} minutes: ", lasts.as_mins()),
+            why,
+            ". ",
+            help
+        ])
     }
 }

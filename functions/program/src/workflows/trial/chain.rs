@@ -60,22 +60,29 @@ pub(super) struct Chain<'a> {
 
 impl<'a> Chain<'a> {
     pub(super) fn new(aws: &'a Account<'a>, cluster: &'a str) -> Self {
-        Self { aws, cluster, steps: Vec::new() }
+        Self {
+            aws,
+            cluster,
+            steps: Vec::new(),
+        }
     }
 
     /// Changes nothing.
     pub(super) async fn prepare(&mut self) -> Result<(), Ended> {
-        self.step("rights to clean up", self.aws.rights(self.cluster)).await
+        self.step("rights to clean up", self.aws.rights(self.cluster))
+            .await
     }
 
     pub(super) async fn run(&mut self, with_export: bool) -> Result<(), Ended> {
         let (aws, cluster) = (self.aws, self.cluster);
         let main = Main { aws, cluster };
         let first = self.step("write a snapshot", aws.first(cluster)).await?;
-        self.step("make the cluster's volume", aws.volume(main.plan(), &first)).await?;
+        self.step("make the cluster's volume", aws.volume(main.plan(), &first))
+            .await?;
         let point = self.step("backup", aws.backup(main.backup())).await?;
         if aws.stack.is_some() {
-            self.step("notification of the snapshot", aws.notification(cluster)).await?;
+            self.step("notification of the snapshot", aws.notification(cluster))
+                .await?;
         }
         self.step("verify", main.verify(point)).await?;
         self.step("list", main.list(point)).await?;
@@ -99,28 +106,46 @@ impl<'a> Chain<'a> {
     pub(super) async fn end(&mut self, has_worked: bool, with_mail: bool) -> Result<(), Ended> {
         let (aws, cluster) = (self.aws, self.cluster);
         let cleaned = async {
-            let deleted = clean_up(&aws.ec2, Belongings::of(cluster), has_worked, aws.run.sink).await?;
+            let deleted =
+                clean_up(&aws.ec2, Belongings::of(cluster), has_worked, aws.run.sink).await?;
             works((), format!("{deleted} volumes and snapshots were deleted"))
         };
         self.step(CLEAN_UP, cleaned).await?;
         if with_mail && has_worked {
-            self.step("failing backup", Main { aws, cluster }.fail()).await?;
+            self.step("failing backup", Main { aws, cluster }.fail())
+                .await?;
         }
         Ok(())
     }
 
-    async fn step<T>(&mut self, name: &'static str, work: impl Future<Output = Found<T>>) -> Result<T, Ended> {
+    async fn step<T>(
+        &mut self,
+        name: &'static str,
+        work: impl Future<Output = Found<T>>,
+    ) -> Result<T, Ended> {
         let began = time::now();
-        self.aws.run.sink.progress(Progress::Doing(&format!("Trying: {name}")));
+        self.aws
+            .run
+            .sink
+            .progress(Progress::Doing(&format!("Trying: {name}")));
         let (state, message, found) = match unless_stopped(work).await {
             Some(Ok((found, Shown::Works(message)))) => (State::Ok, message, Ok(found)),
             Some(Ok((found, Shown::Nothing(why)))) => (State::NotTried, why, Ok(found)),
             Some(Err(Why(why))) => (State::Failed, why, Err(Ended)),
-            None if name == CLEAN_UP => (State::Stopped, "Something may be left".to_owned(), Err(Ended)),
+            None if name == CLEAN_UP => (
+                State::Stopped,
+                "Something may be left".to_owned(),
+                Err(Ended),
+            ),
             None => (State::Stopped, String::new(), Err(Ended)),
         };
         let seconds = time::now().duration_since(began).as_secs();
-        self.steps.push(Step { name, state, seconds, message: without_accounts(&message) });
+        self.steps.push(Step {
+            name,
+            state,
+            seconds,
+            message: without_accounts(&message),
+        });
         found
     }
 }
@@ -141,8 +166,14 @@ fn without_accounts(message: &str) -> String {
     while let Some(at) = rest.find(is_digit) {
         let (before, from) = rest.split_at(at);
         let length = from.find(|c| !is_digit(c)).unwrap_or(from.len());
-        parts
-            .extend([before.to_owned(), if length == 12 { "<account>".to_owned() } else { from[..length].to_owned() }]);
+        parts.extend([
+            before.to_owned(),
+            if length == 12 {
+                "<account>".to_owned()
+            } else {
+                from[..length].to_owned()
+            },
+        ]);
         rest = &from[length..];
     }
     parts.concat() + rest

@@ -61,7 +61,9 @@ impl Report {
     }
 
     pub(crate) fn has_left_something(&self) -> bool {
-        self.steps.iter().any(|step| step.name == CLEAN_UP && step.state != State::Ok)
+        self.steps
+            .iter()
+            .any(|step| step.name == CLEAN_UP && step.state != State::Ok)
     }
 }
 
@@ -94,37 +96,67 @@ impl<'a> Trial<'a> {
     ) -> Result<Self, Stopped> {
         let (ec2, functions) = (connected(sdk).await?, Functions::new(sdk));
         let deployed = functions.settings(&format!("{prefix}-backup")).await;
-        let clusters = deployed.iter().flatten().find_map(|settings| settings.get("CLUSTERS").cloned());
+        let clusters = deployed
+            .iter()
+            .flatten()
+            .find_map(|settings| settings.get("CLUSTERS").cloned());
         let own = "with your own permissions, since";
         let (is_deployed, how) = match (&deployed, clusters) {
-            (Ok(Some(_)), Some(clusters)) if clusters != "*" => {
-                (false, format!("{own} {prefix} is limited to the clusters {clusters}"))
-            }
+            (Ok(Some(_)), Some(clusters)) if clusters != "*" => (
+                false,
+                format!("{own} {prefix} is limited to the clusters {clusters}"),
+            ),
             (Ok(Some(_)), _) => (true, format!("by the functions of {prefix}")),
             (Ok(None), _) => (false, format!("{own} there is no function {prefix}-backup")),
             (Err(why), _) => (false, format!("{own} the stack cannot be asked: {why}")),
         };
         if (extras.export || extras.mail || extras.needs_stack) && !is_deployed {
-            let why = format!("--invoke, --with-export and --with-mail need the stack. This trial would work {how}");
+            let why = format!(
+                "--invoke, --with-export and --with-mail need the stack. This trial would work \
+                 {how}"
+            );
             return Err(Stopped::invalid(why));
         }
         if extras.export {
             let export = functions.settings(&format!("{prefix}-export")).await;
             let export = export.map_err(|why| Stopped::outside(why.to_string()))?;
-            export.ok_or_else(|| Stopped::invalid(format!("--with-export: {prefix} has no `Store`")))?;
+            export.ok_or_else(|| {
+                Stopped::invalid(format!("--with-export: {prefix} has no `Store`"))
+            })?;
         }
         let required = async |function: &str, name: &str| {
-            let deployed = functions.settings(&format!("{prefix}-{function}")).await.ok().flatten();
-            std::env::var(name).ok().or_else(|| deployed?.remove(name)).unwrap_or_default()
+            let deployed = functions
+                .settings(&format!("{prefix}-{function}"))
+                .await
+                .ok()
+                .flatten();
+            std::env::var(name)
+                .ok()
+                .or_else(|| deployed?.remove(name))
+                .unwrap_or_default()
         };
-        let (snapshot_tags, volume_tags) =
-            (required("backup", "SNAPSHOT_TAGS").await, required("restore", "VOLUME_TAGS").await);
-        let account = Account { sdk, stack: is_deployed.then_some(prefix), ec2, snapshot_tags, volume_tags, run };
-        Ok(Self { account, cluster: trial::cluster(time::now(), fastrand::u16(..)), how, extras })
+        let (snapshot_tags, volume_tags) = (
+            required("backup", "SNAPSHOT_TAGS").await,
+            required("restore", "VOLUME_TAGS").await,
+        );
+        let account = Account {
+            sdk,
+            stack: is_deployed.then_some(prefix),
+            ec2,
+            snapshot_tags,
+            volume_tags,
+            run,
+        };
+        Ok(Self {
+            account,
+            cluster: trial::cluster(time::now(), fastrand::u16(..)),
+            how,
+            extras,
+        })
     }
 
-    /// Tries everything, and deletes what that made. Before its first change, it tells `agrees` the cluster's name and
-    /// who does the work.
+    /// Tries everything, and deletes what that made. Before its first change, it tells `agrees` the
+    /// cluster's name and who does the work.
     pub(crate) async fn run(
         self,
         agrees: impl AsyncFnOnce(&str, &str) -> Result<(), Stopped>,
@@ -136,7 +168,18 @@ impl<'a> Trial<'a> {
             worked = Box::pin(chain.run(self.extras.export)).await.is_ok();
             worked &= Box::pin(chain.end(worked, self.extras.mail)).await.is_ok();
         }
-        let (outcome, steps) = (if worked { Outcome::Succeeded } else { Outcome::Failed }, chain.steps);
-        Ok(Report { outcome, steps, cluster: self.cluster })
+        let (outcome, steps) = (
+            if worked {
+                Outcome::Succeeded
+            } else {
+                Outcome::Failed
+            },
+            chain.steps,
+        );
+        Ok(Report {
+            outcome,
+            steps,
+            cluster: self.cluster,
+        })
     }
 }

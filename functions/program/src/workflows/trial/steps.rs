@@ -32,38 +32,74 @@ impl Main<'_> {
 
     pub(super) fn plan(self) -> Event {
         let (cluster, etcd_cluster) = self.names();
-        Event { mode: Some(Mode::Plan), cluster, etcd_cluster, ..Event::default() }
+        Event {
+            mode: Some(Mode::Plan),
+            cluster,
+            etcd_cluster,
+            ..Event::default()
+        }
     }
 
     pub(super) fn backup(self) -> backup::Event {
-        backup::Event { cluster: self.names().0, ..backup::Event::default() }
+        backup::Event {
+            cluster: self.names().0,
+            ..backup::Event::default()
+        }
     }
 
     pub(super) async fn verify(self, point: Timestamp) -> Found {
         let ((cluster, etcd_cluster), recovery_point) = (self.names(), Some(point.to_string()));
-        let event = verify::Event { cluster, etcd_cluster, recovery_point, ..verify::Event::default() };
+        let event = verify::Event {
+            cluster,
+            etcd_cluster,
+            recovery_point,
+            ..verify::Event::default()
+        };
         let answer = self.aws.ask::<Verify>(event).await?;
-        match answer.points().iter().flat_map(|point| &point.members).map(|member| &member.found).next() {
+        match answer
+            .points()
+            .iter()
+            .flat_map(|point| &point.members)
+            .map(|member| &member.found)
+            .next()
+        {
             Some(found) if found.verdict == Verdict::Ok => works((), found.verdict.name()),
-            Some(found) => {
-                Err(format!("{} instead of ok: {}", found.verdict, found.reason.as_deref().unwrap_or_default()).into())
-            }
+            Some(found) => Err(format!(
+                "{} instead of ok: {}",
+                found.verdict,
+                found.reason.as_deref().unwrap_or_default()
+            )
+            .into()),
             None => Err("nothing was read".into()),
         }
     }
 
     pub(super) async fn list(self, point: Timestamp) -> Found {
         let listed = self.aws.list(self.cluster).await?;
-        match listed.recovery_points.iter().find(|one| one.recovery_point == point) {
+        match listed
+            .recovery_points
+            .iter()
+            .find(|one| one.recovery_point == point)
+        {
             Some(one) if one.state == PointState::Complete => works((), one.state.name()),
-            _ => Err(because("it lists no complete recovery point", &listed.warnings)),
+            _ => Err(because(
+                "it lists no complete recovery point",
+                &listed.warnings,
+            )),
         }
     }
 
     /// Returns the event that applies the plan.
     pub(super) async fn roll_back(self, point: Timestamp) -> Found<Event> {
-        let event = Event { recovery_point: Some(point.to_string()), replace: Some(true), ..self.plan() };
-        works(applicable(self.aws.ask::<Restore>(event).await?)?, "nothing stands in the way")
+        let event = Event {
+            recovery_point: Some(point.to_string()),
+            replace: Some(true),
+            ..self.plan()
+        };
+        works(
+            applicable(self.aws.ask::<Restore>(event).await?)?,
+            "nothing stands in the way",
+        )
     }
 
     /// Returns the event that undoes it.
@@ -73,7 +109,10 @@ impl Main<'_> {
             Some((undo, found)) if found.etcd_manager == Acceptance::OK => {
                 works(undo, "etcd-manager would find the volume")
             }
-            _ => Err(because("etcd-manager would not find the new volume", &applied.warnings)),
+            _ => Err(because(
+                "etcd-manager would not find the new volume",
+                &applied.warnings,
+            )),
         }
     }
 
@@ -88,12 +127,22 @@ impl Main<'_> {
     pub(super) async fn prune(self) -> Found {
         let (etcd_cluster, by_stack) = (self.names().1, self.aws.stack.is_some());
         let (only_prune, dry_run) = (by_stack.then_some(true), (!by_stack).then_some(true));
-        let event = backup::Event { etcd_cluster, only_prune, prune: dry_run, dry_run, ..self.backup() };
+        let event = backup::Event {
+            etcd_cluster,
+            only_prune,
+            prune: dry_run,
+            dry_run,
+            ..self.backup()
+        };
         let backup::Answer::Backup(pruned) = self.aws.ask::<Backup>(event).await? else {
             return Err("it did not prune".into());
         };
         let kept = format!("recovery points that stay: {}", pruned.kept);
-        if by_stack { works((), kept) } else { Ok(((), Shown::Nothing(format!("only a stack prunes; {kept}")))) }
+        if by_stack {
+            works((), kept)
+        } else {
+            Ok(((), Shown::Nothing(format!("only a stack prunes; {kept}"))))
+        }
     }
 
     pub(super) async fn objects(self) -> Found {
@@ -121,13 +170,27 @@ impl Main<'_> {
     pub(super) async fn dashboard(self) -> Found {
         let event = json!({"cluster": self.cluster, "etcd_cluster": "main", "widgetContext": {}});
         let view = self.aws.invoke("console", &event).await?;
-        let shows = view.as_str().is_some_and(|view| view.contains(self.cluster));
-        if shows { works((), "it shows the cluster") } else { Err("it does not show the cluster".into()) }
+        let shows = view
+            .as_str()
+            .is_some_and(|view| view.contains(self.cluster));
+        if shows {
+            works((), "it shows the cluster")
+        } else {
+            Err("it does not show the cluster".into())
+        }
     }
 
     pub(super) async fn export(self) -> Found {
         let (cluster, etcd_cluster) = self.names();
-        match self.aws.ask::<Export>(export::Event { cluster, etcd_cluster, ..export::Event::default() }).await? {
+        match self
+            .aws
+            .ask::<Export>(export::Event {
+                cluster,
+                etcd_cluster,
+                ..export::Event::default()
+            })
+            .await?
+        {
             export::Answer::Export(exported) => works((), format!("this stays: {}", exported.url)),
             _ => Err("nothing was exported".into()),
         }
@@ -146,5 +209,7 @@ impl Main<'_> {
 }
 
 fn because(what: &str, warnings: &[Warning]) -> Why {
-    Why(warnings.iter().fold(what.to_owned(), |all, warning| format!("{all}. {warning}")))
+    Why(warnings
+        .iter()
+        .fold(what.to_owned(), |all, warning| format!("{all}. {warning}")))
 }

@@ -19,7 +19,9 @@ const BLOCK: usize = 512 << 10;
 pub(super) fn blocks() -> io::Result<BTreeMap<i32, Bytes>> {
     let mut image = StreamingDecoder::new(IMAGE).map_err(io::Error::other)?;
     let (mut blocks, mut block, empty) = (BTreeMap::new(), vec![0; BLOCK], vec![0; BLOCK]);
-    for index in 0..i32::try_from(GIB << 30).unwrap_or(i32::MAX) / i32::try_from(BLOCK).unwrap_or(i32::MAX) {
+    for index in
+        0..i32::try_from(GIB << 30).unwrap_or(i32::MAX) / i32::try_from(BLOCK).unwrap_or(i32::MAX)
+    {
         image.read_exact(&mut block)?;
         if block != empty {
             blocks.insert(index, Bytes::copy_from_slice(&block));

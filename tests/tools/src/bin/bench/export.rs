@@ -1,6 +1,6 @@
-//! `export` reads, checks, compresses and uploads a database of 435 MB. We compare its time with that of the longest
-//! step alone. To read, `export` first finds the file, with reads that depend on each other. Then it fetches the file's
-//! blocks, as many at once as allowed.
+//! `export` reads, checks, compresses and uploads a database of 435 MB. We compare its time with
+//! that of the longest step alone. To read, `export` first finds the file, with reads that depend
+//! on each other. Then it fetches the file's blocks, as many at once as allowed.
 
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -35,15 +35,27 @@ pub(crate) async fn bench(binary: &str, disk: Option<&str>) -> Result<bool, Stri
     let (measured, look) = (Measured::summary(runs), Measured::summary(looks));
     let mib = |bytes: &str| answer[bytes].as_f64().unwrap_or_default() / MIB;
     let (db, packed) = (mib("db_bytes"), mib("bytes"));
-    let rounds = |calls: usize, at_once: u32| LATENCY.mul_f64((number(calls) / f64::from(at_once)).ceil());
+    let rounds =
+        |calls: usize, at_once: u32| LATENCY.mul_f64((number(calls) / f64::from(at_once)).ceil());
     let of_db = measured.count("GetSnapshotBlock") - look.count("GetSnapshotBlock");
     let reading = look.wall + rounds(of_db, BLOCKS_AT_ONCE);
     let sending = rounds(measured.count("UploadPart"), PARTS_AT_ONCE);
     let compressing = compressing(&disk, db)?;
     look.print("examining it first", "");
-    measured.print("export", &format!("db {db:.0} MiB, compressed {packed:.0} MiB"));
-    for (step, took) in [("reading", reading), ("compressing", compressing), ("sending", sending)] {
-        println!("{step} alone: {:.0} ms, {:.0} MiB/s", milliseconds(took), db / took.as_secs_f64());
+    measured.print(
+        "export",
+        &format!("db {db:.0} MiB, compressed {packed:.0} MiB"),
+    );
+    for (step, took) in [
+        ("reading", reading),
+        ("compressing", compressing),
+        ("sending", sending),
+    ] {
+        println!(
+            "{step} alone: {:.0} ms, {:.0} MiB/s",
+            milliseconds(took),
+            db / took.as_secs_f64()
+        );
     }
     let longest = reading.max(compressing).max(sending);
     let of_longest = 100.0 * measured.wall.div_duration_f64(longest);
@@ -55,7 +67,8 @@ pub(crate) async fn bench(binary: &str, disk: Option<&str>) -> Result<bool, Stri
 
 struct Run {
     export: Measured,
-    /// A second export of the same snapshot. The function examines it again and then refuses, because the store has it.
+    /// A second export of the same snapshot. The function examines it again and then refuses,
+    /// because the store has it.
     look: Measured,
     answer: Value,
 }
@@ -63,20 +76,36 @@ struct Run {
 async fn run(binary: &str, disk: &LargeDisk) -> Result<Run, String> {
     let aws = with_disk(disk).await;
     let at_once = BLOCKS_AT_ONCE.to_string();
-    let function = start("export", binary, &aws, &[("STORE", STORE), ("CONCURRENCY", &at_once)]).await;
+    let function = start(
+        "export",
+        binary,
+        &aws,
+        &[("STORE", STORE), ("CONCURRENCY", &at_once)],
+    )
+    .await;
     let event = json!({"snapshot": SNAPSHOT, "allow_degraded": true});
     let answer = answer(&function, event.clone()).await?;
     if answer["revision"] != disk.truth["revision"] {
-        return Err(format!("the revision is {}, and it says {}", disk.truth["revision"], answer["revision"]));
+        return Err(format!(
+            "the revision is {}, and it says {}",
+            disk.truth["revision"], answer["revision"]
+        ));
     }
     let first = aws.arrivals();
     let export = Measured::of(&function, &first, LATENCY)?;
     let again = function.invoke(event).await;
-    if again.err().is_none_or(|refused| refused.error_type != "AlreadyExported") {
+    if again
+        .err()
+        .is_none_or(|refused| refused.error_type != "AlreadyExported")
+    {
         return Err("the same snapshot was exported twice".to_owned());
     }
     let look = Measured::of(&function, &aws.arrivals()[first.len()..], LATENCY)?;
-    Ok(Run { export, look, answer })
+    Ok(Run {
+        export,
+        look,
+        answer,
+    })
 }
 
 /// The time to compress this many MiB of the same disk at the same level.

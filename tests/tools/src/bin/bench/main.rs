@@ -1,8 +1,9 @@
-//! Benchmarks: `bench backup target/release/backup`, and likewise for `console`, `verify` and `export`.
+//! Benchmarks: `bench backup target/release/backup`, and likewise for `console`, `verify` and
+//! `export`.
 //!
-//! A stand-in with a fixed latency replaces EC2 and EBS, so that the benchmark measures the function: how many rounds
-//! of dependent calls it needs, how far apart it snapshots the members of an etcd cluster, how fast it starts, how much
-//! memory it uses, and how much it reads of a volume.
+//! A stand-in with a fixed latency replaces EC2 and EBS, so that the benchmark measures the
+//! function: how many rounds of dependent calls it needs, how far apart it snapshots the members of
+//! an etcd cluster, how fast it starts, how much memory it uses, and how much it reads of a volume.
 
 #![allow(
     clippy::print_stdout,
@@ -31,7 +32,9 @@ async fn main() -> ExitCode {
         ["console", binary] => console::bench(binary).await,
         ["fleet", binary, clusters] => match clusters.parse() {
             Ok(clusters) if clusters > 16 => fleet::bench(binary, clusters).await,
-            _ => Err("fleet: how many clusters? More than 16, or EC2's limits do not show".to_owned()),
+            _ => Err(
+                "fleet: how many clusters? More than 16, or EC2's limits do not show".to_owned(),
+            ),
         },
         ["objects", binary] => objects::bench(binary).await,
         ["many", binary, ref before @ ..] if before.len() <= 1 => {
@@ -40,13 +43,18 @@ async fn main() -> ExitCode {
         ["recover", binary, ref before @ ..] if before.len() <= 1 => {
             Box::pin(recover::bench(binary, before.first().copied())).await
         }
-        ["undelete", binary] => undelete::bench(binary).await.map_err(|error| error.to_string()),
+        ["undelete", binary] => undelete::bench(binary)
+            .await
+            .map_err(|error| error.to_string()),
         ["verify", binary] => verify::bench(binary).await,
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
-        _ => Err("usage: bench backup|console|objects|undelete|verify|export PROGRAM, bench fleet PROGRAM CLUSTERS, \
-             bench many|recover PROGRAM [OTHER], or bench export PROGRAM DISK, with a larger disk"
-            .to_owned()),
+        _ => Err(
+            "usage: bench backup|console|objects|undelete|verify|export PROGRAM, bench fleet \
+             PROGRAM CLUSTERS, bench many|recover PROGRAM [OTHER], or bench export PROGRAM DISK, \
+             with a larger disk"
+                .to_owned(),
+        ),
     };
     match met {
         Ok(true) => ExitCode::SUCCESS,

@@ -11,9 +11,19 @@ use serde_json::Value;
 const DEADLINE: Duration = Duration::from_mins(14);
 
 /// Starts this program as a function that has these variables, and calls the stand-in.
-pub(crate) async fn start(name: &str, binary: &str, aws: &StandIn, env: &[(&str, &str)]) -> RunningFunction {
-    let function = Function::named(name).at(binary).in_stack(name).endpoint(aws.url(), "111122223333");
-    let function = env.iter().fold(function, |function, (name, value)| function.env(name, value));
+pub(crate) async fn start(
+    name: &str,
+    binary: &str,
+    aws: &StandIn,
+    env: &[(&str, &str)],
+) -> RunningFunction {
+    let function = Function::named(name)
+        .at(binary)
+        .in_stack(name)
+        .endpoint(aws.url(), "111122223333");
+    let function = env.iter().fold(function, |function, (name, value)| {
+        function.env(name, value)
+    });
     function.env("EVENT_BUS", "").start().await
 }
 
@@ -37,15 +47,33 @@ pub(crate) struct Measured {
 
 impl Measured {
     /// Measures a function that has answered one invocation.
-    pub(crate) fn of(function: &RunningFunction, arrivals: &[Arrival], latency: Duration) -> Result<Self, String> {
+    pub(crate) fn of(
+        function: &RunningFunction,
+        arrivals: &[Arrival],
+        latency: Duration,
+    ) -> Result<Self, String> {
         let mut calls = BTreeMap::new();
         for arrival in arrivals {
             *calls.entry(arrival.action.clone()).or_insert(0) += 1;
         }
-        let peak = function.peak_memory().ok_or("no /proc, so no peak memory")?;
-        let kib = u32::try_from(peak / 1024).map_err(|_| format!("a peak memory of {peak} bytes"))?;
-        let (wall, init, peak_mib) = (function.run_time(), function.init_time(), f64::from(kib) / 1024.0);
-        Ok(Self { latency, wall, rounds: rounds(arrivals, latency), init, peak_mib, calls })
+        let peak = function
+            .peak_memory()
+            .ok_or("no /proc, so no peak memory")?;
+        let kib =
+            u32::try_from(peak / 1024).map_err(|_| format!("a peak memory of {peak} bytes"))?;
+        let (wall, init, peak_mib) = (
+            function.run_time(),
+            function.init_time(),
+            f64::from(kib) / 1024.0,
+        );
+        Ok(Self {
+            latency,
+            wall,
+            rounds: rounds(arrivals, latency),
+            init,
+            peak_mib,
+            calls,
+        })
     }
 
     pub(crate) fn summary(mut runs: Vec<Self>) -> Self {
@@ -72,23 +100,35 @@ impl Measured {
     pub(crate) fn print(&self, case: &str, more: &str) {
         let (wall, init) = (milliseconds(self.wall), milliseconds(self.init));
         let (of_latency, rounds, peak) = (self.of_latency(), self.rounds, self.peak_mib);
-        println!("{case:<24}{wall:>9.0}{of_latency:>14.2}{rounds:>8}{init:>9.1}{peak:>10.1}  {more}");
-        let calls: Vec<String> = self.calls.iter().map(|(action, count)| format!("{action} {count}")).collect();
+        println!(
+            "{case:<24}{wall:>9.0}{of_latency:>14.2}{rounds:>8}{init:>9.1}{peak:>10.1}  {more}"
+        );
+        let calls: Vec<String> = self
+            .calls
+            .iter()
+            .map(|(action, count)| format!("{action} {count}"))
+            .collect();
         println!("  {}", calls.join(", "));
     }
 }
 
 pub(crate) fn print_head(latency: Duration) {
-    println!("Every call is answered {} ms after its arrival.\n", latency.as_millis());
+    println!(
+        "Every call is answered {} ms after its arrival.\n",
+        latency.as_millis()
+    );
     println!("case                      wall ms  wall/latency  rounds  init ms  peak MiB");
 }
 
-/// The number of rounds of dependent calls. A call belongs to the round after the last call that was answered before it
-/// arrived.
+/// The number of rounds of dependent calls. A call belongs to the round after the last call that
+/// was answered before it arrived.
 fn rounds(arrivals: &[Arrival], latency: Duration) -> usize {
     let mut rounds: Vec<usize> = Vec::new();
     for arrival in arrivals {
-        let answered = arrivals.iter().zip(&rounds).filter(|(earlier, _)| earlier.at + latency <= arrival.at);
+        let answered = arrivals
+            .iter()
+            .zip(&rounds)
+            .filter(|(earlier, _)| earlier.at + latency <= arrival.at);
         rounds.push(1 + answered.map(|(_, round)| *round).max().unwrap_or_default());
     }
     rounds.into_iter().max().unwrap_or_default()
@@ -119,5 +159,11 @@ pub(crate) fn number(count: usize) -> f64 {
 /// The most memory that a running process has held so far.
 pub(crate) fn peak_kib(process: u32) -> Option<usize> {
     let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
-    status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()
+    status
+        .split_once("VmHWM:")?
+        .1
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
 }

@@ -1,6 +1,7 @@
-//! `objects` reads every key of a database of 435 MB, out of a snapshot. We compare its time with that of reading alone: it
-//! finds the file as `verify` does, and then fetches as many blocks as the file has, as many at once as allowed. Reading
-//! alone checks each block's SHA-256, as every client of EBS must, and throws the block away.
+//! `objects` reads every key of a database of 435 MB, out of a snapshot. We compare its time with
+//! that of reading alone: it finds the file as `verify` does, and then fetches as many blocks as
+//! the file has, as many at once as allowed. Reading alone checks each block's SHA-256, as every
+//! client of EBS must, and throws the block away.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
@@ -24,29 +25,54 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     print_head(LATENCY);
     let look = shallow(binary, &disk).await?;
     look.print("examining it first", "");
-    let bytes = disk.truth["export"]["bytes"].as_u64().and_then(|bytes| usize::try_from(bytes).ok());
-    let blocks = bytes.ok_or("the disk's truth has no export")?.div_ceil(BLOCK);
+    let bytes = disk.truth["export"]["bytes"]
+        .as_u64()
+        .and_then(|bytes| usize::try_from(bytes).ok());
+    let blocks = bytes
+        .ok_or("the disk's truth has no export")?
+        .div_ceil(BLOCK);
     let (mut runs, mut fetches) = (Vec::new(), Vec::new());
     for _ in 0..RUNS {
         runs.push(run(binary, &disk).await?);
-        fetches.push(fetching(&disk, blocks).await.map_err(|error| error.to_string())?);
+        fetches.push(
+            fetching(&disk, blocks)
+                .await
+                .map_err(|error| error.to_string())?,
+        );
     }
     fetches.sort_unstable();
     let (measured, reading) = (Measured::summary(runs), look.wall + fetches[RUNS / 2]);
     measured.print("objects", &format!("the db has {blocks} blocks"));
     let waiting = look.wall + LATENCY.mul_f64(number(blocks.div_ceil(AT_ONCE)));
-    println!("reading alone: {:.0} ms; if blocks cost no work: {:.0} ms", milliseconds(reading), milliseconds(waiting));
+    println!(
+        "reading alone: {:.0} ms; if blocks cost no work: {:.0} ms",
+        milliseconds(reading),
+        milliseconds(waiting)
+    );
     Ok(print_targets(&[
         ("peak memory, MiB", 256.0, measured.peak_mib),
-        ("per cent of reading alone", 130.0, 100.0 * measured.wall.div_duration_f64(reading)),
+        (
+            "per cent of reading alone",
+            130.0,
+            100.0 * measured.wall.div_duration_f64(reading),
+        ),
     ]))
 }
 
 async fn run(binary: &str, disk: &LargeDisk) -> Result<Measured, String> {
     let ebs = with_disk(disk).await;
-    let function = start("objects", binary, &ebs, &[("CONCURRENCY", &AT_ONCE.to_string())]).await;
+    let function = start(
+        "objects",
+        binary,
+        &ebs,
+        &[("CONCURRENCY", &AT_ONCE.to_string())],
+    )
+    .await;
     let found = answer(&function, json!({"mode": "list", "snapshot": SNAPSHOT})).await?;
-    if found["objects"][0]["count"].as_u64().is_none_or(|count| count == 0) {
+    if found["objects"][0]["count"]
+        .as_u64()
+        .is_none_or(|count| count == 0)
+    {
         return Err(format!("nothing was found: {found}"));
     }
     Measured::of(&function, &ebs.arrivals(), LATENCY)
@@ -61,8 +87,12 @@ async fn fetching(disk: &LargeDisk, blocks: usize) -> io::Result<Duration> {
         let started = Instant::now();
         thread::scope(|scope| {
             let parts = indexes.chunks(blocks.div_ceil(AT_ONCE));
-            let threads: Vec<_> = parts.map(|part| scope.spawn(|| fetch(&address, part))).collect();
-            threads.into_iter().try_for_each(|thread| thread.join().map_err(|_| io::Error::other("a panic"))?)
+            let threads: Vec<_> = parts
+                .map(|part| scope.spawn(|| fetch(&address, part)))
+                .collect();
+            threads
+                .into_iter()
+                .try_for_each(|thread| thread.join().map_err(|_| io::Error::other("a panic"))?)
         })?;
         Ok(started.elapsed())
     };
@@ -70,15 +100,19 @@ async fn fetching(disk: &LargeDisk, blocks: usize) -> io::Result<Duration> {
 }
 
 fn fetch(address: &str, indexes: &[u64]) -> io::Result<()> {
-    let (mut connection, mut block) = (BufReader::new(TcpStream::connect(address)?), vec![0; BLOCK]);
+    let (mut connection, mut block) =
+        (BufReader::new(TcpStream::connect(address)?), vec![0; BLOCK]);
     for index in indexes {
-        let call = format!("GET /snapshots/{SNAPSHOT}/blocks/{index} HTTP/1.1\r\nHost: ebs\r\n\r\n");
+        let call =
+            format!("GET /snapshots/{SNAPSHOT}/blocks/{index} HTTP/1.1\r\nHost: ebs\r\n\r\n");
         connection.get_mut().write_all(call.as_bytes())?;
         let mut head = String::new();
         while connection.read_line(&mut head)? > "\r\n".len() {}
         connection.read_exact(&mut block)?;
         if !head.contains(&aws_smithy_types::base64::encode(digest(&SHA256, &block))) {
-            return Err(io::Error::other(format!("block {index} has another checksum")));
+            return Err(io::Error::other(format!(
+                "block {index} has another checksum"
+            )));
         }
     }
     Ok(())

@@ -1,5 +1,5 @@
-//! `recover`: for how long a roll-back keeps the API down, beside the runbook's commands as a script, and beside another
-//! version.
+//! `recover`: for how long a roll-back keeps the API down, beside the runbook's commands as a
+//! script, and beside another version.
 
 use std::time::Duration;
 
@@ -32,11 +32,12 @@ resize 1
 /// `recover` looks once a second, so two runs of the same program differ by up to so many seconds.
 const BETWEEN_LOOKS: f64 = 1.0;
 
-/// Returns whether the targets are met. `other` is the program of another version, which must not be faster.
+/// Returns whether the targets are met. `other` is the program of another version, which must not
+/// be faster.
 pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, String> {
     println!(
-        "recover: a roll-back of three members. A node shuts down in {SHUTDOWN} s and boots in {BOOT} s; \
-         a call takes {LATENCY:?}."
+        "recover: a roll-back of three members. A node shuts down in {SHUTDOWN} s and boots in \
+         {BOOT} s; a call takes {LATENCY:?}."
     );
     let recover = "etcd-backup recover --replace --yes";
     let of_other = async |hook_seconds| match other {
@@ -52,29 +53,57 @@ pub(crate) async fn bench(binary: &str, other: Option<&str>) -> Result<bool, Str
         outage(binary, RUNBOOK, 300),
         of_other(300)
     )?;
-    for (what, ours, script) in
-        [("no lifecycle hook", ours, script), ("the hook of kops since 1.28", ours_with_hook, script_with_hook)]
-    {
-        println!("{what:<30} recover {ours:>5.1} s, runbook {script:>5.1} s: {:.2} times as long", script / ours);
+    for (what, ours, script) in [
+        ("no lifecycle hook", ours, script),
+        (
+            "the hook of kops since 1.28",
+            ours_with_hook,
+            script_with_hook,
+        ),
+    ] {
+        println!(
+            "{what:<30} recover {ours:>5.1} s, runbook {script:>5.1} s: {:.2} times as long",
+            script / ours
+        );
     }
     let own = ours.max(ours_with_hook) - SHUTDOWN - BOOT;
     let mut targets = vec![("ms down without waiting for a node", 15_000.0, own * 1000.0)];
     if let Some((others, others_with_hook)) = others.zip(others_with_hook) {
-        println!("{:<30} recover {others:>5.1} s, and {others_with_hook:.1} s with the hook", "the other version");
+        println!(
+            "{:<30} recover {others:>5.1} s, and {others_with_hook:.1} s with the hook",
+            "the other version"
+        );
         let longer = (ours - others).max(ours_with_hook - others_with_hook);
-        targets.push(("ms down longer than with the other version", BETWEEN_LOOKS * 1000.0, longer * 1000.0));
+        targets.push((
+            "ms down longer than with the other version",
+            BETWEEN_LOOKS * 1000.0,
+            longer * 1000.0,
+        ));
     }
     Ok(print_targets(&targets))
 }
 
-/// The seconds from the shutdown of a quorum of nodes, until a quorum of new ones has its volumes. The API still answers
-/// while a lifecycle hook holds the nodes, so that time does not count.
+/// The seconds from the shutdown of a quorum of nodes, until a quorum of new ones has its volumes.
+/// The API still answers while a lifecycle hook holds the nodes, so that time does not count.
 async fn outage(binary: &str, commands: &str, hook_seconds: u32) -> Result<f64, String> {
     let account = LocalAws::account();
-    let plane = Kops::cluster("k8s.example.com").create(&account).await.start().await;
-    let old: Vec<&str> = plane.kops.volumes().filter(|one| one.etcd == "main").map(|one| one.id.as_str()).collect();
+    let plane = Kops::cluster("k8s.example.com")
+        .create(&account)
+        .await
+        .start()
+        .await;
+    let old: Vec<&str> = plane
+        .kops
+        .volumes()
+        .filter(|one| one.etcd == "main")
+        .map(|one| one.id.as_str())
+        .collect();
     let aws = scenarios::stack::python().with_file_name("");
-    let path = format!("{}:{}", aws.display(), std::env::var("PATH").unwrap_or_default());
+    let path = format!(
+        "{}:{}",
+        aws.display(),
+        std::env::var("PATH").unwrap_or_default()
+    );
     let shell = plane
         .terminal()
         .at(binary.into())
@@ -100,7 +129,11 @@ async fn outage(binary: &str, commands: &str, hook_seconds: u32) -> Result<f64, 
     };
     let run = async {
         let ran = shell.line(commands).await;
-        if ran.code == 0 { Ok(()) } else { Err(format!("{commands}: {ran:?}")) }
+        if ran.code == 0 {
+            Ok(())
+        } else {
+            Err(format!("{commands}: {ran:?}"))
+        }
     };
     Ok(tokio::try_join!(watch, run)?.0)
 }

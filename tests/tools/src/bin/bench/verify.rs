@@ -1,4 +1,5 @@
-//! `verify` on a volume of 20 GiB with a database of 450 MB, copied under load, so that it has to replay the journal.
+//! `verify` on a volume of 20 GiB with a database of 450 MB, copied under load, so that it has to
+//! replay the journal.
 
 use std::time::Duration;
 
@@ -27,37 +28,77 @@ struct Case {
 }
 
 const CASES: [Case; 4] = [
-    Case { name: "16 calls at once", deep: false, concurrency: "16", runs: 5 },
-    Case { name: "as many as wanted", deep: false, concurrency: "256", runs: 5 },
-    Case { name: "one call at a time", deep: false, concurrency: "1", runs: 1 },
-    Case { name: "deep, 16 at once", deep: true, concurrency: "16", runs: 1 },
+    Case {
+        name: "16 calls at once",
+        deep: false,
+        concurrency: "16",
+        runs: 5,
+    },
+    Case {
+        name: "as many as wanted",
+        deep: false,
+        concurrency: "256",
+        runs: 5,
+    },
+    Case {
+        name: "one call at a time",
+        deep: false,
+        concurrency: "1",
+        runs: 1,
+    },
+    Case {
+        name: "deep, 16 at once",
+        deep: true,
+        concurrency: "16",
+        runs: 1,
+    },
 ];
 
 /// Returns whether all targets are met.
 pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     let disk = LargeDisk::fixture("large-3.5");
-    println!("verify: a volume of {} GiB, {} blocks of which hold something.", disk.volume_gib, disk.blocks.len());
+    println!(
+        "verify: a volume of {} GiB, {} blocks of which hold something.",
+        disk.volume_gib,
+        disk.blocks.len()
+    );
     print_head(LATENCY);
     let volume = number(usize::try_from(disk.volume_gib << 30).unwrap_or(usize::MAX) / BLOCK);
-    let of_volume = |measured: &Measured| number(measured.count("GetSnapshotBlock")) * 100.0 / volume;
+    let of_volume =
+        |measured: &Measured| number(measured.count("GetSnapshotBlock")) * 100.0 / volume;
     let mut summaries = Vec::new();
     for case in CASES {
         let mut runs = Vec::new();
         for _ in 0..case.runs {
-            runs.push(run(binary, &disk, &case).await.map_err(|why| format!("{}: {why}", case.name))?);
+            runs.push(
+                run(binary, &disk, &case)
+                    .await
+                    .map_err(|why| format!("{}: {why}", case.name))?,
+            );
         }
         let summary = Measured::summary(runs);
-        summary.print(case.name, &format!("{:.2} % of the volume", of_volume(&summary)));
+        summary.print(
+            case.name,
+            &format!("{:.2} % of the volume", of_volume(&summary)),
+        );
         summaries.push(summary);
     }
     let usual = &summaries[0];
-    let peak = summaries.iter().map(|measured| measured.peak_mib).fold(0.0, f64::max);
+    let peak = summaries
+        .iter()
+        .map(|measured| measured.peak_mib)
+        .fold(0.0, f64::max);
     Ok(print_targets(&[
         ("shallow, per cent of the volume", 2.0, of_volume(usual)),
         ("peak memory of any, MiB", 256.0, peak),
-        // Ten rounds find the files, and ten replay the journal. The others read 155 blocks, 16 at a time.
+        // Ten rounds find the files, and ten replay the journal. The others read 155 blocks, 16 at
+        // a time.
         ("rounds, 16 at once", 30.0, number(usual.rounds)),
-        ("wall time / time of its rounds", 2.0, usual.of_latency() / number(usual.rounds)),
+        (
+            "wall time / time of its rounds",
+            2.0,
+            usual.of_latency() / number(usual.rounds),
+        ),
     ]))
 }
 

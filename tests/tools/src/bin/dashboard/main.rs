@@ -1,10 +1,15 @@
-//! A dashboard on this machine: a browser, a page that imitates CloudWatch, the functions' own binaries, and a local
-//! AWS.
+//! A dashboard on this machine: a browser, a page that imitates CloudWatch, the functions' own
+//! binaries, and a local AWS.
 //!
-//! `dashboard clicks FOLDER` restores lost volumes and undoes the restore, as a person would, and fails if something is
-//! wrong. `dashboard pictures FOLDER` makes the README's pictures. The Makefile starts both.
+//! `dashboard clicks FOLDER` restores lost volumes and undoes the restore, as a person would, and
+//! fails if something is wrong. `dashboard pictures FOLDER` makes the README's pictures. The
+//! Makefile starts both.
 
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a command line tool prints"
+)]
 
 mod scene;
 mod server;
@@ -23,7 +28,12 @@ type Dashboard<T = ()> = Result<T, Box<dyn Error>>;
 #[tokio::main]
 async fn main() -> ExitCode {
     // The harness reports errors by panicking. Viewers do not need the source location.
-    panic::set_hook(Box::new(|why| eprintln!("\nThe dashboard failed: {}", why.payload_as_str().unwrap_or("a panic"))));
+    panic::set_hook(Box::new(|why| {
+        eprintln!(
+            "\nThe dashboard failed: {}",
+            why.payload_as_str().unwrap_or("a panic")
+        )
+    }));
     match run().await {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
@@ -35,12 +45,15 @@ async fn main() -> ExitCode {
 
 async fn run() -> Dashboard {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
-    let [script @ ("clicks" | "pictures"), folder] = arguments.iter().map(String::as_str).collect::<Vec<_>>()[..]
+    let [script @ ("clicks" | "pictures"), folder] =
+        arguments.iter().map(String::as_str).collect::<Vec<_>>()[..]
     else {
         return Err("run: make test-console, or: make pictures".into());
     };
     std::fs::create_dir_all(folder)?;
     let scene = Scene::set(LocalAws::account(), script == "pictures").await?;
     let url = server::serve(scene).await?;
-    browser::run(&format!("{script}.mjs"), &[&url, folder]).await.map_err(Into::into)
+    browser::run(&format!("{script}.mjs"), &[&url, folder])
+        .await
+        .map_err(Into::into)
 }

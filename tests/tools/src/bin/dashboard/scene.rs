@@ -1,4 +1,5 @@
-//! The scene: a cluster whose etcd `main` has lost all its volumes, several healthy clusters, and the functions.
+//! The scene: a cluster whose etcd `main` has lost all its volumes, several healthy clusters, and
+//! the functions.
 
 use jiff::{SignedDuration, Timestamp};
 use scenarios::history::PastPoint;
@@ -9,9 +10,11 @@ use crate::Dashboard;
 const CLUSTER: &str = "k8s.example.com";
 const MEMBERS: [&str; 3] = ["a", "b", "c"];
 /// Clusters with one etcd cluster each.
-const HEALTHY: [&str; 7] = ["staging", "team-1", "team-2", "team-3", "team-4", "team-5", "team-6"];
-/// How long the masters have been running when the restore continues, in seconds. The second stage needs at least a
-/// minute.
+const HEALTHY: [&str; 7] = [
+    "staging", "team-1", "team-2", "team-3", "team-4", "team-5", "team-6",
+];
+/// How long the masters have been running when the restore continues, in seconds. The second stage
+/// needs at least a minute.
 const UP_FOR: i64 = 90;
 
 pub(crate) struct Scene {
@@ -20,13 +23,15 @@ pub(crate) struct Scene {
 }
 
 impl Scene {
-    /// With `long`, the scene has one healthy cluster, and the recovery points that retention keeps of a year.
-    /// Otherwise it has so many clusters that the dashboard shows a search field.
+    /// With `long`, the scene has one healthy cluster, and the recovery points that retention keeps
+    /// of a year. Otherwise it has so many clusters that the dashboard shows a search field.
     pub(crate) async fn set(account: Account, long: bool) -> Dashboard<Self> {
         let mut cluster = Kops::cluster(CLUSTER).create(&account).await;
         let mut healthy = Vec::new();
         for name in if long { &HEALTHY[..1] } else { &HEALTHY } {
-            let blueprint = Kops::cluster(&format!("{name}.example.com")).single_master().etcd(["main"]);
+            let blueprint = Kops::cluster(&format!("{name}.example.com"))
+                .single_master()
+                .etcd(["main"]);
             healthy.push(blueprint.create(&account).await);
         }
         for age in ages(long) {
@@ -52,21 +57,31 @@ impl Scene {
     }
 
     pub(crate) fn function(&self, name: &str) -> Option<&RunningFunction> {
-        self.functions.iter().find(|(one, _)| *one == name).map(|(_, function)| function)
+        self.functions
+            .iter()
+            .find(|(one, _)| *one == name)
+            .map(|(_, function)| function)
     }
 
     /// Starts the masters of etcd `main`. They attach the volumes that they find by their tags.
     pub(crate) async fn masters_up(&self) {
         let found = self.account.volumes().await;
-        let found =
-            found.iter().filter(|volume| volume.tags.contains_key("k8s.io/etcd/main") && volume.instance.is_none());
+        let found = found.iter().filter(|volume| {
+            volume.tags.contains_key("k8s.io/etcd/main") && volume.instance.is_none()
+        });
         let found: Vec<&str> = found.map(|volume| volume.id.as_str()).collect();
         self.account.attached_for(&found, UP_FOR).await;
     }
 
     /// Stops the masters, which detaches their volumes.
     pub(crate) async fn masters_down(&self) {
-        for volume in self.account.volumes().await.iter().filter(|volume| volume.instance.is_some()) {
+        for volume in self
+            .account
+            .volumes()
+            .await
+            .iter()
+            .filter(|volume| volume.instance.is_some())
+        {
             self.account.detach(&volume.id).await;
         }
     }
@@ -78,7 +93,11 @@ fn ages(long: bool) -> Vec<i64> {
         return (0..3).collect();
     }
     let months = (2..12).map(|month| 24 * 30 * month);
-    (0..24).chain((1..7).map(|day| 24 * day)).chain((1..5).map(|week| 24 * 7 * week)).chain(months).collect()
+    (0..24)
+        .chain((1..7).map(|day| 24 * day))
+        .chain((1..5).map(|week| 24 * 7 * week))
+        .chain(months)
+        .collect()
 }
 
 /// Makes some points look real: they need stages, lack a member, are corrupt, or are pinned.
@@ -87,7 +106,10 @@ fn point(sound: PastPoint<'_>, age: i64) -> PastPoint<'_> {
     match age {
         0 | 4 | 11 | 17 | 48 => sound.that_needs_stages(),
         6 => sound.without("b"),
-        9 => sound.tagged("etcd-backup/verified", "corrupt at=2026-11-23T02:10:00Z reason=both meta pages are bad"),
+        9 => sound.tagged(
+            "etcd-backup/verified",
+            "corrupt at=2026-11-23T02:10:00Z reason=both meta pages are bad",
+        ),
         72 => sound.pinned(),
         _ => sound,
     }
@@ -101,6 +123,15 @@ fn slot(hours: i64) -> Dashboard<String> {
 
 /// A function, named as in the stack.
 async fn start(account: &Account, name: &str) -> RunningFunction {
-    let function = if name == "plan" { Function::plan() } else { Function::named(name) };
-    function.beside_this().in_stack(name).account(account).start().await
+    let function = if name == "plan" {
+        Function::plan()
+    } else {
+        Function::named(name)
+    };
+    function
+        .beside_this()
+        .in_stack(name)
+        .account(account)
+        .start()
+        .await
 }

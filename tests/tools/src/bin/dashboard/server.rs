@@ -1,4 +1,5 @@
-//! Imitates AWS for the browser: serves the page, invokes functions, and starts and stops the masters.
+//! Imitates AWS for the browser: serves the page, invokes functions, and starts and stops the
+//! masters.
 
 use std::sync::Arc;
 
@@ -18,10 +19,15 @@ use crate::scene::Scene;
 pub(crate) async fn serve(scene: Scene) -> Dashboard<String> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let address = listener.local_addr()?;
-    let script = std::fs::read_to_string(browser::folder().join("node_modules/dompurify/dist/purify.min.js"))?;
+    let script = std::fs::read_to_string(
+        browser::folder().join("node_modules/dompurify/dist/purify.min.js"),
+    )?;
     let router = Router::new()
         .route("/", get(page))
-        .route("/purify.min.js", get(|| async { ([(header::CONTENT_TYPE, "text/javascript")], script) }))
+        .route(
+            "/purify.min.js",
+            get(|| async { ([(header::CONTENT_TYPE, "text/javascript")], script) }),
+        )
         .route("/invoke", post(invoke))
         .route("/masters/{state}", post(masters))
         .with_state(Arc::new(scene));
@@ -35,12 +41,19 @@ async fn page() -> Html<&'static str> {
 
 /// Does the same as Lambda's `Invoke`: returns a function's answer or its error.
 async fn invoke(State(scene): State<Arc<Scene>>, Json(asked): Json<Value>) -> Json<Value> {
-    let name = asked["endpoint"].as_str().and_then(|arn| arn.rsplit('-').next()).unwrap_or_default();
+    let name = asked["endpoint"]
+        .as_str()
+        .and_then(|arn| arn.rsplit('-').next())
+        .unwrap_or_default();
     let Some(function) = scene.function(name) else {
-        return Json(json!({"errorType": "ResourceNotFoundException", "errorMessage": asked["endpoint"]}));
+        return Json(
+            json!({"errorType": "ResourceNotFoundException", "errorMessage": asked["endpoint"]}),
+        );
     };
     let answer = function.invoke(asked["event"].clone()).await;
-    Json(answer.unwrap_or_else(|error| json!({"errorType": error.error_type, "errorMessage": error.error_message})))
+    Json(answer.unwrap_or_else(
+        |error| json!({"errorType": error.error_type, "errorMessage": error.error_message}),
+    ))
 }
 
 async fn masters(State(scene): State<Arc<Scene>>, Path(state): Path<String>) -> impl IntoResponse {

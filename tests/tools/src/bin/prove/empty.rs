@@ -1,4 +1,5 @@
-//! One member's snapshot is corrupt. We restore the other members without it, and then it joins empty.
+//! One member's snapshot is corrupt. We restore the other members without it, and then it joins
+//! empty.
 
 use etcd_backup_core::contract::point::Verdict;
 use scenarios::disk::Written;
@@ -33,15 +34,35 @@ async fn without(lab: &mut Lab, set: &ClonedSet, broken: &str) -> Prove {
         }
     };
     let point = Point::taken(&account, &cluster, set, damage).await?;
-    let report = point.verified.members.iter().find(|member| member.member == broken).ok_or("verify passed it over")?;
+    let report = point
+        .verified
+        .members
+        .iter()
+        .find(|member| member.member == broken)
+        .ok_or("verify passed it over")?;
     if report.found.verdict != Verdict::Corrupt {
-        return Err(format!("{broken} is found {}: {:?}", report.found.verdict, report.found.reason).into());
+        return Err(format!(
+            "{broken} is found {}: {:?}",
+            report.found.verdict, report.found.reason
+        )
+        .into());
     }
     let restore = Restore::of(&account, &point).await;
-    let others: Vec<&String> = set.images.keys().filter(|member| *member != broken).collect();
+    let others: Vec<&String> = set
+        .images
+        .keys()
+        .filter(|member| *member != broken)
+        .collect();
     let event = json!({"recovery_point": point.slot, "members": others, "others": "empty", "replace": true});
     let plan = restore.plan(about(event)).await?;
-    let (_, images) = restore.apply(plan.apply.as_ref().ok_or("the plan has no event to apply it")?, 1).await?;
+    let (_, images) = restore
+        .apply(
+            plan.apply
+                .as_ref()
+                .ok_or("the plan has no event to apply it")?,
+            1,
+        )
+        .await?;
     lab.start(&images).await?;
     healthy(lab, "the two that were restored").await?;
     lab.join(broken).await?;
@@ -53,13 +74,24 @@ async fn without(lab: &mut Lab, set: &ClonedSet, broken: &str) -> Prove {
         return Err(format!("{broken} joined empty, and {wrong}").into());
     }
     if compared.revision < set.acknowledged {
-        return Err(format!("at revision {}, though {} was acknowledged", compared.revision, set.acknowledged).into());
+        return Err(format!(
+            "at revision {}, though {} was acknowledged",
+            compared.revision, set.acknowledged
+        )
+        .into());
     }
-    println!("   {broken} joined empty: whole, revision {}", compared.revision);
+    println!(
+        "   {broken} joined empty: whole, revision {}",
+        compared.revision
+    );
     Ok(())
 }
 
 async fn healthy(lab: &mut Lab, who: &str) -> Prove {
     let unhealthy = lab.unhealthy(LIMIT).await?;
-    if unhealthy.is_empty() { Ok(()) } else { Err(format!("{who}: {} not healthy", unhealthy.join(", ")).into()) }
+    if unhealthy.is_empty() {
+        Ok(())
+    } else {
+        Err(format!("{who}: {} not healthy", unhealthy.join(", ")).into())
+    }
 }

@@ -1,4 +1,5 @@
-//! Runs real etcds on loop mounts. `infra/prove/lab.py` starts them. It gets one command per line, and answers each.
+//! Runs real etcds on loop mounts. `infra/prove/lab.py` starts them. It gets one command per line,
+//! and answers each.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -50,7 +51,10 @@ impl ClonedSet {
     pub(crate) fn order(&self) -> Vec<&str> {
         let mut members: Vec<(&String, &f64)> = self.after.iter().collect();
         members.sort_by(|(_, one), (_, other)| one.total_cmp(other));
-        members.into_iter().map(|(member, _)| member.as_str()).collect()
+        members
+            .into_iter()
+            .map(|(member, _)| member.as_str())
+            .collect()
     }
 }
 
@@ -73,13 +77,24 @@ impl Lab {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()?;
-        let stdin = process.stdin.take().ok_or("the lab has no standard input")?;
-        let stdout = process.stdout.take().ok_or("the lab has no standard output")?;
-        Ok(Self { stdin, answers: BufReader::new(stdout).lines(), _process: process })
+        let stdin = process
+            .stdin
+            .take()
+            .ok_or("the lab has no standard input")?;
+        let stdout = process
+            .stdout
+            .take()
+            .ok_or("the lab has no standard output")?;
+        Ok(Self {
+            stdin,
+            answers: BufReader::new(stdout).lines(),
+            _process: process,
+        })
     }
 
     pub(crate) async fn load(&mut self, rate: u32, skews: &[f64], sets: u32) -> Prove<Load> {
-        self.ask(json!({"do": "load", "rate": rate, "skews": skews, "sets": sets})).await
+        self.ask(json!({"do": "load", "rate": rate, "skews": skews, "sets": sets}))
+            .await
     }
 
     /// Starts members, each on a fresh clone of its image.
@@ -89,7 +104,8 @@ impl Lab {
 
     /// The members that are not healthy after at most this many seconds.
     pub(crate) async fn unhealthy(&mut self, seconds: u32) -> Prove<Vec<String>> {
-        self.ask(json!({"do": "unhealthy", "seconds": seconds})).await
+        self.ask(json!({"do": "unhealthy", "seconds": seconds}))
+            .await
     }
 
     /// Writes through each member, and compares the data of all members, within this many seconds.
@@ -108,7 +124,8 @@ impl Lab {
     }
 
     pub(crate) async fn drop(&mut self, set: &ClonedSet) -> Prove {
-        self.ask(json!({"do": "drop", "images": set.images.values().collect::<Vec<_>>()})).await
+        self.ask(json!({"do": "drop", "images": set.images.values().collect::<Vec<_>>()}))
+            .await
     }
 
     async fn ask<T: DeserializeOwned>(&mut self, order: Value) -> Prove<T> {
@@ -118,7 +135,9 @@ impl Lab {
             Done(Value),
             Failed(String),
         }
-        self.stdin.write_all(format!("{order}\n").as_bytes()).await?;
+        self.stdin
+            .write_all(format!("{order}\n").as_bytes())
+            .await?;
         let line = self.answers.next_line().await?.ok_or("the lab has ended")?;
         match serde_json::from_str(&line)? {
             Answer::Done(done) => Ok(serde_json::from_value(done)?),

@@ -1,12 +1,17 @@
-//! Proves that restored etcds start. We clone the volumes of real etcds at different moments while clients write to
-//! them. `backup`, `verify` and `restore` process each set of clones. Then real etcds start on these volumes: once as
-//! planned, and once all members at the same time.
+//! Proves that restored etcds start. We clone the volumes of real etcds at different moments while
+//! clients write to them. `backup`, `verify` and `restore` process each set of clones. Then real
+//! etcds start on these volumes: once as planned, and once all members at the same time.
 //!
-//! `prove TOOLS WORK [sets=N]` needs root and its own namespaces, so `infra/prove/make` starts it. The proof fails if
-//! an etcd cluster that starts as planned is not whole. It also fails if `verify` judged a set safe in any order, but
-//! the etcd cluster is not whole after all members start at once.
+//! `prove TOOLS WORK [sets=N]` needs root and its own namespaces, so `infra/prove/make` starts it.
+//! The proof fails if an etcd cluster that starts as planned is not whole. It also fails if
+//! `verify` judged a set safe in any order, but the etcd cluster is not whole after all members
+//! start at once.
 
-#![allow(clippy::print_stdout, clippy::print_stderr, reason = "a command line tool prints")]
+#![allow(
+    clippy::print_stdout,
+    clippy::print_stderr,
+    reason = "a command line tool prints"
+)]
 
 mod empty;
 mod lab;
@@ -37,7 +42,12 @@ const SKEWS: [f64; 3] = [0.02, 2.0, 60.0];
 #[tokio::main]
 async fn main() -> ExitCode {
     // The harness reports errors by panicking. Viewers do not need the source location.
-    panic::set_hook(Box::new(|why| eprintln!("\nThe proof failed: {}", why.payload_as_str().unwrap_or("a panic"))));
+    panic::set_hook(Box::new(|why| {
+        eprintln!(
+            "\nThe proof failed: {}",
+            why.payload_as_str().unwrap_or("a panic")
+        )
+    }));
     match Box::pin(prove()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(why) => {
@@ -69,7 +79,9 @@ async fn prove() -> Prove {
     }
     println!();
     tally.print();
-    println!("\nOne member's snapshot is corrupt: the other two are restored, and it joins empty\n");
+    println!(
+        "\nOne member's snapshot is corrupt: the other two are restored, and it joins empty\n"
+    );
     empty::prove(&mut lab, &last.ok_or("there is no set")?).await?;
     println!("\nIt took {:.0} min.", began.elapsed().as_secs_f64() / 60.0);
     tally.verdict()
@@ -84,11 +96,18 @@ async fn tried(lab: &mut Lab, set: &ClonedSet) -> Prove<Tried> {
     Ok(Tried { planned, at_once })
 }
 
-/// The folder with etcd's binaries, an empty folder for the volumes, and the number of sets for each rate and skew.
+/// The folder with etcd's binaries, an empty folder for the volumes, and the number of sets for
+/// each rate and skew.
 fn options() -> Prove<(PathBuf, PathBuf, u32)> {
     const USAGE: &str = "prove TOOLS WORK [sets=N]";
     let mut given = std::env::args().skip(1);
     let (tools, work) = (given.next().ok_or(USAGE)?, given.next().ok_or(USAGE)?);
-    let sets = given.next().map_or(Some(10), |said| said.strip_prefix("sets=")?.parse().ok());
-    Ok((tools.into(), work.into(), sets.filter(|sets| *sets > 0).ok_or(USAGE)?))
+    let sets = given
+        .next()
+        .map_or(Some(10), |said| said.strip_prefix("sets=")?.parse().ok());
+    Ok((
+        tools.into(),
+        work.into(),
+        sets.filter(|sets| *sets > 0).ok_or(USAGE)?,
+    ))
 }

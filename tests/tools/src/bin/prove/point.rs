@@ -1,4 +1,5 @@
-//! A recovery point whose snapshots contain a set of clones. `backup` took it, and `verify` has read it.
+//! A recovery point whose snapshots contain a set of clones. `backup` took it, and `verify` has
+//! read it.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -33,34 +34,73 @@ impl Point {
         set: &ClonedSet,
         damage: impl Fn(&str, &mut Written),
     ) -> Prove<Self> {
-        let backup = Function::named("backup").beside_this().account(account).start().await;
+        let backup = Function::named("backup")
+            .beside_this()
+            .account(account)
+            .start()
+            .await;
         let taken: BackupResult = read(backup.invoke(about(json!({}))).await?)?;
         let mut images = BTreeMap::new();
-        for report in taken.recovery_points.iter().flat_map(|point| &point.members) {
-            let (member, snapshot) =
-                report.member.as_ref().zip(report.snapshot.as_ref()).ok_or("a member has no snapshot")?;
+        for report in taken
+            .recovery_points
+            .iter()
+            .flat_map(|point| &point.members)
+        {
+            let (member, snapshot) = report
+                .member
+                .as_ref()
+                .zip(report.snapshot.as_ref())
+                .ok_or("a member has no snapshot")?;
             let image = &set.images[member];
             let mut bytes = written(File::open(image)?);
             damage(member, &mut bytes);
             account.put_disk(snapshot, &bytes).await;
             // We start the snapshots as far apart as the clones.
             let started = taken.slot + SignedDuration::try_from_secs_f64(set.after[member])?;
-            account.change_snapshots(snapshot).start_time(&started.to_string()).await;
+            account
+                .change_snapshots(snapshot)
+                .start_time(&started.to_string())
+                .await;
             images.insert(snapshot.clone(), image.clone());
         }
         if images.len() != cluster.volumes().count() {
             return Err(format!("backup took {} snapshots", images.len()).into());
         }
-        let verify = Function::named("verify").beside_this().account(account).start().await;
-        let verified = read(verify.invoke(about(json!({"recovery_point": taken.slot}))).await?)?;
-        Ok(Self { slot: taken.slot, verified, images })
+        let verify = Function::named("verify")
+            .beside_this()
+            .account(account)
+            .start()
+            .await;
+        let verified = read(
+            verify
+                .invoke(about(json!({"recovery_point": taken.slot})))
+                .await?,
+        )?;
+        Ok(Self {
+            slot: taken.slot,
+            verified,
+            images,
+        })
     }
 
     /// The image from which a volume was made. We find it through the volume's snapshot.
     pub(crate) async fn image(&self, account: &Account, volume: &str) -> Prove<PathBuf> {
-        let made = account.volume(volume).await.ok_or_else(|| format!("EC2 has no {volume}"))?;
-        let image = made.snapshot.as_ref().and_then(|snapshot| self.images.get(snapshot));
-        Ok(image.ok_or_else(|| format!("{volume} is made of {:?}, which is not of the point", made.snapshot))?.clone())
+        let made = account
+            .volume(volume)
+            .await
+            .ok_or_else(|| format!("EC2 has no {volume}"))?;
+        let image = made
+            .snapshot
+            .as_ref()
+            .and_then(|snapshot| self.images.get(snapshot));
+        Ok(image
+            .ok_or_else(|| {
+                format!(
+                    "{volume} is made of {:?}, which is not of the point",
+                    made.snapshot
+                )
+            })?
+            .clone())
     }
 }
 

@@ -19,8 +19,16 @@ pub(crate) struct Restore<'a> {
 
 impl<'a> Restore<'a> {
     pub(crate) async fn of(account: &'a Account, point: &'a Point) -> Self {
-        let function = Function::named("restore").beside_this().account(account).start().await;
-        Self { account, point, function }
+        let function = Function::named("restore")
+            .beside_this()
+            .account(account)
+            .start()
+            .await;
+        Self {
+            account,
+            point,
+            function,
+        }
     }
 
     /// Makes a plan, which must have no refusals.
@@ -33,31 +41,54 @@ impl<'a> Restore<'a> {
     }
 
     /// Applies a stage. Returns the answer, and the images of the stage's new volumes.
-    pub(crate) async fn apply(&self, event: &Event, stage: usize) -> Prove<(RestoreResult, BTreeMap<String, PathBuf>)> {
+    pub(crate) async fn apply(
+        &self,
+        event: &Event,
+        stage: usize,
+    ) -> Prove<(RestoreResult, BTreeMap<String, PathBuf>)> {
         let applied: RestoreResult = read(self.function.invoke(json!(event)).await?)?;
         if applied.outcome != Outcome::Applied {
             return Err(format!("restore answers {} instead of applied", applied.outcome).into());
         }
         let mut images = BTreeMap::new();
-        for member in applied.members.iter().filter(|member| member.stage == Some(stage)) {
-            let volume = member.new_volume.as_ref().ok_or_else(|| format!("{} has no volume", member.member))?;
-            images.insert(member.member.clone(), self.point.image(self.account, volume).await?);
+        for member in applied
+            .members
+            .iter()
+            .filter(|member| member.stage == Some(stage))
+        {
+            let volume = member
+                .new_volume
+                .as_ref()
+                .ok_or_else(|| format!("{} has no volume", member.member))?;
+            images.insert(
+                member.member.clone(),
+                self.point.image(self.account, volume).await?,
+            );
         }
         Ok((applied, images))
     }
 
-    /// Checks that `restore` refuses the next stage while the volumes of the first one are not attached.
+    /// Checks that `restore` refuses the next stage while the volumes of the first one are not
+    /// attached.
     pub(crate) async fn refuses(&self, then: &Event) -> Prove {
         match self.function.invoke(json!(then)).await {
             Err(error) if error.error_type == "QuorumNotUp" => Ok(()),
-            said => Err(format!("the next stage is not refused while the first is not attached: {said:?}").into()),
+            said => Err(format!(
+                "the next stage is not refused while the first is not attached: {said:?}"
+            )
+            .into()),
         }
     }
 
     /// Attaches this stage's volumes, as if that had happened two minutes ago.
     pub(crate) async fn attach(&self, applied: &RestoreResult, stage: usize) {
-        let members = applied.members.iter().filter(|member| member.stage == Some(stage));
-        let volumes: Vec<&str> = members.filter_map(|member| member.new_volume.as_deref()).collect();
+        let members = applied
+            .members
+            .iter()
+            .filter(|member| member.stage == Some(stage));
+        let volumes: Vec<&str> = members
+            .filter_map(|member| member.new_volume.as_deref())
+            .collect();
         self.account.attached_for(&volumes, 120).await;
     }
 }

@@ -14,7 +14,10 @@ use crate::snapshot::SnapshotState::Completed;
 
 /// A complete point. The time is in UTC, as in `2026-11-23 02:00`.
 fn complete(minute: &str) -> RecoveryPoint {
-    point(&format!("{}:00Z", minute.replace(' ', "T")), &[Completed; 3])
+    point(
+        &format!("{}:00Z", minute.replace(' ', "T")),
+        &[Completed; 3],
+    )
 }
 
 /// A policy, in the words of `RETENTION`.
@@ -29,7 +32,12 @@ impl Under {
         assert_eq!(judgements.len(), expected.len());
         for (judgement, (point, reasons)) in judgements.into_iter().zip(expected) {
             assert_eq!(judgement.slot, point.slot);
-            assert_eq!(judgement.reasons, reasons.iter().copied().collect::<BTreeSet<_>>(), "{}", point.slot);
+            assert_eq!(
+                judgement.reasons,
+                reasons.iter().copied().collect::<BTreeSet<_>>(),
+                "{}",
+                point.slot
+            );
         }
     }
 }

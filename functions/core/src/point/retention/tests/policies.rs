@@ -12,20 +12,41 @@ pub(crate) fn policies() -> impl Strategy<Value = Policy> {
     (counts, span)
         .prop_map(|(counts, [years, months, days, hours])| Policy {
             counts,
-            within: Within { years: years / 10, months, days, hours },
+            within: Within {
+                years: years / 10,
+                months,
+                days,
+                hours,
+            },
         })
-        .prop_filter("a policy keeps something", |policy| *policy != Policy::default())
+        .prop_filter("a policy keeps something", |policy| {
+            *policy != Policy::default()
+        })
 }
 
 /// A policy, and one with some of its numbers raised.
 pub(crate) fn a_policy_and_a_larger_one() -> impl Strategy<Value = (Policy, Policy)> {
     let raise = || prop_oneof![3 => Just(0_u32), 1 => 1..30_u32];
-    (policies(), prop::array::uniform::<_, { COUNTED.len() + 4 }>(raise())).prop_map(|(policy, raised)| {
-        let mut larger = policy;
-        let Within { years, months, days, hours } = &mut larger.within;
-        for (number, by) in larger.counts.iter_mut().chain([years, months, days, hours]).zip(raised) {
-            *number += by;
-        }
-        (policy, larger)
-    })
+    (
+        policies(),
+        prop::array::uniform::<_, { COUNTED.len() + 4 }>(raise()),
+    )
+        .prop_map(|(policy, raised)| {
+            let mut larger = policy;
+            let Within {
+                years,
+                months,
+                days,
+                hours,
+            } = &mut larger.within;
+            for (number, by) in larger
+                .counts
+                .iter_mut()
+                .chain([years, months, days, hours])
+                .zip(raised)
+            {
+                *number += by;
+            }
+            (policy, larger)
+        })
 }

@@ -19,15 +19,24 @@ struct Answers {
 
 #[test]
 fn every_judgement_is_restics() {
-    let restic: Answers = serde_json::from_str(include_str!("restic.json")).expect("restic's answers");
+    let restic: Answers =
+        serde_json::from_str(include_str!("restic.json")).expect("restic's answers");
     for (n, minutes) in restic.histories.iter().enumerate() {
         let points: Vec<_> = minutes.iter().map(|minute| complete(minute)).collect();
         let points: Vec<_> = points.iter().collect();
         for (words, kept) in &restic.kept {
             let judged = judge(&points, &Policy::parse(words).expect("a policy"));
             // restic does not have our own reasons.
-            let letters = judged.iter().map(|one| one.reasons.iter().filter_map(|reason| restic.letters.get(reason)));
-            assert_eq!(letters.map(String::from_iter).collect::<Vec<_>>().join(","), kept[n], "{words}: {minutes:?}");
+            let letters = judged.iter().map(|one| {
+                one.reasons
+                    .iter()
+                    .filter_map(|reason| restic.letters.get(reason))
+            });
+            assert_eq!(
+                letters.map(String::from_iter).collect::<Vec<_>>().join(","),
+                kept[n],
+                "{words}: {minutes:?}"
+            );
         }
     }
 }

@@ -11,7 +11,8 @@ use crate::objects::manifest::is_retained;
 use crate::objects::metadata::{Begun, CREATOR, Metadata, REPLACER};
 use crate::objects::origin::{has_condition, has_ended};
 
-/// The manager of a volume's `claimRef`. Under a name of ours, the patch would mark a volume that we have not created.
+/// The manager of a volume's `claimRef`. Under a name of ours, the patch would mark a volume that
+/// we have not created.
 const BINDER: &str = "kube-controller-manager";
 
 /// The steps, in their order.
@@ -20,7 +21,8 @@ pub(super) enum Step {
     Create,
     Read,
     Replace,
-    /// Waits until a definition is served, or the controller of a held StatefulSet has written its first status.
+    /// Waits until a definition is served, or the controller of a held StatefulSet has written its
+    /// first status.
     Wait,
     Status,
     Release,
@@ -34,57 +36,100 @@ pub(super) enum Step {
 }
 
 pub(super) const STEPS: [Step; 11] = {
-    use Step::{Bind, Create, Managers, Owners, Read, ReadVolume, Release, Replace, Status, Unmark, Wait};
-    [Create, Read, Replace, Wait, Status, Release, ReadVolume, Bind, Owners, Managers, Unmark]
+    use Step::{
+        Bind, Create, Managers, Owners, Read, ReadVolume, Release, Replace, Status, Unmark, Wait,
+    };
+    [
+        Create, Read, Replace, Wait, Status, Release, ReadVolume, Bind, Owners, Managers, Unmark,
+    ]
 };
 
 impl Course {
     pub(super) fn call_of(&self, step: Step) -> Option<Call> {
-        let Self { task, stored, live, .. } = self;
+        let Self {
+            task, stored, live, ..
+        } = self;
         let (kind, address) = (&task.identity.kind, || task.address.clone());
-        let manager = if task.action.creates() { CREATOR } else { REPLACER };
+        let manager = if task.action.creates() {
+            CREATOR
+        } else {
+            REPLACER
+        };
         // With the id, a patch cannot hit another object of the same name.
         let uid = || json!({"uid": live["metadata"]["uid"]});
         let of_metadata = |part| {
-            Call::Patch(address(), manager, json!({"metadata": with(part, "uid", live["metadata"]["uid"].clone())}))
+            Call::Patch(
+                address(),
+                manager,
+                json!({"metadata": with(part, "uid", live["metadata"]["uid"].clone())}),
+            )
         };
-        let hold = self.hold.as_ref().filter(|hold| status::is_held(live, hold));
+        let hold = self
+            .hold
+            .as_ref()
+            .filter(|hold| status::is_held(live, hold));
         let last_links = self.part.links.as_ref().filter(|_| self.part.may_finish);
         match step {
-            Step::Create => Some(Call::Create(address().collection, CREATOR, body::encoded(kind, &self.body))),
+            Step::Create => Some(Call::Create(
+                address().collection,
+                CREATOR,
+                body::encoded(kind, &self.body),
+            )),
             Step::Read => live.is_null().then(|| Call::Read(address())),
             // An earlier course of this run has taken these steps.
             _ if step < Step::Owners && !self.part.is_first => None,
             Step::Replace => {
-                let may =
-                    matches!(task.action, Action::Replace | Action::TakeOver) && self.begun() != Some(Begun::Creating);
+                let may = matches!(task.action, Action::Replace | Action::TakeOver)
+                    && self.begun() != Some(Begun::Creating);
                 let body = may.then(|| body::replacement(task, stored, live))??;
-                Some(Call::Replace(address(), REPLACER, body::encoded(kind, &body)))
+                Some(Call::Replace(
+                    address(),
+                    REPLACER,
+                    body::encoded(kind, &body),
+                ))
             }
             Step::Wait => match kind.built_in() {
                 "CustomResourceDefinition" => !has_condition(live, "Established"),
                 "StatefulSet" => {
-                    hold.is_some() && live["status"]["observedGeneration"] != live["metadata"]["generation"]
+                    hold.is_some()
+                        && live["status"]["observedGeneration"] != live["metadata"]["generation"]
                 }
                 _ => false,
             }
             .then(|| Call::Poll(address())),
             Step::Status => {
-                let status = if hold.is_some() { self.status_of_held() } else { self.status_of_custom() }?;
-                Some(Call::PatchStatus(address(), manager, json!({"metadata": uid(), "status": status})))
+                let status = if hold.is_some() {
+                    self.status_of_held()
+                } else {
+                    self.status_of_custom()
+                }?;
+                Some(Call::PatchStatus(
+                    address(),
+                    manager,
+                    json!({"metadata": uid(), "status": status}),
+                ))
             }
             Step::Release => Some(Call::Patch(
                 address(),
                 manager,
                 json!({"metadata": uid(), "spec": status::release(stored, hold?)}),
             )),
-            Step::ReadVolume => task.volume.as_ref().map(|(_, volume)| Call::Read(volume.clone())),
-            Step::Bind => Some(Call::Patch(task.volume.as_ref()?.1.clone(), BINDER, self.binding()?)),
+            Step::ReadVolume => task
+                .volume
+                .as_ref()
+                .map(|(_, volume)| Call::Read(volume.clone())),
+            Step::Bind => Some(Call::Patch(
+                task.volume.as_ref()?.1.clone(),
+                BINDER,
+                self.binding()?,
+            )),
             Step::Owners => Some(of_metadata(
                 json!({"ownerReferences": managers::owners(stored, live, self.part.links.as_ref()?)?}),
             )),
             Step::Managers => Some(of_metadata(managers::restored(stored, live, last_links?))),
-            Step::Unmark => last_links.and(self.begun()).map(|_| of_metadata(managers::without_ours(live))),
+            Step::Unmark => last_links
+                .and(self.begun())
+                .map(|_| of_metadata(managers::without_ours(live))),
         }
     }
 
@@ -98,19 +143,27 @@ impl Course {
     }
 
     fn status_of_custom(&self) -> Option<Value> {
-        let Task { identity, address, action, .. } = &self.task;
-        let has_one =
-            identity.kind.is_custom() && address.collection.resource.has_status && !self.stored["status"].is_null();
+        let Task {
+            identity,
+            address,
+            action,
+            ..
+        } = &self.task;
+        let has_one = identity.kind.is_custom()
+            && address.collection.resource.has_status
+            && !self.stored["status"].is_null();
         let generation = self.live["metadata"]["generation"].as_i64().unwrap_or(1);
         (has_one && action.creates() && !managers::has_our_status(&self.live))
             .then(|| status::of_custom(&self.stored, generation))
     }
 
-    /// The patch that gives a released volume to the new claim, if it is still reserved for the old one of that name.
+    /// The patch that gives a released volume to the new claim, if it is still reserved for the old
+    /// one of that name.
     fn binding(&self) -> Option<Value> {
         let (volume, uid) = (&self.volume, &self.live["metadata"]["uid"]);
         let waits_for = &volume["spec"]["claimRef"]["uid"];
-        let is_released = claim_of(volume)? == self.task.identity && waits_for.is_string() && waits_for != uid;
+        let is_released =
+            claim_of(volume)? == self.task.identity && waits_for.is_string() && waits_for != uid;
         (is_released && is_retained(volume)).then(|| {
             let unchanged = json!({"resourceVersion": volume["metadata"]["resourceVersion"]});
             json!({"metadata": unchanged, "spec": {"claimRef": {"uid": uid, "resourceVersion": null}}})

@@ -42,8 +42,12 @@ impl Judge<'_> {
         if !(kind.is(Rule::PartlyOfCluster) || kind.is(Rule::Transient)) {
             return Ok(None);
         }
-        let Ok(Stored { object, .. }) = self.catalog.stored(at)? else { return Ok(None) };
-        let is_scheduled = owners.iter().any(|owner| owner.kind().built_in() == "CronJob");
+        let Ok(Stored { object, .. }) = self.catalog.stored(at)? else {
+            return Ok(None);
+        };
+        let is_scheduled = owners
+            .iter()
+            .any(|owner| owner.kind().built_in() == "CronJob");
         Ok(match (kind.built_in(), has_ended(kind, &object)) {
             ("Pod", true) => Some(Needless::Ended),
             ("Job", false) if is_scheduled => Some(Needless::Owned),
@@ -53,12 +57,25 @@ impl Judge<'_> {
 
     /// Whether it is a Job that Kubernetes would delete again at once.
     fn has_expired(&self, at: At) -> Result<bool, Fault> {
-        let job = if self.catalog[at].is("jobs") { self.catalog.object(at)? } else { return Ok(false) };
-        let is_end = |one: &&Value| one["status"] == "True" && (one["type"] == "Complete" || one["type"] == "Failed");
+        let job = if self.catalog[at].is("jobs") {
+            self.catalog.object(at)?
+        } else {
+            return Ok(false);
+        };
+        let is_end = |one: &&Value| {
+            one["status"] == "True" && (one["type"] == "Complete" || one["type"] == "Failed")
+        };
         let end = items(&job["status"]["conditions"]).iter().find(is_end);
-        let end = end.and_then(|end| end["lastTransitionTime"].as_str()?.parse::<Timestamp>().ok());
+        let end = end.and_then(|end| {
+            end["lastTransitionTime"]
+                .as_str()?
+                .parse::<Timestamp>()
+                .ok()
+        });
         let age = end.map(|end| self.terms.now.duration_since(end).as_secs());
-        Ok(age.zip(job["spec"]["ttlSecondsAfterFinished"].as_i64()).is_some_and(|(age, limit)| age >= limit))
+        Ok(age
+            .zip(job["spec"]["ttlSecondsAfterFinished"].as_i64())
+            .is_some_and(|(age, limit)| age >= limit))
     }
 
     /// Why a missing object is right to be missing, unless somebody asks for it by name.
@@ -70,15 +87,26 @@ impl Judge<'_> {
         if item.is("persistentvolumes") {
             return Ok((!is_retained(&self.catalog.object(at)?)).then_some(Needless::DiskDeleted));
         }
-        let controller =
-            item.owners.iter().find(|owner| owner.is_controller() && item.identity.kind.is(Rule::Transient));
-        let Some(controller) = controller.and_then(|owner| self.catalog.owner(owner)) else { return Ok(None) };
+        let controller = item
+            .owners
+            .iter()
+            .find(|owner| owner.is_controller() && item.identity.kind.is(Rule::Transient));
+        let Some(controller) = controller.and_then(|owner| self.catalog.owner(owner)) else {
+            return Ok(None);
+        };
         let goes_on = |live: &Live| !live.is_leaving && live.begun != Some(Begun::Creating);
-        Ok(self.live(controller)?.filter(goes_on).map(|_| Needless::Owned))
+        Ok(self
+            .live(controller)?
+            .filter(goes_on)
+            .map(|_| Needless::Owned))
     }
 }
 
 /// Whether it is a Pod that one of Kubernetes' own controllers makes.
 fn is_of_controller(item: &Item) -> bool {
-    item.is("pods") && item.owners.iter().any(|owner| owner.is_controller() && !owner.kind().is_custom())
+    item.is("pods")
+        && item
+            .owners
+            .iter()
+            .any(|owner| owner.is_controller() && !owner.kind().is_custom())
 }

@@ -137,13 +137,37 @@ impl Objects {
     pub(super) fn wanted(self) -> Wanted {
         let none = Event::default();
         match self.command {
-            OfObjects::Find { common, before } => common.wanted(Mode::Find, None, Event { before, ..none }),
-            OfObjects::Get { common, from, secrets, as_stored } => {
-                common.wanted(Mode::Get, Some(from), Event { secrets, as_stored, ..none })
+            OfObjects::Find { common, before } => {
+                common.wanted(Mode::Find, None, Event { before, ..none })
             }
+            OfObjects::Get {
+                common,
+                from,
+                secrets,
+                as_stored,
+            } => common.wanted(
+                Mode::Get,
+                Some(from),
+                Event {
+                    secrets,
+                    as_stored,
+                    ..none
+                },
+            ),
             OfObjects::List { common, from } => common.wanted(Mode::List, Some(from), none),
-            OfObjects::Diff { common, from, to, to_at, to_snapshot, to_db } => {
-                let to = Event { to: to.map(named), to_snapshot: text(to_snapshot), ..none };
+            OfObjects::Diff {
+                common,
+                from,
+                to,
+                to_at,
+                to_snapshot,
+                to_db,
+            } => {
+                let to = Event {
+                    to: to.map(named),
+                    to_snapshot: text(to_snapshot),
+                    ..none
+                };
                 let mut wanted = common.wanted(Mode::Diff, Some(from), to);
                 (wanted.files[1], wanted.to_at) = (to_db, to_at);
                 wanted
@@ -155,8 +179,24 @@ impl Objects {
 impl Common {
     fn wanted(self, mode: Mode, from: Option<Place>, own: Event) -> Wanted {
         let (event, exit_code) = (self.filter.event(from.as_ref()), self.exit_code);
-        let (at, db) = from.map(|place| (place.when.at, place.db)).unwrap_or_default();
-        let (event, encryption) = (Event { mode: Some(mode), ..event }.or(own), self.filter.encryption_config);
-        Wanted { event, files: [db, None], encryption, at, to_at: None, exit_code }
+        let (at, db) = from
+            .map(|place| (place.when.at, place.db))
+            .unwrap_or_default();
+        let (event, encryption) = (
+            Event {
+                mode: Some(mode),
+                ..event
+            }
+            .or(own),
+            self.filter.encryption_config,
+        );
+        Wanted {
+            event,
+            files: [db, None],
+            encryption,
+            at,
+            to_at: None,
+            exit_code,
+        }
     }
 }

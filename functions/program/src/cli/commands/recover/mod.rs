@@ -48,17 +48,19 @@ pub(crate) struct Recover {
     /// Only these etcd clusters [default: all that are lost; with --replace, main]
     #[arg(long, value_name = "NAME,…", value_delimiter = ',', value_parser = trimmed(EtcdCluster::parse))]
     etcd_cluster: Vec<EtcdCluster>,
-    /// The last recovery point up to a time: 19:00, '2h ago', 'yesterday 14:00', '2026-12-25 19:00'. Without an offset,
-    /// it is your local time [default: the newest]
+    /// The last recovery point up to a time: 19:00, '2h ago', 'yesterday 14:00', '2026-12-25
+    /// 19:00'. Without an offset, it is your local time [default: the newest]
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
     /// Takes an etcd that has its volumes back in time
     #[arg(long)]
     replace: bool,
-    /// 100 to 300. EBS then loads all blocks of the new volumes at once, for a fee. A recovery that has begun keeps its rate
+    /// 100 to 300. EBS then loads all blocks of the new volumes at once, for a fee. A recovery that
+    /// has begun keeps its rate
     #[arg(long, value_name = "MIB/S", value_parser = trimmed(initialization_rate), hide_short_help = true)]
     initialization_rate: Option<u32>,
-    /// Begins another recovery, although one has ended less than an hour ago, or its etcd does not start
+    /// Begins another recovery, although one has ended less than an hour ago, or its etcd does not
+    /// start
     #[arg(long, hide_short_help = true)]
     again: bool,
     /// Takes the last recovery back
@@ -100,17 +102,50 @@ impl Command for Recover {
             session.config::<BackupConfig>("backup", true),
             store
         )?;
-        restore.shared.clusters.named(cluster.as_str()).map_err(Stopped::invalid)?;
+        restore
+            .shared
+            .clusters
+            .named(cluster.as_str())
+            .map_err(Stopped::invalid)?;
         request.lacks_store = store.is_none() && !self.skip_store_check;
         // `2h ago` counts from EC2's time, and means the same point when the command is repeated.
-        request.at = self.at.as_deref().map(|at| read_time_of("at", at, time::now())).transpose()?;
-        session.related.asked = session.related.asked.clone().flag("at", request.at.map(|at| at.strftime("%FT%TZ")));
-        let settings =
-            (recover::Settings { restore: restore.settings, backup: backup.settings }, restore.shared.concurrency);
-        let mut recovery = Recovery::new(session.sdk().await?, cluster, settings, store, &session.spinner).await;
+        request.at = self
+            .at
+            .as_deref()
+            .map(|at| read_time_of("at", at, time::now()))
+            .transpose()?;
+        session.related.asked = session
+            .related
+            .asked
+            .clone()
+            .flag("at", request.at.map(|at| at.strftime("%FT%TZ")));
+        let settings = (
+            recover::Settings {
+                restore: restore.settings,
+                backup: backup.settings,
+            },
+            restore.shared.concurrency,
+        );
+        let mut recovery = Recovery::new(
+            session.sdk().await?,
+            cluster,
+            settings,
+            store,
+            &session.spinner,
+        )
+        .await;
         let answer = Box::pin(self.recover(&mut recovery, &request, session)).await?;
-        let screen = screen::of(&answer, &session.related.asked, session.options.verbose, time::now());
-        Ok(Shown::Result { screen, is_trouble: !answer.is_success(), json: json!(answer) })
+        let screen = screen::of(
+            &answer,
+            &session.related.asked,
+            session.options.verbose,
+            time::now(),
+        );
+        Ok(Shown::Result {
+            screen,
+            is_trouble: !answer.is_success(),
+            json: json!(answer),
+        })
     }
 }
 
@@ -128,23 +163,49 @@ impl Recover {
             undo: self.undo,
         };
         let asked = Line::recover(&flags).flag("at", self.at.as_ref());
-        session.related.asked = if self.skip_store_check { asked.switch("skip_store_check") } else { asked };
+        session.related.asked = if self.skip_store_check {
+            asked.switch("skip_store_check")
+        } else {
+            asked
+        };
         if session.options.invoke {
-            let why =
-                "--invoke: no function may stop nodes, so a recovery needs your own permissions. Leave that out, and ";
+            let why = "--invoke: no function may stop nodes, so a recovery needs your own \
+                       permissions. Leave that out, and ";
             return Err(Stopped::invalid(text![why, Remedy::again()]));
         }
-        self.at.as_deref().map(|at| read_time_of("at", at, time::now())).transpose()?;
+        self.at
+            .as_deref()
+            .map(|at| read_time_of("at", at, time::now()))
+            .transpose()?;
         let cluster = match &self.cluster {
             Some(cluster) => cluster.clone(),
-            None => {
-                Cluster::parse(&session.default_cluster().await?).map_err(|why| Stopped::invalid(why.to_string()))?
-            }
+            None => Cluster::parse(&session.default_cluster().await?)
+                .map_err(|why| Stopped::invalid(why.to_string()))?,
         };
-        session.related.asked = session.related.asked.clone().flag("cluster", Some(&cluster));
+        session.related.asked = session
+            .related
+            .asked
+            .clone()
+            .flag("cluster", Some(&cluster));
         let etcd_clusters = self.etcd_cluster.iter().cloned().collect();
-        let Self { initialization_rate, replace, again, undo, .. } = *self;
-        Ok((cluster, Request { etcd_clusters, initialization_rate, replace, again, undo, ..Request::default() }))
+        let Self {
+            initialization_rate,
+            replace,
+            again,
+            undo,
+            ..
+        } = *self;
+        Ok((
+            cluster,
+            Request {
+                etcd_clusters,
+                initialization_rate,
+                replace,
+                again,
+                undo,
+                ..Request::default()
+            },
+        ))
     }
 
     async fn recover(
@@ -158,23 +219,39 @@ impl Recover {
             Ok(proposal) => return Ok(proposal.answer),
             Err(answer) => return Ok(answer),
         };
-        let refused =
-            |refusal| Ok(Answer { outcome: Outcome::Refused, refusals: vec![refusal], ..shown.answer.clone() });
+        let refused = |refusal| {
+            Ok(Answer {
+                outcome: Outcome::Refused,
+                refusals: vec![refusal],
+                ..shown.answer.clone()
+            })
+        };
         if !self.yes && !io::stdin().is_terminal() {
-            return refused(Refusal::new(RefusalKind::NotConfirmed, "nobody can confirm this without a terminal"));
+            return refused(Refusal::new(
+                RefusalKind::NotConfirmed,
+                "nobody can confirm this without a terminal",
+            ));
         }
         session.spinner.clear();
         // Nobody has to read it.
         drop(
-            print(&mut io::stderr(), &screen::proposal(&shown.answer, time::now()), session)
-                .and_then(|()| writeln!(io::stderr())),
+            print(
+                &mut io::stderr(),
+                &screen::proposal(&shown.answer, time::now()),
+                session,
+            )
+            .and_then(|()| writeln!(io::stderr())),
         );
         let mut confirmed = shown.clone();
         if !self.yes {
-            if !ask("To go on, type the cluster's name: ").await.eq_ignore_ascii_case(&shown.answer.cluster) {
-                return Ok(
-                    self.refused(recovery, Refusal::new(RefusalKind::NotConfirmed, "that is not the cluster's name"))
-                );
+            if !ask("To go on, type the cluster's name: ")
+                .await
+                .eq_ignore_ascii_case(&shown.answer.cluster)
+            {
+                return Ok(self.refused(
+                    recovery,
+                    Refusal::new(RefusalKind::NotConfirmed, "that is not the cluster's name"),
+                ));
             }
             // She may have thought for an hour, and somebody else may have begun.
             confirmed = match self.propose(recovery, request, session).await? {
@@ -189,13 +266,20 @@ impl Recover {
                 Err(answer) => return Ok(answer),
             };
         }
-        if let Err(failure) = recovery.ask(confirmed.asked.iter().filter(|call| is_update(call))).await {
+        if let Err(failure) = recovery
+            .ask(confirmed.asked.iter().filter(|call| is_update(call)))
+            .await
+        {
             return Ok(self.refused(recovery, not_permitted(failure, Some(&confirmed))?));
         }
         let tell = |advice: Text| {
             session.spinner.clear();
             // Nobody has to read it.
-            drop(print(&mut io::stderr(), &Screen::new(Tone::Attention, advice), session));
+            drop(print(
+                &mut io::stderr(),
+                &Screen::new(Tone::Attention, advice),
+                session,
+            ));
         };
         Ok(Box::pin(recovery.run(confirmed, &tell)).await)
     }
@@ -209,9 +293,14 @@ impl Recover {
     ) -> Result<Result<Proposal, Answer>, Stopped> {
         Ok(match Box::pin(recovery.propose(request)).await {
             Ok(Proposed::Ready(proposal)) => {
-                match recovery.ask(proposal.asked.iter().filter(|call| !is_update(call))).await {
+                match recovery
+                    .ask(proposal.asked.iter().filter(|call| !is_update(call)))
+                    .await
+                {
                     Ok(()) => Ok(*proposal),
-                    Err(failure) => Err(self.refused(recovery, not_permitted(failure, Some(&proposal))?)),
+                    Err(failure) => {
+                        Err(self.refused(recovery, not_permitted(failure, Some(&proposal))?))
+                    }
                 }
             }
             Ok(Proposed::Ended(record)) => Err(recover::repeated(&recovery.observed, &record)),
@@ -223,10 +312,24 @@ impl Recover {
                         ..restore::Event::default()
                     })
                     .await?;
-                let why = Text::join(listed.answer.warnings.into_iter().map(|warning| warning.message), ". ");
-                Err(self.refused(recovery, Refusal::new(RefusalKind::NoSuchRecoveryPoint, why)))
+                let why = Text::join(
+                    listed
+                        .answer
+                        .warnings
+                        .into_iter()
+                        .map(|warning| warning.message),
+                    ". ",
+                );
+                Err(self.refused(
+                    recovery,
+                    Refusal::new(RefusalKind::NoSuchRecoveryPoint, why),
+                ))
             }
-            Ok(Proposed::Refused(refusals)) => Err(recover::refused(&recovery.observed.cluster, self.way(), refusals)),
+            Ok(Proposed::Refused(refusals)) => Err(recover::refused(
+                &recovery.observed.cluster,
+                self.way(),
+                refusals,
+            )),
             Ok(Proposed::Read(_)) => unreachable!("a recovery reads what is asked for"),
             Err(failure) => Err(self.refused(recovery, not_permitted(failure, None)?)),
         })
@@ -243,7 +346,10 @@ impl Recover {
 
 fn initialization_rate(typed: &str) -> Result<u32, String> {
     let (least, most) = INITIALIZATION_RATES.into_inner();
-    let rate = typed.parse().ok().filter(|rate| INITIALIZATION_RATES.contains(rate));
+    let rate = typed
+        .parse()
+        .ok()
+        .filter(|rate| INITIALIZATION_RATES.contains(rate));
     rate.ok_or_else(|| format!("it is not a whole number of MiB/s from {least} to {most}"))
 }
 
@@ -255,20 +361,42 @@ fn is_update(call: &Call) -> bool {
 /// The refusal, if AWS has denied a call before the first change. Any other failure may pass.
 fn not_permitted(failure: Failure, proposal: Option<&Proposal>) -> Result<Refusal, Stopped> {
     if failure.meaning == Meaning::Expired {
-        return Err(Stopped::outside(text!["nothing was changed: ", RENEW_CREDENTIALS, ". ", failure.message]));
+        return Err(Stopped::outside(text![
+            "nothing was changed: ",
+            RENEW_CREDENTIALS,
+            ". ",
+            failure.message
+        ]));
     }
     if failure.is_passing() {
-        return Err(Stopped::outside(text!["nothing was changed: ", failure.message, "; ", Remedy::again()]));
+        return Err(Stopped::outside(text![
+            "nothing was changed: ",
+            failure.message,
+            "; ",
+            Remedy::again()
+        ]));
     }
     let needs = (failure.meaning == Meaning::Denied).then_some(
-        "A recovery needs the stack's managed policy, and guard rails must trust your role (docs/recover.md#permissions)",
+        "A recovery needs the stack's managed policy, and guard rails must trust your role \
+         (docs/recover.md#permissions)",
     );
     let by_hand = proposal.filter(|it| it.answer.began.is_none() && it.answer.way == Way::Forward);
     let by_hand = by_hand.map_or_else(
-        || text!["`plan` and `apply` need less, and with --invoke only the stack's permissions (docs/restore.md)"],
+        || {
+            text![
+                "`plan` and `apply` need less, and with --invoke only the stack's permissions \
+                 (docs/restore.md)"
+            ]
+        },
         |proposal| {
-            text!["With --invoke, `plan` and `apply` use the stack's permissions. ", recover::by_hand(&proposal.record)]
+            text![
+                "With --invoke, `plan` and `apply` use the stack's permissions. ",
+                recover::by_hand(&proposal.record)
+            ]
         },
     );
-    Ok(Refusal::new(RefusalKind::NotPermitted, failure.message.and(needs).and(Some(by_hand))))
+    Ok(Refusal::new(
+        RefusalKind::NotPermitted,
+        failure.message.and(needs).and(Some(by_hand)),
+    ))
 }

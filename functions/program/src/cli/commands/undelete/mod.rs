@@ -94,34 +94,58 @@ impl Command for Undelete {
         let keys = keys(self.filter.encryption_config.as_deref())?;
         let is_named = self.kubeconfig.is_some() || self.context.is_some();
         let cluster = Cluster::of(self.kubeconfig.as_deref(), self.context.as_deref()).await;
-        let cluster = cluster.map_err(|why| if is_named { Stopped::invalid(why) } else { Stopped::outside(why) })?;
+        let cluster = cluster.map_err(|why| {
+            if is_named {
+                Stopped::invalid(why)
+            } else {
+                Stopped::outside(why)
+            }
+        })?;
         let event = self.choose(event, session).await?;
         let has_file = self.from.db.is_some();
-        let (Asked { request, mut wanted, .. }, aws) =
-            session.accept_objects(event, (has_file, false), has_file).await?;
+        let (
+            Asked {
+                request,
+                mut wanted,
+                ..
+            },
+            aws,
+        ) = session
+            .accept_objects(event, (has_file, false), has_file)
+            .await?;
         wanted.keys = keys;
         // A release may have objects in other namespaces than its own.
-        wanted.release = self
-            .helm_release
-            .as_ref()
-            .map(|name| Release { name: name.to_lowercase(), namespace: wanted.namespace.take() });
+        wanted.release = self.helm_release.as_ref().map(|name| Release {
+            name: name.to_lowercase(),
+            namespace: wanted.namespace.take(),
+        });
 
-        let terms = Terms { overwrite: self.overwrite, other_cluster: self.other_cluster, now: time::now() };
+        let terms = Terms {
+            overwrite: self.overwrite,
+            other_cluster: self.other_cluster,
+            now: time::now(),
+        };
         let mut undeletion = Undeletion::begin(&cluster, terms, &session.spinner).await?;
         let file = session.open(self.from.db.clone().map(Input::from)).await?;
         let file = blocking(|| file.map(Opened::checked).transpose())
             .await
             .map_err(Failed::from)?
             .map_err(Stopped::invalid)?;
-        let reader = Reader { wanted: &wanted, before: None, aws: aws.as_ref().map(|aws| (aws, session.run())) };
+        let reader = Reader {
+            wanted: &wanted,
+            before: None,
+            aws: aws.as_ref().map(|aws| (aws, session.run())),
+        };
         let proposal = match request.from {
             Some(which) if self.is_search() => Box::pin(undeletion.search(&reader, which)).await?,
             which => Box::pin(undeletion.propose(&reader, file, which)).await?,
         };
         let point = proposal.source.as_ref().map(|source| source.recovery_point);
-        if let Some(old) = point
-            .filter(|it| self.is_search() && proposal.plan.is_worth_it() && time::now().duration_since(*it) > RECENT)
-        {
+        if let Some(old) = point.filter(|it| {
+            self.is_search()
+                && proposal.plan.is_worth_it()
+                && time::now().duration_since(*it) > RECENT
+        }) {
             let (when, at) = (moment(old, time::now()), Remedy::Again(valued("at", old)));
             let why = text![
                 "the newest recovery point that has something missing is {when}. ",
@@ -145,11 +169,17 @@ impl Undelete {
         event.namespace = event.namespace.map(|name| name.to_lowercase());
         session.related.asked = self.line(&event).flag("at", self.from.when.at.as_ref());
         if session.options.invoke {
-            let why =
-                "--invoke: no function can reach the cluster, so this needs your own permissions. Leave that out, and ";
+            let why = "--invoke: no function can reach the cluster, so this needs your own \
+                       permissions. Leave that out, and ";
             return Err(Stopped::invalid(text![why, Remedy::again()]));
         }
-        let Event { namespace, kind, name, selector, .. } = &event;
+        let Event {
+            namespace,
+            kind,
+            name,
+            selector,
+            ..
+        } = &event;
         let choices = [
             ("namespace", namespace),
             ("kind", kind),
@@ -157,11 +187,16 @@ impl Undelete {
             ("selector", selector),
             ("helm_release", &self.helm_release),
         ];
-        if let Some((flag, _)) = choices.iter().find(|(_, value)| value.as_deref() == Some("")) {
+        if let Some((flag, _)) = choices
+            .iter()
+            .find(|(_, value)| value.as_deref() == Some(""))
+        {
             return Err(Stopped::invalid(about(flag, "is empty")));
         }
         if choices.iter().all(|(_, value)| value.is_none()) {
-            return Err(Stopped::invalid("say what is to come back, with -n, --kind, --name, -l or --helm-release"));
+            return Err(Stopped::invalid(
+                "say what is to come back, with -n, --kind, --name, -l or --helm-release",
+            ));
         }
         Ok(event)
     }
@@ -176,9 +211,14 @@ impl Undelete {
     async fn choose(&self, mut event: Event, session: &mut Session) -> Result<Event, Stopped> {
         let etcd_cluster = event.etcd_cluster.clone();
         if self.from.db.is_none() && event.snapshot.is_none() {
-            session.choose(named!(event), self.from.when.at.as_deref()).await?;
+            session
+                .choose(named!(event), self.from.when.at.as_deref())
+                .await?;
         }
-        session.related.asked = self.line(&Event { etcd_cluster, ..event.clone() });
+        session.related.asked = self.line(&Event {
+            etcd_cluster,
+            ..event.clone()
+        });
         Ok(event)
     }
 
@@ -189,12 +229,25 @@ impl Undelete {
             ("encryption_config", &self.filter.encryption_config),
             ("kubeconfig", &self.kubeconfig),
         ];
-        let line = Line { stack: Stack::Never, ..Line::new("undelete") }.with(&fields(event));
-        let line =
-            files.into_iter().fold(line, |line, (flag, file)| line.flag(flag, file.as_deref().map(Path::display)));
-        let line = line.flag("helm_release", self.helm_release.as_ref()).flag("context", self.context.as_ref());
-        let switches = [("overwrite", self.overwrite), ("other_cluster", self.other_cluster)];
-        switches.into_iter().filter(|(_, is_on)| *is_on).fold(line, |line, (flag, _)| line.switch(flag))
+        let line = Line {
+            stack: Stack::Never,
+            ..Line::new("undelete")
+        }
+        .with(&fields(event));
+        let line = files.into_iter().fold(line, |line, (flag, file)| {
+            line.flag(flag, file.as_deref().map(Path::display))
+        });
+        let line = line
+            .flag("helm_release", self.helm_release.as_ref())
+            .flag("context", self.context.as_ref());
+        let switches = [
+            ("overwrite", self.overwrite),
+            ("other_cluster", self.other_cluster),
+        ];
+        switches
+            .into_iter()
+            .filter(|(_, is_on)| *is_on)
+            .fold(line, |line, (flag, _)| line.switch(flag))
     }
 
     async fn carry_out(
@@ -204,18 +257,37 @@ impl Undelete {
         cluster: &Cluster,
         session: &Session,
     ) -> Result<Shown, Stopped> {
-        let Proposal { plan, source, doubts } = proposal;
+        let Proposal {
+            plan,
+            source,
+            doubts,
+        } = proposal;
         let granting = undeletion.check(&plan).await?;
         let doubted = |mut report: Report| {
-            report.warnings.extend(doubts.iter().map(|doubt| doubt.message.to_string()).chain(granting.clone()));
+            report.warnings.extend(
+                doubts
+                    .iter()
+                    .map(|doubt| doubt.message.to_string())
+                    .chain(granting.clone()),
+            );
             report
         };
         let point = source.map(|source| source.recovery_point);
-        let scene = Scene { cluster, point, asked: &session.related.asked, verbose: session.options.verbose };
+        let scene = Scene {
+            cluster,
+            point,
+            asked: &session.related.asked,
+            verbose: session.options.verbose,
+        };
         let (fits, mut report) = (plan.fits(), doubted(plan.report()));
         let screen = if !fits {
             let screen = scene.nothing_fits(&report, self.is_search());
-            report.warnings.extend(session.options.format().map(|_| "no object fits. Check the names".to_owned()));
+            report.warnings.extend(
+                session
+                    .options
+                    .format()
+                    .map(|_| "no object fits. Check the names".to_owned()),
+            );
             screen
         } else if plan.writes() == 0 {
             scene.result(&report)
@@ -224,19 +296,35 @@ impl Undelete {
         } else {
             session.spinner.clear();
             if !self.yes || session.options.format().is_none() {
-                // If nobody is asked, it is enough that the result has the warnings and the failures.
-                let proposal = if self.yes { scene.summary(&plan, &report) } else { scene.proposal(&plan, &report) };
-                drop(print(&mut io::stderr(), &proposal, session).and_then(|()| writeln!(io::stderr())));
+                // If nobody is asked, it is enough that the result has the warnings and the
+                // failures.
+                let proposal = if self.yes {
+                    scene.summary(&plan, &report)
+                } else {
+                    scene.proposal(&plan, &report)
+                };
+                drop(
+                    print(&mut io::stderr(), &proposal, session)
+                        .and_then(|()| writeln!(io::stderr())),
+                );
             }
             self.confirm().await?;
             report = doubted(Box::pin(undeletion.run(plan)).await);
             scene.result(&report)
         };
         // A program reads the result, and a person its log.
-        for warning in report.warnings.iter().filter(|_| session.options.format().is_some()) {
+        for warning in report
+            .warnings
+            .iter()
+            .filter(|_| session.options.format().is_some())
+        {
             session.spinner.note(&format!("Warning: {warning}"));
         }
-        Ok(Shown::Result { screen, is_trouble: !fits || !report.failed.is_empty(), json: json!(report) })
+        Ok(Shown::Result {
+            screen,
+            is_trouble: !fits || !report.failed.is_empty(),
+            json: json!(report),
+        })
     }
 
     async fn confirm(&self) -> Result<(), Refusal> {
@@ -248,10 +336,16 @@ impl Undelete {
                 "nobody can confirm this without a terminal. To begin without a question, ",
                 Remedy::Again(switch("yes"))
             ]
-        } else if matches!(ask("To go on, type yes: ").await.to_lowercase().as_str(), "y" | "yes") {
+        } else if matches!(
+            ask("To go on, type yes: ").await.to_lowercase().as_str(),
+            "y" | "yes"
+        ) {
             return Ok(());
         } else {
-            text!["you have not typed yes, so nothing was changed. To be asked again, ", Remedy::again()]
+            text![
+                "you have not typed yes, so nothing was changed. To be asked again, ",
+                Remedy::again()
+            ]
         };
         Err(Refusal::new(RefusalKind::NotConfirmed, why))
     }

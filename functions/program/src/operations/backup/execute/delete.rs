@@ -12,10 +12,20 @@ use crate::operations::Deadline;
 /// How often a deletion is tried if its answer is lost.
 const TRIES: usize = 3;
 
-/// Deletes a snapshot. This is safe to repeat. If the snapshot is in use, locked or refused for another reason, it
-/// stays, and the next run tries again.
-pub(super) async fn delete(deletion: &Deletion, ec2: &Ec2, pace: &Pace, deadline: Deadline) -> DeletionOutcome {
-    let Deletion { snapshot, slot, reason, .. } = deletion;
+/// Deletes a snapshot. This is safe to repeat. If the snapshot is in use, locked or refused for
+/// another reason, it stays, and the next run tries again.
+pub(super) async fn delete(
+    deletion: &Deletion,
+    ec2: &Ec2,
+    pace: &Pace,
+    deadline: Deadline,
+) -> DeletionOutcome {
+    let Deletion {
+        snapshot,
+        slot,
+        reason,
+        ..
+    } = deletion;
     let (mut backoff, mut tries) = (Backoff::new(), 1);
     loop {
         let start = async {
@@ -29,7 +39,11 @@ pub(super) async fn delete(deletion: &Deletion, ec2: &Ec2, pace: &Pace, deadline
         if Instant::now() >= deadline.stop_starting {
             return DeletionOutcome::NotTried;
         }
-        let answer = timeout_at(deadline.stop_waiting, ec2.delete_snapshot(snapshot, &permit)).await;
+        let answer = timeout_at(
+            deadline.stop_waiting,
+            ec2.delete_snapshot(snapshot, &permit),
+        )
+        .await;
         drop(permit);
         let failure = match answer {
             Ok(Ok(())) => {
@@ -38,7 +52,11 @@ pub(super) async fn delete(deletion: &Deletion, ec2: &Ec2, pace: &Pace, deadline
                 return DeletionOutcome::Deleted;
             }
             Ok(Err(failure)) => failure,
-            Err(_) => return DeletionOutcome::Refused("EC2 did not respond before the deadline".to_owned()),
+            Err(_) => {
+                return DeletionOutcome::Refused(
+                    "EC2 did not respond before the deadline".to_owned(),
+                );
+            }
         };
         match failure.meaning {
             Meaning::Throttled => pace.refused(),

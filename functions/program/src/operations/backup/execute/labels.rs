@@ -1,5 +1,5 @@
-//! Remembers the labels that a policy refused. EC2 counts refused calls too, and in a fleet the volumes often have the
-//! same labels. So later snapshots are taken without them at once.
+//! Remembers the labels that a policy refused. EC2 counts refused calls too, and in a fleet the
+//! volumes often have the same labels. So later snapshots are taken without them at once.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
@@ -14,7 +14,10 @@ pub(super) struct RefusedLabels(Mutex<BTreeMap<Tags, Failure>>);
 
 impl RefusedLabels {
     pub(super) fn add(&self, labels: Tags, denied: Failure) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(labels, denied);
+        self.0
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(labels, denied);
     }
 
     /// EC2's answer, if it has refused these labels.

@@ -13,31 +13,37 @@ use crate::aws::ec2::{Ec2, Permit};
 pub(super) struct Pace {
     bucket: Mutex<Bucket>,
     begun: Instant,
-    /// Calls start in the order of their requests. Only one caller at a time waits for EC2's permits. So thousands of
-    /// deletions never queue there before a member that still waits for its snapshot.
+    /// Calls start in the order of their requests. Only one caller at a time waits for EC2's
+    /// permits. So thousands of deletions never queue there before a member that still waits for
+    /// its snapshot.
     turn: Semaphore,
 }
 
 impl Pace {
     pub(super) fn new(limit: CallRate) -> Self {
-        Self { bucket: Mutex::new(Bucket::full(limit)), begun: Instant::now(), turn: Semaphore::new(1) }
+        Self {
+            bucket: Mutex::new(Bucket::full(limit)),
+            begun: Instant::now(),
+            turn: Semaphore::new(1),
+        }
     }
 
-    /// Waits until all earlier callers have started. The caller has its turn until it drops the result.
+    /// Waits until all earlier callers have started. The caller has its turn until it drops the
+    /// result.
     pub(super) async fn turn(&self) -> Option<SemaphorePermit<'_>> {
         self.turn.acquire().await.ok()
     }
 
-    /// Waits until this many calls can start at the same moment. Returns a permit for each, or as many as exist. The
-    /// caller must have its turn.
+    /// Waits until this many calls can start at the same moment. Returns a permit for each, or as
+    /// many as exist. The caller must have its turn.
     pub(super) async fn start(&self, calls: usize, ec2: &Ec2) -> Vec<Permit> {
         let permits = ec2.reserve(calls).await;
         self.tokens(calls).await;
         permits
     }
 
-    /// Waits until a call that EC2 refused can be repeated. It needs only one token, so it gets it before callers who
-    /// wait to start several calls at the same moment.
+    /// Waits until a call that EC2 refused can be repeated. It needs only one token, so it gets it
+    /// before callers who wait to start several calls at the same moment.
     pub(super) async fn repeat(&self) {
         self.tokens(1).await;
     }
@@ -58,6 +64,9 @@ impl Pace {
     }
 
     fn with_bucket<T>(&self, ask: impl FnOnce(&mut Bucket, Duration) -> T) -> T {
-        ask(&mut self.bucket.lock().unwrap_or_else(PoisonError::into_inner), self.begun.elapsed())
+        ask(
+            &mut self.bucket.lock().unwrap_or_else(PoisonError::into_inner),
+            self.begun.elapsed(),
+        )
     }
 }

@@ -39,7 +39,11 @@ impl Pending {
     pub(super) fn new(pending: BTreeSet<SnapshotId>) -> Self {
         Self {
             begun: Instant::now(),
-            run: Mutex::new(Snapshots { limit: PendingLimit::default(), started: 0, pending }),
+            run: Mutex::new(Snapshots {
+                limit: PendingLimit::default(),
+                started: 0,
+                pending,
+            }),
             waiting: watch::Sender::new(0),
             met_limit: AtomicBool::new(false),
         }
@@ -57,14 +61,20 @@ impl Pending {
         }
     }
 
-    /// Waits until each refused member has its snapshot, or has given up. Otherwise others would take the free places,
-    /// and the snapshots of the refused member's etcd cluster would be minutes apart.
+    /// Waits until each refused member has its snapshot, or has given up. Otherwise others would
+    /// take the free places, and the snapshots of the refused member's etcd cluster would be
+    /// minutes apart.
     async fn nobody_waits(&self) {
         // The sender lives as long as `self`, so waiting cannot fail.
-        let _ = self.waiting.subscribe().wait_for(|waiting| *waiting == 0).await;
+        let _ = self
+            .waiting
+            .subscribe()
+            .wait_for(|waiting| *waiting == 0)
+            .await;
     }
 
-    /// Whether a caller that got room can still start. Since then, EC2 may have refused another snapshot.
+    /// Whether a caller that got room can still start. Since then, EC2 may have refused another
+    /// snapshot.
     pub(super) fn still_has_room(&self, snapshots: usize) -> bool {
         let run = self.run();
         let others = (run.started + run.pending.len()).saturating_sub(snapshots);
@@ -79,7 +89,11 @@ impl Pending {
 
     fn take(&self, snapshots: usize) -> bool {
         let mut run = self.run();
-        let has_room = run.limit.has_room(snapshots, run.started + run.pending.len(), self.begun.elapsed());
+        let has_room = run.limit.has_room(
+            snapshots,
+            run.started + run.pending.len(),
+            self.begun.elapsed(),
+        );
         run.started += if has_room { snapshots } else { 0 };
         has_room
     }
@@ -99,7 +113,8 @@ impl Pending {
         LentPlace(self)
     }
 
-    /// EC2 refused a snapshot, because too many are pending. No other etcd cluster starts until the result is dropped.
+    /// EC2 refused a snapshot, because too many are pending. No other etcd cluster starts until the
+    /// result is dropped.
     pub(super) async fn refused(&self, ec2: &Ec2, permit: &Permit) -> RefusedMember<'_> {
         self.met_limit.store(true, Ordering::Relaxed);
         self.waiting.send_modify(|waiting| *waiting += 1);
@@ -115,10 +130,16 @@ impl Pending {
         self.met_limit.load(Ordering::Relaxed)
     }
 
-    /// Asks EC2 which snapshots are still pending. Returns whether there are fewer than before. If EC2 does not answer,
-    /// they count as pending.
+    /// Asks EC2 which snapshots are still pending. Returns whether there are fewer than before. If
+    /// EC2 does not answer, they count as pending.
     async fn forget_complete(&self, ec2: &Ec2, permit: &Permit) -> bool {
-        let asked: BTreeSet<SnapshotId> = self.run().pending.iter().take(MOST_FILTER_VALUES).cloned().collect();
+        let asked: BTreeSet<SnapshotId> = self
+            .run()
+            .pending
+            .iter()
+            .take(MOST_FILTER_VALUES)
+            .cloned()
+            .collect();
         if asked.is_empty() {
             return false;
         }
@@ -131,7 +152,10 @@ impl Pending {
         };
         let mut run = self.run();
         let before = run.pending.len();
-        for snapshot in listed.iter().filter(|snapshot| snapshot.state != SnapshotState::Pending) {
+        for snapshot in listed
+            .iter()
+            .filter(|snapshot| snapshot.state != SnapshotState::Pending)
+        {
             run.pending.remove(&snapshot.id);
         }
         run.pending.len() < before
@@ -176,8 +200,12 @@ mod tests {
 
     #[test]
     fn an_etcd_cluster_that_got_room_starts_only_if_ec2_has_refused_no_other_since() {
-        let pending =
-            Pending::new(["snap-1", "snap-2"].iter().map(|id| SnapshotId::parse(id).expect("an id")).collect());
+        let pending = Pending::new(
+            ["snap-1", "snap-2"]
+                .iter()
+                .map(|id| SnapshotId::parse(id).expect("an id"))
+                .collect(),
+        );
         assert!(pending.take(3) && pending.still_has_room(3));
         pending.run().limit.refused(2, Duration::ZERO);
         assert!(!pending.still_has_room(3));

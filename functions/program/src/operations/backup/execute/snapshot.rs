@@ -1,8 +1,8 @@
 //! Takes one snapshot, effectively once.
 //!
-//! `CreateSnapshot` has no client token, so a blind retry makes a second snapshot. Therefore each attempt is one call.
-//! If EC2 refuses it for now, the function waits. If the answer is lost, the function looks for the snapshot instead of
-//! calling again.
+//! `CreateSnapshot` has no client token, so a blind retry makes a second snapshot. Therefore each
+//! attempt is one call. If EC2 refuses it for now, the function waits. If the answer is lost, the
+//! function looks for the snapshot instead of calling again.
 
 use std::time::Duration;
 
@@ -21,27 +21,34 @@ use crate::operations::Deadline;
 /// How long the function looks for a snapshot after its answer was lost. EC2's listings lag behind.
 const LOOKED_FOR: Duration = Duration::from_secs(30);
 
-/// Takes a snapshot. `permit` is the one reserved for its first attempt, if there was one. If the snapshot was taken
-/// without the volume's labels, the result also says why.
+/// Takes a snapshot. `permit` is the one reserved for its first attempt, if there was one. If the
+/// snapshot was taken without the volume's labels, the result also says why.
 pub(super) async fn take(
     new: &NewSnapshot,
     permit: Option<Permit>,
     paced: &Paced<'_>,
     deadline: Deadline,
 ) -> (MemberOutcome, Option<Failure>) {
-    let Paced { snapshots: pace, refused_labels, .. } = paced;
+    let Paced {
+        snapshots: pace,
+        refused_labels,
+        ..
+    } = paced;
     let without_labels = new.tags_without_labels();
     let (refused, permit) = match refused_labels.find(&new.labels()) {
         Some(refused) => (refused, permit),
         None => match attempts(new, &new.tags, permit, paced, deadline).await {
             Ok(outcome) => return (outcome, None),
-            // A policy of the organisation may refuse a label, but the snapshot is more important. It is taken again
-            // without labels, with the same permit, so that the members' snapshots stay close together. EC2 counts the
-            // refused call too.
+            // A policy of the organisation may refuse a label, but the snapshot is more important.
+            // It is taken again without labels, with the same permit, so that the members'
+            // snapshots stay close together. EC2 counts the refused call too.
             Err((refused, held)) if without_labels != new.tags => {
-                if timeout_at(deadline.stop_starting, pace.repeat()).await.is_err() {
-                    let why = "a policy refused the volume's custom tags, and there was no time to take the snapshot without \
-                               them; a retry takes the snapshot";
+                if timeout_at(deadline.stop_starting, pace.repeat())
+                    .await
+                    .is_err()
+                {
+                    let why = "a policy refused the volume's custom tags, and there was no time \
+                               to take the snapshot without them; a retry takes the snapshot";
                     return (MemberOutcome::Failed(why.into()), None);
                 }
                 (refused, Some(held))
@@ -64,7 +71,12 @@ async fn attempts(
     new: &NewSnapshot,
     tags: &Tags,
     mut permit: Option<Permit>,
-    Paced { ec2, snapshots: pace, pending, .. }: &Paced<'_>,
+    Paced {
+        ec2,
+        snapshots: pace,
+        pending,
+        ..
+    }: &Paced<'_>,
     deadline: Deadline,
 ) -> Result<MemberOutcome, (Failure, Permit)> {
     let mut backoff = Backoff::new();
@@ -80,7 +92,8 @@ async fn attempts(
             },
         };
         if refused.is_some()
-            && let Ok(Ok(listed)) = timeout_at(deadline.stop_waiting, ec2.snapshots_in_slot(new, &held)).await
+            && let Ok(Ok(listed)) =
+                timeout_at(deadline.stop_waiting, ec2.snapshots_in_slot(new, &held)).await
             && let Some(found) = new.found_among(&listed)
         {
             // Another delivery of the event was faster, which may be why EC2 refused.
@@ -92,30 +105,36 @@ async fn attempts(
         if let Some(too_late) = new.too_late(ec2.now()) {
             return Ok(too_late);
         }
-        let failure = match timeout_at(deadline.stop_waiting, ec2.create_snapshot(new, tags, &held)).await {
-            Ok(Ok(taken)) => {
-                pace.accepted();
-                return Ok(MemberOutcome::Created(taken));
-            }
-            Ok(Err(failure)) => failure,
-            Err(_) => {
-                let why = "EC2 did not respond before the deadline; a retry checks whether the snapshot was taken";
-                return Ok(MemberOutcome::Failed(why.into()));
-            }
-        };
+        let failure =
+            match timeout_at(deadline.stop_waiting, ec2.create_snapshot(new, tags, &held)).await {
+                Ok(Ok(taken)) => {
+                    pace.accepted();
+                    return Ok(MemberOutcome::Created(taken));
+                }
+                Ok(Err(failure)) => failure,
+                Err(_) => {
+                    let why = "EC2 did not respond before the deadline; a retry checks whether \
+                               the snapshot was taken";
+                    return Ok(MemberOutcome::Failed(why.into()));
+                }
+            };
         _keeps_others_waiting = match failure.meaning {
-            Meaning::PendingAtLimit => timeout_at(deadline.stop_starting, pending.refused(ec2, &held)).await.ok(),
+            Meaning::PendingAtLimit => {
+                timeout_at(deadline.stop_starting, pending.refused(ec2, &held))
+                    .await
+                    .ok()
+            }
             _ => None,
         };
         match failure.meaning {
-            // The call keeps its permit, so that it continues before other etcd clusters start. So the snapshots of one
-            // etcd cluster stay close together.
+            // The call keeps its permit, so that it continues before other etcd clusters start. So
+            // the snapshots of one etcd cluster stay close together.
             Meaning::Throttled => {
                 pace.refused();
                 permit = Some(held);
             }
-            // The pace stays the same, because EC2 did not throttle. It accepts the call once a pending snapshot is
-            // complete.
+            // The pace stays the same, because EC2 did not throttle. It accepts the call once a
+            // pending snapshot is complete.
             Meaning::PendingAtLimit => permit = Some(held),
             // The account is at no limit, so the other callers continue.
             Meaning::VolumeAtLimit | Meaning::Busy | Meaning::Expired => drop(held),
@@ -124,32 +143,49 @@ async fn attempts(
                 return Ok(reconcile(new, &failure, ec2, deadline).await);
             }
             Meaning::Denied => return Err((failure, held)),
-            Meaning::NotFound | Meaning::Exists | Meaning::DryRunAccepted | Meaning::Refused | Meaning::Wrong => {
+            Meaning::NotFound
+            | Meaning::Exists
+            | Meaning::DryRunAccepted
+            | Meaning::Refused
+            | Meaning::Wrong => {
                 return Ok(MemberOutcome::Failed(failure.message));
             }
         }
         tracing::warn!(volume = %new.volume, "Waiting to take the snapshot again: {failure}");
         let is_rested = match failure.meaning {
             Meaning::Throttled => true,
-            Meaning::PendingAtLimit => timeout_at(deadline.stop_starting, sleep(pending::PAUSE)).await.is_ok(),
-            // This may pass soon, or only when somebody acts, for example deletes failed snapshots. So the function gives
-            // up after a fifth of its time, and the alarm comes early.
+            Meaning::PendingAtLimit => timeout_at(deadline.stop_starting, sleep(pending::PAUSE))
+                .await
+                .is_ok(),
+            // This may pass soon, or only when somebody acts, for example deletes failed snapshots.
+            // So the function gives up after a fifth of its time, and the alarm comes early.
             _ => {
-                let at_limit = at_limit.get_or_insert_with(|| deadline.at_most(deadline.left() / 5));
+                let at_limit =
+                    at_limit.get_or_insert_with(|| deadline.at_most(deadline.left() / 5));
                 let _lent = pending.lend_place();
                 backoff.pause(*at_limit).await
             }
         };
-        if !is_rested || timeout_at(deadline.stop_starting, pace.repeat()).await.is_err() {
+        if !is_rested
+            || timeout_at(deadline.stop_starting, pace.repeat())
+                .await
+                .is_err()
+        {
             return Ok(not_started(Some(failure), pending));
         }
         refused = Some(failure);
     }
 }
 
-/// Looks for the snapshot after a lost answer. Either it exists, or EC2 lists it soon, or it was never taken. In the
-/// last case the invocation's retry takes it. Taking it here could make a second one.
-async fn reconcile(new: &NewSnapshot, lost: &Failure, ec2: &Ec2, deadline: Deadline) -> MemberOutcome {
+/// Looks for the snapshot after a lost answer. Either it exists, or EC2 lists it soon, or it was
+/// never taken. In the last case the invocation's retry takes it. Taking it here could make a
+/// second one.
+async fn reconcile(
+    new: &NewSnapshot,
+    lost: &Failure,
+    ec2: &Ec2,
+    deadline: Deadline,
+) -> MemberOutcome {
     tracing::warn!(volume = %new.volume, "EC2's response was lost, so the function looks for the snapshot: {lost}");
     let until = Instant::now() + LOOKED_FOR;
     let mut backoff = Backoff::new();
@@ -172,8 +208,8 @@ async fn reconcile(new: &NewSnapshot, lost: &Failure, ec2: &Ec2, deadline: Deadl
 fn not_started(refused: Option<Failure>, pending: &Pending) -> MemberOutcome {
     let why = match refused {
         Some(failure) if failure.meaning == Meaning::VolumeAtLimit => format!(
-            "{failure}; the volume stayed at its limit, and a retry tries again. Failed snapshots count \
-             towards this limit: delete those that the warnings name"
+            "{failure}; the volume stayed at its limit, and a retry tries again. Failed snapshots \
+             count towards this limit: delete those that the warnings name"
         ),
         Some(failure) => {
             format!("{failure}; the backup waited in vain, and a retry takes the snapshot")

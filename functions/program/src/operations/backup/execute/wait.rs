@@ -6,8 +6,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::operations::Deadline;
 
-/// Growing pauses: each is twice as long as the one before, up to 15 s, which is the distance that EC2 wants between
-/// two snapshots of one volume. Half of each pause is random, so that not all members come back at once.
+/// Growing pauses: each is twice as long as the one before, up to 15 s, which is the distance that
+/// EC2 wants between two snapshots of one volume. Half of each pause is random, so that not all
+/// members come back at once.
 #[derive(Debug)]
 pub(crate) struct Backoff {
     next: Duration,
@@ -17,7 +18,9 @@ impl Backoff {
     const LONGEST: Duration = Duration::from_secs(15);
 
     pub(crate) fn new() -> Self {
-        Self { next: Duration::from_millis(500) }
+        Self {
+            next: Duration::from_millis(500),
+        }
     }
 
     /// Pauses. Returns `false` at once if the pause would pass the deadline.

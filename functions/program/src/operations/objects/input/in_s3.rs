@@ -16,18 +16,34 @@ use crate::blocks::LocalFile;
 pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<(String, OsFile), String> {
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
     let s3 = S3::for_bucket(sdk, bucket).await;
-    let named = Place { bucket: bucket.to_owned(), key: key.to_owned() };
+    let named = Place {
+        bucket: bucket.to_owned(),
+        key: key.to_owned(),
+    };
     let is_folder = key.is_empty() || key.ends_with('/');
-    let read = if is_folder { Ok(None) } else { s3.read(&named).await };
+    let read = if is_folder {
+        Ok(None)
+    } else {
+        s3.read(&named).await
+    };
     let (place, (stored, body)) = match read {
         Ok(Some(read)) => (named, read),
-        Err(failure) if failure.meaning != Meaning::Denied => return Err(format!("{named}: {failure}")),
+        Err(failure) if failure.meaning != Meaning::Denied => {
+            return Err(format!("{named}: {failure}"));
+        }
         // Who may list only a folder is denied a key that does not exist.
         absent => {
             let place = in_folder(&s3, &named).await;
-            let place =
-                place.map_err(|why| format!("{named}: {}", absent.err().map_or(why, |denied| denied.to_string())))?;
-            let read = s3.read(&place).await.map_err(|failure| format!("{place}: {failure}"))?;
+            let place = place.map_err(|why| {
+                format!(
+                    "{named}: {}",
+                    absent.err().map_or(why, |denied| denied.to_string())
+                )
+            })?;
+            let read = s3
+                .read(&place)
+                .await
+                .map_err(|failure| format!("{place}: {failure}"))?;
             let read = read.ok_or_else(|| format!("{place}: has just been deleted"))?;
             (place, read)
         }
@@ -39,24 +55,48 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<(String, OsF
             LocalFile::LARGEST >> 30
         ));
     }
-    let file = copied(body).await.map_err(|error| format!("{place}: {}", causes(&error)))?;
+    let file = copied(body)
+        .await
+        .map_err(|error| format!("{place}: {}", causes(&error)))?;
     Ok((place.to_string(), file))
 }
 
-/// The only backup in a folder, or else its only object. Each one that is looked into would have to be downloaded.
+/// The only backup in a folder, or else its only object. Each one that is looked into would have to
+/// be downloaded.
 async fn in_folder(s3: &S3, folder: &Place) -> Result<Place, String> {
-    let prefix = if folder.key.is_empty() { String::new() } else { format!("{}/", folder.key.trim_end_matches('/')) };
-    let listed = s3.list(&folder.bucket, &prefix).await.map_err(|failure| failure.to_string())?;
-    let mut keys: Vec<String> = listed.into_iter().filter(|one| one.bytes > 0).map(|one| one.key).collect();
+    let prefix = if folder.key.is_empty() {
+        String::new()
+    } else {
+        format!("{}/", folder.key.trim_end_matches('/'))
+    };
+    let listed = s3
+        .list(&folder.bucket, &prefix)
+        .await
+        .map_err(|failure| failure.to_string())?;
+    let mut keys: Vec<String> = listed
+        .into_iter()
+        .filter(|one| one.bytes > 0)
+        .map(|one| one.key)
+        .collect();
     if keys.iter().any(|key| is_data(key)) {
         keys.retain(|key| is_data(key));
     }
     match keys.as_slice() {
         [] => Err("there is no such object or folder".to_owned()),
-        [key] => Ok(Place { bucket: folder.bucket.clone(), key: key.clone() }),
+        [key] => Ok(Place {
+            bucket: folder.bucket.clone(),
+            key: key.clone(),
+        }),
         several => {
-            let last = several.iter().rev().map(|key| key.strip_prefix(&prefix).unwrap_or(key));
-            Err(format!("has {} files, and only one can be read. Name that one: {}", several.len(), first_of(last)))
+            let last = several
+                .iter()
+                .rev()
+                .map(|key| key.strip_prefix(&prefix).unwrap_or(key));
+            Err(format!(
+                "has {} files, and only one can be read. Name that one: {}",
+                several.len(),
+                first_of(last)
+            ))
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The one way in for a database that a person names: a file, a pipe, a folder, or something in S3. Its contents say what
-//! it is, and never its name.
+//! The one way in for a database that a person names: a file, a pipe, a folder, or something in S3.
+//! Its contents say what it is, and never its name.
 
 mod data_dir;
 mod in_s3;
@@ -42,14 +42,24 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    /// Compares the database with the SHA-256 at its end, if it has one. That takes longer than a search, so only what
-    /// writes into a cluster does it. The error names the file.
+    /// Compares the database with the SHA-256 at its end, if it has one. That takes longer than a
+    /// search, so only what writes into a cluster does it. The error names the file.
     pub(crate) fn checked(self) -> Result<Self, String> {
         const PIECE: u64 = 1 << 20;
-        let Some(end) = self.file.size().checked_sub(CHECKSUM).filter(|_| self.has_checksum) else { return Ok(self) };
+        let Some(end) = self
+            .file
+            .size()
+            .checked_sub(CHECKSUM)
+            .filter(|_| self.has_checksum)
+        else {
+            return Ok(self);
+        };
         let read = |at, length| {
             let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
-            self.file.read_at(at, &mut bytes).map(|()| bytes).map_err(|fault| format!("{}: {fault}", self.name))
+            self.file
+                .read_at(at, &mut bytes)
+                .map(|()| bytes)
+                .map_err(|fault| format!("{}: {fault}", self.name))
         };
         let mut sum = digest::Context::new(&digest::SHA256);
         for at in (0..end.div_ceil(PIECE)).map(|nth| nth * PIECE) {
@@ -59,8 +69,8 @@ impl Opened {
             return Ok(self);
         }
         Err(format!(
-            "{}: is damaged, because its SHA-256 is wrong. Take another copy. To use this one anyway, cut off the last 32 \
-             bytes of the database",
+            "{}: is damaged, because its SHA-256 is wrong. Take another copy. To use this one \
+             anyway, cut off the last 32 bytes of the database",
             self.name
         ))
     }
@@ -68,28 +78,40 @@ impl Opened {
 
 impl From<PathBuf> for Input {
     fn from(path: PathBuf) -> Self {
-        let has_scheme = |text: &&str| text.get(..5).is_some_and(|scheme| scheme.eq_ignore_ascii_case("s3://"));
+        let has_scheme = |text: &&str| {
+            text.get(..5)
+                .is_some_and(|scheme| scheme.eq_ignore_ascii_case("s3://"))
+        };
         match path.to_str().map(str::trim) {
             Some("-") => Self::Stdin,
-            text => text.filter(has_scheme).map(|url| Self::InS3(url[5..].to_owned())).unwrap_or(Self::Local(path)),
+            text => text
+                .filter(has_scheme)
+                .map(|url| Self::InS3(url[5..].to_owned()))
+                .unwrap_or(Self::Local(path)),
         }
     }
 }
 
 impl Input {
-    /// Finds the database, and unpacks it into a temporary file if that is needed. The error names the file and its form.
-    /// Only S3 needs `sdk`.
+    /// Finds the database, and unpacks it into a temporary file if that is needed. The error names
+    /// the file and its form. Only S3 needs `sdk`.
     pub(crate) async fn open(self, sdk: Option<&SdkConfig>) -> Result<Opened, String> {
         let opened = match self {
             Self::Stdin if io::stdin().is_terminal() => {
                 return Err("-: nothing is piped into the command".into());
             }
             Self::Stdin => {
-                blocking(|| open("standard input", |search, name| search.stream(name, &mut io::stdin()))).await
+                blocking(|| {
+                    open("standard input", |search, name| {
+                        search.stream(name, &mut io::stdin())
+                    })
+                })
+                .await
             }
             Self::Local(path) => blocking(move || local(&path)).await,
             Self::InS3(path) => {
-                let (name, file) = in_s3::download(sdk.ok_or("there is no connection to AWS")?, &path).await?;
+                let (name, file) =
+                    in_s3::download(sdk.ok_or("there is no connection to AWS")?, &path).await?;
                 blocking(move || open(&name, |search, name| search.file(name, file, None))).await
             }
         };
@@ -107,18 +129,33 @@ fn local(path: &Path) -> Result<Opened, String> {
     })
 }
 
-fn open(name: &str, look: impl FnOnce(&mut Search, &str) -> Result<(), String>) -> Result<Opened, String> {
+fn open(
+    name: &str,
+    look: impl FnOnce(&mut Search, &str) -> Result<(), String>,
+) -> Result<Opened, String> {
     let mut search = Search::default();
     look(&mut search, name)?;
-    let (Found { file, path, has_checksum }, mut told) = search.end(name)?;
+    let (
+        Found {
+            file,
+            path,
+            has_checksum,
+        },
+        mut told,
+    ) = search.end(name)?;
     match path.as_deref().and_then(data_dir::examine) {
         Some(findings) => told.extend(doubts(&findings)),
         None if has_checksum => {}
         None => told.push(
-            "this is a member's own database, and no file of `etcdctl snapshot save`. What was written in its last seconds \
-             may be only in etcd's log, and missing here"
+            "this is a member's own database, and no file of `etcdctl snapshot save`. What was \
+             written in its last seconds may be only in etcd's log, and missing here"
                 .to_owned(),
         ),
     }
-    Ok(Opened { name: name.to_owned(), file, doubts: told, has_checksum })
+    Ok(Opened {
+        name: name.to_owned(),
+        file,
+        doubts: told,
+        has_checksum,
+    })
 }

@@ -26,7 +26,8 @@ static DB: LazyLock<Vec<u8>> = LazyLock::new(|| {
 
 /// Its pages in use.
 fn pages() -> &'static [u8] {
-    let etcd_backup_etcd::form::Form::Database(bytes) = etcd_backup_etcd::form::Form::of(&DB) else {
+    let etcd_backup_etcd::form::Form::Database(bytes) = etcd_backup_etcd::form::Form::of(&DB)
+    else {
         panic!("a database")
     };
     &DB[..usize::try_from(bytes).unwrap()]
@@ -58,9 +59,13 @@ fn tar(files: &[(&str, &[u8])]) -> Vec<u8> {
 
 fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     let mut archive = zip::ZipWriter::new(Cursor::new(Vec::new()));
-    archive.add_directory("backup", SimpleFileOptions::default()).unwrap();
+    archive
+        .add_directory("backup", SimpleFileOptions::default())
+        .unwrap();
     for (name, bytes) in files {
-        archive.start_file(*name, SimpleFileOptions::default()).unwrap();
+        archive
+            .start_file(*name, SimpleFileOptions::default())
+            .unwrap();
         archive.write_all(bytes).unwrap();
     }
     archive.finish().unwrap().into_inner()
@@ -93,9 +98,18 @@ static PACKED: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
         [gzip(first), gzip(second)].concat(),
         zlib(&DB),
         zstd(&DB),
-        [skipped.to_vec(), zstd(first), skipped.to_vec(), zstd(second)].concat(),
+        [
+            skipped.to_vec(),
+            zstd(first),
+            skipped.to_vec(),
+            zstd(second),
+        ]
+        .concat(),
         gzip(&tar(&folder)),
-        zstd(&tar(&[("snap/db", &DB), ("snap/0000000000000007.snap.db", &DB)])),
+        zstd(&tar(&[
+            ("snap/db", &DB),
+            ("snap/0000000000000007.snap.db", &DB),
+        ])),
         zip(&folder),
         zip(&[("backup.tgz", &gzip(&tar(&[("etcd.backup.gz", &gzip(&DB))])))]),
     ]
@@ -103,7 +117,11 @@ static PACKED: LazyLock<Vec<Vec<u8>>> = LazyLock::new(|| {
 
 #[test]
 fn every_packing_gives_the_same_database() {
-    for (nth, packed) in PACKED.iter().chain([&*DB, &tar(&[("db", &DB)])]).enumerate() {
+    for (nth, packed) in PACKED
+        .iter()
+        .chain([&*DB, &tar(&[("db", &DB)])])
+        .enumerate()
+    {
         let (bytes, doubts) = read(packed.as_slice()).unwrap_or_else(|why| panic!("{nth}: {why}"));
         assert!(bytes == pages() && doubts.is_empty(), "{nth}: {doubts:?}");
     }
@@ -114,22 +132,33 @@ fn of_two_databases_none_is_chosen() {
     let two: [(&str, &[u8]); 2] = [("monday.db", &DB), ("tuesday.db.gz", &gzip(&DB))];
     for archive in [zip(&two), gzip(&tar(&two))] {
         let refusal = refusal(archive.as_slice());
-        assert!(refusal.starts_with("x: has 2 databases") && refusal.contains("monday.db, tuesday.db.gz"), "{refusal}");
+        assert!(
+            refusal.starts_with("x: has 2 databases")
+                && refusal.contains("monday.db, tuesday.db.gz"),
+            "{refusal}"
+        );
     }
     let mut same = zip(&[("db-a", &DB), ("db-b", &DB)]);
     while let Some(at) = same.windows(4).position(|name| name == b"db-b") {
         same[at + 3] = b'a';
     }
     assert!(refusal(same.as_slice()).contains("several files with the same name"));
-    let (_, doubts) = read(tar(&[("monday.db", &DB), ("tuesday.db.xz", b"\xfd7zXZ\0")]).as_slice()).unwrap();
-    assert!(doubts[0].contains("monday.db was read, but not x: tuesday.db.xz"), "{doubts:?}");
+    let (_, doubts) =
+        read(tar(&[("monday.db", &DB), ("tuesday.db.xz", b"\xfd7zXZ\0")]).as_slice()).unwrap();
+    assert!(
+        doubts[0].contains("monday.db was read, but not x: tuesday.db.xz"),
+        "{doubts:?}"
+    );
 }
 
-/// The beginnings are those of the formats' specifications, of Go's `compress/lzw`, of Gardener's `etcd-backup-restore`
-/// (`pkg/snapshot/snapshotter`), and of etcd's `wal` and `snap`.
+/// The beginnings are those of the formats' specifications, of Go's `compress/lzw`, of Gardener's
+/// `etcd-backup-restore` (`pkg/snapshot/snapshotter`), and of etcd's `wal` and `snap`.
 #[test]
 fn what_cannot_be_read_is_named() {
-    let (log, v2): (&[u8], &[u8]) = (b"\x04\0\0\0\0\0\0\x84\x08\x04\x10\0", b"\x08\xb1\x02\x12\x20\x0a\x10{\"Root\":{");
+    let (log, v2): (&[u8], &[u8]) = (
+        b"\x04\0\0\0\0\0\0\x84\x08\x04\x10\0",
+        b"\x08\xb1\x02\x12\x20\x0a\x10{\"Root\":{",
+    );
     let mut damaged = DB.clone();
     damaged[40] ^= 1;
     damaged[4096 + 40] ^= 1;
@@ -143,10 +172,19 @@ fn what_cannot_be_read_is_named() {
         (&gzip(br#"[{"etcdEvent":{"kv":{}}}]"#), "delta snapshot"),
         (b"SQLite format 3\0", "k3s"),
         (log, "segment of etcd's log"),
-        (&tar(&[("member/wal/0.wal", log), ("member/snap/2.snap", v2)]), "x: member/snap/2.snap: is a `.snap` file"),
-        (b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>AccessDenied</Code>", "error page"),
+        (
+            &tar(&[("member/wal/0.wal", log), ("member/snap/2.snap", v2)]),
+            "x: member/snap/2.snap: is a `.snap` file",
+        ),
+        (
+            b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error><Code>AccessDenied</Code>",
+            "error page",
+        ),
         (&zip(&[("notes", b"text")]), "x: has no database of etcd"),
-        (&damaged, "x: the database is damaged: both meta pages are bad"),
+        (
+            &damaged,
+            "x: the database is damaged: both meta pages are bad",
+        ),
         (&gzip(&DB)[..3000], "x: its gzip is damaged or cut off"),
         (&zip(&[("db", &DB)])[..3000], "x: cannot be read as zip"),
         (&gzip(&tar(&[("\u{1b}[2J", &damaged)])), "x: ?[2J: "),
@@ -173,13 +211,25 @@ impl Read for Endless<'_> {
 #[test]
 fn what_is_too_large_or_too_deep_is_refused_before_it_is_unpacked() {
     let megabyte = gzip(&vec![0; 1 << 20]);
-    let zeros = |megabytes: u64| Endless(Cursor::new(&megabyte), megabytes * megabyte.len() as u64 + (256 << 10));
+    let zeros = |megabytes: u64| {
+        Endless(
+            Cursor::new(&megabyte),
+            megabytes * megabyte.len() as u64 + (256 << 10),
+        )
+    };
     assert!(refusal(zeros(0)).contains("is no database of etcd"));
-    assert!(refusal(gzip(&DB).as_slice().chain(zeros(MOST_AFTER >> 20))).contains("more than 256 MiB follow"));
+    assert!(
+        refusal(gzip(&DB).as_slice().chain(zeros(MOST_AFTER >> 20)))
+            .contains("more than 256 MiB follow")
+    );
 
     for (kind, size, words) in [
         (tar::EntryType::Regular, 33 << 30, "at most 32 GiB"),
-        (tar::EntryType::GNULongName, 4 << 30, "the attributes of a file are too long"),
+        (
+            tar::EntryType::GNULongName,
+            4 << 30,
+            "the attributes of a file are too long",
+        ),
     ] {
         let mut header = tar::Header::new_gnu();
         header.set_path("large").unwrap();
@@ -204,14 +254,17 @@ fn a_members_own_database_comes_with_a_doubt() {
 /// The most memory that this process has held, in MiB, where the system says it.
 fn most_held() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
-    let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+    let kib = status
+        .lines()
+        .find_map(|line| line.strip_prefix("VmHWM:"))?;
     Some(kib.trim().trim_end_matches(" kB").parse::<u64>().ok()? >> 10)
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(1024) })]
 
-    /// Zip's table of contents and the heads of all packings are at the ends, so changes prefer these.
+    /// Zip's table of contents and the heads of all packings are at the ends, so changes prefer
+    /// these.
     #[test]
     fn a_cut_or_changed_archive_gives_the_same_database_or_an_error(
         which: Index,

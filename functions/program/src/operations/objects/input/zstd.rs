@@ -1,4 +1,5 @@
-//! Reads a file of zstd as the command `zstd` does. `ruzstd` reads one frame, and leaves its checksum to the caller.
+//! Reads a file of zstd as the command `zstd` does. `ruzstd` reads one frame, and leaves its
+//! checksum to the caller.
 
 use std::io::{self, BufRead, Read};
 
@@ -14,14 +15,24 @@ pub(super) struct Frames<R> {
 
 impl<R: BufRead> Frames<R> {
     pub(super) fn new(packed: R) -> Self {
-        Self { packed, decoder: FrameDecoder::new(), is_in_frame: false }
+        Self {
+            packed,
+            decoder: FrameDecoder::new(),
+            is_in_frame: false,
+        }
     }
 
     fn begin_frame(&mut self) -> io::Result<()> {
         match self.decoder.reset(&mut self.packed) {
             Ok(()) => self.is_in_frame = true,
-            Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame { length, .. })) => {
-                io::copy(&mut self.packed.by_ref().take(length.into()), &mut io::sink())?;
+            Err(FrameDecoderError::ReadFrameHeaderError(ReadFrameHeaderError::SkipFrame {
+                length,
+                ..
+            })) => {
+                io::copy(
+                    &mut self.packed.by_ref().take(length.into()),
+                    &mut io::sink(),
+                )?;
             }
             Err(error) => return Err(io::Error::other(error)),
         }
@@ -53,7 +64,9 @@ impl<R: BufRead> Read for Frames<R> {
                 self.end_frame()?;
             } else {
                 let block = BlockDecodingStrategy::UptoBlocks(1);
-                self.decoder.decode_blocks(&mut self.packed, block).map_err(io::Error::other)?;
+                self.decoder
+                    .decode_blocks(&mut self.packed, block)
+                    .map_err(io::Error::other)?;
             }
         }
     }

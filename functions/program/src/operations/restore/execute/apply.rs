@@ -1,11 +1,13 @@
-//! Executes a plan: create, wait, retire, tag, accept. Between the steps it lists the volumes again, and the plan
-//! decides whether the next step may start.
+//! Executes a plan: create, wait, retire, tag, accept. Between the steps it lists the volumes
+//! again, and the plan decides whether the next step may start.
 
 use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::warning::WarningType;
 use etcd_backup_core::ec2::ids::{Lineage, Member};
 use etcd_backup_core::ec2::volume::Volume;
-use etcd_backup_core::restore::{ApplyPhase, Clearance, Done, RestorePlan, StepName, TagChange, acceptance};
+use etcd_backup_core::restore::{
+    ApplyPhase, Clearance, Done, RestorePlan, StepName, TagChange, acceptance,
+};
 use etcd_backup_core::text;
 use futures::future::join_all;
 
@@ -23,19 +25,40 @@ pub(crate) async fn apply(
     ec2: &Ec2,
     Run { deadline, sink, .. }: Run<'_>,
 ) -> (Done, Option<Text>) {
-    let calls = Calls { ec2, deadline, sink, etcd_cluster: &plan.etcd_cluster };
-    let done = Done { made: plan.made(), ..Done::default() };
-    let mut run = Applying { plan, calls, done, has_taken: plan.has_retired() };
+    let calls = Calls {
+        ec2,
+        deadline,
+        sink,
+        etcd_cluster: &plan.etcd_cluster,
+    };
+    let done = Done {
+        made: plan.made(),
+        ..Done::default()
+    };
+    let mut run = Applying {
+        plan,
+        calls,
+        done,
+        has_taken: plan.has_retired(),
+    };
     let stopped = match run.steps(volumes).await {
         Ok(()) => None,
         Err(Interruption::Withdraw(why)) => Some(match run.withdraw().await {
             Ok(()) => {
-                let why = text![why, ", so this restore has withdrawn and retired its volumes",];
+                let why = text![
+                    why,
+                    ", so this restore has withdrawn and retired its volumes"
+                ];
                 Interruption::PlanAgain(why).stopped(run.what_then())
             }
             Err(failed) => {
-                let why = text![why, ", but this restore's volumes could not be withdrawn (", failed, ")",];
-                Interruption::PlanAgain(why).stopped(text![Remedy::Undo,])
+                let why = text![
+                    why,
+                    ", but this restore's volumes could not be withdrawn (",
+                    failed,
+                    ")"
+                ];
+                Interruption::PlanAgain(why).stopped(text![Remedy::Undo])
             }
         }),
         Err(interruption) => Some(interruption.stopped(run.what_then())),
@@ -58,7 +81,11 @@ impl Applying<'_> {
             return Ok(());
         }
         let volumes = self.make_volumes().await?;
-        if self.plan.cut_over { self.cut_over(volumes).await } else { Ok(()) }
+        if self.plan.cut_over {
+            self.cut_over(volumes).await
+        } else {
+            Ok(())
+        }
     }
 
     /// No member finds them yet.
@@ -94,38 +121,61 @@ impl Applying<'_> {
                 Remedy::plan_again(),
             ]
         } else {
-            text![Remedy::plan_again(),]
+            text![Remedy::plan_again()]
         }
     }
 
     async fn create(&mut self) -> Result<(), Interruption> {
         self.calls.check_time()?;
-        let missing = self.plan.members.iter().filter(|member| member.made.is_none());
+        let missing = self
+            .plan
+            .members
+            .iter()
+            .filter(|member| member.made.is_none());
         let creating = missing.map(|member| async {
-            let create = async { self.calls.ec2.create_volume_anyhow(&member.new, &self.calls.permit().await).await };
+            let create = async {
+                self.calls
+                    .ec2
+                    .create_volume_anyhow(&member.new, &self.calls.permit().await)
+                    .await
+            };
             (&member.lineage.member, self.calls.call(create).await)
         });
         let mut failures = Vec::new();
         for (member, created) in join_all(creating).await {
             match created {
                 Ok(volume) => {
-                    self.calls.did(&format!("Created {volume} for member {member}"));
+                    self.calls
+                        .did(&format!("Created {volume} for member {member}"));
                     self.done.made.insert(member.clone(), volume);
-                    self.done.steps.insert((StepName::Create, Some(member.clone())));
+                    self.done
+                        .steps
+                        .insert((StepName::Create, Some(member.clone())));
                 }
                 Err(failure) => failures.push((format!("member {member}: "), failure)),
             }
         }
         if !failures.is_empty() {
             // The snapshot is gone, or EC2 does not offer such a volume.
-            let is_over = failures.iter().any(|(_, one)| matches!(one.meaning, Meaning::NotFound | Meaning::Wrong));
-            let is_denied = failures.iter().any(|(_, one)| one.meaning == Meaning::Denied);
+            let is_over = failures
+                .iter()
+                .any(|(_, one)| matches!(one.meaning, Meaning::NotFound | Meaning::Wrong));
+            let is_denied = failures
+                .iter()
+                .any(|(_, one)| one.meaning == Meaning::Denied);
             return Err(match Interruption::of(&failures) {
-                Interruption::Refused(why) if is_over && self.done.made.is_empty() => Interruption::PlanAgain(why),
-                Interruption::Refused(why) if is_over => Interruption::PlanAgain(text![why, "; first ", Remedy::Undo,]),
+                Interruption::Refused(why) if is_over && self.done.made.is_empty() => {
+                    Interruption::PlanAgain(why)
+                }
+                Interruption::Refused(why) if is_over => {
+                    Interruption::PlanAgain(text![why, "; first ", Remedy::Undo])
+                }
                 Interruption::Refused(why) if is_denied => Interruption::Denied(why),
                 Interruption::Refused(why) if self.done.made.is_empty() => {
-                    Interruption::Refused(text![why, " (to restore with other values, make a new plan)",])
+                    Interruption::Refused(text![
+                        why,
+                        " (to restore with other values, make a new plan)"
+                    ])
                 }
                 Interruption::Refused(why) => Interruption::Refused(text![
                     why,
@@ -138,20 +188,27 @@ impl Applying<'_> {
         Ok(())
     }
 
-    /// Waits until the new volumes can be used. The SDK's own waiter does not stop at the state `error`, and fails if a
-    /// volume is not listed yet.
+    /// Waits until the new volumes can be used. The SDK's own waiter does not stop at the state
+    /// `error`, and fails if a volume is not listed yet.
     async fn wait(&mut self) -> Result<Vec<Volume>, Interruption> {
         let mut pause = Pause::for_volumes();
         loop {
             let volumes = self.calls.list_volumes().await?;
-            match self.plan.available(&self.done.made, &volumes, !pause.is_over()) {
+            match self
+                .plan
+                .available(&self.done.made, &volumes, !pause.is_over())
+            {
                 Clearance::Clear => {
-                    self.plan.waited_for().for_each(|member| self.done.step(StepName::Wait, member));
+                    self.plan
+                        .waited_for()
+                        .for_each(|member| self.done.step(StepName::Wait, member));
                     self.done.passed = Some(StepName::Wait);
                     self.calls.did("The new volumes can be used");
                     return Ok(volumes);
                 }
-                Clearance::Wait(why) | Clearance::WaitForRival(why) => self.calls.pause(&mut pause, &why).await?,
+                Clearance::Wait(why) | Clearance::WaitForRival(why) => {
+                    self.calls.pause(&mut pause, &why).await?
+                }
                 Clearance::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
                 Clearance::Over(why) => return Err(Interruption::PlanAgain(why.into())),
             }
@@ -159,35 +216,59 @@ impl Applying<'_> {
     }
 
     /// Waits until no other restore works on these members, and EC2 shows the written tags.
-    async fn settled(&self, mut volumes: Vec<Volume>, phase: ApplyPhase) -> Result<Vec<Volume>, Interruption> {
+    async fn settled(
+        &self,
+        mut volumes: Vec<Volume>,
+        phase: ApplyPhase,
+    ) -> Result<Vec<Volume>, Interruption> {
         let mut pause = Pause::for_tags();
         loop {
             match self.plan.clearance(&self.done.made, &volumes, phase) {
                 Clearance::Clear => return Ok(volumes),
-                Clearance::WaitForRival(why) if pause.is_over() => return Err(Interruption::Withdraw(why.into())),
-                Clearance::Wait(why) if pause.is_over() => return Err(Interruption::Retry(why.into())),
-                Clearance::Wait(why) | Clearance::WaitForRival(why) => self.calls.pause(&mut pause, &why).await?,
+                Clearance::WaitForRival(why) if pause.is_over() => {
+                    return Err(Interruption::Withdraw(why.into()));
+                }
+                Clearance::Wait(why) if pause.is_over() => {
+                    return Err(Interruption::Retry(why.into()));
+                }
+                Clearance::Wait(why) | Clearance::WaitForRival(why) => {
+                    self.calls.pause(&mut pause, &why).await?
+                }
                 Clearance::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
-                // Somebody has ended this restore. The tags that this run has written must not stay on its volumes.
-                Clearance::Over(why) if phase == ApplyPhase::Tagged => return Err(Interruption::Withdraw(why.into())),
+                // Somebody has ended this restore. The tags that this run has written must not stay
+                // on its volumes.
+                Clearance::Over(why) if phase == ApplyPhase::Tagged => {
+                    return Err(Interruption::Withdraw(why.into()));
+                }
                 Clearance::Over(why) => return Err(Interruption::PlanAgain(why.into())),
             }
             volumes = self.calls.list_volumes().await?;
         }
     }
 
-    /// Retires all old volumes before the first new one is tagged, so that old and new members never meet.
+    /// Retires all old volumes before the first new one is tagged, so that old and new members
+    /// never meet.
     async fn retire(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, Interruption> {
         let now = time::now();
-        let retirements =
-            self.plan.retirements(&self.done.made, &volumes, now).map_err(|why| Interruption::Retry(why.into()))?;
+        let retirements = self
+            .plan
+            .retirements(&self.done.made, &volumes, now)
+            .map_err(|why| Interruption::Retry(why.into()))?;
         if retirements.is_empty() {
             self.done.passed = Some(StepName::Retire);
             return Ok(volumes);
         }
-        let taggings = self.plan.taggings(&self.done.made, &volumes).map_err(|why| Interruption::Retry(why.into()))?;
+        let taggings = self
+            .plan
+            .taggings(&self.done.made, &volumes)
+            .map_err(|why| Interruption::Retry(why.into()))?;
         // Policies treat the members alike, so one old and one new volume are enough.
-        let asked = self.plan.would_retire(&volumes, now).into_iter().take(1).chain(taggings.into_iter().take(1));
+        let asked = self
+            .plan
+            .would_retire(&volumes, now)
+            .into_iter()
+            .take(1)
+            .chain(taggings.into_iter().take(1));
         self.calls.ask(&changes(&asked.collect::<Vec<_>>())).await?;
         let changes = changes(&retirements);
         let volumes = self.calls.write_and_see(&changes).await?;
@@ -195,22 +276,38 @@ impl Applying<'_> {
         self.settled(volumes, ApplyPhase::Created).await?;
         self.has_taken = true;
         self.calls.take(changes.iter()).await?;
-        let volumes = self.settled(self.calls.list_volumes().await?, ApplyPhase::Retired).await?;
+        let volumes = self
+            .settled(self.calls.list_volumes().await?, ApplyPhase::Retired)
+            .await?;
         self.did(StepName::Retire, &retirements, "Retired");
         Ok(volumes)
     }
 
     async fn tag(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, Interruption> {
-        let taggings = self.plan.taggings(&self.done.made, &volumes).map_err(|why| Interruption::Retry(why.into()))?;
-        if taggings.iter().all(|(_, change)| change.write.is_empty() && change.take.is_empty()) {
+        let taggings = self
+            .plan
+            .taggings(&self.done.made, &volumes)
+            .map_err(|why| Interruption::Retry(why.into()))?;
+        if taggings
+            .iter()
+            .all(|(_, change)| change.write.is_empty() && change.take.is_empty())
+        {
             self.done.passed = Some(StepName::Tag);
             return Ok(volumes);
         }
         let changes = changes(&taggings);
-        self.calls.write(changes.iter().chain(&self.plan.waiting_marks(&self.done.made))).await?;
-        // While the new volumes have the restores' own tags, two restores that missed each other can still decide who
-        // withdraws.
-        let volumes = self.settled(self.calls.list_volumes().await?, ApplyPhase::Tagged).await?;
+        self.calls
+            .write(
+                changes
+                    .iter()
+                    .chain(&self.plan.waiting_marks(&self.done.made)),
+            )
+            .await?;
+        // While the new volumes have the restores' own tags, two restores that missed each other
+        // can still decide who withdraws.
+        let volumes = self
+            .settled(self.calls.list_volumes().await?, ApplyPhase::Tagged)
+            .await?;
         // If this run stops here, the same tags show the next run that labels may be missing.
         self.take_required(&volumes).await;
         self.label(&volumes).await;
@@ -220,16 +317,20 @@ impl Applying<'_> {
         Ok(volumes)
     }
 
-    /// Removes the tags that only policies required. A failure is only a warning: the volumes also work with these
-    /// tags.
+    /// Removes the tags that only policies required. A failure is only a warning: the volumes also
+    /// work with these tags.
     async fn take_required(&mut self, volumes: &[Volume]) {
         for (member, change) in self.plan.unrequired(&self.done.made, volumes) {
-            let take =
-                async { self.calls.ec2.untag_volume(&change.volume, &change.take, &self.calls.permit().await).await };
+            let take = async {
+                self.calls
+                    .ec2
+                    .untag_volume(&change.volume, &change.take, &self.calls.permit().await)
+                    .await
+            };
             if let Err(failure) = self.calls.call(take).await {
                 let message = format!(
-                    "member {member}: {} keeps the tags of `VOLUME_TAGS`, which `kops update cluster` will remove: \
-                     {failure}",
+                    "member {member}: {} keeps the tags of `VOLUME_TAGS`, which `kops update \
+                     cluster` will remove: {failure}",
                     change.volume
                 );
                 self.warn(member, message);
@@ -237,15 +338,20 @@ impl Applying<'_> {
         }
     }
 
-    /// Writes the missing labels. A failure is only a warning: the volumes also work without labels.
+    /// Writes the missing labels. A failure is only a warning: the volumes also work without
+    /// labels.
     async fn label(&mut self, volumes: &[Volume]) {
         for (member, change) in self.plan.labelings(&self.done.made, volumes) {
-            let label =
-                async { self.calls.ec2.tag_volume(&change.volume, &change.write, &self.calls.permit().await).await };
+            let label = async {
+                self.calls
+                    .ec2
+                    .tag_volume(&change.volume, &change.write, &self.calls.permit().await)
+                    .await
+            };
             if let Err(failure) = self.calls.call(label).await {
                 let message = format!(
-                    "member {member}: {} lacks custom tags that the old volume had; write them by hand where they are needed: \
-                     {failure}",
+                    "member {member}: {} lacks custom tags that the old volume had; write them by \
+                     hand where they are needed: {failure}",
                     change.volume
                 );
                 self.warn(member, message);
@@ -254,13 +360,19 @@ impl Applying<'_> {
     }
 
     fn warn(&mut self, member: Member, message: String) {
-        let lineage = Lineage { etcd_cluster: self.plan.etcd_cluster.clone(), member };
-        self.done.warnings.push(lineage.warning(WarningType::LabelsRefused, message));
+        let lineage = Lineage {
+            etcd_cluster: self.plan.etcd_cluster.clone(),
+            member,
+        };
+        self.done
+            .warnings
+            .push(lineage.warning(WarningType::LabelsRefused, message));
     }
 
     fn did(&mut self, step: StepName, listed: &[(Member, TagChange)], what: &str) {
         for (member, change) in listed {
-            self.calls.did(&format!("{what} {} of member {member}", change.volume));
+            self.calls
+                .did(&format!("{what} {} of member {member}", change.volume));
             self.done.step(step, member);
         }
         self.done.passed = Some(step);
@@ -269,7 +381,9 @@ impl Applying<'_> {
     fn accept(&mut self, volumes: &[Volume]) {
         self.done.passed = Some(StepName::Accept);
         if self.plan.cut_over {
-            self.done.warnings.extend(self.plan.unforeseen_keys(&self.done.made, volumes));
+            self.done
+                .warnings
+                .extend(self.plan.unforeseen_keys(&self.done.made, volumes));
             self.done.acceptance = Some(acceptance(volumes, &self.plan.expected(&self.done.made)));
         }
     }
@@ -278,7 +392,13 @@ impl Applying<'_> {
     async fn withdraw(&self) -> Result<(), Text> {
         let withdraw = async {
             let volumes = self.calls.list_volumes().await?;
-            self.calls.change(&self.plan.withdrawals(&self.done.made, &volumes, time::now())).await
+            self.calls
+                .change(
+                    &self
+                        .plan
+                        .withdrawals(&self.done.made, &volumes, time::now()),
+                )
+                .await
         };
         withdraw.await.map(|_| ()).map_err(Interruption::why)
     }

@@ -1,4 +1,5 @@
-//! Makes the calls of a run: several at once, and none after the deadline. It collects all failures.
+//! Makes the calls of a run: several at once, and none after the deadline. It collects all
+//! failures.
 
 use std::time::Duration;
 
@@ -28,7 +29,9 @@ impl Calls<'_> {
     /// The volumes as EC2 lists them now.
     pub(super) async fn list_volumes(&self) -> Result<Vec<Volume>, Interruption> {
         let listed = self.call(self.ec2.volumes_around(self.etcd_cluster)).await;
-        listed.map(|(volumes, _)| volumes).map_err(|failure| Interruption::of(&[(String::new(), failure)]))
+        listed
+            .map(|(volumes, _)| volumes)
+            .map_err(|failure| Interruption::of(&[(String::new(), failure)]))
     }
 
     /// Lists the volumes until `is_so` is true, or until EC2 has had enough time to show it.
@@ -51,51 +54,105 @@ impl Calls<'_> {
         }
     }
 
-    /// Asks EC2 whether it would allow all these changes. If a policy denied one of them after the first volumes were
-    /// retired, the members would have no volume.
+    /// Asks EC2 whether it would allow all these changes. If a policy denied one of them after the
+    /// first volumes were retired, the members would have no volume.
     pub(super) async fn ask(&self, changes: &[TagChange]) -> Result<(), Interruption> {
-        let asked = join_all(changes.iter().map(|TagChange { volume, write, take }| {
-            self.call(async { self.ec2.would_change_tags(volume, write, take, &self.ec2.permit().await).await })
-        }));
-        let failures = asked.await.into_iter().filter_map(Result::err).map(|failure| {
-            let why = if failure.is_passing() { "did not say whether it would allow it" } else { "would not allow it" };
-            (format!("this run has retired no volume, because EC2 {why}: "), failure)
-        });
+        let asked = join_all(changes.iter().map(
+            |TagChange {
+                 volume,
+                 write,
+                 take,
+             }| {
+                self.call(async {
+                    self.ec2
+                        .would_change_tags(volume, write, take, &self.ec2.permit().await)
+                        .await
+                })
+            },
+        ));
+        let failures = asked
+            .await
+            .into_iter()
+            .filter_map(Result::err)
+            .map(|failure| {
+                let why = if failure.is_passing() {
+                    "did not say whether it would allow it"
+                } else {
+                    "would not allow it"
+                };
+                (
+                    format!("this run has retired no volume, because EC2 {why}: "),
+                    failure,
+                )
+            });
         let failures: Vec<(String, Failure)> = failures.collect();
-        if failures.is_empty() { Ok(()) } else { Err(Interruption::of(&failures)) }
+        if failures.is_empty() {
+            Ok(())
+        } else {
+            Err(Interruption::of(&failures))
+        }
     }
 
     /// Writes the tags of all these changes.
-    pub(super) async fn write(&self, changes: impl Iterator<Item = &TagChange>) -> Result<(), Interruption> {
+    pub(super) async fn write(
+        &self,
+        changes: impl Iterator<Item = &TagChange>,
+    ) -> Result<(), Interruption> {
         let write = |change: &TagChange| {
             let TagChange { volume, write, .. } = change.clone();
-            async move { self.call(async { self.ec2.tag_volume(&volume, &write, &self.ec2.permit().await).await }).await }
+            async move {
+                self.call(async {
+                    self.ec2
+                        .tag_volume(&volume, &write, &self.ec2.permit().await)
+                        .await
+                })
+                .await
+            }
         };
-        self.all(changes.filter(|change| !change.write.is_empty()).map(write)).await
+        self.all(changes.filter(|change| !change.write.is_empty()).map(write))
+            .await
     }
 
     /// Removes the tags of all these changes.
-    pub(super) async fn take(&self, changes: impl Iterator<Item = &TagChange>) -> Result<(), Interruption> {
+    pub(super) async fn take(
+        &self,
+        changes: impl Iterator<Item = &TagChange>,
+    ) -> Result<(), Interruption> {
         let take = |change: &TagChange| {
             let TagChange { volume, take, .. } = change.clone();
-            async move { self.call(async { self.ec2.untag_volume(&volume, &take, &self.ec2.permit().await).await }).await }
+            async move {
+                self.call(async {
+                    self.ec2
+                        .untag_volume(&volume, &take, &self.ec2.permit().await)
+                        .await
+                })
+                .await
+            }
         };
-        self.all(changes.filter(|change| !change.take.is_empty()).map(take)).await
+        self.all(changes.filter(|change| !change.take.is_empty()).map(take))
+            .await
     }
 
-    /// Writes tags, and removes others only after EC2 shows the written ones. So no tag is ever lost.
+    /// Writes tags, and removes others only after EC2 shows the written ones. So no tag is ever
+    /// lost.
     pub(super) async fn change(&self, changes: &[TagChange]) -> Result<Vec<Volume>, Interruption> {
         self.write_and_see(changes).await?;
         self.take_and_see(changes).await
     }
 
-    pub(super) async fn take_and_see(&self, changes: &[TagChange]) -> Result<Vec<Volume>, Interruption> {
+    pub(super) async fn take_and_see(
+        &self,
+        changes: &[TagChange],
+    ) -> Result<Vec<Volume>, Interruption> {
         self.take(changes.iter()).await?;
         let taken = |volumes: &[Volume]| changes.iter().all(|change| change.is_taken(volumes));
         self.list_until("that the tags are gone", taken).await
     }
 
-    pub(super) async fn write_and_see(&self, changes: &[TagChange]) -> Result<Vec<Volume>, Interruption> {
+    pub(super) async fn write_and_see(
+        &self,
+        changes: &[TagChange],
+    ) -> Result<Vec<Volume>, Interruption> {
         self.write(changes.iter()).await?;
         let written = |volumes: &[Volume]| changes.iter().all(|change| change.is_written(volumes));
         self.list_until("the tags that were written", written).await
@@ -107,12 +164,20 @@ impl Calls<'_> {
     ) -> Result<(), Interruption> {
         self.check_time()?;
         let failed = join_all(calls).await.into_iter().filter_map(Result::err);
-        let failures: Vec<(String, Failure)> = failed.map(|failure| (String::new(), failure)).collect();
-        if failures.is_empty() { Ok(()) } else { Err(Interruption::of(&failures)) }
+        let failures: Vec<(String, Failure)> =
+            failed.map(|failure| (String::new(), failure)).collect();
+        if failures.is_empty() {
+            Ok(())
+        } else {
+            Err(Interruption::of(&failures))
+        }
     }
 
     /// Makes one call, and stops waiting for it at the deadline.
-    pub(super) async fn call<T>(&self, call: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
+    pub(super) async fn call<T>(
+        &self,
+        call: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
         let answer = timeout_at(self.deadline.stop_waiting, call).await;
         answer.unwrap_or_else(|_| Err(Failure::no_answer("EC2")))
     }
@@ -156,12 +221,20 @@ pub(crate) struct Pause {
 impl Pause {
     /// EC2 shows new tags within a moment.
     pub(crate) fn for_tags() -> Self {
-        Self { next: Duration::from_millis(200), longest: Duration::from_secs(2), until: Instant::now() + LAG }
+        Self {
+            next: Duration::from_millis(200),
+            longest: Duration::from_secs(2),
+            until: Instant::now() + LAG,
+        }
     }
 
     /// A new volume takes seconds or minutes.
     pub(crate) fn for_volumes() -> Self {
-        Self { next: Duration::from_secs(1), longest: Duration::from_secs(5), until: Instant::now() + LAG }
+        Self {
+            next: Duration::from_secs(1),
+            longest: Duration::from_secs(5),
+            until: Instant::now() + LAG,
+        }
     }
 
     /// Whether EC2 has had enough time to show what was done.

@@ -1,5 +1,5 @@
-//! Executes an undo: it announces the old volumes to kops, retires all restored ones, gives the old ones their tags
-//! back, and checks what the programs find.
+//! Executes an undo: it announces the old volumes to kops, retires all restored ones, gives the old
+//! ones their tags back, and checks what the programs find.
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::ec2::volume::Volume;
@@ -18,7 +18,12 @@ pub(crate) async fn undo(
     ec2: &Ec2,
     Run { deadline, sink, .. }: Run<'_>,
 ) -> (Done, Option<Text>) {
-    let calls = Calls { ec2, deadline, sink, etcd_cluster: &plan.etcd_cluster };
+    let calls = Calls {
+        ec2,
+        deadline,
+        sink,
+        etcd_cluster: &plan.etcd_cluster,
+    };
     let mut done = Done::default();
     let stopped = match steps(plan, volumes, &calls, &mut done).await {
         Ok(()) => None,
@@ -28,13 +33,27 @@ pub(crate) async fn undo(
     (done, stopped)
 }
 
-async fn steps(plan: &UndoPlan, volumes: Vec<Volume>, calls: &Calls<'_>, done: &mut Done) -> Result<(), Interruption> {
+async fn steps(
+    plan: &UndoPlan,
+    volumes: Vec<Volume>,
+    calls: &Calls<'_>,
+    done: &mut Done,
+) -> Result<(), Interruption> {
     calls.write(plan.announcements(&volumes).iter()).await?;
-    let retirements = plan.retirements(&volumes, time::now()).map_err(Interruption::Retry)?;
+    let retirements = plan
+        .retirements(&volumes, time::now())
+        .map_err(Interruption::Retry)?;
     let volumes = if retirements.is_empty() {
         volumes
     } else {
-        calls.ask(&plan.would_give_back(&volumes).into_iter().collect::<Vec<_>>()).await?;
+        calls
+            .ask(
+                &plan
+                    .would_give_back(&volumes)
+                    .into_iter()
+                    .collect::<Vec<_>>(),
+            )
+            .await?;
         retire(plan, &changes(&retirements), calls).await?
     };
     for (member, change) in &retirements {
@@ -43,9 +62,16 @@ async fn steps(plan: &UndoPlan, volumes: Vec<Volume>, calls: &Calls<'_>, done: &
     }
     done.passed = Some(StepName::Retire);
     let give_backs = plan.give_backs(&volumes).map_err(Interruption::Retry)?;
-    let volumes = if give_backs.is_empty() { volumes } else { calls.change(&changes(&give_backs)).await? };
+    let volumes = if give_backs.is_empty() {
+        volumes
+    } else {
+        calls.change(&changes(&give_backs)).await?
+    };
     for (member, change) in &give_backs {
-        calls.did(&format!("Gave {} of member {member} its tags back", change.volume));
+        calls.did(&format!(
+            "Gave {} of member {member} its tags back",
+            change.volume
+        ));
         done.step(StepName::Tag, member);
     }
     done.steps.insert((StepName::Accept, None));
@@ -54,10 +80,14 @@ async fn steps(plan: &UndoPlan, volumes: Vec<Volume>, calls: &Calls<'_>, done: &
     Ok(())
 }
 
-/// Retires the restored volumes, unless a master has attached one of them during the undo. Then they keep their tags,
-/// also those that this undo has written, because another undo may need them. If a master was faster than the removal
-/// of the tags, the old volumes do not get theirs back yet.
-async fn retire(plan: &UndoPlan, changes: &[TagChange], calls: &Calls<'_>) -> Result<Vec<Volume>, Interruption> {
+/// Retires the restored volumes, unless a master has attached one of them during the undo. Then
+/// they keep their tags, also those that this undo has written, because another undo may need them.
+/// If a master was faster than the removal of the tags, the old volumes do not get theirs back yet.
+async fn retire(
+    plan: &UndoPlan,
+    changes: &[TagChange],
+    calls: &Calls<'_>,
+) -> Result<Vec<Volume>, Interruption> {
     let is_free = |volumes: Vec<Volume>| match plan.attached_meanwhile(&volumes) {
         Some(why) => Err(Interruption::Retry(why)),
         None => Ok(volumes),
