@@ -293,7 +293,14 @@ async fn an_etcd_cluster_that_was_not_restored_and_does_not_run_is_named() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["events", "main"]).await;
     plane.silence(&["events/c"]).await;
-    let ran = overdue(&account, &shell, "--replace --json", ("recover-quorum", 21)).await;
+    let ran = overdue(
+        &account,
+        &plane,
+        &shell,
+        "--replace --json",
+        ("recover-quorum", 21),
+    )
+    .await;
     let answer = result(&ran, "recovered");
     assert_eq!(
         (ran.code, &answer["etcd_clusters"][1]["unproven"]),

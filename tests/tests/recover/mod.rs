@@ -59,10 +59,21 @@ async fn until_marked(account: &Account, mark: &str) {
     }
 }
 
+/// Waits until a node has attached each volume that a member finds.
+async fn until_attached(account: &Account, plane: &ControlPlane<'_>) {
+    for volume in live(plane).await.into_iter().flatten() {
+        while account.volume(&volume).await.unwrap().instance.is_none() {
+            tokio::time::sleep(std::time::Duration::from_millis(50)).await;
+        }
+    }
+}
+
 /// Runs `recover` until it waits in the phase after this mark, and then sets the clock to this
-/// minute.
+/// minute. The members have their volumes before that: one that got its volume later would not have
+/// had the time to elect a leader.
 async fn overdue(
     account: &Account,
+    plane: &ControlPlane<'_>,
     shell: &Terminal,
     flags: &str,
     (mark, minute): (&str, i64),
@@ -70,6 +81,7 @@ async fn overdue(
     let arguments = format!("recover {flags} --yes");
     let pass = async {
         until_marked(account, mark).await;
+        until_attached(account, plane).await;
         account
             .until_called(
                 "DescribeVolumes",

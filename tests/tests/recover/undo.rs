@@ -143,7 +143,7 @@ async fn another_recovery_can_follow_one_that_gets_no_leader() {
     shell.answer("backup").await;
     plane.lose("main", &ALL).await;
     plane.silence(&["main/c"]).await;
-    let ran = overdue(&account, &shell, "", ("recover-started", 26)).await;
+    let ran = overdue(&account, &plane, &shell, "", ("recover-started", 26)).await;
     plane.silence(&[]).await;
     let other = command(&ran, "--again")
         .replace("etcd-backup recover", "")
@@ -163,7 +163,7 @@ async fn another_recovery_can_follow_an_undo_that_gets_no_leader() {
     let (plane, shell) = running(&account, &["main"]).await;
     succeeds(&shell, "--replace", "recovered").await;
     plane.silence(&["main/a", "main/b", "main/c"]).await;
-    let ran = overdue(&account, &shell, "--undo", ("undo-started", 21)).await;
+    let ran = overdue(&account, &plane, &shell, "--undo", ("undo-started", 21)).await;
     plane.silence(&[]).await;
     let other = shell.line(&command(&ran, "--again")).await;
     assert!(
