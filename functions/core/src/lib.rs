@@ -10,13 +10,13 @@
 //!   the first and the last of them.
 //! - A **lineage** is cluster / etcd cluster / member, independent of the volume's id. So the
 //!   history continues when a volume is replaced.
-//! - A snapshot is **ours**, doubtful, a copy or foreign: [`snapshot::provenance`] decides. Only
+//! - A snapshot is **ours**, doubtful, a copy or foreign: [`model::snapshot::provenance`] decides. Only
 //!   ours count, and only ours are ever deleted.
 //! - A volume **claims** a member if protokube or etcd-manager would use it for that member. To
 //!   **retire** a volume means to remove its discovery tags and its `Name`, and to park them: to
 //!   save them in other tags of the volume. **Cut-over** means to retire the old volumes, and then
 //!   to tag the new ones.
-//! - A **verdict** is what `verify` found in a snapshot. [`point::recovery_point`] decides what
+//! - A **verdict** is what `verify` found in a snapshot. [`model::point::recovery_point`] decides what
 //!   makes a point **corrupt** or **verified**.
 //!
 //! # Invariants
@@ -36,14 +36,10 @@
 pub mod backup;
 pub mod console;
 pub mod contract;
-pub mod ec2;
 pub mod export;
+pub mod model;
 pub mod objects;
-pub mod point;
-pub mod raft;
 pub mod recover;
 pub mod restore;
-pub mod snapshot;
 pub mod status;
-pub mod trial;
 pub mod verify;

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 
 use super::problem::MemberProblem;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member};
-use crate::ec2::printable;
-use crate::ec2::scope::Scope;
-use crate::ec2::tags::{self, Membership};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member};
+use crate::model::ec2::printable;
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::tags::{self, Membership};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// One member of an etcd cluster, with its volume. If several volumes claim it, each has an entry.

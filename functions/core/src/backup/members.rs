@@ -12,16 +12,16 @@ use super::slot_snapshots::SlotSnapshots;
 use super::snapshot_tags::snapshot_tags;
 use crate::contract::advice::Text;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::Volume;
-use crate::ec2::{printable, tags};
-use crate::point::ailment::{Ailment, ailment};
-use crate::point::lost::{Lost, has_data, with_data};
-use crate::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::{printable, tags};
+use crate::model::point::ailment::{Ailment, ailment};
+use crate::model::point::lost::{Lost, has_data, with_data};
+use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::model::snapshot::provenance::{asked_until, fits};
 use crate::recover::{Record, Unfinished};
 use crate::restore::UnderWay;
-use crate::snapshot::provenance::{asked_until, fits};
 use crate::text;
 
 /// What the plan of one etcd cluster depends on.

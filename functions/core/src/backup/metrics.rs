@@ -10,10 +10,10 @@ use super::problem::MemberProblem;
 use crate::contract::backup::{Action, MemberReport, PointReport};
 use crate::contract::metric::Metric;
 use crate::contract::point::PointState;
-use crate::ec2::ids::EtcdClusterId;
-use crate::ec2::outcomes::with_outcomes;
-use crate::ec2::slot::{Period, Slot};
-use crate::point::ailment::Ailment;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::outcomes::with_outcomes;
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::point::ailment::Ailment;
 
 /// The metrics of one etcd cluster after a run.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -6,7 +6,7 @@
 //!
 //! Masters could also have made such snapshots, or changed their tags. So a point is taken over
 //! only if it is whole, and if nothing contradicts it: neither what EC2 alone writes, see
-//! [`crate::snapshot::provenance`], nor the other snapshots. A run has one slot, and alone makes a
+//! [`crate::model::snapshot::provenance`], nor the other snapshots. A run has one slot, and alone makes a
 //! whole point; a volume is of one member, and a member has one volume at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,15 +18,15 @@ use crate::contract::advice::{Remedy, Text};
 use crate::contract::backup::{Event, MigrationAnswer, Outcome, TakenOver};
 use crate::contract::point::PointState;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, VolumeId, Zone};
-use crate::ec2::scope::Scope;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Membership, Tags};
-use crate::ec2::volume::Volume;
-use crate::point::recovery_point::{Flaw, RecoveryPoint, group};
-use crate::snapshot::marks::{Description, Marks, Named, digest, etcd_cluster_digest, pack};
-use crate::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
-use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Membership, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::{Flaw, RecoveryPoint, group};
+use crate::model::snapshot::marks::{Description, Marks, Named, digest, etcd_cluster_digest, pack};
+use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
+use crate::model::snapshot::{OurSnapshot, Snapshot};
 use crate::text;
 
 /// What to do about such snapshots.

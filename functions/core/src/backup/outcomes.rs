@@ -6,7 +6,7 @@ use super::plan::{EtcdClusterPlan, MemberPlan, NewSnapshot, Step, Taken};
 use super::problem::MemberProblem;
 use crate::contract::advice::Text;
 use crate::contract::warning::Warning;
-use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::model::snapshot::{OurSnapshot, Snapshot};
 
 /// The outcome for one member.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,17 +9,17 @@ use super::problem::MemberProblem;
 use super::prune::PrunePlan;
 use crate::contract::advice::Text;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::slot::Slot;
-use crate::ec2::status_checks::StatusChecks;
-use crate::ec2::tags::Tags;
-use crate::ec2::volume::Volume;
-use crate::point::ailment::Ailment;
-use crate::point::lost::Lost;
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::status_checks::StatusChecks;
+use crate::model::ec2::tags::Tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::ailment::Ailment;
+use crate::model::point::lost::Lost;
+use crate::model::snapshot::SnapshotState;
+use crate::model::snapshot::marks::Description;
+use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::recover::Unfinished;
-use crate::snapshot::SnapshotState;
-use crate::snapshot::marks::Description;
-use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
 
 /// How many snapshots a Kubernetes cluster gets before it is the others' turn. kops makes two or
 /// three etcd clusters, and etcd advises against more than seven members.

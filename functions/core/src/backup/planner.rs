@@ -14,19 +14,19 @@ use super::slot_snapshots::{Seen, SlotSnapshots};
 use crate::contract::advice::Text;
 use crate::contract::point::PointState;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::EtcdClusterId;
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags;
-use crate::ec2::volume::Volume;
-use crate::point::lost::Lost;
-use crate::point::recovery_point::{RecoveryPoint, group};
-use crate::point::retention::KeepReason;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::lost::Lost;
+use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::retention::KeepReason;
+use crate::model::snapshot::marks::Named;
+use crate::model::snapshot::uncounted::{Existing, Uncounted};
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 use crate::recover::{self, Unfinished};
 use crate::restore::{UnderWay, under_way};
-use crate::snapshot::marks::Named;
-use crate::snapshot::uncounted::{Existing, Uncounted};
-use crate::snapshot::{OurSnapshot, SnapshotState};
 
 /// For this long, an etcd cluster without volumes fails the run, even if no setting names its
 /// cluster. Then it counts as deleted on purpose.

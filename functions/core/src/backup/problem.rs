@@ -1,9 +1,10 @@
 //! What can be wrong with a member.
 
 use crate::contract::advice::{Shell, Text, Tool, switch};
-use crate::ec2::ids::VolumeId;
-use crate::ec2::volume::VolumeState;
-use crate::ec2::{printable, tags};
+use crate::field;
+use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::volume::VolumeState;
+use crate::model::ec2::{printable, tags};
 use crate::text;
 
 /// What is wrong with a member, or with a volume that claims one.
@@ -76,7 +77,7 @@ impl MemberProblem {
                 "no volume's tag lists this member any more, but recent recovery points have it \
                  (MembersShrunk). If the tags were changed by mistake, correct them. If the \
                  member was removed on purpose, back up by hand with ",
-                switch("accept_members"),
+                switch(field!(backup.accept_members)),
                 "; otherwise this error ends 7 days after the member's last recovery point",
             ],
             Self::BeingRestored { volume, restore } => {

@@ -6,11 +6,11 @@ use std::fmt;
 use jiff::SignedDuration;
 
 use super::request::Settings;
-use crate::ec2::ids::{Member, SnapshotId};
-use crate::ec2::slot::Slot;
-use crate::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
-use crate::point::retention::{KeepReason, judge};
-use crate::snapshot::{OurSnapshot, SnapshotState};
+use crate::model::ec2::ids::{Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::model::point::retention::{KeepReason, judge};
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// A partial point is deleted when it is this much older than the newest point that counts.
 const PARTIAL_GOES_AFTER: SignedDuration = SignedDuration::from_hours(24);

@@ -14,13 +14,13 @@ use crate::contract::backup::{
     Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
 };
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage};
-use crate::ec2::outcomes::with_outcomes;
-use crate::ec2::printable;
-use crate::ec2::slot::Slot;
-use crate::point::lost::Lost;
-use crate::point::recovery_point::{PointState, millis, skew};
-use crate::snapshot::SnapshotState;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage};
+use crate::model::ec2::outcomes::with_outcomes;
+use crate::model::ec2::printable;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::lost::Lost;
+use crate::model::point::recovery_point::{PointState, millis, skew};
+use crate::model::snapshot::SnapshotState;
 use crate::text;
 
 /// A run's report.

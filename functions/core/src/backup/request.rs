@@ -4,15 +4,16 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::advice::{Text, about, field};
+use crate::contract::advice::{Text, about};
 use crate::contract::backup::Event;
-use crate::ec2::ids::EtcdClusterId;
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::{Period, Slot};
-use crate::ec2::tags::Tags;
-use crate::point::retention::Policy;
-use crate::snapshot::marks::{Description, digest, etcd_cluster_digest};
-use crate::snapshot::provenance::fits;
+use crate::field;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::ec2::tags::Tags;
+use crate::model::point::retention::Policy;
+use crate::model::snapshot::marks::{Description, digest, etcd_cluster_digest};
+use crate::model::snapshot::provenance::fits;
 use crate::text;
 
 /// What started a run.
@@ -178,7 +179,7 @@ impl Request {
                 wrong,
                 text![
                     "cannot be combined with ",
-                    field("migrate"),
+                    field!(backup.migrate),
                     ", which makes no backup"
                 ],
             ));
@@ -205,7 +206,7 @@ impl Request {
                     wrong,
                     text![
                         "cannot be combined with ",
-                        field("only_prune"),
+                        field!(backup.only_prune),
                         ", which takes no snapshot"
                     ],
                 ));

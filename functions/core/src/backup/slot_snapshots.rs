@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::discovery::FoundMember;
 use crate::backup::migration::waiting;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Member};
-use crate::ec2::printable;
-use crate::ec2::scope::Scope;
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::Volume;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::snapshot::marks::etcd_cluster_digest;
-use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
-use crate::snapshot::provenance::{Doubt, Doubtful};
-use crate::snapshot::{OurSnapshot, SnapshotState};
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::printable;
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::marks::etcd_cluster_digest;
+use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::model::snapshot::provenance::{Doubt, Doubtful};
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SlotSnapshots<'a> {

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use super::problem::MemberProblem;
 use super::request::{Request, Settings};
-use crate::ec2::ids::EtcdClusterId;
-use crate::ec2::required_tags::labels_beside;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
-use crate::snapshot::marks::pack;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::required_tags::labels_beside;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::marks::pack;
 
 /// `verify` and an operator write these later, so there must be room.
 const LATER: [&str; 2] = [tags::KEEP, tags::VERIFIED];

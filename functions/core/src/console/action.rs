@@ -9,7 +9,7 @@ use super::view::Viewer;
 use super::words::list;
 use crate::contract::console;
 use crate::contract::restore::{self, Event, Mode};
-use crate::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::status::SurveyedPoint;
 
 /// How a button looks.

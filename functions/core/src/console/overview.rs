@@ -9,7 +9,7 @@ use super::timeline::last_day;
 use super::view::Viewer;
 use super::words::{Mark, age, at, count, foreign, list, prose};
 use crate::contract::warning::Warning;
-use crate::ec2::ids::EtcdClusterId;
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::status::{DoubtfulSnapshot, Need, Survey, Surveyed, SurveyedMember};
 
 /// The most etcd clusters that are shown. Those without a problem come last.

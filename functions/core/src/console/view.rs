@@ -4,11 +4,12 @@ use jiff::Timestamp;
 use serde_json::{Map, Value, json};
 
 use super::functions::Functions;
-use crate::contract::advice::{Text, about, field};
+use crate::contract::advice::{Text, about};
 use crate::contract::console::Event;
-use crate::ec2::ids::EtcdClusterId;
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::Slot;
+use crate::field;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Slot;
 use crate::text;
 
 /// A view.
@@ -40,17 +41,17 @@ impl View {
                 .map(|slot| Self::Point(etcd_cluster, slot))
                 .ok_or_else(|| {
                     about(
-                        "recovery_point",
+                        field!(console.recovery_point),
                         format!("`{time}` is not a time such as `2026-11-23T02:00:00Z`"),
                     )
                 }),
             (Some(_), None) => Err(about(
-                "recovery_point",
+                field!(console.recovery_point),
                 text![
                     "goes with ",
-                    field("cluster"),
+                    field!(console.cluster),
                     " and ",
-                    field("etcd_cluster")
+                    field!(console.etcd_cluster)
                 ],
             )),
         }

@@ -7,10 +7,10 @@ use maud::{Markup, html};
 
 use crate::contract::links;
 use crate::contract::point::SetReport;
-use crate::ec2::printable;
-use crate::ec2::slot::Slot;
-use crate::point::recovery_point::PointState;
-use crate::raft::verdict::Verdict;
+use crate::model::ec2::printable;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::PointState;
+use crate::model::raft::verdict::Verdict;
 use crate::restore::ListedPoint;
 
 /// A moment in the form of the tool's other answers, but easier to read: `2026-11-23 02:00 UTC`.

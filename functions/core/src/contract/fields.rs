@@ -19,6 +19,61 @@ impl<T: Serialize> fmt::Display for OnOneLine<T> {
     }
 }
 
+/// The name of a field of an event. [`field!`](crate::field) makes one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct FieldName(&'static str);
+
+impl FieldName {
+    /// For [`field!`](crate::field), which checks the name.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn checked(name: &'static str) -> Self {
+        Self(name)
+    }
+
+    /// As it stands in the event.
+    #[must_use]
+    pub fn as_str(self) -> &'static str {
+        self.0
+    }
+}
+
+impl From<&'static str> for FieldName {
+    fn from(name: &'static str) -> Self {
+        Self(name)
+    }
+}
+
+/// The name of a field in the event of a function, such as `field!(restore.members)`. If that event
+/// has no such field, it does not compile.
+#[macro_export]
+macro_rules! field {
+    ($function:ident . $field:ident) => {{
+        let _ = ::std::mem::offset_of!($crate::contract::$function::Event, $field);
+        $crate::contract::fields::FieldName::checked(stringify!($field))
+    }};
+}
+
+/// The names of the fields that only the terminal takes, as flags.
+pub mod flag {
+    use super::FieldName;
+
+    /// `--again`
+    pub const AGAIN: FieldName = FieldName("again");
+    /// `--at`
+    pub const AT: FieldName = FieldName("at");
+    /// `--encryption-config`
+    pub const ENCRYPTION_CONFIG: FieldName = FieldName("encryption_config");
+    /// `--helm-release`
+    pub const HELM_RELEASE: FieldName = FieldName("helm_release");
+    /// `--other-cluster`
+    pub const OTHER_CLUSTER: FieldName = FieldName("other_cluster");
+    /// `--to-at`
+    pub const TO_AT: FieldName = FieldName("to_at");
+    /// `--yes`
+    pub const YES: FieldName = FieldName("yes");
+}
+
 /// A field of an event, for programs that send it.
 #[derive(Debug, Clone, Copy)]
 pub struct Field {

@@ -17,3 +17,65 @@ pub fn with_address(address: &str, message: &str) -> String {
         text.replace(page, &format!("{address}{page}"))
     })
 }
+
+/// A place in the documents. It has no `Display`, so that a format string cannot turn it into mere
+/// words: [`text!`](crate::text) takes it as a piece.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Link(&'static str);
+
+impl Link {
+    /// Its path in the repository, with its anchor.
+    #[must_use]
+    pub fn path(self) -> &'static str {
+        self.0
+    }
+}
+
+/// `docs/recover.md#after-a-failed-upgrade-of-etcd`
+pub const AFTER_A_FAILED_UPGRADE_OF_ETCD: Link =
+    Link("docs/recover.md#after-a-failed-upgrade-of-etcd");
+/// `docs/recover.md#permissions`
+pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/recover.md#permissions");
+/// `docs/reference/export.md`
+pub const REFERENCE_EXPORT: Link = Link("docs/reference/export.md");
+/// `docs/restore.md`
+pub const RESTORE: Link = Link("docs/restore.md");
+/// `docs/restore.md#a-zone-is-lost`
+pub const A_ZONE_IS_LOST: Link = Link("docs/restore.md#a-zone-is-lost");
+/// `docs/restore.md#etcd-filled-its-volume`
+pub const ETCD_FILLED_ITS_VOLUME: Link = Link("docs/restore.md#etcd-filled-its-volume");
+/// `docs/restore.md#etcd-is-empty-or-has-old-data`
+pub const ETCD_IS_EMPTY_OR_HAS_OLD_DATA: Link =
+    Link("docs/restore.md#etcd-is-empty-or-has-old-data");
+/// `docs/restore.md#etcd-manager-does-not-start-etcd`
+pub const ETCD_MANAGER_DOES_NOT_START_ETCD: Link =
+    Link("docs/restore.md#etcd-manager-does-not-start-etcd");
+/// `docs/restore.md#etcdctl-on-a-master`
+pub const ETCDCTL_ON_A_MASTER: Link = Link("docs/restore.md#etcdctl-on-a-master");
+/// `docs/restore.md#if-the-members-do-not-become-healthy`
+pub const IF_THE_MEMBERS_DO_NOT_BECOME_HEALTHY: Link =
+    Link("docs/restore.md#if-the-members-do-not-become-healthy");
+/// `docs/restore.md#inspect-a-volume`
+pub const INSPECT_A_VOLUME: Link = Link("docs/restore.md#inspect-a-volume");
+/// `docs/restore.md#make-an-etcd-from-one-member`
+pub const MAKE_AN_ETCD_FROM_ONE_MEMBER: Link = Link("docs/restore.md#make-an-etcd-from-one-member");
+/// `docs/restore.md#one-of-three-members-is-lost`
+pub const ONE_OF_THREE_MEMBERS_IS_LOST: Link = Link("docs/restore.md#one-of-three-members-is-lost");
+/// `docs/restore.md#the-cluster-has-a-new-name`
+pub const THE_CLUSTER_HAS_A_NEW_NAME: Link = Link("docs/restore.md#the-cluster-has-a-new-name");
+/// `docs/restore.md#the-only-member-was-in-that-zone`
+pub const THE_ONLY_MEMBER_WAS_IN_THAT_ZONE: Link =
+    Link("docs/restore.md#the-only-member-was-in-that-zone");
+/// `docs/restore.md#the-steps`
+pub const STEPS_OF_A_RESTORE: Link = Link("docs/restore.md#the-steps");
+/// `docs/restore.md#what-destroys-a-healthy-etcd-cluster`
+pub const WHAT_DESTROYS_A_HEALTHY_ETCD_CLUSTER: Link =
+    Link("docs/restore.md#what-destroys-a-healthy-etcd-cluster");
+/// `docs/restore.md#without-this-stack`
+pub const WITHOUT_THIS_STACK: Link = Link("docs/restore.md#without-this-stack");
+/// `docs/security.md#snapshots-with-kops-tags`
+pub const SNAPSHOTS_WITH_KOPS_TAGS: Link = Link("docs/security.md#snapshots-with-kops-tags");
+/// `docs/undelete.md#encrypted-objects`
+pub const ENCRYPTED_OBJECTS: Link = Link("docs/undelete.md#encrypted-objects");
+/// `docs/upgrade.md#from-01`
+pub const UPGRADE_FROM_0_1: Link = Link("docs/upgrade.md#from-01");

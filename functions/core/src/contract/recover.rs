@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::contract::advice::{Steps, Text};
 use crate::contract::error::Refusal;
 use crate::contract::warning::Warning;
-use crate::ec2::ids::Cluster;
+use crate::model::ec2::ids::Cluster;
 
 /// The flags of a suggested command.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]

@@ -8,20 +8,21 @@ use jiff::Timestamp;
 
 use super::request::{ExportRequest, Exports, WhichSnapshot};
 use super::store::Store;
-use crate::contract::advice::{Text, about, field};
+use crate::contract::advice::{Text, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::Maker;
 use crate::contract::warning::Warning;
-use crate::ec2::fields::WhichPoint;
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::{Period, Slot};
-use crate::point::recovery_point::{RecoveryPoint, group};
-use crate::raft::verdict::Verdict;
-use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
-use crate::snapshot::provenance::{Provenance, provenance};
-use crate::snapshot::uncounted::remedy;
-use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::field;
+use crate::model::ec2::fields::WhichPoint;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::model::snapshot::provenance::{Provenance, provenance};
+use crate::model::snapshot::uncounted::remedy;
+use crate::model::snapshot::{OurSnapshot, Snapshot};
 use crate::text;
 
 /// What was listed.
@@ -118,7 +119,7 @@ fn named(observed: &Observed, id: &SnapshotId, clusters: &ClusterSet) -> Result<
         .find(|snapshot| snapshot.id == *id)
         .ok_or_else(|| {
             let message = about(
-                "snapshot",
+                field!(export.snapshot),
                 format!("this account has no {id} in this region"),
             );
             Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
@@ -131,7 +132,7 @@ fn named(observed: &Observed, id: &SnapshotId, clusters: &ClusterSet) -> Result<
         }
         Provenance::Copy | Provenance::Foreign => {
             let message = about(
-                "snapshot",
+                field!(export.snapshot),
                 format!("{id} is not one that `backup` took in this account"),
             );
             return refused(RefusalKind::NotOurs, message);
@@ -172,7 +173,7 @@ fn of_point(
             RefusalKind::IncompleteRecoveryPoint,
             text![
                 format!("{}: {flaw}. Name a ", point.slot),
-                field("snapshot"),
+                field!(export.snapshot),
                 " instead"
             ],
         ));

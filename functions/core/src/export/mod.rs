@@ -20,7 +20,7 @@ pub use crate::contract::export::{
     RestoreAnswer, WatchResult, WatchedStore,
 };
 
-pub use crate::ec2::fields::WhichPoint;
+pub use crate::model::ec2::fields::WhichPoint;
 pub use choose::{Candidate, Choice, Observed, choose, has_due};
 pub use list::list;
 pub use report::{Exported, judge, needs, report, speaks_of_one_member};

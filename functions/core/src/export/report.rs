@@ -5,12 +5,13 @@ use std::time::Duration;
 use super::choose::Candidate;
 use super::request::RestoreRequest;
 use super::versions;
-use crate::contract::advice::{Remedy, Step, Steps, field};
+use crate::contract::advice::{Remedy, Step, Steps};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::{Event, ExportResult, Mode, Outcome};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::EtcdClusterId;
-use crate::raft::verdict::Verdict;
+use crate::field;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::raft::verdict::Verdict;
 use crate::text;
 use crate::verify::Findings;
 
@@ -89,7 +90,7 @@ pub fn judge(
         Verdict::Degraded if allow_degraded => {
             let message = text![
                 "allowed by ",
-                field("allow_degraded"),
+                field!(export.allow_degraded),
                 ": {snapshot} is degraded: {why}"
             ];
             Ok(Some(
@@ -100,7 +101,7 @@ pub fn judge(
             RefusalKind::DegradedSnapshot,
             text![
                 "{snapshot} is degraded: {why}. Take another member or point, or set ",
-                field("allow_degraded")
+                field!(export.allow_degraded)
             ],
         )),
         Verdict::Unsupported => Err(Refusal::new(

@@ -2,12 +2,13 @@
 
 use jiff::Timestamp;
 
-use crate::contract::advice::{Text, about, field, valued};
+use crate::contract::advice::{Text, about, valued};
 use crate::contract::export::{Event, Mode};
-use crate::ec2::fields::{self, WhichPoint, parsed, recovery_point};
-use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::Slot;
+use crate::field;
+use crate::model::ec2::fields::{self, WhichPoint, parsed, recovery_point};
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Slot;
 use crate::text;
 
 /// The settings of the function.
@@ -127,7 +128,7 @@ impl Request {
                 wrong,
                 text![
                     "cannot be combined with ",
-                    valued("mode", mode),
+                    valued(field!(export.mode), mode),
                     "{implied}"
                 ],
             ));
@@ -138,10 +139,10 @@ impl Request {
             Mode::Restore => restore(event, clusters).map(Self::Restore),
             Mode::Apply => {
                 let plan = event.plan.clone().ok_or(about(
-                    "plan",
+                    field!(export.plan),
                     text![
                         "is missing. Plan first with ",
-                        valued("mode", Mode::Restore),
+                        valued(field!(export.mode), Mode::Restore),
                         ", and apply what that returns",
                     ],
                 ))?;
@@ -193,13 +194,13 @@ fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
                 wrong,
                 text![
                     "cannot be combined with ",
-                    field("snapshot"),
+                    field!(export.snapshot),
                     ", because the snapshot's tags already say it"
                 ],
             ));
         }
         return Ok(ExportRequest {
-            which: WhichSnapshot::Snapshot(parsed("snapshot", SnapshotId::parse(id))?),
+            which: WhichSnapshot::Snapshot(parsed(field!(export.snapshot), SnapshotId::parse(id))?),
             allow_degraded,
         });
     }
@@ -207,7 +208,7 @@ fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
     let member = event
         .member
         .as_deref()
-        .map(|member| parsed("member", Member::parse(member)))
+        .map(|member| parsed(field!(export.member), Member::parse(member)))
         .transpose()?;
     Ok(ExportRequest {
         which: WhichSnapshot::Point {
@@ -237,10 +238,10 @@ fn restore(event: &Event, clusters: &ClusterSet) -> Result<RestoreRequest, Text>
     Ok(RestoreRequest {
         etcd_cluster: etcd_cluster(event, clusters)?,
         backup: event.backup.clone().ok_or(about(
-            "backup",
+            field!(export.backup),
             text![
                 "is missing; ",
-                valued("mode", Mode::List),
+                valued(field!(export.mode), Mode::List),
                 " shows their names"
             ],
         ))?,

@@ -8,13 +8,14 @@ use super::report::{LOSES, restore_event, when};
 use super::request::RestoreRequest;
 use super::store::{Spec, Store};
 use super::versions::{self, Condition};
-use crate::contract::advice::{Remedy, Shell, Step, Text, Tool, about, field};
+use crate::contract::advice::{Remedy, Shell, Step, Text, Tool, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::{Event, Mode, Outcome, RestoreAnswer};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::digest::Digest;
-use crate::ec2::ids::EtcdClusterId;
-use crate::ec2::printable;
+use crate::field;
+use crate::model::ec2::digest::Digest;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::printable;
 use crate::text;
 
 /// A plan can be applied for this long. The mark that it was applied stays longer: a lifecycle rule
@@ -102,7 +103,7 @@ pub fn plan_restore(
         None => refuse(
             RefusalKind::NoSuchBackup,
             about(
-                "backup",
+                field!(export.backup),
                 text![
                     "the store has no complete backup `{backup}`. To see all backups, ",
                     list
@@ -134,7 +135,7 @@ pub fn plan_restore(
                 if request.allow_unknown_etcd_manager {
                     let message = text![
                         "allowed by ",
-                        field("allow_unknown_etcd_manager"),
+                        field!(export.allow_unknown_etcd_manager),
                         format!(": {}", condition.needs)
                     ];
                     warnings.push(etcd_cluster.warning(WarningType::RefusalOverridden, message));

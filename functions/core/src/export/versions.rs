@@ -7,8 +7,8 @@
 
 use std::fmt;
 
-use crate::ec2::ids::EtcdCluster;
-use crate::ec2::printable;
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::printable;
 
 /// How etcd-manager restores the backups of one minor version of etcd.
 struct Restorer {

@@ -9,9 +9,9 @@ use super::store::{Backup, Store};
 use crate::backup::MISSED_FOR;
 use crate::contract::export::{Maker, Outcome, WatchResult, WatchedStore};
 use crate::contract::warning::WarningType;
-use crate::ec2::ids::EtcdClusterId;
-use crate::ec2::printable;
-use crate::trial;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::printable;
+use crate::model::trial;
 
 /// In this hour of the day (UTC), the newest backup is read completely.
 const CONTENTS_AT: i64 = 3;

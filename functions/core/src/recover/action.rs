@@ -4,8 +4,8 @@ use super::probe::NewSnapshot;
 use super::record::Size;
 use crate::contract::advice::Text;
 use crate::contract::error::Refusal;
-use crate::ec2::ids::{InstanceId, SnapshotId};
-use crate::ec2::tags::Tags;
+use crate::model::ec2::ids::{InstanceId, SnapshotId};
+use crate::model::ec2::tags::Tags;
 use crate::restore::{NewVolume, RestoreId, TagChange};
 
 /// The next action of a recovery.

@@ -16,7 +16,7 @@ use super::record::{Mark, Record};
 use super::versions::Versions;
 use super::way_back::Initiator;
 use crate::contract::recover::Way;
-use crate::ec2::volume::VolumeState;
+use crate::model::ec2::volume::VolumeState;
 use crate::text;
 
 /// Decides the next action of a run that has given up. It is `Done` at once if the run has left no

@@ -11,11 +11,11 @@ use super::probe::{self, Probes, Taken};
 use super::proof::Baseline;
 use super::record::{Mark, Record};
 use crate::contract::recover::Way;
-use crate::ec2::ids::{EtcdCluster, Member, VolumeId};
-use crate::ec2::printable;
-use crate::ec2::volume::Volume;
-use crate::raft::{LogEnd, Position, quorum};
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::ec2::volume::Volume;
+use crate::model::raft::{LogEnd, Position, quorum};
+use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::text;
 
 /// EC2 takes no second snapshot of a volume sooner (`SnapshotCreationPerVolumeRateExceeded`).

@@ -9,12 +9,12 @@ use super::record::{Entry, Mark, Record, Restored};
 use crate::contract::advice::Text;
 use crate::contract::recover::{Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, VolumeId};
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::point::recovery_point::RecoveryPoint;
-use crate::point::replaced_data::KEPT_FOR;
-use crate::raft::quorum;
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::replaced_data::KEPT_FOR;
+use crate::model::raft::quorum;
 use crate::restore::{claimants, failed, join};
 use crate::text;
 

@@ -8,14 +8,14 @@ use super::point::Points;
 use super::propose::Halt;
 use crate::contract::advice::{Shell, Tool};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::ec2::ids::{Member, VolumeId};
-use crate::ec2::tags;
-use crate::ec2::volume::VolumeState;
-use crate::point::lost::{Lost, has_data, is_blank};
-use crate::point::recovery_point::RecoveryPoint;
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::VolumeState;
+use crate::model::point::lost::{Lost, has_data, is_blank};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::OurSnapshot;
+use crate::model::snapshot::marks::unpack;
 use crate::restore::claims;
-use crate::snapshot::OurSnapshot;
-use crate::snapshot::marks::unpack;
 use crate::text;
 
 /// What is left of an etcd cluster.

@@ -12,9 +12,9 @@ use super::volumes::Volumes;
 use crate::contract::advice::{Shell, Text, Tool};
 use crate::contract::recover::GroupReport;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, Zone};
-use crate::ec2::volume::Volume;
-use crate::ec2::{printable, tags};
+use crate::model::ec2::ids::{Cluster, Zone};
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::{printable, tags};
 use crate::restore::join;
 use crate::text;
 

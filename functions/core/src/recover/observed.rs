@@ -6,16 +6,16 @@ use jiff::Timestamp;
 
 use super::record::{Record, Size};
 use crate::contract::findings::Findings;
-use crate::ec2::ids::{
+use crate::export::Control;
+use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
-use crate::ec2::status_checks::StatusChecks;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
-use crate::export::Control;
-use crate::raft::{Position, quorum};
+use crate::model::ec2::status_checks::StatusChecks;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::raft::{Position, quorum};
+use crate::model::snapshot::Snapshot;
 use crate::restore::{self, DefaultEncryption, listed, live};
-use crate::snapshot::Snapshot;
 use crate::{backup, verify};
 
 /// The settings of the functions whose work a recovery does.

@@ -10,10 +10,10 @@ use super::propose::{MAIN, Request};
 use crate::contract::advice::{Remedy, Shell, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::{Event, Mode};
-use crate::ec2::ids::{EtcdCluster, InstanceId, Member};
-use crate::ec2::status_checks::Impairment;
-use crate::ec2::volume::Volume;
-use crate::raft::quorum;
+use crate::model::ec2::ids::{EtcdCluster, InstanceId, Member};
+use crate::model::ec2::status_checks::Impairment;
+use crate::model::ec2::volume::Volume;
+use crate::model::raft::quorum;
 use crate::text;
 
 /// A member's volume that is impaired together with the host of its node.

@@ -10,15 +10,15 @@ use crate::contract::findings::Findings;
 use crate::contract::recover::Recover;
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdCluster, EtcdClusterId, Member};
-use crate::ec2::slot::Slot;
-use crate::ec2::{printable, tags};
-use crate::point::recovery_point::{RecoveryPoint, group};
-use crate::point::replaced_data::{self, KEPT_FOR, Replacement};
-use crate::raft::quorum;
-use crate::raft::verdict::{self, Verdict};
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, Member};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::{printable, tags};
+use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::replaced_data::{self, KEPT_FOR, Replacement};
+use crate::model::raft::quorum;
+use crate::model::raft::verdict::{self, Verdict};
+use crate::model::snapshot::{OurSnapshot, Snapshot, not_ok};
 use crate::restore::{join, verify_event};
-use crate::snapshot::{OurSnapshot, Snapshot, not_ok};
 use crate::text;
 
 /// How many newer points are read only to see whether they have a sound quorum. The operator waits

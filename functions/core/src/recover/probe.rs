@@ -9,9 +9,9 @@ use super::action::{Action, Due};
 use super::observed::{Observed, Settings};
 use super::record::Record;
 use crate::contract::recover::Way;
-use crate::ec2::ids::{SnapshotId, VolumeId};
-use crate::ec2::tags::{self, Tags};
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::snapshot::{Snapshot, SnapshotState};
 
 /// By how much a record's times may be ahead of EC2's. They are estimated from its last response.
 const AHEAD: SignedDuration = SignedDuration::from_mins(1);

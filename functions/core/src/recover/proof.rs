@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::ec2::ids::VolumeId;
-use crate::raft::{LogEnd, Position, quorum};
+use crate::model::ec2::ids::VolumeId;
+use crate::model::raft::{LogEnd, Position, quorum};
 
 /// What the volumes of an etcd cluster held before the nodes started.
 #[derive(Debug, Clone)]

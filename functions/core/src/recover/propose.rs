@@ -16,10 +16,10 @@ use crate::contract::advice::{Fields, Remedy, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Answer, Recover, Way};
 use crate::contract::restore::{Event, Mode};
-use crate::ec2::ids::{EtcdCluster, EtcdClusterId, SnapshotId};
-use crate::ec2::slot::Slot;
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::snapshot::Snapshot;
 use crate::restore::RestoreId;
-use crate::snapshot::Snapshot;
 use crate::text;
 
 /// For this long after its end, the same command only reports a recovery. It may have been killed

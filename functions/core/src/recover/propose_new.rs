@@ -15,12 +15,12 @@ use crate::contract::advice::{Shell, Tool};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdCluster, EtcdClusterId, VolumeId};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags;
-use crate::point::recovery_point::RecoveryPoint;
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::Snapshot;
 use crate::restore::{self, RestoreId, RestorePlan, join};
-use crate::snapshot::Snapshot;
 use crate::text;
 
 impl Proposing<'_> {

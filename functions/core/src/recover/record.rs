@@ -18,11 +18,13 @@ use serde_json::json;
 
 use super::action::Call;
 use crate::contract::recover::Way;
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
+use crate::model::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId,
+};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::snapshot::Snapshot;
 use crate::restore::RestoreId;
-use crate::snapshot::Snapshot;
 
 const INTENT: &str = "intent/";
 const VOLUMES: &str = "volumes/";

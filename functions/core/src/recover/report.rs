@@ -15,12 +15,12 @@ use crate::contract::error::Refusal;
 use crate::contract::objects;
 use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, EtcdCluster, VolumeId};
-use crate::ec2::tags;
-use crate::ec2::volume::Volume;
-use crate::point::lost::{Leftovers, join_empty};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, VolumeId};
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::lost::{Leftovers, join_empty};
+use crate::model::snapshot::Snapshot;
 use crate::restore::{Terraform, claimants, join, larger_in_spec};
-use crate::snapshot::Snapshot;
 use crate::text;
 
 /// The result of a request that was refused.

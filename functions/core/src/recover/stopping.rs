@@ -6,8 +6,8 @@ use super::observed::{Group, Instance, InstanceState, Lifecycle};
 use super::record::Size;
 use crate::contract::advice::{Shell, Text};
 use crate::contract::recover::Way;
-use crate::ec2::ids::InstanceId;
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::InstanceId;
+use crate::model::ec2::volume::Volume;
 use crate::restore::join;
 use crate::text;
 

@@ -6,7 +6,7 @@ use super::record::Record;
 use super::versions::Versions;
 use crate::contract::advice::{Shell, Text, Tool};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::EtcdCluster;
 use crate::text;
 
 /// What is in the way if the nodes start in the record's direction. The snapshots [to

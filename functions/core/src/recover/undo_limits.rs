@@ -5,7 +5,7 @@ use super::record::{Entry, Mark, Record};
 use crate::contract::advice::Text;
 use crate::contract::recover::{Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::slot::Slot;
+use crate::model::ec2::slot::Slot;
 use crate::restore::join;
 use crate::text;
 

@@ -15,10 +15,10 @@ use super::record::Record;
 use crate::contract::advice::Text;
 use crate::contract::recover::Way;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdCluster, VolumeId};
-use crate::ec2::printable;
 use crate::export::{is_newer_minor, upgrades_in_place};
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::{EtcdCluster, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::text;
 
 const AFTER_A_FAILED_UPGRADE: &str = "docs/recover.md#after-a-failed-upgrade-of-etcd";

@@ -15,16 +15,16 @@ use super::record::{Entry, Mark, Record};
 use crate::backup::{self, Trigger};
 use crate::contract::advice::Shell;
 use crate::contract::recover::Way;
-use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
-use crate::ec2::scope::Scope;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::snapshot::Snapshot;
 use crate::restore::{
     self, Allow, Apply, Blueprint, Overrides, Pins, RestoreId, RestoreRequest, TagChange,
     WhichPoint, WhichSnapshots, claimants, claims, discovery, give_back, join, retire,
 };
-use crate::snapshot::Snapshot;
 use crate::text;
 
 /// The restore of one etcd cluster. Attached volumes are no obstacle, because the recovery stops

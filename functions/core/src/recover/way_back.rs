@@ -9,10 +9,10 @@ use super::record::{Entry, Mark, Undo};
 use super::versions::Versions;
 use super::{nodes, store};
 use crate::contract::recover::Way;
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::slot::Slot;
-use crate::raft::quorum;
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::slot::Slot;
+use crate::model::raft::quorum;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::text;
 
 /// A probe of an undo that never began counts for this long. Somebody may have used the old volume

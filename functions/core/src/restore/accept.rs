@@ -8,13 +8,14 @@ use super::request::{
     Allow, Apply, Described, NamedSet, Overrides, Pins, Request, RestoreId, RestoreRequest,
     UndoRequest, WhichPoint, WhichSnapshots,
 };
-use crate::contract::advice::{Text, about, field, valued};
+use crate::contract::advice::{Text, about, valued};
 use crate::contract::restore::{Event, Mode};
-use crate::ec2::fields::{self, parsed, recovery_point};
-use crate::ec2::ids::{EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::scope::ClusterSet;
-use crate::ec2::tags::Membership;
-use crate::ec2::volume::INITIALIZATION_RATES;
+use crate::field;
+use crate::model::ec2::fields::{self, parsed, recovery_point};
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::tags::Membership;
+use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::text;
 
 /// The volume types that EC2 has.
@@ -46,7 +47,7 @@ const LAMBDAS_DIFFER: SignedDuration = SignedDuration::from_mins(5);
 
 /// Whether an event of this mode can have the field.
 #[must_use]
-pub fn accepts(mode: Mode, field: &str) -> bool {
+pub fn accepts(mode: Mode, field: &'static str) -> bool {
     match mode {
         Mode::List => ["mode", "cluster", "etcd_cluster", "limit"].contains(&field),
         Mode::Undo => {
@@ -112,14 +113,14 @@ fn undo(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
     let volumes: BTreeMap<Member, VolumeId> = named
         .map(|(member, volume)| {
             Ok((
-                parsed("volumes", Member::parse(member))?,
-                parsed("volumes", VolumeId::parse(volume))?,
+                parsed(field!(restore.volumes), Member::parse(member))?,
+                parsed(field!(restore.volumes), VolumeId::parse(volume))?,
             ))
         })
         .collect::<Result<_, Text>>()?;
     if volumes.is_empty() {
         return Err(about(
-            "volumes",
+            field!(restore.volumes),
             "is missing; name the volumes that the restore made, or undo with what its apply \
              returned",
         ));
@@ -145,17 +146,22 @@ fn restore(
     let id = match (&event.id, fresh) {
         (Some(id), _) => {
             let id = RestoreId::parse(id)
-                .map_err(|error| about("id", format!("{error}; {PLAN_FIRST}")))?;
+                .map_err(|error| about(field!(restore.id), format!("{error}; {PLAN_FIRST}")))?;
             if id.planned().duration_since(now) > LAMBDAS_DIFFER {
                 return Err(about(
-                    "id",
+                    field!(restore.id),
                     format!("`{id}` is of a plan made in the future; {PLAN_FIRST}"),
                 ));
             }
             id
         }
         (None, Some(fresh)) => fresh,
-        (None, None) => return Err(about("id", format!("is missing; {PLAN_FIRST}"))),
+        (None, None) => {
+            return Err(about(
+                field!(restore.id),
+                format!("is missing; {PLAN_FIRST}"),
+            ));
+        }
     };
     let is_apply = event.mode == Some(Mode::Apply);
     let which = match (&event.snapshot, &event.snapshots) {
@@ -166,14 +172,14 @@ fn restore(
     let is_set = matches!(which, WhichSnapshots::Set(_));
     if event.zones.is_some() && !is_set {
         return Err(about(
-            "zones",
+            field!(restore.zones),
             text![
                 "needs ",
-                field("snapshots"),
+                field!(restore.snapshots),
                 " without a ",
-                field("recovery_point"),
+                field!(restore.recovery_point),
                 "; ",
-                field("zone"),
+                field!(restore.zone),
                 " moves a single member",
             ],
         ));
@@ -188,7 +194,7 @@ fn restore(
         )
     {
         return Err(about(
-            "recovery_point",
+            field!(restore.recovery_point),
             format!("`latest` may have changed since the plan; {PLAN_FIRST}"),
         ));
     }
@@ -213,7 +219,7 @@ fn restore(
             wrong,
             text![
                 "cannot be combined with ",
-                valued("cut_over", false),
+                valued(field!(restore.cut_over), false),
                 ", which tags nothing"
             ],
         ));
@@ -224,7 +230,7 @@ fn restore(
             let where_none_is = if is_later {
                 Text::from("the second stage")
             } else {
-                valued("cut_over", false).into()
+                valued(field!(restore.cut_over), false).into()
             };
             return Err(about(
                 wrong,
@@ -248,7 +254,7 @@ fn restore(
     let zone = event
         .zone
         .as_deref()
-        .map(|zone| parsed("zone", Zone::parse(zone)))
+        .map(|zone| parsed(field!(restore.zone), Zone::parse(zone)))
         .transpose()?;
     Ok(RestoreRequest {
         id,
@@ -272,19 +278,19 @@ fn empty_others(event: &Event) -> Result<bool, Text> {
         None => Ok(false),
         Some("empty") if event.members.is_some() || event.snapshots.is_some() => Ok(true),
         Some("empty") => Err(about(
-            "others",
+            field!(restore.others),
             text![
                 "needs ",
-                field("members"),
+                field!(restore.members),
                 ", which names the members to restore"
             ],
         )),
         Some(other) => Err(about(
-            "others",
+            field!(restore.others),
             text![
                 "`{other}` is not accepted. The only value is `empty`: it retires the volumes of \
                  the members that ",
-                field("members"),
+                field!(restore.members),
                 " does not name",
             ],
         )),
@@ -305,14 +311,14 @@ fn apply(event: &Event) -> Result<Apply, Text> {
     );
     if stages.len() > 2 || every != once.len() || stages.iter().any(BTreeSet::is_empty) {
         return Err(about(
-            "stages",
+            field!(restore.stages),
             "give one or two lists of members, and each member in only one of them",
         ));
     }
     let stage = event.stage.map_or(1, |stage| stage as usize);
     if stage == 0 || stage > stages.len().max(1) {
         return Err(about(
-            "stage",
+            field!(restore.stage),
             format!(
                 "{stage} does not exist; `stages` lists {}",
                 stages.len().max(1)
@@ -328,7 +334,7 @@ fn apply(event: &Event) -> Result<Apply, Text> {
 
 /// What the plan showed. Without it, an apply could do something else.
 fn pins(event: &Event, stage: usize) -> Result<Pins, Text> {
-    let missing = |wrong: &str| match stage {
+    let missing = |wrong: &'static str| match stage {
         1 => about(wrong, format!("is missing; {PLAN_FIRST}")),
         _ => about(
             wrong,
@@ -356,7 +362,7 @@ fn pins(event: &Event, stage: usize) -> Result<Pins, Text> {
         (_, None) => None,
         (_, Some(_)) => {
             return Err(about(
-                "plan",
+                field!(restore.plan),
                 "cannot be combined with `stage` 2, which makes and retires nothing",
             ));
         }
@@ -369,13 +375,13 @@ fn pins(event: &Event, stage: usize) -> Result<Pins, Text> {
     })
 }
 
-fn volume_ids(field: &str, ids: &[String]) -> Result<BTreeSet<VolumeId>, Text> {
+fn volume_ids(field: &'static str, ids: &[String]) -> Result<BTreeSet<VolumeId>, Text> {
     ids.iter()
         .map(|id| parsed(field, VolumeId::parse(id)))
         .collect()
 }
 
-fn members(field: &str, names: &[String]) -> Result<BTreeSet<Member>, Text> {
+fn members(field: &'static str, names: &[String]) -> Result<BTreeSet<Member>, Text> {
     names
         .iter()
         .map(|name| parsed(field, Member::parse(name)))
@@ -385,12 +391,12 @@ fn members(field: &str, names: &[String]) -> Result<BTreeSet<Member>, Text> {
 fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
     if event.member.is_some() {
         return Err(about(
-            "member",
+            field!(restore.member),
             text![
                 "needs ",
-                field("snapshot"),
+                field!(restore.snapshot),
                 ". To restore only some members of a recovery point, name them in ",
-                field("members"),
+                field!(restore.members),
             ],
         ));
     }
@@ -400,7 +406,7 @@ fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
         fields::WhichPoint::Latest => WhichPoint::Latest { verified },
         fields::WhichPoint::Slot(_) if verified => {
             return Err(about(
-                "verified",
+                field!(restore.verified),
                 "is accepted only with the recovery point `latest`",
             ));
         }
@@ -420,9 +426,10 @@ fn point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshots, Text> {
         .clone()
         .or(later)
         .map(|names| match members("members", &names)? {
-            members if members.is_empty() => {
-                Err(about("members", "is empty; omit it to restore all members"))
-            }
+            members if members.is_empty() => Err(about(
+                field!(restore.members),
+                "is empty; omit it to restore all members",
+            )),
             members => Ok(members),
         });
     Ok(WhichSnapshots::Point {
@@ -447,27 +454,27 @@ fn set(
             wrong,
             text![
                 "cannot be combined with ",
-                field("snapshots"),
+                field!(restore.snapshots),
                 ", which names each member's snapshot. Their zones go into ",
-                field("zones"),
+                field!(restore.zones),
             ],
         ));
     }
     if named.is_empty() {
         return Err(about(
-            "snapshots",
+            field!(restore.snapshots),
             "is empty; name a snapshot for each member",
         ));
     }
     let zones = event.zones.iter().flatten().map(|(member, zone)| {
-        let member = parsed("zones", Member::parse(member))?;
+        let member = parsed(field!(restore.zones), Member::parse(member))?;
         if !named.contains_key(member.as_str()) {
             return Err(about(
-                "zones",
-                text![field("snapshots"), " has no member `{member}`"],
+                field!(restore.zones),
+                text![field!(restore.snapshots), " has no member `{member}`"],
             ));
         }
-        Ok((member, parsed("zones", Zone::parse(zone))?))
+        Ok((member, parsed(field!(restore.zones), Zone::parse(zone))?))
     });
     Ok(WhichSnapshots::Set(NamedSet {
         etcd_cluster: etcd_cluster(event, clusters)?,
@@ -479,8 +486,8 @@ fn set(
 fn snapshots(named: &BTreeMap<String, String>) -> Result<BTreeMap<Member, SnapshotId>, Text> {
     let parsed = |(member, snapshot): (&String, &String)| {
         Ok((
-            parsed("snapshots", Member::parse(member))?,
-            parsed("snapshots", SnapshotId::parse(snapshot))?,
+            parsed(field!(restore.snapshots), Member::parse(member))?,
+            parsed(field!(restore.snapshots), SnapshotId::parse(snapshot))?,
         ))
     };
     named.iter().map(parsed).collect()
@@ -492,12 +499,12 @@ fn snapshot(event: &Event, id: &str, clusters: &ClusterSet) -> Result<WhichSnaps
             wrong,
             text![
                 "cannot be combined with ",
-                field("snapshot"),
+                field!(restore.snapshot),
                 ", which restores one member"
             ],
         ));
     }
-    let snapshot = parsed("snapshot", SnapshotId::parse(id))?;
+    let snapshot = parsed(field!(restore.snapshot), SnapshotId::parse(id))?;
     let cluster = event
         .cluster
         .as_deref()
@@ -506,11 +513,11 @@ fn snapshot(event: &Event, id: &str, clusters: &ClusterSet) -> Result<WhichSnaps
     let etcd_cluster = event
         .etcd_cluster
         .as_deref()
-        .map(|name| parsed("etcd_cluster", EtcdCluster::parse(name)));
+        .map(|name| parsed(field!(restore.etcd_cluster), EtcdCluster::parse(name)));
     let membership = event
         .member
         .as_deref()
-        .map(|value| parsed("member", Membership::parse(value)))
+        .map(|value| parsed(field!(restore.member), Membership::parse(value)))
         .transpose()?;
     Ok(WhichSnapshots::Snapshot(
         snapshot,
@@ -529,7 +536,7 @@ fn overrides(event: Event) -> Result<Overrides, Text> {
         .filter(|kind| !VOLUME_TYPES.contains(kind))
     {
         return Err(about(
-            "volume_type",
+            field!(restore.volume_type),
             format!("`{kind}` is not one of {}", VOLUME_TYPES.join(", ")),
         ));
     }
@@ -544,13 +551,13 @@ fn overrides(event: Event) -> Result<Overrides, Text> {
     {
         let (least, most) = INITIALIZATION_RATES.into_inner();
         return Err(about(
-            "initialization_rate",
+            field!(restore.initialization_rate),
             format!("is not a whole number of MiB/s from {least} to {most}"),
         ));
     }
     if event.kms_key.as_deref() == Some("") {
         return Err(about(
-            "kms_key",
+            field!(restore.kms_key),
             "is empty; omit it to use the snapshot's own key",
         ));
     }

@@ -7,9 +7,9 @@ use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
 use super::request::Pins;
 use super::source::join;
 use crate::contract::restore::VolumeSettings;
-use crate::ec2::digest::Digest;
-use crate::ec2::ids::{SnapshotId, VolumeId};
-use crate::ec2::tags::Tags;
+use crate::model::ec2::digest::Digest;
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::tags::Tags;
 
 /// Takes from a plan what its apply has to name.
 pub(super) fn pins(plan: &RestorePlan) -> Pins {

@@ -11,9 +11,9 @@ use super::snapshots::sources;
 use super::source::Source;
 use super::stages::{Mark, Stages};
 use crate::contract::error::Refusal;
-use crate::ec2::ids::{Lineage, Member};
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{Lineage, Member};
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
 
 /// A member's new volume.
 #[derive(Debug, Clone, PartialEq, Eq)]

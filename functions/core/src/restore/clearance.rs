@@ -7,10 +7,9 @@ use super::plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes, RestorePlan}
 use super::progress::{failed, rivals};
 use super::source::join;
 use super::under_way::under_way;
-use crate::ec2::ids::{Lineage, Member, VolumeId};
-use crate::ec2::printable;
-use crate::ec2::tags;
-use crate::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::{printable, tags};
 
 /// Whether the restore may take its next step.
 #[derive(Debug, Clone, PartialEq, Eq)]

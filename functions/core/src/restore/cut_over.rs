@@ -9,9 +9,9 @@ use super::kops::claims;
 use super::new_volume::PRIVATE;
 use super::parking::{self, TagChange, discovery, is_retired_for};
 use super::plan::{MemberState, NewVolumes, RestorePlan};
-use crate::ec2::ids::{Member, VolumeId};
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
 
 impl RestorePlan {
     /// The tag changes that retire the old volumes, each with its member. An error if one cannot be

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use super::plan::NewVolumes;
 use crate::contract::restore::{Acceptance, StepName, StepState};
 use crate::contract::warning::Warning;
-use crate::ec2::ids::Member;
+use crate::model::ec2::ids::Member;
 
 /// What a run has done so far.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -6,7 +6,7 @@ use super::plan::RestorePlan;
 use super::request::{Allow, NamedSet, Pins, RestoreRequest, WhichSnapshots};
 use super::source::Sources;
 use crate::contract::restore::{Event, Mode};
-use crate::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 
 /// The event that asks for this restore: with an id, with the time that `latest` stood for, and
 /// with the stages if there are several members. What the plan showed is [pinned](pin) to it.

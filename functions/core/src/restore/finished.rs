@@ -7,10 +7,10 @@ use super::parking::originals;
 use super::restored_volumes::{undo_event, volumes_of_restore};
 use super::role::Role;
 use crate::contract::restore::Event;
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
 
 /// A restore whose volumes are in use by the members, while the old volumes still exist.
 #[derive(Debug, Clone, PartialEq, Eq)]

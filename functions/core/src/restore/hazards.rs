@@ -12,12 +12,13 @@ use super::plan::{EmptiedPlan, MemberPlan, MemberState};
 use super::request::{Allow, RestoreRequest};
 use super::source::{Sources, join};
 use super::under_way::under_way;
-use crate::contract::advice::{Remedy, Text, about, field, valued};
+use crate::contract::advice::{Remedy, Text, about, valued};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
-use crate::ec2::volume::Volume;
-use crate::point::lost::{Lost, has_data, is_blank};
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
+use crate::model::ec2::volume::Volume;
+use crate::model::point::lost::{Lost, has_data, is_blank};
 use crate::text;
 
 /// The reason why the restored members must not meet the others, if there is one.
@@ -33,7 +34,7 @@ pub(super) fn rollback(
         let message = text![
             why,
             ". If you are sure that this is safe, set ",
-            field("allow_rollback")
+            field!(restore.allow_rollback)
         ];
         Refusal::new(RefusalKind::MemberRollback, message)
     })
@@ -60,7 +61,7 @@ fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
                 join(expected),
                 join(restored)
             ),
-            valued("others", "empty"),
+            valued(field!(restore.others), "empty"),
             " replaces the other members by blank ones",
         ]);
     }
@@ -153,7 +154,7 @@ pub(super) fn attached(
         };
         let message = text![
             "allowed by ",
-            field("allow_attached"),
+            field!(restore.allow_attached),
             format!(
                 ": {} is `{}` ({}). An etcd that runs on it keeps running when its tags are \
                  removed. {what_to_do}",
@@ -176,7 +177,7 @@ pub(super) fn warnings(
     let mut warnings = Vec::new();
     if request.allows(Allow::Rollback) {
         let message = rollback_hazard(volumes, sources)
-            .map(|why| text!["allowed by ", field("allow_rollback"), ": ", why]);
+            .map(|why| text!["allowed by ", field!(restore.allow_rollback), ": ", why]);
         warnings.extend(message.map(|message| {
             sources
                 .etcd_cluster
@@ -229,7 +230,7 @@ pub(super) fn not_yet(
         .filter(|member| member.state < MemberState::Available)
     {
         refusals.push(Refusal::invalid(about(
-            "id",
+            field!(restore.id),
             text![
                 format!(
                     "the restore {} has no volume waiting for {}. Replace the member; or ",
@@ -282,7 +283,7 @@ pub(super) fn not_yet(
             ),
             Remedy::again(),
             "; or set ",
-            field("allow_unattached"),
+            field!(restore.allow_unattached),
         ];
         refusals.push(Refusal::new(RefusalKind::QuorumNotUp, message));
     }
@@ -313,7 +314,7 @@ fn gone_on(request: &RestoreRequest, volumes: &[Volume]) -> Vec<Refusal> {
             ),
             Remedy::again(),
             "; or set ",
-            field("allow_attached"),
+            field!(restore.allow_attached),
             " if no etcd runs on it",
         ];
         Refusal::new(RefusalKind::VolumeAttached, message)

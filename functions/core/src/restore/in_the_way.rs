@@ -6,18 +6,19 @@ use super::plan::{MemberPlan, MemberState};
 use super::planner::Planner;
 use super::request::Allow;
 use super::under_way::under_way;
-use crate::contract::advice::{Remedy, about, field, switch};
+use crate::contract::advice::{Remedy, about, switch};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::ec2::ids::{Lineage, VolumeId};
-use crate::ec2::volume::Volume;
-use crate::ec2::{printable, tags};
-use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::field;
+use crate::model::ec2::ids::{Lineage, VolumeId};
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::{printable, tags};
+use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::text;
 
 impl Planner<'_> {
     pub(super) fn over(&self, lineage: &Lineage, why: &str) -> Refusal {
         Refusal::invalid(about(
-            "id",
+            field!(restore.id),
             text![
                 format!(
                     "the restore {} is over for {lineage}: {why}; ",
@@ -42,7 +43,7 @@ impl Planner<'_> {
             .iter()
             .find(|member| member.state == MemberState::New && member.old.is_empty())?;
         Some(Refusal::invalid(about(
-            "id",
+            field!(restore.id),
             text![
                 format!(
                     "member {} has a volume from its snapshot, but {} has none. If another \
@@ -62,7 +63,7 @@ impl Planner<'_> {
 
     pub(super) fn unclear(&self, lineage: &Lineage, one: &Volume, other: &Volume) -> Refusal {
         Refusal::invalid(about(
-            "id",
+            field!(restore.id),
             text![
                 format!(
                     "{} and {} both have the marks of the restore {}, which makes only one volume \
@@ -129,14 +130,14 @@ impl Planner<'_> {
             {
                 text![
                     "Too few members for a quorum have their data. To restore them all, ",
-                    Remedy::PlanAgain(switch("replace")),
+                    Remedy::PlanAgain(switch(field!(restore.replace))),
                     ", which retires this volume",
                 ]
             } else {
                 text![
                     "Restore nothing, unless etcd must go back in time, or too few members for a \
                      quorum have their data. Then ",
-                    Remedy::PlanAgain(switch("replace")),
+                    Remedy::PlanAgain(switch(field!(restore.replace))),
                     ", which retires this volume",
                 ]
             };
@@ -169,7 +170,7 @@ impl Planner<'_> {
                      is `available`, or set ",
                     volume.id
                 ),
-                field("allow_attached"),
+                field!(restore.allow_attached),
             ];
             refusals.push(Refusal::new(RefusalKind::VolumeAttached, message));
         }

@@ -4,12 +4,12 @@
 use super::membership::{is_among, listed, live};
 use super::parking::originals;
 use crate::contract::restore::Acceptance;
-use crate::ec2::ids::{Cluster, EtcdClusterId, Lineage, VolumeId, Zone};
-use crate::ec2::printable;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
-use crate::snapshot::Snapshot;
-use crate::snapshot::marks::unpack;
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, Lineage, VolumeId, Zone};
+use crate::model::ec2::printable;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::marks::unpack;
 
 /// The member for which protokube uses the volume. The tag `KubernetesCluster` must be the
 /// cluster's name, and `k8s.io/role/master` must exist with any value (kops

@@ -11,8 +11,8 @@ use super::plan::{EmptiedPlan, MemberPlan};
 use super::request::{Allow, RestoreRequest};
 use super::source::join;
 use crate::contract::advice::{Shell, Step};
-use crate::ec2::ids::{Cluster, InstanceId, Member, Zone};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{Cluster, InstanceId, Member, Zone};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// The old volumes that stay attached in other zones than those of the new volumes.

@@ -8,15 +8,15 @@ use super::under_way::under_way;
 use crate::contract::point::SetReport;
 use crate::contract::restore::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{EtcdClusterId, Member};
-use crate::ec2::scope::Scope;
-use crate::ec2::volume::Volume;
-use crate::point::recovery_point::{RecoveryPoint, group, millis};
-use crate::point::replaced_data;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
+use crate::model::point::replaced_data;
+use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::model::snapshot::uncounted::Existing;
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 use crate::recover;
-use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
-use crate::snapshot::uncounted::Existing;
-use crate::snapshot::{OurSnapshot, SnapshotState};
 
 /// Lists a scope's recovery points: the newest `limit` of each etcd cluster, also of clusters
 /// without volumes. `volumes` only serve to find unfinished restores.

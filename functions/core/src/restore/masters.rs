@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::observed::{Master, Observed};
 use super::source::join;
 use crate::contract::advice::{Shell, Step, Text, Tool};
-use crate::ec2::ids::{InstanceId, Zone};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{InstanceId, Zone};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// The masters that a restore is about.

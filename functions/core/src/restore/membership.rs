@@ -12,10 +12,10 @@ use super::under_way::under_way;
 use crate::contract::advice::{Shell, Step, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Member, Zone};
-use crate::ec2::printable;
-use crate::ec2::tags::{Membership, Tags};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
+use crate::model::ec2::printable;
+use crate::model::ec2::tags::{Membership, Tags};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// The live volumes of an etcd cluster, each with the name of the member for which a master would

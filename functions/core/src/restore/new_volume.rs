@@ -11,19 +11,20 @@ use super::parking::{TagsError, could_be_retired, fits};
 use super::request::{Overrides, RestoreId, RestoreRequest, Settings};
 use super::source::{Source, Sources};
 use super::stages::Mark;
-use crate::contract::advice::{Text, about, field};
+use crate::contract::advice::{Text, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::VolumeSettings;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, Zone};
-use crate::ec2::recorded_volume::RecordedVolume;
-use crate::ec2::required_tags::labels_beside;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, Zone};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::required_tags::labels_beside;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{
     Volume, iops_range, sizes, takes_iops, takes_throughput, throughput_range,
 };
-use crate::raft::verdict::Verified;
-use crate::snapshot::Snapshot;
+use crate::model::raft::verdict::Verified;
+use crate::model::snapshot::Snapshot;
 use crate::text;
 
 /// A volume to make. It must be exactly the same whenever the same restore makes it for the same
@@ -147,7 +148,7 @@ impl NewVolume {
         let name = etcd_cluster.volume_name(lineage.member.as_str());
         if name.chars().count() > tags::MOST_VALUE {
             return Err(about(
-                "member",
+                field!(restore.member),
                 format!(
                     "this name is too long for kops. The `Name` of its volume would be longer \
                      than {}: {name}",
@@ -256,14 +257,14 @@ pub(super) fn settings(
     let takes_iops = takes_iops(volume_type);
     if overrides.iops.is_some() && !takes_iops {
         return Err(about(
-            "iops",
+            field!(restore.iops),
             format!("a {volume_type} volume takes none; gp3, io1 and io2 do"),
         ));
     }
     let takes_throughput = takes_throughput(volume_type);
     if overrides.throughput.is_some() && !takes_throughput {
         return Err(about(
-            "throughput",
+            field!(restore.throughput),
             format!("a {volume_type} volume takes none; gp3 does"),
         ));
     }
@@ -273,7 +274,7 @@ pub(super) fn settings(
         .or(is_gp3.then_some(GP3_IOPS));
     if takes_iops && iops.is_none() {
         return Err(about(
-            "iops",
+            field!(restore.iops),
             format!("is missing, and a {volume_type} volume needs it"),
         ));
     }
@@ -289,7 +290,7 @@ pub(super) fn settings(
     let is_asked_for = overrides.size.is_some() || volume_type != recorded_type;
     if is_asked_for && !(old_size.max(least)..=most).contains(&size_gib) {
         return Err(about(
-            "size",
+            field!(restore.size),
             format!(
                 "{size_gib} GiB is not accepted. A {volume_type} volume from {} can have {} to \
                  {most} GiB",
@@ -328,7 +329,7 @@ fn within_limits(settings: &VolumeSettings, asked: &Overrides) -> Result<(), Tex
     if asked.iops.is_some() && !accepted.contains(iops) {
         let (least, most) = accepted.into_inner();
         return Err(about(
-            "iops",
+            field!(restore.iops),
             format!(
                 "{iops} is not accepted. A {volume_type} volume of {size_gib} GiB can have \
                  {least} to {most} IOPS"
@@ -338,7 +339,7 @@ fn within_limits(settings: &VolumeSettings, asked: &Overrides) -> Result<(), Tex
     let accepted = throughput_range(*iops);
     match throughput.filter(|_| asked.iops.is_some() || asked.throughput.is_some()) {
         Some(throughput) if !accepted.contains(&throughput) => Err(about(
-            "throughput",
+            field!(restore.throughput),
             format!(
                 "{throughput} MiB/s is not accepted. A {volume_type} volume with {iops} IOPS can \
                  have {} to {} MiB/s",
@@ -387,7 +388,7 @@ pub(super) fn propose<'r>(
         "the volume of {full} was full, and etcd would not start from a new one of the same size. \
          So the new volumes get {size} GiB instead of {old}, and kops will want `volumeSize: \
          {size}`. You can choose another ",
-        field("size"),
+        field!(restore.size),
     ];
     let mut larger = request.clone();
     larger.overrides.size = Some(size);

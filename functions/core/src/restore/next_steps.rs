@@ -6,19 +6,18 @@ use super::left_behind::LeftBehind;
 use super::masters::Masters;
 use super::membership::Changed;
 use super::observed::Observed;
-use super::plan::NewVolumes;
-use super::plan::{EmptiedPlan, MemberPlan, RestorePlan};
+use super::plan::{EmptiedPlan, MemberPlan, NewVolumes, RestorePlan};
 use super::request::RestoreRequest;
 use super::source::{RollBack, Sources, join, verify_event};
 use super::spec::{self, Growth, Terraform};
 use super::undo_plan::UndoMember;
 use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool};
 use crate::contract::error::RefusalKind;
-use crate::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::Volume;
-use crate::point::lost;
-use crate::raft::quorum;
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::lost;
+use crate::model::raft::quorum;
 use crate::text;
 
 /// A step of a plan. Some can only be worded when it is known how the plan ends.

@@ -3,10 +3,10 @@
 use super::kops::members;
 use super::source::Sources;
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{InstanceId, Zone};
-use crate::ec2::recorded_volume::RecordedVolume;
-use crate::ec2::volume::Volume;
-use crate::snapshot::Snapshot;
+use crate::model::ec2::ids::{InstanceId, Zone};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::Snapshot;
 
 /// What EC2 listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -11,10 +11,10 @@ use super::request::RestoreId;
 use super::role::Role;
 use crate::contract::advice::Text;
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::ec2::ids::VolumeId;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// A change of one volume's tags: write tags, see them written, and only then remove others. In

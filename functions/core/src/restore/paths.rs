@@ -12,8 +12,9 @@ use super::{hazards, warnings};
 use crate::contract::advice::{Remedy, about};
 use crate::contract::error::Refusal;
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{EtcdClusterId, Member};
-use crate::ec2::volume::Volume;
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// How long a plan can be applied. An event that stayed in a console must not retire live volumes
@@ -79,7 +80,7 @@ impl Planner<'_> {
                 format!("the plan {} is more than a day old; ", request.id),
                 Remedy::plan_again()
             ];
-            return Err(Refusal::invalid(about("id", old)));
+            return Err(Refusal::invalid(about(field!(restore.id), old)));
         }
         Ok(())
     }
@@ -173,7 +174,10 @@ pub(super) fn unpinned(
     {
         return Ok(None);
     }
-    let refusal = Refusal::invalid(about("snapshots", format!("is missing; {PLAN_FIRST}")));
+    let refusal = Refusal::invalid(about(
+        field!(restore.snapshots),
+        format!("is missing; {PLAN_FIRST}"),
+    ));
     match &request.which {
         WhichSnapshots::Point { etcd_cluster, .. }
             if volumes_of_restore(volumes, etcd_cluster, request.id.as_str()).is_empty() =>

@@ -12,11 +12,11 @@ use super::request::RestoreId;
 use crate::contract::error::Refusal;
 use crate::contract::restore::{Acceptance, Event};
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::point::lost::Lost;
-use crate::raft::set::Set;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::point::lost::Lost;
+use crate::model::raft::set::Set;
 
 /// The new volumes, by member.
 pub type NewVolumes = BTreeMap<Member, VolumeId>;

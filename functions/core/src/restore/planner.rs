@@ -6,8 +6,6 @@ use super::as_shown::{changed, pins, retired};
 use super::blueprint::{Blueprint, Drawing};
 use super::events::{apply_event, pin, then_event};
 use super::kops::{Generation, claimants, claims};
-use super::membership;
-use super::new_volume;
 use super::observed::{self, Observed};
 use super::parking::{self, discovery, is_retired_for, originals, placeholder};
 use super::paths::{Path, half_done, unpinned};
@@ -18,11 +16,11 @@ use super::snapshots::sources;
 use super::source::{Source, Sources};
 use super::stages::{self, Stages};
 use super::warnings::{forecast, not_found};
-use super::{hazards, next_steps};
+use super::{hazards, membership, new_volume, next_steps};
 use crate::contract::advice::Remedy;
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::ec2::ids::{Lineage, Member, VolumeId};
-use crate::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::text;
 
 /// Decides a restore. The error is a refusal that leaves nothing to plan: the request is invalid,

@@ -5,22 +5,23 @@ use std::collections::BTreeSet;
 use super::request::{Allow, RestoreRequest, WhichPoint};
 use super::source::{RollBack, Source, Sources, join, verify_event};
 use crate::backup::migration::waiting;
-use crate::contract::advice::{Remedy, Text, about, field, valued};
+use crate::contract::advice::{Remedy, Text, about, valued};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::Mode;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Membership};
-use crate::point::lost::with_data;
-use crate::point::recovery_point::{PointState, RecoveryPoint, group, position, skew};
-use crate::point::replaced_data;
-use crate::raft::quorum;
-use crate::raft::set::Set;
-use crate::raft::verdict::{Verdict, Verified};
-use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
-use crate::snapshot::uncounted::{Existing, Uncounted};
-use crate::snapshot::{OurSnapshot, Snapshot, SnapshotState};
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Membership};
+use crate::model::point::lost::with_data;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint, group, position, skew};
+use crate::model::point::replaced_data;
+use crate::model::raft::quorum;
+use crate::model::raft::set::Set;
+use crate::model::raft::verdict::{Verdict, Verified};
+use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::model::snapshot::uncounted::{Existing, Uncounted};
+use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 use crate::text;
 
 pub(super) fn of_point<'a>(
@@ -99,10 +100,10 @@ pub(super) fn of_point<'a>(
     }
     if request.zone.is_some() && chosen.len() != 1 && wanted.len() != 1 {
         let message = about(
-            "zone",
+            field!(restore.zone),
             text![
                 "is accepted for one member only; name that member in ",
-                field("members")
+                field!(restore.members)
             ],
         );
         return Err(Refusal::invalid(message));
@@ -168,7 +169,7 @@ fn wanted<'m>(
     };
     if let Some(stranger) = named.iter().find(|member| !expected.contains(member)) {
         let message = about(
-            "members",
+            field!(restore.members),
             format!(
                 "the recovery point has no member `{stranger}`; it has {}",
                 join(expected)
@@ -179,10 +180,10 @@ fn wanted<'m>(
     let quorum = quorum(expected.len());
     if request.empty_others && named.len() < quorum {
         let message = about(
-            "others",
+            field!(restore.others),
             text![
                 "`empty` needs at least a quorum in ",
-                field("members"),
+                field!(restore.members),
                 format!(", {quorum} of {}", join(expected))
             ],
         );
@@ -304,7 +305,7 @@ fn contested(point: &RecoveryPoint, member: &Member) -> Refusal {
             point.slot,
             each.join(", ")
         ),
-        field("snapshot"),
+        field!(restore.snapshot),
     ];
     Refusal::new(RefusalKind::IncompleteRecoveryPoint, message)
 }
@@ -340,11 +341,11 @@ fn missing(
             RefusalKind::IncompleteRecoveryPoint,
             text![
                 "is missing. Take another point; or name the other members in ",
-                field("members"),
+                field!(restore.members),
                 ", at least a quorum, with ",
-                valued("others", "empty"),
+                valued(field!(restore.others), "empty"),
                 ", and replace this member afterwards; or set ",
-                field("allow_partial"),
+                field!(restore.allow_partial),
             ],
         )
     };

@@ -9,10 +9,10 @@ use super::parking::originals;
 use super::request::RestoreId;
 use super::restored_volumes::is_of_another;
 use super::role::Made;
-use crate::ec2::ids::{Lineage, VolumeId};
-use crate::ec2::printable;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::ids::{Lineage, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
 
 /// The progress of a restore with a member.
 #[derive(Debug, PartialEq, Eq)]

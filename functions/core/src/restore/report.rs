@@ -4,8 +4,7 @@ use super::done::Done;
 use super::events::{names, undo_of};
 use super::kops::complaints;
 use super::parking::discovery;
-use super::plan::NewVolumes;
-use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
+use super::plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes, RestorePlan};
 use super::undo_plan::{UndoMember, UndoPlan};
 use crate::contract::advice::Steps;
 use crate::contract::point::SetReport;
@@ -13,10 +12,10 @@ use crate::contract::restore::{
     Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
 };
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Member, VolumeId};
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::Volume;
-use crate::point::recovery_point::millis;
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::millis;
 
 /// The answer to a plan.
 #[must_use]

@@ -8,10 +8,12 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::contract::advice::Part;
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::{CLOCKS_DIFFER, Slot};
-use crate::ec2::tags::{Membership, Tags};
+use crate::model::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone,
+};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::{CLOCKS_DIFFER, Slot};
+use crate::model::ec2::tags::{Membership, Tags};
 
 /// One invocation.
 #[derive(Debug, Clone, PartialEq, Eq)]

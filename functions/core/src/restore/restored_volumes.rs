@@ -9,11 +9,11 @@ use super::parking::originals;
 use super::request::RestoreId;
 use super::role::{Made, Replaced, Role};
 use crate::contract::restore::Event;
-use crate::ec2::ids::{EtcdClusterId, VolumeId};
-use crate::ec2::printable;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
 
 /// The volumes that a restore has made, by member, as far as their marks and those of the replaced
 /// volumes show it.

@@ -1,9 +1,9 @@
 //! What a volume is to a restore. No other module reads the marks of restores.
 
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, VolumeId};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
 
 /// What a volume's marks say. Everybody who may tag volumes can have written their texts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,21 +9,23 @@ use super::request::{
     Allow, Described, ForeignSnapshots, NamedSet, RestoreRequest, Settings, WhichSnapshots,
 };
 use super::source::{Source, Sources, join};
-use crate::contract::advice::{Remedy, Text, about, field, switch, valued};
+use crate::contract::advice::{Remedy, Text, about, switch, valued};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, Zone};
-use crate::ec2::recorded_volume::RecordedVolume;
-use crate::ec2::scope::ClusterSet;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Membership};
-use crate::raft::set::{PositionUnknown, Set};
-use crate::raft::verdict::{Verdict, Verified};
-use crate::raft::{Position, quorum};
-use crate::snapshot::Snapshot;
-use crate::snapshot::marks::Named;
-use crate::snapshot::not_ok;
-use crate::snapshot::provenance::{Provenance, provenance};
+use crate::field;
+use crate::model::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, Zone,
+};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Membership};
+use crate::model::raft::set::{PositionUnknown, Set};
+use crate::model::raft::verdict::{Verdict, Verified};
+use crate::model::raft::{Position, quorum};
+use crate::model::snapshot::marks::Named;
+use crate::model::snapshot::provenance::{Provenance, provenance};
+use crate::model::snapshot::{Snapshot, not_ok};
 use crate::text;
 
 /// The etcd cluster that a request is about. A snapshot's tags name it, or else the event must.
@@ -132,7 +134,7 @@ pub(super) fn find<'a>(
         .find(|snapshot| snapshot.id == *id)
         .ok_or_else(|| {
             let message = about(
-                "snapshot",
+                field!(restore.snapshot),
                 format!("there is no {id} that this account may see in this region"),
             );
             Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
@@ -151,9 +153,9 @@ fn unusable(source: &Source<'_>, request: &RestoreRequest) -> Option<Refusal> {
             WhichSnapshots::Point { .. } => {
                 text![
                     "Take another point; or name the other members in ",
-                    field("members"),
+                    field!(restore.members),
                     ", at least a quorum, with ",
-                    valued("others", "empty"),
+                    valued(field!(restore.others), "empty"),
                     ", and replace this member afterwards",
                 ]
             }
@@ -163,7 +165,7 @@ fn unusable(source: &Source<'_>, request: &RestoreRequest) -> Option<Refusal> {
             ". ",
             instead,
             "; or set ",
-            field("allow_corrupt")
+            field!(restore.allow_corrupt)
         ];
         Refusal::new(RefusalKind::CorruptSnapshot, message)
     })
@@ -202,12 +204,12 @@ pub(super) fn of_set<'a>(
         let snapshot = find(id, snapshots)?;
         let zone = (
             zones.get(member),
-            text!["the zone of each member, in ", field("zones")],
+            text!["the zone of each member, in ", field!(restore.zones)],
         );
         let (_, source) = identify(snapshot, &described, zone, &settings.clusters)?;
         if source.membership.member != *member {
             let message = about(
-                "snapshots",
+                field!(restore.snapshots),
                 format!(
                     "{id} is of member {}, not of {member}",
                     source.membership.member
@@ -228,10 +230,10 @@ pub(super) fn of_set<'a>(
     let quorum = quorum(expected.len());
     if request.empty_others && members.len() < quorum {
         let message = about(
-            "others",
+            field!(restore.others),
             text![
                 "`empty` needs at least a quorum in ",
-                field("snapshots"),
+                field!(restore.snapshots),
                 format!(", {quorum} of {}", join(&expected)),
             ],
         );
@@ -277,7 +279,7 @@ fn position(snapshot: &Snapshot) -> Result<Position, PositionUnknown> {
 
 /// The zone that the request names for a single snapshot, and how it could name one.
 fn zone_of(request: &RestoreRequest) -> (Option<&Zone>, Text) {
-    (request.zone.as_ref(), field("zone").into())
+    (request.zone.as_ref(), field!(restore.zone).into())
 }
 
 /// The member that a snapshot belongs to. The event must provide what the tags lack.
@@ -290,7 +292,7 @@ pub(super) fn identify<'a>(
     let tagged = Named::by(&snapshot.tags).ok_or_else(|| {
         let prefix = tags::ETCD_PREFIX;
         Refusal::invalid(about(
-            "snapshot",
+            field!(restore.snapshot),
             format!(
                 "{} has several tags `{prefix}<name>`; remove all but one",
                 snapshot.id
@@ -322,11 +324,11 @@ pub(super) fn identify<'a>(
         (&cluster, &etcd_cluster, &membership, &zone)
     else {
         let missing = [
-            (field("cluster").into(), cluster.is_none()),
-            (field("etcd_cluster").into(), etcd_cluster.is_none()),
+            (field!(restore.cluster).into(), cluster.is_none()),
+            (field!(restore.etcd_cluster).into(), etcd_cluster.is_none()),
             (
                 text![
-                    field("member"),
+                    field!(restore.member),
                     " (`<member>/<all members>`, e.g. `a/a,b,c`)"
                 ],
                 membership.is_none(),
@@ -363,7 +365,7 @@ pub(super) fn identify<'a>(
 
 /// The value of the tag, or else of the event. The two must not contradict each other.
 fn agreed<T: PartialEq + ToString>(
-    field: &str,
+    field: &'static str,
     tagged: Option<T>,
     given: Option<T>,
 ) -> Result<Option<T>, Refusal> {
@@ -427,7 +429,7 @@ pub(super) fn judge(
                     ),
                     needed.setting(),
                     ", and ",
-                    Remedy::PlanAgain(switch("allow_foreign")),
+                    Remedy::PlanAgain(switch(field!(restore.allow_foreign))),
                 ]);
             }
             format!("this tool did not take {id}, which belongs to {whose}, {owner}")
@@ -444,17 +446,17 @@ pub(super) fn judge(
              snapshot, ",
             ForeignSnapshots::Account.setting(),
             ", and ",
-            Remedy::PlanAgain(switch("allow_foreign")),
+            Remedy::PlanAgain(switch(field!(restore.allow_foreign))),
         ]);
     }
     if request.allows(Allow::Foreign) {
-        let message = text!["allowed by ", field("allow_foreign"), ": {what}"];
+        let message = text!["allowed by ", field!(restore.allow_foreign), ": {what}"];
         return Ok(Some(
             etcd_cluster.warning(WarningType::RefusalOverridden, message),
         ));
     }
     refused(text![
         "{what}. Its author decides what the restored cluster contains. If you trust them, ",
-        Remedy::PlanAgain(switch("allow_foreign")),
+        Remedy::PlanAgain(switch(field!(restore.allow_foreign))),
     ])
 }

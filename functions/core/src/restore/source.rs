@@ -9,15 +9,15 @@ use crate::contract::error::Refusal;
 use crate::contract::restore::{Event, Mode};
 use crate::contract::verify;
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, Zone};
-use crate::ec2::recorded_volume::RecordedVolume;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{Membership, Tags};
-use crate::point::lost::Lost;
-use crate::raft::Agreement;
-use crate::raft::set::{Contradiction, Set};
-use crate::snapshot::marks::unpack;
-use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, Zone};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{Membership, Tags};
+use crate::model::point::lost::Lost;
+use crate::model::raft::Agreement;
+use crate::model::raft::set::{Contradiction, Set};
+use crate::model::snapshot::marks::unpack;
+use crate::model::snapshot::{OurSnapshot, Snapshot};
 use crate::text;
 
 /// The source of one member.
@@ -67,7 +67,7 @@ pub(super) struct Sources<'a> {
     /// cluster goes back at least that far.
     pub roll_back: Option<RollBack>,
     /// The members' snapshots in the newest point that [shows which volumes had
-    /// data](crate::point::lost::with_data).
+    /// data](crate::model::point::lost::with_data).
     pub with_data: BTreeMap<Member, OurSnapshot>,
     /// The members that have lost their data. The planner fills it in, because only it knows the
     /// volumes.

@@ -1,13 +1,12 @@
 //! What the cluster's spec and Terraform's state must learn about the new volumes.
 
-use super::plan::NewVolumes;
-use super::plan::{EmptiedPlan, MemberPlan};
+use super::plan::{EmptiedPlan, MemberPlan, NewVolumes};
 use super::source::{Sources, join};
 use super::undo_plan::UndoMember;
 use crate::contract::advice::{Shell, Step, Text, Tool};
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member};
-use crate::ec2::tags::Tags;
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member};
+use crate::model::ec2::tags::Tags;
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// New volumes that are larger than their members' were.

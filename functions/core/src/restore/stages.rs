@@ -5,11 +5,12 @@ use std::fmt;
 
 use super::request::{Allow, Apply, RestoreRequest};
 use super::source::{Sources, join, verify_event, ways_out};
-use crate::contract::advice::{Remedy, about, field};
+use crate::contract::advice::{Remedy, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::Member;
-use crate::raft::set::Set;
+use crate::field;
+use crate::model::ec2::ids::Member;
+use crate::model::raft::set::Set;
 use crate::text;
 
 /// The members of each stage, in the order in which they are tagged. Never empty.
@@ -84,9 +85,10 @@ pub(super) fn decide(request: &RestoreRequest, sources: &Sources<'_>) -> Result<
     };
     if apply.stages.is_empty() {
         if sources.members.len() > 1 {
-            decided
-                .refusals
-                .push(Refusal::invalid(about("stages", "is missing; plan first")));
+            decided.refusals.push(Refusal::invalid(about(
+                field!(restore.stages),
+                "is missing; plan first",
+            )));
         }
         return Ok(decided);
     }
@@ -98,7 +100,7 @@ pub(super) fn decide(request: &RestoreRequest, sources: &Sources<'_>) -> Result<
         .collect();
     if named != restored && sources.refusals.is_empty() {
         let message = about(
-            "stages",
+            field!(restore.stages),
             text![
                 format!(
                     "the plan names {}, but this restore has the members {}; ",
@@ -163,7 +165,7 @@ fn by_positions(request: &RestoreRequest, sources: &Sources<'_>) -> Decided {
             decided.warnings.push(sources.etcd_cluster.warning(
                 WarningType::RefusalOverridden,
                 text![
-                    field("allow_unordered"),
+                    field!(restore.allow_unordered),
                     ": all members are tagged at once. If one of them starts without entries that \
                      another one knows to be committed, the other one can stay stuck for ever, \
                      without an error",
@@ -183,7 +185,7 @@ fn by_positions(request: &RestoreRequest, sources: &Sources<'_>) -> Decided {
                 text![
                     "the order in which the members can safely start is not known: {why}. Only \
                      with ",
-                    field("allow_unordered"),
+                    field!(restore.allow_unordered),
                     " are they all tagged at once. ",
                     instead,
                 ],

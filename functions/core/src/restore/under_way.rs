@@ -10,12 +10,12 @@ use super::source::join;
 use crate::contract::advice::{Remedy, Text};
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
-use crate::ec2::printable;
-use crate::ec2::volume::Volume;
-use crate::raft::quorum;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::ec2::volume::Volume;
+use crate::model::raft::quorum;
+use crate::model::snapshot::OurSnapshot;
 use crate::recover::Unfinished;
-use crate::snapshot::OurSnapshot;
 use crate::text;
 
 /// An unfinished restore. Its volumes wait for the next stage, or for somebody who continues it.

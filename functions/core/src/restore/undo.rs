@@ -17,10 +17,11 @@ use super::undo_plan::{UndoMember, UndoPlan};
 use crate::contract::advice::{Remedy, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
-use crate::ec2::printable;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// Decides an undo.
@@ -287,7 +288,7 @@ fn undo_member(
     let not_ours = |why: String| {
         Err(Refusal::new(
             RefusalKind::NotOurs,
-            about("volumes", format!("{new} {why}")),
+            about(field!(restore.volumes), format!("{new} {why}")),
         ))
     };
     let volume = volumes
@@ -349,7 +350,10 @@ fn undo_member(
                     return not_ours(format!("replaced {}, which was not of {lineage}", old.id));
                 }
             },
-            None => return Err(TagsError::Unreadable.refusal(about("volumes", old.id.to_string()))),
+            None => {
+                return Err(TagsError::Unreadable
+                    .refusal(about(field!(restore.volumes), old.id.to_string())));
+            }
         }
     }
     let old = |old: Vec<&Volume>| {
@@ -441,7 +445,7 @@ pub(super) fn left_without(volumes: &[Volume], member: &UndoMember) -> Option<Re
     let mut unnamed = volumes.iter().filter(|volume| volume.is_replaced_by(new));
     let unnamed = unnamed.find(was_of)?;
     Some(Refusal::invalid(about(
-        "old_volumes",
+        field!(restore.old_volumes),
         text![
             format!(
                 "{} would be left without a volume. {} has the marks of the volume that {new} \
@@ -481,7 +485,7 @@ pub(super) fn old_one_gone(
         .flatten()
         .find(|id| !is_there(id))?;
     Some(Refusal::invalid(about(
-        "old_volumes",
+        field!(restore.old_volumes),
         text![
             format!(
                 "{gone} is gone, or has lost its tags. So {} would be left without a volume, and \
@@ -518,7 +522,7 @@ pub(super) fn old_ones_missing(observed: &Observed, request: &UndoRequest) -> Re
         .map(|(member, volume)| (member.to_string(), volume.to_string()))
         .collect();
     Refusal::invalid(about(
-        "old_volumes",
+        field!(restore.old_volumes),
         text![
             "is missing. Name the volumes that the restore retired: the `undo` that its apply \
              returned lists them. Everybody who may tag volumes can forge their tags, so check \

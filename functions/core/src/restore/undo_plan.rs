@@ -11,9 +11,9 @@ use super::source::join;
 use crate::contract::advice::{Remedy, Steps, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
 use crate::text;
 
 /// Everything that an undo does.

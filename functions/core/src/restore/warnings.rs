@@ -7,17 +7,17 @@ use jiff::Timestamp;
 use super::kops::{acceptance, complaints};
 use super::observed::comparable;
 use super::parking::{self, TagChange, placeholder};
-use super::plan::NewVolumes;
-use super::plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
+use super::plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes, RestorePlan};
 use super::request::{Overrides, RestoreRequest};
 use super::source::{Source, Sources, join};
-use crate::contract::advice::{Remedy, Text, field, fields, valued};
+use crate::contract::advice::{Remedy, Text, fields, valued};
 use crate::contract::restore::{Acceptance, Event};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
-use crate::ec2::printable;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::text;
 
 /// Applies the programs' filters to the volumes as they would be after the restore.
@@ -172,7 +172,7 @@ pub(super) fn of_encryption(
     };
     if let Some(names) = names(&is_new_to_kops) {
         let why = if request.overrides.kms_key.is_some() {
-            text!["as ", field("kms_key"), " asks"]
+            text!["as ", field!(restore.kms_key), " asks"]
         } else {
             "as EBS does here by default".into()
         };
@@ -192,7 +192,7 @@ pub(super) fn of_encryption(
         warn(text![
             "the new volumes of {names} are not encrypted, but those of the etcd cluster are. \
              `kops update cluster` would stop with `Field cannot be changed: Encrypted`. ",
-            Remedy::PlanAgain(valued("kms_key", "alias/aws/ebs")),
+            Remedy::PlanAgain(valued(field!(restore.kms_key), "alias/aws/ebs")),
             ", or a key of yours",
         ]);
     }
@@ -218,7 +218,7 @@ pub(super) fn of_encryption(
         warn(text![
             "the snapshots of {names} belong to another account and are encrypted with its key. \
              EC2 encrypts the new volumes with this account's default key for EBS, unless ",
-            field("kms_key"),
+            field!(restore.kms_key),
             " names another",
         ]);
     }

@@ -26,17 +26,17 @@ use crate::backup::{
     self, EtcdClusterPlan, MemberPlan, MemberProblem, Observed, PlannedPoint, Request, Settings,
     Trigger,
 };
-use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::scope::Scope;
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::Volume;
-use crate::point::lost::Lost;
-use crate::point::retention::KeepReason;
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::lost::Lost;
+use crate::model::point::retention::KeepReason;
+use crate::model::snapshot::OurSnapshot;
+use crate::model::snapshot::marks::etcd_cluster_digest;
+use crate::model::snapshot::provenance::Doubtful;
 use crate::recover::Unfinished;
 use crate::restore::{self, Finished, ListedPoint, NextEvents, UnderWay, finished, under_way};
-use crate::snapshot::OurSnapshot;
-use crate::snapshot::marks::etcd_cluster_digest;
-use crate::snapshot::provenance::Doubtful;
 
 /// All etcd clusters of a scope, the most urgent first.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::trouble::{Trouble, cost_the_quorum};
 use crate::backup::EtcdClusterPlan;
 use crate::contract::status::{Need, TroubleKind};
-use crate::ec2::slot::{Period, Slot};
+use crate::model::ec2::slot::{Period, Slot};
 
 /// The newest verified point may be this much older than the newest point, in addition to three
 /// periods. `verify` may be set up to read one point a day.

@@ -12,11 +12,11 @@ use crate::contract::point::PointState;
 use crate::contract::recover::Recover;
 use crate::contract::restore::{Event, ListedPoint, Mode};
 use crate::contract::{backup, verify};
-use crate::ec2::ids::Member;
-use crate::ec2::printable;
-use crate::ec2::scope::Scope;
-use crate::ec2::slot::{Period, Slot};
-use crate::point::retention::Policy;
+use crate::model::ec2::ids::Member;
+use crate::model::ec2::printable;
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::point::retention::Policy;
 use crate::text;
 
 impl Survey {

@@ -8,12 +8,12 @@ use crate::contract::advice::{Remedy, Shell, Text, Tool};
 use crate::contract::recover::Recover;
 use crate::contract::status::{MemberTrouble, Need, TroubleKind};
 use crate::contract::{backup, verify};
-use crate::ec2::ids::{EtcdClusterId, InstanceId, Member};
-use crate::ec2::status_checks::{Impairment, VolumeFault};
-use crate::ec2::volume::Volume;
-use crate::point::ailment::Ailment;
-use crate::point::lost::{Leftovers, join_empty};
-use crate::raft::quorum;
+use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
+use crate::model::ec2::status_checks::{Impairment, VolumeFault};
+use crate::model::ec2::volume::Volume;
+use crate::model::point::ailment::Ailment;
+use crate::model::point::lost::{Leftovers, join_empty};
+use crate::model::raft::quorum;
 use crate::restore::join;
 use crate::text;
 

@@ -13,11 +13,11 @@ use super::report::{Message, Notice};
 use super::request::{Reads, Settings, ToObserve};
 use crate::backup::Report;
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{EtcdClusterId, SnapshotId};
-use crate::ec2::outcomes::with_outcomes;
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::Slot;
-use crate::snapshot::{OurSnapshot, SnapshotState};
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::outcomes::with_outcomes;
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Slot;
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// The messages that Lambda takes from the queue together, in any order. Several can be about one
 /// snapshot.

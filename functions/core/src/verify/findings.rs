@@ -6,9 +6,9 @@ use jiff::Timestamp;
 
 use super::plan::{Examination, Observed};
 use crate::contract::findings::Findings;
-use crate::raft::set::PositionUnknown;
-use crate::raft::verdict::{self, Verdict, Verified};
-use crate::raft::{LogEnd, Position, Voters};
+use crate::model::raft::set::PositionUnknown;
+use crate::model::raft::verdict::{self, Verdict, Verified};
+use crate::model::raft::{LogEnd, Position, Voters};
 
 /// The reason why a snapshot is not read again automatically. It can still be read by hand.
 const DIED: &str = "the function ran out of memory or time twice while reading it, so it is \

@@ -11,13 +11,13 @@ use super::plan::{Examination, Observed};
 use crate::contract::findings::{EtcdId, Findings};
 use crate::contract::verify::Spread;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, Member};
-use crate::ec2::outcomes::with_outcomes;
-use crate::point::recovery_point::{RecoveryPoint, group};
-use crate::point::replaced_data::{Replacement, replacements};
-use crate::raft::set::Set;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::outcomes::with_outcomes;
+use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::replaced_data::{Replacement, replacements};
+use crate::model::raft::set::Set;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::restore::ways_out;
-use crate::snapshot::{Snapshot, SnapshotState};
 use crate::text;
 
 /// The observed recovery points of these etcd clusters, with everything that is known of them so

@@ -21,7 +21,7 @@ pub use crate::contract::verify::{
     Spread, SweepResult, VerifyResult,
 };
 
-pub use crate::ec2::fields::WhichPoint;
+pub use crate::model::ec2::fields::WhichPoint;
 pub use batch::{Announcement, Batch, BatchPlan, Reading, Unread};
 pub use findings::ExaminationOutcome;
 pub(crate) use findings::position;

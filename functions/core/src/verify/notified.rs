@@ -12,11 +12,11 @@ use super::planner::{examination, members};
 use super::request::{Reads, Settings};
 use crate::backup::{Action, MemberReport, PointReport, Report};
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::printable;
-use crate::point::recovery_point::{RecoveryPoint, group, millis};
-use crate::raft::verdict;
-use crate::snapshot::{OurSnapshot, Snapshot};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::printable;
+use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
+use crate::model::raft::verdict;
+use crate::model::snapshot::{OurSnapshot, Snapshot};
 
 /// For this long after its reading began, a snapshot is assumed to be read by another run. Reading
 /// a point takes seconds, and a message comes again after a quarter of an hour.

@@ -2,10 +2,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::ec2::slot::{Period, Slot};
-use crate::point::recovery_point::{PointState, RecoveryPoint};
-use crate::raft::quorum;
-use crate::snapshot::{OurSnapshot, SnapshotState};
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::raft::quorum;
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// A snapshot that is pending for longer is not waited for. That of an etcd volume usually takes a
 /// few minutes.

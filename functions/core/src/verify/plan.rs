@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::contract::warning::Warning;
-use crate::ec2::ids::{Lineage, Member, SnapshotId};
-use crate::ec2::slot::Slot;
-use crate::raft::Position;
-use crate::raft::set::PositionUnknown;
-use crate::raft::verdict::Verdict;
-use crate::snapshot::Snapshot;
+use crate::model::ec2::ids::{Lineage, Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::raft::Position;
+use crate::model::raft::set::PositionUnknown;
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::Snapshot;
 
 /// What EC2 listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

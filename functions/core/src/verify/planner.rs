@@ -11,17 +11,17 @@ use crate::contract::advice::Remedy;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::Mode;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::fields::WhichPoint;
-use crate::ec2::ids::{EtcdClusterId, Member, SnapshotId};
-use crate::ec2::scope::ClusterSet;
-use crate::ec2::slot::Slot;
-use crate::point::recovery_point::{PointState, RecoveryPoint, group, position};
-use crate::raft::set::PositionUnknown;
-use crate::raft::verdict;
-use crate::snapshot::own_and_doubtful::OwnAndDoubtful;
-use crate::snapshot::provenance::{Provenance, provenance};
-use crate::snapshot::uncounted::remedy;
-use crate::snapshot::{OurSnapshot, Snapshot, SnapshotState};
+use crate::model::ec2::fields::WhichPoint;
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint, group, position};
+use crate::model::raft::set::PositionUnknown;
+use crate::model::raft::verdict;
+use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::model::snapshot::provenance::{Provenance, provenance};
+use crate::model::snapshot::uncounted::remedy;
+use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 use crate::text;
 
 /// For this long after a point, a sweep fails if it cannot read the point's snapshots. Some can

@@ -6,7 +6,7 @@ use super::findings::{ExaminationOutcome, position};
 use super::known::{Comparison, compare};
 use super::plan::{Examination, Examinations};
 use super::request::snapshot;
-use crate::contract::advice::{Text, field};
+use crate::contract::advice::Text;
 use crate::contract::findings::Findings;
 use crate::contract::metric::Metric;
 use crate::contract::notification::DetailType;
@@ -15,11 +15,12 @@ use crate::contract::verify::{
     Answer, MemberReport, Notification, Outcome, SweepResult, VerifyResult,
 };
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::ids::{EtcdClusterId, SnapshotId};
-use crate::ec2::outcomes::with_outcomes;
-use crate::ec2::printable;
-use crate::raft::set::Set;
-use crate::raft::verdict::Verdict;
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::outcomes::with_outcomes;
+use crate::model::ec2::printable;
+use crate::model::raft::set::Set;
+use crate::model::raft::verdict::Verdict;
 use crate::text;
 
 /// A run's report.
@@ -225,7 +226,7 @@ fn tag_warning((examination, outcome): &Pair<'_>) -> Option<Warning> {
     let message = if examination.keeps_corrupt(findings) {
         text![
             "{snapshot} was found corrupt before and stays marked so. Only an examination with ",
-            field("deep"),
+            field!(verify.deep),
             " can change that",
         ]
     } else {

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use super::periodic::Periodic;
 use super::plan::Observed;
-use crate::contract::advice::{Text, about, field};
+use crate::contract::advice::{Text, about};
 use crate::contract::verify::Event;
-use crate::ec2::fields::{WhichPoint, etcd_cluster, parsed, recovery_point};
-use crate::ec2::ids::{EtcdClusterId, SnapshotId};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::snapshot::Snapshot;
+use crate::field;
+use crate::model::ec2::fields::{WhichPoint, etcd_cluster, parsed, recovery_point};
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::snapshot::Snapshot;
 use crate::text;
 
 /// One invocation.
@@ -59,7 +60,7 @@ impl Request {
                     wrong,
                     text![
                         "cannot be combined with ",
-                        field("snapshot"),
+                        field!(verify.snapshot),
                         ", because the snapshot's tags already say it",
                     ],
                 ));
@@ -111,7 +112,7 @@ impl Request {
     }
 }
 
-pub(super) fn snapshot(field: &str, id: &str) -> Result<SnapshotId, Text> {
+pub(super) fn snapshot(field: &'static str, id: &str) -> Result<SnapshotId, Text> {
     parsed(field, SnapshotId::parse(id))
 }
 

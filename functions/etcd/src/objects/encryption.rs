@@ -12,7 +12,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use cbc::cipher::block_padding::Pkcs7;
 use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyIvInit};
 use crypto_secretbox::XSalsa20Poly1305;
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 use serde_json::Value;
 
 use super::object::{ENCRYPTED, PROTOBUF};

@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry::{Occupied, Vacant};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 use indexmap::IndexMap;
 use serde::Deserialize;
 use serde_json::Value;

@@ -3,25 +3,26 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_core::contract::advice::{Text, field};
+use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::text;
 
 use super::manifest::Loss;
 use super::object::{Kind, NoObject};
 use super::origin::LeftOut;
 use super::rules::Rule;
+use etcd_backup_core::field;
 
 /// The warning that a name may be mistyped.
 pub(super) fn nothing() -> Warning {
     let message = text![
         "no object was found. Check ",
-        field("namespace"),
+        field!(objects.namespace),
         ", ",
-        field("kind"),
+        field!(objects.kind),
         " and ",
-        field("name"),
+        field!(objects.name),
         ": a list of the objects shows what there is",
     ];
     Warning::new(WarningType::ObjectsLeftOut, message)
@@ -134,7 +135,7 @@ impl Note {
                 WarningType::ObjectsLeftOut,
                 text![
                     "Secrets are only returned with ",
-                    field("secrets"),
+                    field!(objects.secrets),
                     ": {which}"
                 ],
             ),
@@ -142,7 +143,7 @@ impl Note {
                 WarningType::ObjectsLeftOut,
                 text![
                     "made again by their owners, or ask for them by ",
-                    field("name"),
+                    field!(objects.name),
                     ": {which}"
                 ],
             ),
@@ -150,7 +151,7 @@ impl Note {
                 WarningType::ObjectsLeftOut,
                 text![
                     "these had finished, and would run again; if one should, ask for it by ",
-                    field("name"),
+                    field!(objects.name),
                     ": {which}",
                 ],
             ),
@@ -158,7 +159,7 @@ impl Note {
                 WarningType::ObjectsLeftOut,
                 text![
                     "a cluster makes these itself; if you made or changed one, ask for it by ",
-                    field("name"),
+                    field!(objects.name),
                     ": {which}",
                 ],
             ),

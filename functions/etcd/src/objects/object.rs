@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 use serde_json::Value;
 
 use super::decode::Decoder;

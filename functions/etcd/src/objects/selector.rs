@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 
 /// Requirements that an object's labels must all meet.
 #[derive(Debug, Clone, PartialEq, Eq)]

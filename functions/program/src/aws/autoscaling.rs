@@ -5,8 +5,8 @@ use aws_sdk_autoscaling::Client;
 use aws_sdk_autoscaling::types::{
     Activity, AutoScalingGroup, Filter, Instance, LifecycleState, ScalingActivityStatusCode,
 };
-use etcd_backup_core::ec2::ids::{Cluster, InstanceId, Zone};
-use etcd_backup_core::ec2::tags;
+use etcd_backup_core::model::ec2::ids::{Cluster, InstanceId, Zone};
+use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::recover::{FailedLaunch, Group, GroupMember, Lifecycle, Size};
 use jiff::Timestamp;
 

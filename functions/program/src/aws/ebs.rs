@@ -14,8 +14,8 @@ use aws_sdk_ebs::types::{
     AccessDeniedExceptionReason, ChecksumAlgorithm, Tag, ValidationExceptionReason,
 };
 use bytes::Bytes;
-use etcd_backup_core::ec2::ids::SnapshotId;
-use etcd_backup_core::ec2::tags::Tags;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::tags::Tags;
 use ring::digest::{SHA256, digest};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};

@@ -10,7 +10,7 @@ use aws_sdk_ec2::config::http::HttpResponse;
 use aws_sdk_ec2::error::{ConnectorError, ProvideErrorMetadata, SdkError};
 use aws_smithy_types::error::metadata::ErrorMetadata;
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::text;
 
 pub use self::meaning::Meaning;

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 use std::sync::Arc;
 
 use etcd_backup_core::contract::findings::Findings;
-use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::{Database, Depth, ExaminedVolume, Unreadable, mount_and_examine};
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
-use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_etcd::{Blocks, Unreadable};
 use lru::LruCache;
 use tokio::runtime::Handle;

@@ -6,8 +6,8 @@ use std::env;
 use etcd_backup_core::contract::advice::{Remedy, Text, about, valued};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::restore::{Answer, Event, ListResult, ListedPoint, Mode};
-use etcd_backup_core::ec2::ids::Cluster;
-use etcd_backup_core::point::at::{is_usable, newest_at, read_time};
+use etcd_backup_core::model::ec2::ids::Cluster;
+use etcd_backup_core::model::point::at::{is_usable, newest_at, read_time};
 use etcd_backup_core::text;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -17,6 +17,7 @@ use super::session::{Answered, Session};
 use crate::aws::time;
 use crate::operations::Stopped;
 use crate::operations::restore::Restore;
+use etcd_backup_core::field;
 
 /// The most clusters that an error names.
 const MOST_NAMED: usize = 20;
@@ -90,7 +91,8 @@ impl Session {
         let names: BTreeSet<String> = with_points
             .chain(listed.etcd_clusters.into_iter().map(|one| one.cluster))
             .collect();
-        let again = |name: &String| Text::from(Remedy::Again(valued("cluster", name)));
+        let again =
+            |name: &String| Text::from(Remedy::Again(valued(field!(restore.cluster), name)));
         match &Vec::from_iter(names)[..] {
             [only] => Ok(only.clone()),
             [] => Err(Stopped::invalid(
@@ -215,7 +217,11 @@ pub(super) fn now_of(point: &ListedPoint) -> Timestamp {
 }
 
 /// The time that a person has typed after a flag.
-pub(super) fn read_time_of(flag: &str, typed: &str, now: Timestamp) -> Result<Timestamp, Stopped> {
+pub(super) fn read_time_of(
+    flag: &'static str,
+    typed: &str,
+    now: Timestamp,
+) -> Result<Timestamp, Stopped> {
     // A container often has no time zone. The C library then takes UTC too.
     let zone = TimeZone::try_system()
         .ok()

@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::objects::Event;
-use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_etcd::objects::Keys;
 use serde_json::Value;
 
 use super::flags::{When, Which, any_text, text, trimmed};
 use super::saved;
 use crate::operations::Stopped;
+use etcd_backup_core::contract::fields::flag;
 
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None)]
@@ -76,7 +77,7 @@ pub(super) fn keys(path: Option<&Path>) -> Result<Keys, Stopped> {
     let Some(path) = path else {
         return Ok(Keys::default());
     };
-    let wrong = |why| Stopped::invalid(about("encryption_config", why));
+    let wrong = |why| Stopped::invalid(about(flag::ENCRYPTION_CONFIG, why));
     // Somebody may have given the file's contents, or a key, instead of its name.
     let file =
         File::open(path).map_err(|error| wrong(format!("the file cannot be opened: {error}")))?;

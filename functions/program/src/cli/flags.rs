@@ -5,8 +5,8 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use clap::Args;
-use etcd_backup_core::ec2::ids::{Cluster, EtcdCluster, Member};
-use etcd_backup_core::ec2::slot::Slot;
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
+use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::objects::WhichPoint;
 
 /// The etcd cluster that a command needs.

@@ -2,9 +2,9 @@
 
 use etcd_backup_core::console::{View, Viewer, describe, etcd_cluster, overview, point, refused};
 use etcd_backup_core::contract::console::Event;
-use etcd_backup_core::ec2::ids::EtcdClusterId;
-use etcd_backup_core::ec2::scope::Scope;
-use etcd_backup_core::snapshot::Snapshot;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::status::{Survey, Surveyed, survey};
 use serde_json::Value;
 use tokio::time::timeout_at;

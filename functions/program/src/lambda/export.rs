@@ -4,10 +4,10 @@
 use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::export::Answer;
 use etcd_backup_core::contract::notification::{DetailType, SOURCE};
-use etcd_backup_core::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
-use etcd_backup_core::ec2::slot::Slot;
 use etcd_backup_core::export::{Event, Exports, Request, Settings};
-use etcd_backup_core::trial;
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
+use etcd_backup_core::model::ec2::slot::Slot;
+use etcd_backup_core::model::trial;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;

@@ -5,7 +5,7 @@ use std::io::Write;
 
 use etcd_backup_core::contract::metric::NAMESPACE;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 use tracing::{debug, info};
@@ -73,7 +73,7 @@ fn record(figures: &[Figure], etcd_cluster: Option<&EtcdClusterId>, now: Timesta
 mod tests {
     use super::*;
     use etcd_backup_core::contract::metric::Metric;
-    use etcd_backup_core::ec2::ids::{Cluster, EtcdCluster};
+    use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
 
     #[test]
     fn a_record_names_its_dimensions_and_every_metric_in_it() {

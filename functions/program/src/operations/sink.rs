@@ -4,7 +4,7 @@ use std::fmt;
 
 use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 
 /// Whoever watches a run.
 pub(crate) trait Sink: Sync {

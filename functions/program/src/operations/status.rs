@@ -4,7 +4,7 @@
 use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::console::Event;
-use etcd_backup_core::ec2::scope::Scope;
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::status::{Status, survey};
 use tokio::time::timeout_at;
 

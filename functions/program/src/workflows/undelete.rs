@@ -8,8 +8,8 @@ use etcd_backup_core::contract::advice::{Remedy, switch};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::Source;
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::ec2::printable;
 use etcd_backup_core::export::WhichSnapshot;
+use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::text;
 use etcd_backup_etcd::objects::undelete::{
     End, Permission, Plan, Refused, Report, Run, Sameness, Seen, Survey, Terms, Turn,
@@ -20,6 +20,7 @@ use crate::blocks::blocking;
 use crate::kubernetes::{AT_ONCE, Cluster, Failure};
 use crate::operations::objects::{Failed, Opened, Read, Reader, Searched};
 use crate::operations::sink::{Progress, Sink};
+use etcd_backup_core::contract::fields::flag;
 
 /// The most permissions that a refusal names.
 const MOST_NAMED: usize = 30;
@@ -138,7 +139,7 @@ impl<'a> Undeletion<'a> {
     pub(crate) async fn check(&self, plan: &Plan) -> Result<Option<String>, Failed> {
         let (context, anyway) = (
             printable::value(&self.cluster.context),
-            Remedy::Again(switch("other_cluster")),
+            Remedy::Again(switch(flag::OTHER_CLUSTER)),
         );
         let why = match plan.sameness {
             Sameness::Same => None,

@@ -1,9 +1,9 @@
 use super::*;
 use crate::backup::tests::fixtures::{main_of_example, point};
 use crate::backup::{Request, Settings, Trigger};
-use crate::ec2::scope::ClusterSet;
-use crate::snapshot::SnapshotState::Completed;
-use crate::snapshot::marks::unpack;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::snapshot::SnapshotState::Completed;
+use crate::model::snapshot::marks::unpack;
 
 /// Three runs, two days apart. The first one's point is pinned, and read.
 const SLOTS: [&str; 3] = [

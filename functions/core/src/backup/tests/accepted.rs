@@ -6,10 +6,10 @@ use jiff::{SignedDuration, Timestamp};
 use super::super::{BackupPlan, EtcdClusterPlan, NewSnapshot, Observed, Request, Settings, plan};
 use super::fixtures::our_snapshot;
 use super::plans::{SLOT, deleted, in_words, three_volumes};
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::volume::Volume;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// The contents of the account, and the runs' settings.
 struct Account {

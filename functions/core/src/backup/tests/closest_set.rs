@@ -7,9 +7,9 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
 use super::histories::{Run, runs};
-use crate::ec2::ids::Member;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::ids::Member;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// Every way to take one completed snapshot of each member that has any.
 fn all_sets(point: &RecoveryPoint) -> Vec<Vec<Timestamp>> {

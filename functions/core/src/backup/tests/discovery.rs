@@ -3,12 +3,12 @@
 use super::fixtures::{etcd_cluster, point};
 use super::plans::{SLOT, in_words, planned, scheduled, three_volumes};
 use crate::backup::Request;
-use crate::ec2::tags;
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::ec2::warning::told;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::point::retention::KeepReason;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::warning::told;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::retention::KeepReason;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// The three volumes, but with these instead of the last one.
 fn with_c(volumes: impl IntoIterator<Item = Volume>) -> Vec<Volume> {

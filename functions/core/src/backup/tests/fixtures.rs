@@ -5,20 +5,20 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 
 use super::super::{Request, Settings, Trigger};
-use crate::ec2::ids::{
+use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone,
 };
-use crate::ec2::recorded_volume::RecordedVolume;
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::{Period, Slot};
-use crate::ec2::tags::{self, Membership, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::point::recovery_point::RecoveryPoint;
-use crate::point::retention::Policy;
-use crate::raft::verdict::{Verdict, Verified};
-use crate::raft::{LogEnd, Position, Voters};
-use crate::snapshot::marks::{Description, Marks, digest, etcd_cluster_digest, pack};
-use crate::snapshot::{OurSnapshot, Snapshot, SnapshotState};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::ec2::tags::{self, Membership, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::retention::Policy;
+use crate::model::raft::verdict::{Verdict, Verified};
+use crate::model::raft::{LogEnd, Position, Voters};
+use crate::model::snapshot::marks::{Description, Marks, digest, etcd_cluster_digest, pack};
+use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 
 pub(crate) const MEMBERS: [&str; 3] = ["a", "b", "c"];
 

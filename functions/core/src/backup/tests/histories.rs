@@ -10,10 +10,10 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
 use super::fixtures::{MEMBERS, our_snapshot, stood};
-use crate::ec2::ids::{SnapshotId, VolumeId};
-use crate::ec2::slot::Slot;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::snapshot::{OurSnapshot, SnapshotState};
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// A snapshot of one member: its state, and its start in milliseconds after the slot.
 type Shot = (SnapshotState, i64);

@@ -10,12 +10,12 @@ use super::super::Settings;
 use super::fixtures::point;
 use super::histories::{Run, ids, runs};
 use super::plans::{Pruned, pruned};
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::slot::Slot;
-use crate::point::recovery_point::{PointState, RecoveryPoint};
-use crate::point::retention::KeepReason;
-use crate::point::retention::tests::policies::policies;
-use crate::snapshot::SnapshotState::{Completed, Error};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::retention::KeepReason;
+use crate::model::point::retention::tests::policies::policies;
+use crate::model::snapshot::SnapshotState::{Completed, Error};
 
 /// The snapshots that remain when repeated runs delete nothing more.
 fn at_the_end(

@@ -9,9 +9,9 @@ use super::fixtures::{main_of_example, point};
 use super::outcomes::{carried_out, reported, reported_as_planned};
 use super::plans::{SLOT, planned, planned_by, scheduled, three_volumes};
 use crate::contract::metric::Metric;
-use crate::ec2::volume::Volume;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{Completed, Error, Pending};
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
 fn of(plan: &BackupPlan) -> EtcdClusterMetrics {
     reported_as_planned(plan).metrics.swap_remove(0)

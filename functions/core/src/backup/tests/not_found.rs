@@ -4,12 +4,12 @@ use super::super::{BackupPlan, Request};
 use super::fixtures::point;
 use super::plans::{NOW, SLOT, deleted, in_words, planned, three_volumes};
 use crate::contract::warning::WarningType;
-use crate::ec2::tags;
-use crate::ec2::volume::Volume;
-use crate::ec2::warning::told;
-use crate::point::retention::KeepReason;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::warning::told;
+use crate::model::point::retention::KeepReason;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// The newest moment of a snapshot after which nobody misses the etcd cluster, seven days before
 /// the run.

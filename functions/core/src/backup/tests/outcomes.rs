@@ -6,8 +6,8 @@ use super::super::{
     BackupPlan, DeletionOutcome, EtcdClusterOutcome, MemberOutcome, Report, Step, Taken, report,
 };
 use super::plans::NOW;
-use crate::ec2::ids::SnapshotId;
-use crate::snapshot::SnapshotState::Pending;
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::snapshot::SnapshotState::Pending;
 
 /// Nothing was done, as in a dry run.
 pub(super) fn untried(plan: &BackupPlan) -> Vec<EtcdClusterOutcome> {

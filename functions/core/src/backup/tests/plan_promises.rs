@@ -9,11 +9,11 @@ use super::super::{BackupPlan, Observed, Request, Settings, plan};
 use super::fixtures::{MEMBERS, etcd_cluster, our_snapshot};
 use super::histories::{Run, runs};
 use super::plans::{SLOT, deleted};
-use crate::ec2::ids::{EtcdClusterId, SnapshotId};
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::point::retention::Policy;
-use crate::point::retention::tests::policies::policies;
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::retention::Policy;
+use crate::model::point::retention::tests::policies::policies;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 
 /// The resources of one etcd cluster: volumes, snapshots of ours, and their copies.
 #[derive(Debug, Clone)]

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use super::super::prune::{Protections, PrunePlan, plan_prune};
 use super::super::{BackupPlan, MemberPlan, Observed, Request, Settings, Step, plan};
 use super::fixtures::MEMBERS;
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::Volume;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::snapshot::Snapshot;
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::Snapshot;
 
 /// When the runs of the tables happen, and their slot.
 pub(super) const NOW: &str = "2026-11-23T02:00:40Z";

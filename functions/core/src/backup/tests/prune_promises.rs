@@ -10,13 +10,13 @@ use super::super::Settings;
 use super::super::prune::Protections;
 use super::histories::{Run, runs};
 use super::plans::{Pruned, pruned, pruned_beside};
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::slot::Slot;
-use crate::point::recovery_point::{PointState, RecoveryPoint};
-use crate::point::retention::KeepReason;
-use crate::point::retention::tests::policies::{a_policy_and_a_larger_one, policies};
-use crate::snapshot::OurSnapshot;
-use crate::snapshot::SnapshotState::{Completed, Error, Pending};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::retention::KeepReason;
+use crate::model::point::retention::tests::policies::{a_policy_and_a_larger_one, policies};
+use crate::model::snapshot::OurSnapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
 /// The points with a completed snapshot of every member, newest first. This states the rule a
 /// second time.

@@ -6,10 +6,10 @@ use jiff::SignedDuration;
 use super::super::Settings;
 use super::fixtures::point;
 use super::plans::pruned;
-use crate::ec2::slot::Slot;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::point::retention::KeepReason;
-use crate::snapshot::SnapshotState::{Completed, Pending};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::retention::KeepReason;
+use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
 /// The revision of the old etcd. The new one reaches it after twenty days.
 const OLD_REVISION: u64 = 490;

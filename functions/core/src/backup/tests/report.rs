@@ -9,12 +9,12 @@ use super::fixtures::{etcd_cluster, our_snapshot, point};
 use super::outcomes::{carried_out, reported, reported_as_planned, untried};
 use super::plans::{SLOT, planned, scheduled, three_volumes};
 use crate::contract::warning::WarningType;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags;
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::ec2::warning::{told, warns};
-use crate::point::recovery_point::PointState;
-use crate::snapshot::SnapshotState::{Completed, Pending};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::warning::{told, warns};
+use crate::model::point::recovery_point::PointState;
+use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
 /// `a created snap-new-vol-a`, or `c failed -: <error>`.
 fn members(point: &PointReport) -> Vec<String> {

@@ -4,11 +4,11 @@ use super::super::{DeletionOutcome, MemberOutcome, Request};
 use super::fixtures::point;
 use super::outcomes::{carried_out, reported, reported_as_planned, untried};
 use super::plans::{SLOT, planned, scheduled, three_volumes};
-use crate::ec2::warning::told;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::point::retention::KeepReason::{KeepLast, NewestComplete, Pending as IsPending};
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{Completed, Error, Pending};
+use crate::model::ec2::warning::told;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::retention::KeepReason::{KeepLast, NewestComplete, Pending as IsPending};
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
 /// Two complete points, of which `keep-last=1` keeps the newer one, and a failed try between them.
 /// `and` follows.

@@ -10,13 +10,13 @@ use super::super::{Request, Settings};
 use super::fixtures::{MEMBERS, etcd_cluster};
 use super::histories::{Run, runs};
 use super::plans::{self, SLOT, planned_by};
-use crate::ec2::ids::{SnapshotId, VolumeId};
-use crate::ec2::tags;
-use crate::ec2::volume::Volume;
-use crate::point::recovery_point::{PointState, RecoveryPoint};
-use crate::point::retention::Policy;
-use crate::point::retention::tests::policies::policies;
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::retention::Policy;
+use crate::model::point::retention::tests::policies::policies;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const CLUSTERS: [&str; 2] = ["one", "two"];
 /// The tags that an operator and `verify` write later. They protect points, so removing them

@@ -9,13 +9,13 @@ use super::super::{BackupPlan, Settings};
 use super::fixtures::{MEMBERS, our_snapshot, point};
 use super::plans::{SLOT, deleted, in_words, planned, scheduled, three_volumes};
 use crate::backup::{MemberOutcome, MemberProblem, Request};
-use crate::ec2::ids::{SnapshotId, VolumeId};
-use crate::ec2::tags;
-use crate::ec2::volume::Volume;
-use crate::ec2::warning::told;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{self, Completed, Error, Other, Pending};
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::warning::told;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{self, Completed, Error, Other, Pending};
 
 fn of_a(state: SnapshotState) -> Snapshot {
     our_snapshot(SLOT, "a", state).observed()

@@ -6,11 +6,11 @@ use super::super::{BackupPlan, Settings, Step};
 use super::fixtures::MEMBERS;
 use super::plans::{SLOT, in_words, planned, planned_by, scheduled, three_volumes};
 use crate::backup::Request;
-use crate::ec2::required_tags;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
-use crate::ec2::warning::{told, warns};
-use crate::snapshot::marks::unpack;
+use crate::model::ec2::required_tags;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::warning::{told, warns};
+use crate::model::snapshot::marks::unpack;
 
 /// The tags of member a's new snapshot.
 fn tags_of_a(plan: &BackupPlan) -> &Tags {

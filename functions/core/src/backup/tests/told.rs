@@ -6,8 +6,8 @@ use super::super::Report;
 use super::fixtures::point;
 use super::outcomes::reported_as_planned;
 use super::plans::{SLOT, scheduled, three_volumes};
-use crate::ec2::tags;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::tags;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// Keys whose values appear in messages. A key that ends in `/` gets a random end.
 const KEYS: [&str; 19] = [

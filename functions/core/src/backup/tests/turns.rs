@@ -3,9 +3,9 @@
 use super::super::BackupPlan;
 use super::fixtures::point;
 use super::plans::{scheduled, three_volumes};
-use crate::ec2::ids::Cluster;
-use crate::ec2::slot::Slot;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::ids::Cluster;
+use crate::model::ec2::slot::Slot;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// Etcd clusters whose last snapshots were of that slot, and taken at that time.
 fn plan_after(last_taken: &[Option<(&str, &str)>]) -> BackupPlan {

@@ -8,9 +8,9 @@ use super::super::prune::PrunePlan;
 use super::super::{Request, Settings};
 use super::histories::{Run, ids, runs, unread};
 use super::plans::{SLOT, deleted, planned_by, pruned, three_volumes};
-use crate::point::recovery_point::{PointState, RecoveryPoint};
-use crate::point::retention::KeepReason;
-use crate::point::retention::tests::policies::policies;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::retention::KeepReason;
+use crate::model::point::retention::tests::policies::policies;
 
 fn reasons<'a>(plan: &'a PrunePlan, point: &RecoveryPoint) -> &'a BTreeSet<KeepReason> {
     let planned = plan

@@ -7,12 +7,12 @@ use crate::backup::tests::fixtures::{MEMBERS, our_snapshot, stood};
 use crate::backup::{self, NewSnapshot, Observed, Request, Settings, Trigger};
 use crate::console::Viewer;
 use crate::contract::warning::Warning;
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::Volume;
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::restore::{self, ForeignSnapshots, RestoreId, RestoreResult};
-use crate::snapshot::{Snapshot, SnapshotState};
 use crate::status::{Survey, Surveyed, survey};
 
 const ARN: &str = "arn:aws:lambda:eu-central-1:123456789012:function:etcd-volume-backup-console";

@@ -7,11 +7,10 @@ use super::account::{Account, viewer};
 use crate::console::{etcd_cluster, interrupted, overview, point, refused, restore, verified};
 use crate::contract::advice::Remedy;
 use crate::contract::warning::{Warning, WarningType};
-use crate::ec2::printable;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags;
-use crate::ec2::volume::Volume;
-use crate::raft::verdict::Verdict;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::{printable, tags};
+use crate::model::raft::verdict::Verdict;
 use crate::status::Surveyed;
 use crate::verify::{Findings, MemberReport, Outcome, VerifyResult};
 

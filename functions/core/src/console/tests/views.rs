@@ -5,8 +5,8 @@ use serde_json::{Value, json};
 use super::account::{Account, now, viewer};
 use crate::console::words::{Mark, prose};
 use crate::console::{Viewer, etcd_cluster, overview, point, restore, whole_file};
-use crate::ec2::ids::{Member, VolumeId};
-use crate::ec2::slot::Slot;
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::slot::Slot;
 use crate::restore::{Event, NextEvents, RestoreResult};
 use crate::status::SurveyedRestore;
 

@@ -9,7 +9,7 @@ mod step;
 mod tests;
 mod text;
 
-pub use part::{Fields, Part, Remedy, Request, about, field, fields, switch, valued};
+pub use part::{Fields, Part, Remedy, Request, about, fields, switch, valued};
 pub use shell::{Shell, Tool, quoted};
 pub use step::{Step, Steps};
 pub(crate) use text::as_error;

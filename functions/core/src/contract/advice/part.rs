@@ -7,6 +7,7 @@ use serde_json::{Map, Value, json};
 
 use super::shell::Shell;
 use super::text::Text;
+use crate::contract::fields::FieldName;
 use crate::contract::recover::Recover;
 use crate::contract::{backup, export, fields as event, objects, restore, verify};
 
@@ -78,16 +79,6 @@ impl Remedy {
     }
 }
 
-/// What only the terminal takes, and only its own messages name.
-const FLAGS: [&str; 6] = [
-    "at",
-    "encryption_config",
-    "helm_release",
-    "other_cluster",
-    "to_at",
-    "yes",
-];
-
 macro_rules! requests {
     ($($variant:ident $function:ident)+) => {
         /// An event, under the name of its schema.
@@ -124,9 +115,6 @@ macro_rules! requests {
             }
         }
 
-        fn is_field(name: &str) -> bool {
-            FLAGS.contains(&name) || [$($function::Event::FIELDS),+].concat().iter().any(|field| field.name == name)
-        }
     };
 }
 
@@ -167,28 +155,27 @@ pub fn fields(event: &impl Serialize) -> Fields {
 
 /// A field with this value.
 #[must_use]
-pub fn valued(name: &str, value: impl Serialize) -> Fields {
-    debug_assert!(is_field(name), "no event has the field {name}");
-    Fields([(name.to_owned(), json!(value))].into_iter().collect())
+pub fn valued(field: impl Into<FieldName>, value: impl Serialize) -> Fields {
+    let name = field.into().as_str().to_owned();
+    Fields([(name, json!(value))].into_iter().collect())
 }
 
 /// A field that is `true`.
 #[must_use]
-pub fn switch(name: &str) -> Fields {
-    valued(name, true)
-}
-
-/// The name of a field, in a sentence.
-#[must_use]
-pub fn field(name: &str) -> Part {
-    debug_assert!(is_field(name), "no event has the field {name}");
-    Part::Field(name.to_owned())
+pub fn switch(field: impl Into<FieldName>) -> Fields {
+    valued(field, true)
 }
 
 /// What is wrong with a field.
 #[must_use]
-pub fn about(name: &str, what: impl Into<Text>) -> Text {
-    crate::text![Part::About(name.to_owned()), what]
+pub fn about(field: impl Into<FieldName>, what: impl Into<Text>) -> Text {
+    crate::text![Part::About(field.into().as_str().to_owned()), what]
+}
+
+impl From<FieldName> for Part {
+    fn from(field: FieldName) -> Self {
+        Self::Field(field.as_str().to_owned())
+    }
 }
 
 impl From<Remedy> for Part {

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ec2::ids::{Cluster, InstanceId};
+use crate::model::ec2::ids::{Cluster, InstanceId};
 
 names! {
     /// A program on the operator's own machine.

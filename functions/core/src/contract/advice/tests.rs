@@ -2,6 +2,7 @@ use serde_json::json;
 
 use super::*;
 use crate::contract::restore::Event;
+use crate::field;
 use crate::text;
 
 fn replace() -> Fields {
@@ -16,7 +17,7 @@ fn a_text_keeps_its_parts_through_other_texts_and_through_json() {
     let inner = text![
         Remedy::PlanAgain(replace()),
         ", or set ",
-        field("allow_attached")
+        field!(restore.allow_attached)
     ];
     let member = "a";
     let outer = text!["member {member} has a volume. ", inner];

@@ -9,6 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
 use super::part::Part;
+use crate::contract::links::Link;
 
 /// Makes a [`Text`] from its pieces. A literal is a format string. Anything else is a text, words or a part.
 #[macro_export]
@@ -197,6 +198,12 @@ impl From<String> for Text {
 impl From<&str> for Text {
     fn from(words: &str) -> Self {
         words.to_owned().into()
+    }
+}
+
+impl From<Link> for Text {
+    fn from(link: Link) -> Self {
+        link.path().into()
     }
 }
 

@@ -3,7 +3,7 @@
 mod snapshots;
 mod stores;
 
-use crate::snapshot::SnapshotState;
+use crate::model::snapshot::SnapshotState;
 
 const SLOT: &str = "2026-11-23T02:00:00Z";
 const OLDER: &str = "2026-11-23T01:00:00Z";

@@ -9,11 +9,11 @@ use super::{COMPLETED, OLDER, SLOT};
 use crate::backup::tests::fixtures::{our_snapshot, point};
 use crate::contract::advice::Text;
 use crate::contract::warning::WarningType;
-use crate::ec2::ids::SnapshotId;
-use crate::ec2::scope::ClusterSet;
-use crate::raft::verdict::Verdict;
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 use crate::restore::Refusal;
-use crate::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 use crate::verify::Findings;
 
 fn accepted(event: &Value) -> Result<Request, Text> {

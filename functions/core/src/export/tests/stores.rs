@@ -9,9 +9,9 @@ use jiff::{SignedDuration, Timestamp};
 use super::super::*;
 use super::{COMPLETED, OLDER, SLOT};
 use crate::backup::tests::fixtures::{main_of_example, point};
-use crate::ec2::ids::{EtcdCluster, EtcdClusterId};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::warning::warns;
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::warning::warns;
 
 fn at(time: &str) -> Timestamp {
     time.parse().expect("a time")
@@ -502,7 +502,7 @@ fn the_store_of_an_etcd_cluster_without_points_for_a_week_is_not_watched() {
 
 #[test]
 fn a_point_is_due_until_one_of_its_snapshots_is_there_or_daily_one_of_its_day() {
-    let slot = crate::ec2::slot::Slot::parse(SLOT).expect("a slot");
+    let slot = crate::model::ec2::slot::Slot::parse(SLOT).expect("a slot");
     let names = ["mine".to_owned()].into();
     let store = |name: &str, time: &str, maker| Store {
         backups: vec![backup(name, Some(time), maker, 1)],

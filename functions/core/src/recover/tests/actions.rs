@@ -3,9 +3,9 @@
 use super::super::{FailedLaunch, InstanceState, Lifecycle, Request, Size};
 use super::operator::{roll_back, undo};
 use super::world::{Never, World, zone};
-use crate::ec2::ids::InstanceId;
-use crate::ec2::tags;
-use crate::ec2::volume::VolumeState;
+use crate::model::ec2::ids::InstanceId;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::VolumeState;
 
 /// The changes of a run, in their order.
 fn changes(world: &mut World, request: &Request) -> Vec<String> {
@@ -387,7 +387,7 @@ fn an_undo_stops_no_node_unless_the_old_volumes_can_start() {
                 world.pass_minutes(1);
                 for probe in world.aws.snapshots.iter().rev().take(2) {
                     world.contents.get_mut(&probe.id).unwrap().verdict =
-                        crate::raft::verdict::Verdict::Corrupt;
+                        crate::model::raft::verdict::Verdict::Corrupt;
                 }
             },
             then: "stop: too few of the old volumes of main have an etcd that could start",

@@ -6,7 +6,7 @@ use super::super::{Answer, Outcome, Request, Size};
 use super::operator::{roll_back, undo};
 use super::world::{Never, Pace, World};
 use crate::contract::advice::{Part, Remedy};
-use crate::ec2::ids::{EtcdCluster, InstanceId};
+use crate::model::ec2::ids::{EtcdCluster, InstanceId};
 
 const OLD_OF_B_AND_C: [&str; 2] = ["vol-old-main-b", "vol-old-main-c"];
 

@@ -1,7 +1,7 @@
 //! Which groups are the control plane's.
 
 use super::super::{Group, Size};
-use crate::ec2::ids::Cluster;
+use crate::model::ec2::ids::Cluster;
 
 /// The names and role tags are those of kops' expected outputs (`tests/integration/update_cluster`)
 /// from 1.10 on.

@@ -4,8 +4,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::world::{World, member_in};
 use crate::backup;
-use crate::ec2::scope::ClusterSet;
-use crate::ec2::tags;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::tags;
 use crate::recover::{
     self, Action, Answer, Call, Job, Next, Observed, Proposal, Proposed, Request, Settings, Stop,
 };

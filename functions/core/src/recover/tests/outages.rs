@@ -6,7 +6,7 @@ use super::operator::{roll_back, undo};
 use super::world::{Never, World};
 use crate::contract::error::RefusalKind;
 use crate::contract::warning::WarningType;
-use crate::ec2::status_checks::VolumeFault;
+use crate::model::ec2::status_checks::VolumeFault;
 
 #[test]
 fn no_recovery_begins_while_a_zone_is_down() {

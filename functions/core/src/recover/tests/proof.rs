@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::super::proof::Baseline;
-use crate::ec2::ids::VolumeId;
-use crate::raft::{LogEnd, Position};
+use crate::model::ec2::ids::VolumeId;
+use crate::model::raft::{LogEnd, Position};
 
 fn volume(member: u64) -> VolumeId {
     VolumeId::parse(&format!("vol-{member}")).unwrap()

@@ -4,8 +4,8 @@
 use super::super::{Launch, Proposed, Request};
 use super::operator::{roll_back, undo};
 use super::world::World;
-use crate::ec2::ids::EtcdCluster;
-use crate::raft::verdict::Verdict;
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::raft::verdict::Verdict;
 
 /// A proposal in words: what happens to each etcd cluster, or the first refusal.
 fn in_words(proposed: &Proposed) -> String {

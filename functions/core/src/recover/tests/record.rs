@@ -1,11 +1,10 @@
 //! The record in a snapshot's tags.
 
-use super::super::history;
 use super::super::record::{Mark, Record, Size};
-use super::super::{Call, Way};
+use super::super::{Call, Way, history};
 use crate::backup::tests::fixtures::our_snapshot;
-use crate::ec2::tags::{self, Tags};
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const ID: &str = "20261123T021500.041Z-1a2b3c4d";
 const LATER: &str = "20261123T021501.000Z-00000000";

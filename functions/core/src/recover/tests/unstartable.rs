@@ -5,7 +5,7 @@ use super::super::{Outcome, Request};
 use super::bad_days::words;
 use super::operator::roll_back;
 use super::world::World;
-use crate::raft::verdict::Verdict;
+use crate::model::raft::verdict::Verdict;
 
 const NEWEST: &str = "2026-11-23T02:30:00Z";
 

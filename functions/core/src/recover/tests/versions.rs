@@ -8,7 +8,7 @@ use super::super::{Outcome, Request};
 use super::bad_days::words;
 use super::operator::{roll_back, undo};
 use super::world::World;
-use crate::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::EtcdCluster;
 
 /// A cluster whose etcd was upgraded from 3.5 to 3.6 after its recovery point.
 fn upgraded() -> World {

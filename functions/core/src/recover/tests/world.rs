@@ -17,15 +17,17 @@ use super::super::{
 use crate::backup::tests::fixtures::{etcd_cluster, our_snapshot};
 use crate::contract::findings::{EtcdId, Findings};
 use crate::contract::point::Verdict;
-use crate::ec2::ids::{Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::slot::Slot;
-use crate::ec2::status_checks::VolumeFault;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
 use crate::export::Control;
-use crate::raft::quorum;
+use crate::model::ec2::ids::{
+    Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
+};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::status_checks::VolumeFault;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::raft::quorum;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::restore::{NewVolume, TagChange};
-use crate::snapshot::{Snapshot, SnapshotState};
 
 pub(super) const CLUSTER: &str = "k8s.example.com";
 /// The time of the recovery point that each world begins with.

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use super::super::kops::{claimants, claims};
 use super::super::membership::listed;
 use super::*;
-use crate::ec2::ids::Lineage;
+use crate::model::ec2::ids::Lineage;
 
 /// The beginning of the ids of new volumes. The member follows.
 const NEW: &str = "vol-new-";

@@ -10,13 +10,13 @@ use super::super::{
     UndoPlan, UndoRequest, WhichPoint, WhichSnapshots, parking, plan, plan_undo,
 };
 use crate::backup::tests::fixtures::{MEMBERS, main_of_example, point};
-use crate::ec2::ids::{InstanceId, Lineage, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::scope::ClusterSet;
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::point::recovery_point::RecoveryPoint;
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::{InstanceId, Lineage, Member, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 
 pub(super) const SLOT: &str = "2026-11-23T02:00:00Z";
 pub(super) const OLDER_SLOT: &str = "2026-11-23T01:00:00Z";

@@ -3,7 +3,7 @@
 //! ones.
 
 use super::*;
-use crate::ec2::tags::{OWNED_PREFIX, ROLE_CONTROL_PLANE};
+use crate::model::ec2::tags::{OWNED_PREFIX, ROLE_CONTROL_PLANE};
 
 /// The tags of kops 1.9 to 1.25.
 fn older(member: &str) -> Tags {

@@ -2,7 +2,7 @@
 
 use super::SnapshotState::{Completed, Error, Pending};
 use super::*;
-use crate::raft::verdict::Verdict;
+use crate::model::raft::verdict::Verdict;
 
 fn everything() -> Scope {
     Scope {

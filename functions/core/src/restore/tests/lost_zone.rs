@@ -1,7 +1,7 @@
 //! The steps of a restore while a zone is down, where EC2 detaches no volume and ends no node.
 
 use super::*;
-use crate::ec2::ids::Zone;
+use crate::model::ec2::ids::Zone;
 
 fn place(steps: &[String], words: &str) -> usize {
     steps

@@ -37,12 +37,14 @@ use jiff::SignedDuration;
 use super::*;
 use crate::backup::tests::fixtures::{MEMBERS, main_of_example, point, stood};
 use crate::contract::warning::WarningType;
-use crate::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags::{self, Membership, Tags};
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::ec2::warning::warns;
-use crate::point::recovery_point::RecoveryPoint;
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone,
+};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Membership, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::warning::warns;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 use fixtures::*;

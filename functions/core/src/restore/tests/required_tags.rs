@@ -1,7 +1,7 @@
 //! The tags that policies require when a volume is made, and their removal.
 
 use super::*;
-use crate::ec2::required_tags;
+use crate::model::ec2::required_tags;
 
 /// The plan of a single member, whose volume had the labels `team=etcd` and `stage=live`.
 fn planned(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> RestorePlan {

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use super::super::new_volume::settings;
 use super::*;
 use crate::contract::advice::Text;
-use crate::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::recorded_volume::RecordedVolume;
 
 /// `type size iops throughput encrypted key`, as words, with `-` for missing values.
 fn in_words(settings: Result<VolumeSettings, Text>) -> String {

@@ -5,12 +5,12 @@ use jiff::Timestamp;
 use super::{Need, Survey, Surveyed, survey};
 use crate::backup::tests::fixtures::{MEMBERS, point};
 use crate::backup::{Observed, Settings};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::slot::Slot;
-use crate::ec2::volume::{Volume, VolumeState};
-use crate::point::recovery_point::RecoveryPoint;
-use crate::point::retention::KeepReason;
-use crate::snapshot::{Snapshot, SnapshotState};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::retention::KeepReason;
+use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const SLOT: &str = "2026-11-23T02:00:00Z";
 const RESTORE: &str = "20261123T021500.041Z-1a2b3c4d";

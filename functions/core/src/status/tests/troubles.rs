@@ -3,8 +3,8 @@
 use super::*;
 use crate::backup::tests::fixtures::stood;
 use crate::contract::warning::WarningType;
-use crate::ec2::ids::{InstanceId, VolumeId};
-use crate::ec2::status_checks::{StatusChecks, VolumeFault};
+use crate::model::ec2::ids::{InstanceId, VolumeId};
+use crate::model::ec2::status_checks::{StatusChecks, VolumeFault};
 
 const NOW: &str = "2026-11-23T02:30:00Z";
 const BEFORE: &str = "2026-11-23T01:00:00Z";

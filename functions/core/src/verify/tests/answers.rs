@@ -9,11 +9,11 @@ use super::super::{
 };
 use super::fixtures::{Found, OLDER_SLOT, SLOT, examined, id, latest, of_events, snapshots};
 use crate::backup::tests::fixtures::{main_of_example, point};
-use crate::ec2::tags;
-use crate::ec2::warning::warns;
-use crate::raft::verdict::Verdict;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::tags;
+use crate::model::ec2::warning::warns;
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// The report about the point of members a, b and c, requested by hand.
 fn told(outcomes: &[ExaminationOutcome; 3]) -> VerifyReport {

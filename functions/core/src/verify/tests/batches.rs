@@ -11,11 +11,11 @@ use super::fixtures::{
     reading, snapshots,
 };
 use crate::backup::tests::fixtures::{our_snapshot, point};
-use crate::ec2::ids::{Cluster, SnapshotId};
-use crate::ec2::scope::{ClusterSet, Scope};
-use crate::ec2::tags;
-use crate::raft::verdict;
-use crate::snapshot::SnapshotState::{Completed, Error, Pending};
+use crate::model::ec2::ids::{Cluster, SnapshotId};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::tags;
+use crate::model::raft::verdict;
+use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
 fn of(member: &str, slot: &str) -> Notice {
     completed(&format!("snap-{member}-{slot}"))

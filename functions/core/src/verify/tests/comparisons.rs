@@ -8,9 +8,9 @@ use proptest::prelude::*;
 use super::super::{EtcdId, ExaminationOutcome, Findings, Request, Spread, VerifyResult, report};
 use super::fixtures::{Found, SLOT, examined, snapshots, surplus};
 use crate::backup::tests::fixtures::{MEMBERS, our_snapshot};
-use crate::ec2::warning::warns;
-use crate::raft::verdict::Verdict;
-use crate::snapshot::SnapshotState::Completed;
+use crate::model::ec2::warning::warns;
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::SnapshotState::Completed;
 
 /// The result of a sweep for one point of members a, b and c.
 fn compared(findings: [Findings; 3]) -> VerifyResult {

@@ -6,10 +6,10 @@ use super::super::{Announcement, BatchPlan, Notice};
 use super::fixtures::{SLOT, batch, id, notified, now, observed, only};
 use crate::backup::Report;
 use crate::backup::tests::fixtures::{our_snapshot, point};
-use crate::ec2::tags;
-use crate::point::recovery_point::PointState;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{Completed, Error, Pending};
+use crate::model::ec2::tags;
+use crate::model::point::recovery_point::PointState;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
 fn failed(cause: Option<&str>) -> Notice {
     Notice::Failed {

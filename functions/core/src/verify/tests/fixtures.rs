@@ -9,13 +9,13 @@ use super::super::{
     Observed, Periodic, Reads, Request, Settings, VerifyPlan, WhichPoint, plan,
 };
 use crate::backup::tests::fixtures::{MEMBERS, main_of_example, our_snapshot, point};
-use crate::ec2::ids::{Cluster, SnapshotId};
-use crate::ec2::scope::ClusterSet;
-use crate::ec2::slot::{Period, Slot};
-use crate::raft::verdict::Verdict;
+use crate::model::ec2::ids::{Cluster, SnapshotId};
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::Completed;
 use crate::restore::Refusal;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::Completed;
 
 pub(super) const SLOT: &str = "2026-11-23T02:00:00Z";
 pub(super) const OLDER_SLOT: &str = "2026-11-23T01:00:00Z";

@@ -6,10 +6,10 @@ use super::fixtures::{
     snapshots, surplus,
 };
 use crate::backup::tests::fixtures::{MEMBERS, our_snapshot, point, stood};
-use crate::ec2::tags;
-use crate::raft::verdict;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{self, Completed, Error, Other, Pending};
+use crate::model::ec2::tags;
+use crate::model::raft::verdict;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{self, Completed, Error, Other, Pending};
 
 /// That member's snapshot is complete.
 fn of(member: &str) -> Notice {

@@ -8,13 +8,12 @@ use super::fixtures::{
     snapshots, surplus,
 };
 use crate::backup::tests::fixtures::{MEMBERS, main_of_example, our_snapshot, point, stood};
-use crate::ec2::slot::Slot;
-use crate::ec2::tags;
-use crate::ec2::warning::{told, warns};
-use crate::raft::verdict;
-use crate::raft::verdict::Verdict;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{Completed, Error, Other, Pending};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::ec2::warning::{told, warns};
+use crate::model::raft::verdict::{self, Verdict};
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Error, Other, Pending};
 
 #[test]
 fn a_sweep_goes_by_points_newest_first() {

@@ -10,10 +10,10 @@ use super::fixtures::{
     DAILY, HOUR, batch, completed, id, latest, now, observed, of_events, reading,
 };
 use crate::backup::tests::fixtures::point;
-use crate::ec2::slot::{Period, Slot};
-use crate::ec2::tags;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{self, Completed, Error, Pending};
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::ec2::tags;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{self, Completed, Error, Pending};
 
 const BEFORE: &str = "2026-11-22T22:00:00Z";
 /// The last slot of a day. Its point is read, and then no other before the next day's last one.

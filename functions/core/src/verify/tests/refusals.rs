@@ -5,10 +5,10 @@ use super::fixtures::{
     OLDER_SLOT, SLOT, id, latest, now, observed, of_events, of_slot, only, planned, snapshots,
 };
 use crate::backup::tests::fixtures::{our_snapshot, point};
-use crate::ec2::tags;
+use crate::model::ec2::tags;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Error, Other, Pending};
 use crate::restore::RefusalKind;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{Completed, Error, Other, Pending};
 
 #[track_caller]
 fn refused(request: &Request, snapshots: Vec<Snapshot>) -> (RefusalKind, String) {

@@ -3,10 +3,10 @@
 use super::super::{EtcdId, Examination, ExaminationOutcome, Findings, KnownPoints, Request};
 use super::fixtures::{Found, examined, now, observed};
 use crate::backup::tests::fixtures::{main_of_example, point};
-use crate::point::recovery_point::RecoveryPoint;
-use crate::raft::verdict::Verdict;
-use crate::snapshot::Snapshot;
-use crate::snapshot::SnapshotState::{Completed, Pending};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
 /// A run that reads the points of 02:00 and 03:00. That of 01:00 was read before.
 struct Run {

@@ -2,10 +2,10 @@
 
 use super::super::{Examination, Findings, Request, report};
 use super::fixtures::{Found, examined, now, observed, snapshots};
-use crate::ec2::tags;
-use crate::raft::Voters;
-use crate::raft::verdict::Verdict;
-use crate::snapshot::Snapshot;
+use crate::model::ec2::tags;
+use crate::model::raft::Voters;
+use crate::model::raft::verdict::Verdict;
+use crate::model::snapshot::Snapshot;
 
 const AT: &str = "2026-11-23T02:01:07Z";
 

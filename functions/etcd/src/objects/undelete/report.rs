@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use etcd_backup_core::contract::objects::Named;
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 use serde::Serialize;
 
 use crate::objects::Identity;

@@ -1,7 +1,7 @@
 //! The configuration of `backup`.
 
 use etcd_backup_core::backup::{CallRate, Settings};
-use etcd_backup_core::point::retention::Policy;
+use etcd_backup_core::model::point::retention::Policy;
 
 use super::reader::{Configuration, InvalidConfiguration, ON_OFF, Reader, Shared, period, whole};
 
@@ -90,9 +90,9 @@ fn call_rate(text: &str) -> Result<CallRate, String> {
 
 #[cfg(test)]
 mod tests {
-    use etcd_backup_core::ec2::ids::Cluster;
-    use etcd_backup_core::ec2::scope::ClusterSet;
-    use etcd_backup_core::ec2::slot::Period;
+    use etcd_backup_core::model::ec2::ids::Cluster;
+    use etcd_backup_core::model::ec2::scope::ClusterSet;
+    use etcd_backup_core::model::ec2::slot::Period;
     use jiff::SignedDuration;
 
     use super::*;

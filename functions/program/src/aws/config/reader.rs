@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use etcd_backup_core::contract::variable::default_of;
-use etcd_backup_core::ec2::ids::Cluster;
-use etcd_backup_core::ec2::required_tags;
-use etcd_backup_core::ec2::scope::ClusterSet;
-use etcd_backup_core::ec2::slot::Period;
-use etcd_backup_core::ec2::tags::Tags;
+use etcd_backup_core::model::ec2::ids::Cluster;
+use etcd_backup_core::model::ec2::required_tags;
+use etcd_backup_core::model::ec2::scope::ClusterSet;
+use etcd_backup_core::model::ec2::slot::Period;
+use etcd_backup_core::model::ec2::tags::Tags;
 use jiff::SignedDuration;
 
 /// What a function reads from its variables.

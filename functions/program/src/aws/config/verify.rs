@@ -1,6 +1,6 @@
 //! The configuration of `verify`.
 
-use etcd_backup_core::ec2::slot::Period;
+use etcd_backup_core::model::ec2::slot::Period;
 use etcd_backup_core::verify::{Periodic, Reads, Settings};
 
 use super::reader::{Configuration, InvalidConfiguration, Reader, Shared, period};

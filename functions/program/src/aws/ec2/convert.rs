@@ -2,12 +2,12 @@
 
 use aws_sdk_ec2::types;
 use aws_smithy_types::DateTime;
-use etcd_backup_core::ec2::ids::{InstanceId, SnapshotId, VolumeId, Zone};
-use etcd_backup_core::ec2::tags::{AUTO_SCALING_GROUP, Tags};
-use etcd_backup_core::ec2::volume::{Volume, VolumeState};
+use etcd_backup_core::model::ec2::ids::{InstanceId, SnapshotId, VolumeId, Zone};
+use etcd_backup_core::model::ec2::tags::{AUTO_SCALING_GROUP, Tags};
+use etcd_backup_core::model::ec2::volume::{Volume, VolumeState};
+use etcd_backup_core::model::snapshot::{Snapshot, SnapshotState};
 use etcd_backup_core::recover::{Instance, InstanceState};
 use etcd_backup_core::restore::Master;
-use etcd_backup_core::snapshot::{Snapshot, SnapshotState};
 use jiff::Timestamp;
 
 pub(super) fn volume(volume: &types::Volume) -> Result<Volume, String> {

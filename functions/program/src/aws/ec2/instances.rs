@@ -2,8 +2,8 @@
 
 use aws_sdk_ec2::operation::describe_images::DescribeImagesOutput;
 use aws_sdk_ec2::types::{self, Filter, ImageState, Reservation};
-use etcd_backup_core::ec2::ids::{Cluster, InstanceId};
-use etcd_backup_core::ec2::tags;
+use etcd_backup_core::model::ec2::ids::{Cluster, InstanceId};
+use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::recover::{Instance, Launch, group_names};
 use etcd_backup_core::restore::Master;
 

@@ -2,9 +2,9 @@
 
 use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::ec2::ids::EtcdClusterId;
-use etcd_backup_core::snapshot::own_and_doubtful::OwnAndDoubtful;
-use etcd_backup_core::snapshot::uncounted::Existing;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::snapshot::own_and_doubtful::OwnAndDoubtful;
+use etcd_backup_core::model::snapshot::uncounted::Existing;
 use etcd_backup_core::text;
 use tokio::time::{Instant, timeout_at};
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use aws_sdk_ec2::types::{
     InstanceStatus, SummaryStatus, VolumeStatusInfo, VolumeStatusInfoStatus, VolumeStatusName,
 };
-use etcd_backup_core::ec2::ids::{InstanceId, VolumeId};
-use etcd_backup_core::ec2::status_checks::{StatusChecks, VolumeFault};
+use etcd_backup_core::model::ec2::ids::{InstanceId, VolumeId};
+use etcd_backup_core::model::ec2::status_checks::{StatusChecks, VolumeFault};
 use tokio::time::timeout;
 
 use super::client::Ec2;

@@ -8,8 +8,8 @@ use aws_sdk_ec2::operation::create_snapshot::builders::CreateSnapshotFluentBuild
 use aws_sdk_ec2::operation::create_volume::builders::CreateVolumeFluentBuilder;
 use aws_sdk_ec2::types::{ResourceType, Tag, TagSpecification, VolumeType};
 use etcd_backup_core::backup::{NewSnapshot, Taken};
-use etcd_backup_core::ec2::ids::{SnapshotId, VolumeId};
-use etcd_backup_core::ec2::tags::Tags;
+use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
+use etcd_backup_core::model::ec2::tags::Tags;
 use etcd_backup_core::restore::NewVolume;
 
 use super::client::{Ec2, Permit};

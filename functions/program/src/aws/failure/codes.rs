@@ -8,11 +8,12 @@
 //! [EventBridge](https://docs.aws.amazon.com/eventbridge/latest/APIReference/API_PutEvents.html).
 //! KMS errors arrive through these services.
 
-use etcd_backup_core::contract::advice::{Remedy, Text, field};
+use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::backup;
 use etcd_backup_core::text;
 
 use super::meaning::Meaning;
+use etcd_backup_core::field;
 
 /// What an answer with this code and HTTP status means for the caller. If the call was refused for
 /// good and somebody must act, the result also says what helps.
@@ -56,9 +57,9 @@ pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Op
         | "UnknownVolumeType" => {
             let other = text![
                 "EC2 has no volumes of that type in that zone. Choose another ",
-                field("zone"),
+                field!(restore.zone),
                 " or ",
-                field("volume_type"),
+                field!(restore.volume_type),
             ];
             (Meaning::Wrong, Some(other))
         }

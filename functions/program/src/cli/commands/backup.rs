@@ -23,6 +23,7 @@ use crate::cli::screen::{Screen, Tone, age, count, moment};
 use crate::cli::session::{Answered, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Done, Stopped};
+use etcd_backup_core::field;
 
 const RARE: &str = "Pruning, and rare cases";
 
@@ -107,7 +108,7 @@ impl Command for Backup {
                        --invoke. To see first what it would delete, ";
             return Err(Stopped::invalid(text![
                 why,
-                Remedy::Again(switch("dry_run"))
+                Remedy::Again(switch(field!(backup.dry_run)))
             ]));
         }
         let Answered { answer, json } = session

@@ -8,7 +8,7 @@ use etcd_backup_core::contract::advice::Remedy;
 use etcd_backup_core::contract::export::{
     Answer, Event, ExportResult, ListResult, Listed, Mode, Outcome, RestoreAnswer,
 };
-use etcd_backup_core::ec2::ids::{Member, SnapshotId};
+use etcd_backup_core::model::ec2::ids::{Member, SnapshotId};
 use etcd_backup_core::text;
 use indicatif::HumanBytes;
 

@@ -7,7 +7,7 @@ use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::restore::{Event, ListResult, ListedPoint, ListedState, Mode};
 use etcd_backup_core::contract::status::Need;
 use etcd_backup_core::contract::warning::WarningType;
-use etcd_backup_core::point::at::is_usable;
+use etcd_backup_core::model::point::at::is_usable;
 
 use super::{Command, status};
 use crate::aws::config::RestoreConfig;

@@ -6,7 +6,7 @@ use clap::Args;
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::point::Verdict;
 use etcd_backup_core::contract::verify::{Answer, Event, MemberReport, VerifyResult};
-use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::text;
 
 use super::Command;

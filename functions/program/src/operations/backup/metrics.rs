@@ -5,7 +5,7 @@
 use etcd_backup_core::backup::{EtcdClusterMetrics, Report};
 use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::ec2::slot::Period;
+use etcd_backup_core::model::ec2::slot::Period;
 
 use crate::operations::sink::{Figure, Record, Sink, summed};
 

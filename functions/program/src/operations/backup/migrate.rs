@@ -8,7 +8,7 @@ use etcd_backup_core::backup::migration::{self, Change, FormerPoint, MigrationPl
 use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::backup::{MigrationAnswer, Outcome};
 use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::ec2::scope::Scope;
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::text;
 use futures::future::try_join_all;
 use tokio::time::{Instant, timeout_at};

@@ -5,7 +5,7 @@ use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::backup::{Answer, Event};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::notification::DetailType;
-use etcd_backup_core::ec2::scope::Scope;
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::text;
 use tokio::time::{Instant, timeout_at};
 

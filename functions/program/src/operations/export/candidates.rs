@@ -7,12 +7,12 @@ use etcd_backup_core::contract::export::{Answer, Event, Mode};
 use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::nothing::NothingResult;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::ids::EtcdClusterId;
-use etcd_backup_core::ec2::slot::Slot;
 use etcd_backup_core::export::{
     Candidate, ExportRequest, ExportResult, Exported, Observed, WhichPoint, WhichSnapshot, choose,
     has_due, judge, label, needs, report, speaks_of_one_member,
 };
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::restore::{Refusal, RefusalKind};
 use etcd_backup_core::text;
 use etcd_backup_core::verify::Findings;

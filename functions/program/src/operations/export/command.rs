@@ -17,6 +17,7 @@ use crate::operations::Deadline;
 use crate::operations::export::Export;
 use crate::operations::export::error::ExportError;
 use crate::operations::export::store::object;
+use etcd_backup_core::field;
 
 impl Export {
     /// Makes the plan, and returns the spec that the command would contain.
@@ -34,7 +35,7 @@ impl Export {
         let name = Name::parse(backup).map_err(|why| {
             Refusal::new(
                 RefusalKind::InvalidRequest,
-                about("backup", why.to_string()),
+                about(field!(export.backup), why.to_string()),
             )
         })?;
         let place = self.place(etcd_cluster);

@@ -4,7 +4,7 @@
 
 use std::io::Write;
 
-use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::restore::{Refusal, RefusalKind};
 use etcd_backup_etcd::etcd_manager::{DbDigest, Writer};
 use etcd_backup_etcd::{Database, DbFacts, check_db, files::Fault};

@@ -5,7 +5,7 @@ use etcd_backup_core::contract::export::{Answer, Event};
 use etcd_backup_core::contract::nothing::NothingResult;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::export::{self, Observed, Request};
-use etcd_backup_core::snapshot::uncounted::Existing;
+use etcd_backup_core::model::snapshot::uncounted::Existing;
 use tokio::join;
 use tokio::time::timeout_at;
 

@@ -4,9 +4,9 @@ use etcd_backup_core::contract::advice::{Remedy, Text, valued};
 use etcd_backup_core::contract::error::{FailureKind, Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::Source;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::printable;
-use etcd_backup_core::ec2::scope::Scope;
 use etcd_backup_core::export::{Candidate, Choice, Observed, WhichSnapshot};
+use etcd_backup_core::model::ec2::printable;
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::objects::{WhichPoint, backwards, doubts, not_found};
 use etcd_backup_core::text;
 use etcd_backup_etcd::Unreadable;
@@ -22,6 +22,7 @@ use crate::aws::failure::Failure;
 use crate::blocks::{LocalFile, ReadLimits, blocking, downloaded_database};
 use crate::operations::sink::Progress;
 use crate::operations::{Run, Stopped};
+use etcd_backup_core::field;
 
 /// The most bytes of blocks that are kept in memory.
 const MEMORY: usize = 64 << 20;
@@ -290,7 +291,7 @@ impl From<NoIndex> for Failed {
                     .map(|prefix| printable::sentence(prefix).to_string());
                 Self::Unclear(text![
                     "{why}. To choose the first, ",
-                    Remedy::Again(valued("etcd_prefix", first))
+                    Remedy::Again(valued(field!(objects.etcd_prefix), first))
                 ])
             }
         }

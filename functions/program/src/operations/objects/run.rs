@@ -1,12 +1,12 @@
 //! Has the databases read, and answers.
 
-use etcd_backup_core::contract::advice::{Text, about, field};
+use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::{
     Answer, Event, FoundAt, Inventory, List, Mode, Named, Objects as ObjectsResult, Source,
 };
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::ec2::scope::ClusterSet;
+use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{Request, steps_to_get};
 use etcd_backup_core::text;
 use etcd_backup_etcd::objects::{Contents, Form, Index, Object, Wanted, diff};
@@ -20,6 +20,7 @@ use crate::aws::ec2::Ec2;
 use crate::aws::fit::MOST_ANSWER;
 use crate::blocks::blocking;
 use crate::operations::{Operation, Run, Stopped};
+use etcd_backup_core::field;
 
 impl Operation for Objects {
     type Config = Shared;
@@ -64,11 +65,11 @@ pub(crate) fn too_long() -> Refusal {
     let message = text![
         "the result has more than {MOST_ANSWER} bytes, the most that a function can return. Ask \
          for one ",
-        field("namespace"),
+        field!(objects.namespace),
         ", ",
-        field("kind"),
+        field!(objects.kind),
         " or ",
-        field("name"),
+        field!(objects.name),
         ". Or use the command `etcd-backup objects` without --invoke, which has no such limit",
     ];
     Refusal::new(RefusalKind::AnswerTooLong, message)
@@ -163,7 +164,10 @@ impl Asked {
         } = event.clone();
         let kind = kind.filter(|kind| !kind.eq_ignore_ascii_case("all"));
         let selector = selector
-            .map(|text| text.parse().map_err(|why: String| about("selector", why)))
+            .map(|text| {
+                text.parse()
+                    .map_err(|why: String| about(field!(objects.selector), why))
+            })
             .transpose()?;
         Ok(Self {
             event,

@@ -2,8 +2,8 @@
 
 use etcd_backup_core::backup;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::ids::EtcdClusterId;
-use etcd_backup_core::ec2::scope::Scope;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::restore::{
     Observed, RestoreRequest, Settings, UndoRequest, WhichSnapshots, subject,
 };

@@ -6,9 +6,9 @@ use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::notification::DetailType;
 use etcd_backup_core::contract::restore::Answer;
-use etcd_backup_core::ec2::ids::VolumeId;
-use etcd_backup_core::ec2::scope::Scope;
-use etcd_backup_core::ec2::volume::Volume;
+use etcd_backup_core::model::ec2::ids::VolumeId;
+use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::restore::{
     self, Event, ListResult, Mode, Outcome, Refusal, RefusalKind, Request, RestoreId, RestorePlan,
     RestoreRequest, RestoreResult, UndoPlan, UndoRequest, WhichSnapshots,
@@ -30,6 +30,7 @@ use crate::aws::links::Docs;
 use crate::aws::time;
 use crate::operations::sink::Progress;
 use crate::operations::{Done, Operation, Run, Stopped};
+use etcd_backup_core::field;
 
 /// The operation, ready for its requests.
 pub(crate) struct Restore {
@@ -59,7 +60,7 @@ impl Operation for Restore {
             && matches!(event.mode, Some(Mode::Apply | Mode::Undo))
         {
             return Err(about(
-                "mode",
+                field!(restore.mode),
                 "the plan function changes nothing; send this to restore",
             ));
         }

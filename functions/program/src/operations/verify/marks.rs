@@ -1,7 +1,7 @@
 //! Writes the tag `etcd-backup/verified` of a snapshot: before it is read, and after its verdict
 //! was announced.
 
-use etcd_backup_core::ec2::tags::{self, Tags};
+use etcd_backup_core::model::ec2::tags::{self, Tags};
 use etcd_backup_core::verify::{Examination, ExaminationOutcome, Findings, Observed};
 use futures::future::join_all;
 use jiff::Timestamp;

@@ -3,9 +3,9 @@
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::notification::DetailType;
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::ec2::ids::EtcdClusterId;
-use etcd_backup_core::point::replaced_data::Replacement;
-use etcd_backup_core::snapshot::Snapshot;
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::point::replaced_data::Replacement;
+use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::verify::{
     self, Answer, Examination, ExaminationOutcome, Examinations, KnownPoints, Observed, Request,
     ToObserve, VerifyPlan, VerifyReport,

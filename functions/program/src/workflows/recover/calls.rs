@@ -1,8 +1,8 @@
 //! Makes the calls that the core has decided on, and remembers what EC2's listings may not show
 //! yet.
 
-use etcd_backup_core::ec2::ids::{SnapshotId, VolumeId};
-use etcd_backup_core::ec2::tags;
+use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
+use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::recover::{Call, NewSnapshot};
 use etcd_backup_core::restore::TagChange;
 use futures::future::join_all;

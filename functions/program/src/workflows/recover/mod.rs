@@ -10,7 +10,7 @@ use std::time::Duration;
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::Refusal;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::ids::{Cluster, SnapshotId, VolumeId};
+use etcd_backup_core::model::ec2::ids::{Cluster, SnapshotId, VolumeId};
 use etcd_backup_core::recover::{
     self, Action, Answer, Call, Job, Next, Observed, Phase, Proposal, Proposed, Request, Settings,
     Stop, Way,

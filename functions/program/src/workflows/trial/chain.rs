@@ -1,6 +1,6 @@
 //! The order of a trial's steps, and how each has ended.
 
-use etcd_backup_core::trial::Belongings;
+use etcd_backup_core::model::trial::Belongings;
 use serde::{Serialize, Serializer};
 
 use super::account::{Account, Found, Shown, Why, works};

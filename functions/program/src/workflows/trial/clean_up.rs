@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::trial::Belongings;
+use etcd_backup_core::model::trial::Belongings;
 use tokio::time::sleep;
 
 use crate::aws::ec2::Ec2;

@@ -7,8 +7,8 @@ mod steps;
 mod volume;
 
 use etcd_backup_core::contract::advice::Remedy;
+use etcd_backup_core::model::trial::{self, Belongings};
 use etcd_backup_core::text;
-use etcd_backup_core::trial::{self, Belongings};
 use serde::Serialize;
 
 use self::account::Account;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use etcd_backup_core::contract::objects::{Event, Mode};
-use etcd_backup_core::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::objects::WhichPoint;
 
 use crate::aws::config::Shared;

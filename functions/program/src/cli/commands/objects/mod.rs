@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::objects::{Event, Mode, Source};
-use etcd_backup_core::ec2::scope::ClusterSet;
+use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_etcd::objects::Keys;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -29,6 +29,8 @@ use crate::lambda::read_answer;
 use crate::operations::objects::{self, Asked, Databases, Found, Input, Opened};
 use crate::operations::sink::Progress;
 use crate::operations::{Operation, Sink, Stopped};
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::field;
 
 impl Command for Objects {
     fn name(&self) -> &'static str {
@@ -68,7 +70,7 @@ impl Command for Objects {
         session.related.asked = line(&event).flag("to_at", to_at.as_ref());
         if at.is_some() && event.snapshot.is_some() {
             return Err(Stopped::invalid(about(
-                "at",
+                flag::AT,
                 "cannot be combined with the `snapshot` in the file",
             )));
         }
@@ -86,7 +88,7 @@ impl Command for Objects {
             let cluster = event
                 .cluster
                 .clone()
-                .ok_or_else(|| Stopped::invalid(about("cluster", "is missing")))?;
+                .ok_or_else(|| Stopped::invalid(about(field!(objects.cluster), "is missing")))?;
             let name = event.etcd_cluster.as_deref().unwrap_or("main");
             event.to = Some(session.point_at(&cluster, name, ("to_at", to_at)).await?);
         }

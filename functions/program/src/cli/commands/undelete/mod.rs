@@ -33,6 +33,7 @@ use crate::kubernetes::Cluster;
 use crate::operations::Stopped;
 use crate::operations::objects::{Asked, Failed, Input, Opened, Reader};
 use crate::workflows::undelete::{Proposal, Undeletion};
+use etcd_backup_core::contract::fields::flag;
 
 /// What has been gone for longer may have been deleted on purpose.
 const RECENT: SignedDuration = SignedDuration::from_hours(24);
@@ -146,7 +147,10 @@ impl Command for Undelete {
                 && proposal.plan.is_worth_it()
                 && time::now().duration_since(*it) > RECENT
         }) {
-            let (when, at) = (moment(old, time::now()), Remedy::Again(valued("at", old)));
+            let (when, at) = (
+                moment(old, time::now()),
+                Remedy::Again(valued(flag::AT, old)),
+            );
             let why = text![
                 "the newest recovery point that has something missing is {when}. ",
                 "That may have been deleted on purpose. If it was not, ",
@@ -334,7 +338,7 @@ impl Undelete {
         let why = if !io::stdin().is_terminal() {
             text![
                 "nobody can confirm this without a terminal. To begin without a question, ",
-                Remedy::Again(switch("yes"))
+                Remedy::Again(switch(flag::YES))
             ]
         } else if matches!(
             ask("To go on, type yes: ").await.to_lowercase().as_str(),

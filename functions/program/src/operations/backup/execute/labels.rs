@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use etcd_backup_core::ec2::tags::Tags;
+use etcd_backup_core::model::ec2::tags::Tags;
 
 use crate::aws::failure::Failure;
 

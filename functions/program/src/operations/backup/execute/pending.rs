@@ -6,8 +6,8 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use etcd_backup_core::backup::{MemberOutcome, PendingLimit};
-use etcd_backup_core::ec2::ids::SnapshotId;
-use etcd_backup_core::snapshot::SnapshotState;
+use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::snapshot::SnapshotState;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 

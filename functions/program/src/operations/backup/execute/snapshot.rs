@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use etcd_backup_core::backup::{MemberOutcome, NewSnapshot};
-use etcd_backup_core::ec2::tags::Tags;
+use etcd_backup_core::model::ec2::tags::Tags;
 use etcd_backup_core::text;
 use tokio::time::{Instant, sleep, timeout_at};
 

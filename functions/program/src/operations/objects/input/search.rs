@@ -6,7 +6,7 @@ use std::fs::{self, File as OsFile};
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 
-use etcd_backup_core::ec2::printable;
+use etcd_backup_core::model::ec2::printable;
 use etcd_backup_etcd::form::{BEGINNING, Form, Other, Packing};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use zip::ZipArchive;

@@ -3,8 +3,8 @@
 
 use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::warning::WarningType;
-use etcd_backup_core::ec2::ids::{Lineage, Member};
-use etcd_backup_core::ec2::volume::Volume;
+use etcd_backup_core::model::ec2::ids::{Lineage, Member};
+use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::restore::{
     ApplyPhase, Clearance, Done, RestorePlan, StepName, TagChange, acceptance,
 };

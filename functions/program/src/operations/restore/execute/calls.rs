@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::ec2::ids::{EtcdClusterId, Member};
-use etcd_backup_core::ec2::volume::Volume;
+use etcd_backup_core::model::ec2::ids::{EtcdClusterId, Member};
+use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::restore::TagChange;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep_until, timeout_at};

@@ -2,8 +2,8 @@
 //! change nothing.
 
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::ec2::ids::Lineage;
-use etcd_backup_core::ec2::volume::Volume;
+use etcd_backup_core::model::ec2::ids::Lineage;
+use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::restore::{MemberPlan, RestorePlan, TagChange};
 use futures::future::{join, join_all};
 use tokio::time::timeout_at;

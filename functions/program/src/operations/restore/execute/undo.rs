@@ -2,7 +2,7 @@
 //! ones their tags back, and checks what the programs find.
 
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::ec2::volume::Volume;
+use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::restore::{Done, StepName, TagChange, UndoPlan, acceptance};
 
 use super::calls::{Calls, changes};

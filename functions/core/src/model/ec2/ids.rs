@@ -1,0 +1,187 @@
+//! Names and identifiers. Each is checked once, when it enters the program.
+
+use std::fmt;
+
+use serde::{Deserialize, Deserializer, Serialize, de};
+
+use super::printable;
+
+/// The text is not a valid identifier. The message says what is accepted.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("`{}` is not {expected}", printable::value(value))]
+pub struct InvalidId {
+    value: String,
+    expected: &'static str,
+}
+
+macro_rules! id {
+    ($(#[$doc:meta])* $name:ident, $accepts:expr, $expected:literal) => {
+        $(#[$doc])*
+        #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+        #[serde(transparent)]
+        pub struct $name(String);
+
+        impl $name {
+            /// Checks `value` and wraps it.
+            pub fn parse(value: &str) -> Result<Self, InvalidId> {
+                let accepts: fn(&str) -> bool = $accepts;
+                if accepts(value) {
+                    Ok(Self(value.to_owned()))
+                } else {
+                    Err(InvalidId { value: value.to_owned(), expected: $expected })
+                }
+            }
+
+            /// The text itself.
+            #[must_use]
+            pub fn as_str(&self) -> &str {
+                &self.0
+            }
+        }
+
+        impl<'de> Deserialize<'de> for $name {
+            fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+                Self::parse(&String::deserialize(from)?).map_err(de::Error::custom)
+            }
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.write_str(&self.0)
+            }
+        }
+    };
+}
+
+id!(
+    /// A kops cluster: the value of the tag `KubernetesCluster`. It is a DNS name, so it never
+    /// contains a wildcard of an EC2 filter.
+    Cluster,
+    is_dns_like,
+    "a kops cluster name: letters, digits, `.`, `-` and `_`, at most 253"
+);
+id!(
+    /// An etcd cluster: the part after `k8s.io/etcd/` in a volume's tag key, e.g. `main`, `events`,
+    /// `cilium`.
+    EtcdCluster,
+    is_dns_like,
+    "an etcd cluster name such as `main` or `events`: letters, digits, `.`, `-` and `_`"
+);
+id!(
+    /// A member of an etcd cluster: the part before `/` in the tag's value, usually named after its
+    /// zone. kops makes a DNS name from it.
+    Member,
+    is_dns_like,
+    "an etcd member name: letters, digits, `.`, `-` and `_`"
+);
+id!(
+    /// An EBS volume's id.
+    VolumeId,
+    |value| is_resource_id(value, "vol-"),
+    "a volume id such as `vol-0123456789abcdef0`"
+);
+id!(
+    /// An EBS snapshot's id.
+    SnapshotId,
+    |value| is_resource_id(value, "snap-"),
+    "a snapshot id such as `snap-0123456789abcdef0`"
+);
+id!(
+    /// An EC2 instance's id.
+    InstanceId,
+    |value| is_resource_id(value, "i-"),
+    "an instance id such as `i-0123456789abcdef0`"
+);
+id!(
+    /// An availability zone.
+    Zone,
+    is_dns_like,
+    "an availability zone such as `eu-central-1a`"
+);
+
+/// An id that passes this check never contains a wildcard of an EC2 filter.
+fn is_resource_id(value: &str, prefix: &str) -> bool {
+    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | ':' | '.');
+    value
+        .strip_prefix(prefix)
+        .is_some_and(|rest| !rest.is_empty() && rest.chars().all(allowed))
+}
+
+fn is_dns_like(value: &str) -> bool {
+    (1..=253).contains(&value.len())
+        && value
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
+}
+
+/// One etcd cluster of one kops cluster. Its members are snapshotted at one moment, and judged and
+/// pruned together.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct EtcdClusterId {
+    /// The kops cluster.
+    pub cluster: Cluster,
+    /// The etcd cluster within it.
+    pub name: EtcdCluster,
+}
+
+impl EtcdClusterId {
+    /// The `Name` by which kops finds a member's volume (`pkg/model/master_volumes.go`). With `*`
+    /// it matches every member's volume.
+    #[must_use]
+    pub fn volume_name(&self, member: &str) -> String {
+        format!("{member}.etcd-{}.{}", self.name, self.cluster)
+    }
+}
+
+impl fmt::Display for EtcdClusterId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} of {}", self.name, self.cluster)
+    }
+}
+
+/// The member that a snapshot belongs to, independent of the volume's id.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Lineage {
+    /// The etcd cluster.
+    pub etcd_cluster: EtcdClusterId,
+    /// Its member.
+    pub member: Member,
+}
+
+impl fmt::Display for Lineage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "member {} of {}", self.member, self.etcd_cluster)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_name_is_never_a_wildcard() {
+        assert!(Cluster::parse("k8s.example.com").is_ok());
+        for bad in ["", "*", "k8s.*", "a b", "a,b", "a?"] {
+            assert!(Cluster::parse(bad).is_err(), "{bad:?}");
+        }
+    }
+
+    #[test]
+    fn a_resource_id_is_never_a_wildcard() {
+        assert!(SnapshotId::parse("snap-0123456789abcdef0").is_ok());
+        for bad in ["snap-", "snap-*", "snap-?", "vol-1", "snap-1 "] {
+            assert!(SnapshotId::parse(bad).is_err(), "{bad:?}");
+        }
+    }
+
+    #[test]
+    fn a_refused_id_says_what_is_accepted() {
+        let error = VolumeId::parse("snap-1")
+            .expect_err("not a volume")
+            .to_string();
+        assert_eq!(
+            error,
+            "`snap-1` is not a volume id such as `vol-0123456789abcdef0`"
+        );
+    }
+}

@@ -1,0 +1,105 @@
+//! The tag of a snapshot that contains its volume's settings.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::ids::{VolumeId, Zone};
+
+/// The value of [`crate::model::ec2::tags::VOLUME`]: the volume's settings at the time of the snapshot.
+/// EC2 does not store them in a snapshot, and `CreateVolume` would default to gp2.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RecordedVolume {
+    /// The volume that was snapshotted.
+    pub id: VolumeId,
+    /// Volume type, e.g. `gp3`.
+    pub volume_type: String,
+    /// Size in GiB.
+    pub size_gib: u32,
+    /// Provisioned IOPS, for types that take it.
+    pub iops: Option<u32>,
+    /// Provisioned throughput in MiB/s, for types that take it.
+    pub throughput: Option<u32>,
+    /// The availability zone.
+    pub zone: Zone,
+    /// Whether the volume is encrypted.
+    pub encrypted: bool,
+    /// The KMS key's ARN, if encrypted.
+    pub kms_key: Option<String>,
+    /// Whether it was made without a snapshot, as kops does. Older versions of this tool did not
+    /// record that.
+    pub made_blank: bool,
+}
+
+impl RecordedVolume {
+    /// Reads the tag's value. Unknown words are ignored, so that a newer version may add some.
+    #[must_use]
+    pub fn parse(value: &str) -> Option<Self> {
+        let words: BTreeMap<&str, &str> = value
+            .split_whitespace()
+            .filter_map(|word| word.split_once('='))
+            .collect();
+        let number = |key| {
+            words
+                .get(key)
+                .map(|text| text.parse::<u32>())
+                .transpose()
+                .ok()
+        };
+        Some(Self {
+            id: VolumeId::parse(words.get("id")?).ok()?,
+            volume_type: (*words.get("type")?).to_owned(),
+            size_gib: number("size")??,
+            iops: number("iops")?,
+            throughput: number("throughput")?,
+            zone: Zone::parse(words.get("zone")?).ok()?,
+            encrypted: words.get("encrypted") == Some(&"true"),
+            kms_key: words.get("kms").map(|&key| key.to_owned()),
+            made_blank: words.get("made") == Some(&"blank"),
+        })
+    }
+}
+
+impl fmt::Display for RecordedVolume {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "id={} type={} size={}",
+            self.id, self.volume_type, self.size_gib
+        )?;
+        if let Some(iops) = self.iops {
+            write!(f, " iops={iops}")?;
+        }
+        if let Some(throughput) = self.throughput {
+            write!(f, " throughput={throughput}")?;
+        }
+        write!(f, " zone={} encrypted={}", self.zone, self.encrypted)?;
+        if let Some(key) = &self.kms_key {
+            write!(f, " kms={key}")?;
+        }
+        if self.made_blank {
+            f.write_str(" made=blank")?;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn recorded_settings_round_trip(
+            size_gib: u32, iops: Option<u32>, throughput: Option<u32>, encrypted: bool,
+            kms in prop::option::of("arn:aws:kms:[a-z0-9:/-]{1,60}"), made_blank: bool,
+        ) {
+            let volume = RecordedVolume {
+                id: VolumeId::parse("vol-0a").expect("valid"), volume_type: "gp3".to_owned(), size_gib, iops, throughput,
+                zone: Zone::parse("eu-central-1a").expect("valid"), encrypted, kms_key: kms, made_blank,
+            };
+            prop_assert_eq!(RecordedVolume::parse(&volume.to_string()), Some(volume));
+        }
+    }
+}

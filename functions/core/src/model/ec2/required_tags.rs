@@ -1,0 +1,136 @@
+//! Tags that an account's policies require on everything that is created in it. The operator lists
+//! them as `key=value,...`.
+
+use super::printable;
+use super::tags::{self, Tags};
+
+/// Most characters of a tag's key.
+const MOST_KEY: usize = 128;
+
+/// Reads `SNAPSHOT_TAGS` or `VOLUME_TAGS`. An empty text lists no tags. A value may contain `=`.
+/// Neither a key nor a value may contain a comma.
+pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
+    let mut tags = Tags::new();
+    for tag in text.split(',').filter(|_| !text.is_empty()) {
+        let invalid = |why| InvalidTag {
+            tag: tag.to_owned(),
+            why,
+        };
+        let (key, value) = tag.split_once('=').ok_or_else(|| invalid("has no `=`"))?;
+        check(key, value).map_err(invalid)?;
+        if tags.keys().any(|other| tags::are_alike(other, key)) {
+            return Err(invalid(
+                "repeats another key; IAM does not distinguish small and capital letters in keys",
+            ));
+        }
+        tags.insert(key.to_owned(), value.to_owned());
+    }
+    Ok(tags)
+}
+
+fn check(key: &str, value: &str) -> Result<(), &'static str> {
+    // Counts UTF-16 units, so that the text fits however EC2 counts.
+    let length = |text: &str| text.encode_utf16().count();
+    let is_trimmed = |text: &str| text == text.trim();
+    if key.is_empty() {
+        Err("has no key")
+    } else if !is_trimmed(key) || !is_trimmed(value) {
+        Err("has a space at the start or end of its key or value")
+    } else if key.contains(char::is_control) || value.contains(char::is_control) {
+        Err("has a control character")
+    } else if length(key) > MOST_KEY {
+        Err("has a key of more than 128 characters")
+    } else if length(value) > tags::MOST_VALUE {
+        Err("has a value of more than 256 characters")
+    } else if key.to_lowercase().starts_with(tags::AWS_PREFIX) {
+        Err("is reserved for AWS: its key begins with `aws:`")
+    } else if tags::is_kops(key) || tags::gives_rights(key) {
+        Err("has a key of kops, whose programs find volumes by it")
+    } else if tags::is_like_ours(key) {
+        Err("is reserved for this tool: its key begins with `etcd-backup/`")
+    } else {
+        Ok(())
+    }
+}
+
+/// The volume's labels that can be sent in the same create call as the required tags. It leaves out
+/// every label that IAM could mistake for a required tag, or for a tag of kops or of this tool.
+pub(crate) fn labels_beside(required: &Tags, mut labels: Tags) -> Tags {
+    let is_alike = |key: &str| required.keys().any(|other| tags::are_alike(other, key));
+    labels.retain(|key, _| !tags::gives_rights(key) && !tags::is_like_ours(key) && !is_alike(key));
+    labels
+}
+
+/// A tag that cannot be required.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "`{}` {why}; give `key=value`, and separate several by commas",
+    printable::value(tag)
+)]
+pub struct InvalidTag {
+    tag: String,
+    why: &'static str,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tags_are_read_in_the_form_that_the_aws_cli_shows() {
+        let read = |text| parse(text).map(|tags| tags.into_iter().collect::<Vec<_>>());
+        let pair = |key: &str, value: &str| (key.to_owned(), value.to_owned());
+        assert_eq!(read(""), Ok(Vec::new()));
+        assert_eq!(
+            read("CostCenter=42,team="),
+            Ok(vec![pair("CostCenter", "42"), pair("team", "")])
+        );
+        assert_eq!(
+            read("url=https://a.example.com/?b=c"),
+            Ok(vec![pair("url", "https://a.example.com/?b=c")])
+        );
+        assert_eq!(
+            read(&format!("{}={}", "k".repeat(128), "v".repeat(256))).map(|tags| tags.len()),
+            Ok(1)
+        );
+    }
+
+    #[test]
+    fn a_tag_that_cannot_be_required_is_refused_with_the_reason() {
+        let (long_key, long_value) = (
+            format!("{}=x", "k".repeat(129)),
+            format!("x={}", "v".repeat(257)),
+        );
+        for (text, why) in [
+            ("CostCenter", "has no `=`"),
+            ("a=1,", "has no `=`"),
+            (",a=1", "has no `=`"),
+            ("=1", "has no key"),
+            ("a=1, b=2", "has a space"),
+            ("a=1 ", "has a space"),
+            ("a=1\n2", "has a control character"),
+            (long_key.as_str(), "more than 128"),
+            (long_value.as_str(), "more than 256"),
+            ("aws:createdBy=x", "reserved for AWS"),
+            ("AWS:createdBy=x", "reserved for AWS"),
+            ("Name=x", "has a key of kops"),
+            ("KubernetesCluster=k8s.example.com", "has a key of kops"),
+            ("kubernetescluster=k8s.example.com", "has a key of kops"),
+            ("k8s.io/role/master=1", "has a key of kops"),
+            (
+                "Kubernetes.io/cluster/k8s.example.com=owned",
+                "has a key of kops",
+            ),
+            ("etcd-backup/keep=true", "reserved for this tool"),
+            ("Etcd-Backup/keep=true", "reserved for this tool"),
+            ("team=a,team=b", "repeats another key"),
+            ("team=a,Team=b", "repeats another key"),
+        ] {
+            let error = parse(text).expect_err(text).to_string();
+            assert!(
+                error.contains(why) && error.ends_with("separate several by commas"),
+                "{text}: {error}"
+            );
+        }
+    }
+}

@@ -1,0 +1,405 @@
+//! Notices that an etcd cluster has another etcd than before, or one that lost writes, although
+//! nobody restored volumes.
+//!
+//! etcd-manager moves the data to `data-trashcan/` and makes a new etcd cluster on the same volumes
+//! when it restores a backup from its store, and also when that fails, or when the store lacks
+//! `control/etcd-cluster-created` (docs/restore.md#what-destroys-a-healthy-etcd-cluster). It also
+//! restores a backup if etcd's version goes back, or up by several minor versions
+//! (`UpgradeInPlaceSupported` and `stopForUpgrade`, etcd-manager). If all volumes are lost, kops
+//! makes blank ones, and etcd-manager a new etcd on them. The snapshots of a blank etcd look as
+//! good as any other. A restore of ours makes volumes from snapshots, so it is never taken for
+//! this.
+//!
+//! `verify` reports it, and retention keeps the last point before. Both decide by
+//! `Contents::replaced`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::SignedDuration;
+
+use super::recovery_point::RecoveryPoint;
+use crate::contract::advice::{Remedy, Text};
+use crate::contract::notification::DataReplaced;
+use crate::contract::restore::{Event, Mode};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::raft::{Position, quorum};
+use crate::model::snapshot::OurSnapshot;
+use crate::text;
+
+/// How long retention keeps the last point of a replaced volume, and the last one before data were
+/// replaced. kops makes a *blank* volume when it finds none (`EBSVolume.Find`, kops-volumes).
+pub(crate) const KEPT_FOR: SignedDuration = SignedDuration::from_hours(30 * 24);
+
+/// What `verify` found in a recovery point.
+#[derive(Debug)]
+pub(crate) struct Contents<'a> {
+    /// The point.
+    pub slot: Slot,
+    members: BTreeMap<&'a Member, (&'a OurSnapshot, Position)>,
+}
+
+impl<'a> Contents<'a> {
+    /// `None` if the point does not count, or if fewer members than a quorum have a known position.
+    /// Then it says nothing about the whole etcd cluster.
+    pub(crate) fn of(point: &'a RecoveryPoint) -> Option<Self> {
+        let known = |(member, snapshot): (&'a Member, &'a OurSnapshot)| {
+            Some((member, (snapshot, snapshot.position()?)))
+        };
+        let members: BTreeMap<_, _> = point.chosen().into_iter().filter_map(known).collect();
+        let is_known = members.len() >= quorum(point.expected().len()) && point.counts();
+        is_known.then_some(Self {
+            slot: point.slot,
+            members,
+        })
+    }
+
+    /// Whether the data were replaced since `before`: most of the members whose volume stayed the
+    /// same, or was made blank, have another etcd cluster's id, or a lower revision. Each member is
+    /// compared with itself, so skew does not matter: the revision on one volume never falls while
+    /// its etcd runs. A single member that was emptied and joined again is no loss.
+    pub(crate) fn replaced(&self, before: &Self) -> bool {
+        let pairs = self
+            .members
+            .iter()
+            .filter_map(|(member, now)| Some((before.members.get(member)?, now)));
+        let not_restored = pairs.filter(|((old, _), (new, _))| {
+            (old.volume.id == new.volume.id || new.volume.made_blank) && old.started < new.started
+        });
+        let is_other: Vec<bool> = not_restored
+            .map(|((_, old), (_, new))| is_other(old, new))
+            .collect();
+        is_other.iter().filter(|other| **other).count() * 2 > is_other.len()
+    }
+
+    /// The member whose database goes furthest.
+    fn furthest(&self) -> Option<&Position> {
+        self.members
+            .values()
+            .map(|(_, position)| position)
+            .max_by_key(|position| position.revision)
+    }
+}
+
+/// What is not known differs from nothing.
+fn is_other(old: &Position, new: &Position) -> bool {
+    let has_other_id = old
+        .cluster
+        .zip(new.cluster)
+        .is_some_and(|(old, new)| old != new);
+    has_other_id
+        || old
+            .revision
+            .zip(new.revision)
+            .is_some_and(|(old, new)| new < old)
+}
+
+/// The data of an etcd cluster were replaced between two points.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Replacement {
+    /// The last point that `verify` has read before. It has the old data.
+    pub before: Slot,
+    /// The first point that it has read since. It has the new data.
+    pub after: Slot,
+    /// How they differ.
+    what: String,
+}
+
+/// All replacements between these points, which must be sorted newest first. The oldest replacement
+/// comes first.
+#[must_use]
+pub fn replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
+    let contents: Vec<Contents<'_>> = points.iter().rev().filter_map(Contents::of).collect();
+    let pairs = contents
+        .iter()
+        .zip(contents.iter().skip(1))
+        .filter(|(before, after)| after.replaced(before));
+    pairs
+        .map(|(before, after)| Replacement {
+            before: before.slot,
+            after: after.slot,
+            what: what(before, after),
+        })
+        .collect()
+}
+
+/// The warning about a point's [recent replacement](recent).
+pub(crate) fn warning(
+    etcd_cluster: &EtcdClusterId,
+    points: &[RecoveryPoint],
+    point: &RecoveryPoint,
+) -> Option<Warning> {
+    recent(points, point).map(|replacement| replacement.warning(etcd_cluster))
+}
+
+/// The replacement, if a point's data replaced others less than thirty days before. It ends when a
+/// restore has made new volumes. The points must be sorted newest first.
+pub(crate) fn recent(points: &[RecoveryPoint], point: &RecoveryPoint) -> Option<Replacement> {
+    let is_before =
+        |one: &&Replacement| one.after <= point.slot && point.slot.since(one.after) < KEPT_FOR;
+    let replacements = replacements(points);
+    let last = replacements.iter().rfind(is_before)?;
+    let first = points.iter().find(|one| one.slot == last.after)?;
+    let volumes = |point: &RecoveryPoint| -> BTreeSet<VolumeId> {
+        point
+            .chosen()
+            .values()
+            .map(|snapshot| snapshot.volume.id.clone())
+            .collect()
+    };
+    (!volumes(first).is_disjoint(&volumes(point))).then(|| last.clone())
+}
+
+fn what(before: &Contents<'_>, after: &Contents<'_>) -> String {
+    let (old, new) = (before.furthest(), after.furthest());
+    let id = |position: Option<&Position>| position?.cluster.map(|id| format!("{id:x}"));
+    let revision =
+        |position: Option<&Position>| position?.revision.map(|revision| revision.to_string());
+    let both = [
+        ("cluster id", id(old), id(new)),
+        ("revision", revision(old), revision(new)),
+    ];
+    let changed = both
+        .into_iter()
+        .filter_map(|(name, old, new)| Some((name, old?, new?)))
+        .filter(|(_, old, new)| old != new);
+    changed
+        .map(|(name, old, new)| format!("{name} {new} instead of {old}"))
+        .collect::<Vec<_>>()
+        .join(", ")
+}
+
+impl Replacement {
+    /// What happened and what to do, in one paragraph.
+    fn message(&self, etcd_cluster: &EtcdClusterId) -> Text {
+        let Self {
+            before,
+            after,
+            what,
+        } = self;
+        let plan = Event {
+            recovery_point: Some(before.to_string()),
+            replace: Some(true),
+            ..etcd_cluster.event(Mode::Plan)
+        };
+        text![
+            "{etcd_cluster} has other data since some time between {before} and {after}, although \
+             no restore made new volumes: {what}. If you made the cluster anew, or wanted \
+             etcd-manager to restore a backup, there is nothing to do. Otherwise data are lost: \
+             follow docs/restore.md#etcd-is-empty-or-has-old-data. To plan the restore of the \
+             last recovery point before, which stays for 30 days, ",
+            Remedy::send(plan),
+        ]
+    }
+
+    /// The warning for the operator.
+    #[must_use]
+    pub fn warning(&self, etcd_cluster: &EtcdClusterId) -> Warning {
+        etcd_cluster.warning(WarningType::DataReplaced, self.message(etcd_cluster))
+    }
+
+    /// The detail of the event `Etcd Data Replaced`.
+    #[must_use]
+    pub fn notification(&self, etcd_cluster: &EtcdClusterId) -> DataReplaced {
+        DataReplaced {
+            cluster: etcd_cluster.cluster.to_string(),
+            etcd_cluster: etcd_cluster.name.to_string(),
+            recovery_point: self.after.time(),
+            last_before: self.before.time(),
+            message: self.message(etcd_cluster).as_str().to_owned(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::backup::tests::fixtures::{MEMBERS, main_of_example, point};
+    use crate::model::snapshot::SnapshotState::Completed;
+
+    fn at(hour: u8) -> RecoveryPoint {
+        point(&format!("2026-11-23T{hour:02}:00:00Z"), &[Completed; 3])
+    }
+
+    fn on_new_volumes(point: RecoveryPoint, members: &[&str]) -> RecoveryPoint {
+        members.iter().fold(point, |point, member| {
+            point.of_volume(member, &format!("vol-{member}-new"))
+        })
+    }
+
+    /// The hours before and after each replacement. The points are sorted newest first.
+    fn hours(points: &[RecoveryPoint]) -> Vec<(i8, i8)> {
+        let hour = |slot: Slot| slot.time().to_zoned(jiff::tz::TimeZone::UTC).hour();
+        replacements(points)
+            .iter()
+            .map(|one| (hour(one.before), hour(one.after)))
+            .collect()
+    }
+
+    #[test]
+    fn another_cluster_id_or_a_lower_revision_on_the_same_volumes_is_noticed() {
+        let old = || at(1).holding("c1", 500);
+        for (now, expected) in [
+            (at(4).holding("c1", 500), vec![]),
+            (at(4).holding("c2", 900), vec![(1, 4)]),
+            (at(4).holding("c1", 499), vec![(1, 4)]),
+        ] {
+            assert_eq!(hours(&[now.clone(), old()]), expected);
+            assert_eq!(
+                hours(&[now.clone(), at(3), at(2), old()]),
+                expected,
+                "unread points say nothing"
+            );
+            assert_eq!(
+                hours(&[now.clone(), at(3).corrupt(), old()]),
+                expected,
+                "nor do corrupt ones"
+            );
+            let again = at(5).holding("c3", 1);
+            assert_eq!(
+                hours(&[again, now, old()]),
+                [expected, vec![(4, 5)]].concat()
+            );
+        }
+    }
+
+    #[test]
+    fn a_restore_makes_new_volumes_and_replaces_no_data() {
+        let old = || at(1).holding("c1", 500);
+        let restored = |members| on_new_volumes(at(2).holding("c1", 100), members);
+        assert_eq!(hours(&[restored(&MEMBERS), old()]), []);
+        assert_eq!(
+            hours(&[restored(&["a"]), old()]),
+            [(1, 2)],
+            "b and c have their old volumes, and other data"
+        );
+        assert_eq!(
+            hours(&[at(3).holding("c1", 600), restored(&MEMBERS), old()]),
+            [],
+            "after an undo"
+        );
+    }
+
+    /// `EBSVolume.Find` of kops makes blank volumes where it finds none, and etcd-manager makes a
+    /// new etcd on them if the store has no `control/etcd-cluster-created`.
+    #[test]
+    fn a_new_etcd_on_blank_volumes_is_noticed() {
+        let on_blank = |members: &[&str], id| {
+            let mut now = on_new_volumes(at(2).holding(id, 12), members);
+            for one in now
+                .snapshots
+                .iter_mut()
+                .filter(|one| members.contains(&one.lineage.member.as_str()))
+            {
+                Arc::make_mut(&mut one.volume).made_blank = true;
+            }
+            now
+        };
+        let old = || at(1).holding("c1", 5);
+        assert_eq!(hours(&[on_blank(&MEMBERS, "c2"), old()]), [(1, 2)]);
+        assert_eq!(
+            hours(&[on_blank(&["b"], "c1"), old()]),
+            [],
+            "a member that was lost has joined again"
+        );
+    }
+
+    #[test]
+    fn what_happens_to_a_single_member_is_no_loss() {
+        let old = || at(1).holding("c1", 500);
+        for now in [
+            at(2).holding("c1", 600).stood("b", 7, 7),
+            at(2).holding("c1", 600).of_another_etcd("b"),
+        ] {
+            assert_eq!(hours(&[now, old()]), []);
+        }
+        assert_eq!(
+            hours(&[at(2).stood("b", 7, 7), old()]),
+            [],
+            "one of three was read"
+        );
+        assert_eq!(
+            hours(&[at(2).stood("b", 7, 7).stood("c", 7, 7), old()]),
+            [(1, 2)],
+            "a quorum was read"
+        );
+    }
+
+    /// A retry of 02:00 took its snapshots after those of a backup by hand at 02:01.
+    #[test]
+    fn members_are_compared_by_the_moments_of_their_snapshots() {
+        let mut late = at(2).holding("c1", 510);
+        late.snapshots
+            .iter_mut()
+            .for_each(|one| one.started += SignedDuration::from_mins(2));
+        let by_hand = point("2026-11-23T02:01:00Z", &[Completed; 3]).holding("c1", 505);
+        assert_eq!(hours(&[by_hand, late]), []);
+    }
+
+    #[test]
+    fn what_is_not_known_differs_from_nothing() {
+        let without = |word: &str, point: RecoveryPoint| {
+            let mut point = point;
+            for verified in point
+                .snapshots
+                .iter_mut()
+                .filter_map(|one| one.verified.as_mut())
+            {
+                let words = verified.split(' ').filter(|one| !one.starts_with(word));
+                *verified = words.collect::<Vec<_>>().join(" ");
+            }
+            point
+        };
+        let old = || at(1).holding("c1", 500);
+        assert_eq!(
+            hours(&[without("cluster=", at(2).holding("c2", 600)), old()]),
+            []
+        );
+        assert_eq!(
+            hours(&[without("revision=", at(2).holding("c1", 100)), old()]),
+            []
+        );
+    }
+
+    #[test]
+    fn the_operator_learns_what_changed_and_how_to_go_back() {
+        let points = [at(4).holding("c2", 12), at(1).holding("c1", 500)];
+        let told = replacements(&points)[0].notification(&main_of_example());
+        assert_eq!(
+            (told.last_before, told.recovery_point),
+            (at(1).slot.time(), at(4).slot.time())
+        );
+        for said in [
+            "main of k8s.example.com has other data since some time",
+            "between 2026-11-23T01:00:00Z and 2026-11-23T04:00:00Z,",
+            ": cluster id c2 instead of c1, revision 12 instead of 500.",
+            r#""recovery_point": "2026-11-23T01:00:00Z", "replace": true}"#,
+        ] {
+            assert!(told.message.contains(said), "{}", told.message);
+        }
+    }
+
+    #[test]
+    fn a_point_with_new_data_is_warned_about_for_thirty_days_or_until_a_restore() {
+        let warns = |newest: &str, members: &[&str]| {
+            let newest = on_new_volumes(point(newest, &[Completed; 3]).holding("c2", 90), members);
+            let points = [
+                newest.clone(),
+                at(4).holding("c2", 12),
+                at(1).holding("c1", 500),
+            ];
+            assert_eq!(
+                warning(&main_of_example(), &points, &points[2]),
+                None,
+                "it has the old data"
+            );
+            warning(&main_of_example(), &points, &newest).is_some()
+        };
+        assert!(warns("2026-12-23T03:00:00Z", &[]));
+        assert!(!warns("2026-12-23T04:00:00Z", &[]));
+        assert!(!warns("2026-11-24T04:00:00Z", &MEMBERS));
+    }
+}

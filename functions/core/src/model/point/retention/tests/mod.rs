@@ -1,0 +1,43 @@
+//! Judgements. restic's rules are checked against what restic keeps, our own against tables.
+
+pub(crate) mod policies;
+mod protections;
+mod restic;
+mod verdicts;
+
+use std::collections::BTreeSet;
+
+use super::{KeepReason, Policy, judge};
+use crate::backup::tests::fixtures::point;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::snapshot::SnapshotState::Completed;
+
+/// A complete point. The time is in UTC, as in `2026-11-23 02:00`.
+fn complete(minute: &str) -> RecoveryPoint {
+    point(
+        &format!("{}:00Z", minute.replace(' ', "T")),
+        &[Completed; 3],
+    )
+}
+
+/// A policy, in the words of `RETENTION`.
+struct Under(&'static str);
+
+impl Under {
+    /// Checks why the policy keeps these points, newest first. It deletes those without a reason.
+    #[track_caller]
+    fn keeps(&self, expected: &[(RecoveryPoint, &[KeepReason])]) {
+        let points: Vec<&RecoveryPoint> = expected.iter().map(|(point, _)| point).collect();
+        let judgements = judge(&points, &Policy::parse(self.0).expect("a policy"));
+        assert_eq!(judgements.len(), expected.len());
+        for (judgement, (point, reasons)) in judgements.into_iter().zip(expected) {
+            assert_eq!(judgement.slot, point.slot);
+            assert_eq!(
+                judgement.reasons,
+                reasons.iter().copied().collect::<BTreeSet<_>>(),
+                "{}",
+                point.slot
+            );
+        }
+    }
+}

@@ -1,0 +1,175 @@
+//! A set is the members' snapshots that a restore would use together. This module says whether they
+//! can start, and in which order.
+//!
+//! [`crate::model::raft`] judges known positions. This module adds what the operator is told if a position
+//! is unknown, and the form of the result in answers.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::verdict::Verdict;
+use super::{Agreement, Judgement, Order, Position, agreement, judge};
+use crate::contract::point::{SetOrder, SetReport};
+use crate::model::ec2::ids::{Member, SnapshotId};
+
+/// How a set can be started.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Set {
+    /// In this order.
+    Ordered(Order),
+    /// No order is known to be safe, because the members contradict each other.
+    Contradicts(Contradiction),
+    /// Unknown, because a position is unknown or there are too few members.
+    Unknown {
+        /// Why.
+        why: String,
+        /// Whether `verify` could find out.
+        unread: bool,
+    },
+}
+
+/// Members that contradict each other. Its [text](fmt::Display) says why, and which members agree.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Contradiction {
+    /// One sentence for each contradiction.
+    pub why: Vec<String>,
+    /// The members that can still be restored.
+    pub agreement: Agreement,
+}
+
+impl fmt::Display for Contradiction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            why,
+            agreement: Agreement { best, quorum },
+        } = self;
+        f.write_str(&why.join("; "))?;
+        if !quorum.is_empty() {
+            let names: Vec<&str> = quorum.iter().map(Member::as_str).collect();
+            write!(f, "; {} agree with each other", names.join(" and "))?;
+        }
+        best.as_ref().map_or(Ok(()), |best| {
+            write!(f, "; the best single member is {best}")
+        })
+    }
+}
+
+/// Why a member's position is not known.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum PositionUnknown {
+    /// There is no snapshot to read.
+    #[error("has no completed snapshot")]
+    NoSnapshot,
+    /// Nobody has read it, or the reading did not find its position.
+    #[error("has not been read by `verify` ({0})")]
+    Unread(SnapshotId),
+    /// `verify` gave this verdict: there is no restorable etcd.
+    #[error("was found {0}")]
+    Found(Verdict),
+    /// The run only looked at another member.
+    #[error("was not looked at")]
+    NotLookedAt,
+}
+
+impl Set {
+    /// Judges members, each with its position or with the reason why it is unknown. `expected` is
+    /// the number of members of the etcd cluster. The only member of an etcd cluster needs no
+    /// position, because it waits for nobody.
+    pub fn of<'a>(
+        expected: usize,
+        members: impl IntoIterator<Item = (&'a Member, Result<Position, PositionUnknown>)>,
+    ) -> Self {
+        let members: BTreeMap<&Member, Result<Position, PositionUnknown>> =
+            members.into_iter().collect();
+        if let (1, 1, Some(only)) = (expected, members.len(), members.keys().next()) {
+            let why = format!("{only} is the only member");
+            return Self::Ordered(Order {
+                stages: vec![vec![(*only).clone()]],
+                any_order: true,
+                why,
+            });
+        }
+        let mut known = BTreeMap::new();
+        let (mut unknown, mut unread) = (Vec::new(), false);
+        for (member, position) in members {
+            match position {
+                Ok(position) => drop(known.insert(member.clone(), position)),
+                Err(why) => {
+                    unread |= matches!(why, PositionUnknown::Unread(_));
+                    unknown.push(format!("{member} {why}"));
+                }
+            }
+        }
+        match judge(expected, &known) {
+            // A contradiction between some members does not depend on the others.
+            Judgement::Contradicts(why) => Self::Contradicts(Contradiction {
+                why,
+                agreement: agreement(expected, &known),
+            }),
+            _ if !unknown.is_empty() => Self::Unknown {
+                why: unknown.join("; "),
+                unread,
+            },
+            Judgement::Ordered(order) => Self::Ordered(order),
+            Judgement::TooFew { members, quorum } => {
+                let why = format!(
+                    "only {members} of {expected} members can be used, and a quorum needs {quorum}"
+                );
+                Self::Unknown { why, unread: false }
+            }
+        }
+    }
+
+    /// The members of each stage, if the set can start.
+    #[must_use]
+    pub fn order(&self) -> Option<&Order> {
+        match self {
+            Self::Ordered(order) => Some(order),
+            Self::Contradicts(_) | Self::Unknown { .. } => None,
+        }
+    }
+
+    /// How its members contradict each other, if they do.
+    #[must_use]
+    pub fn contradiction(&self) -> Option<&Contradiction> {
+        match self {
+            Self::Contradicts(contradiction) => Some(contradiction),
+            Self::Ordered(_) | Self::Unknown { .. } => None,
+        }
+    }
+}
+
+/// The set as answers show it.
+impl From<&Set> for SetReport {
+    fn from(set: &Set) -> Self {
+        let ordered = |set: SetOrder| Self {
+            set: Some(set),
+            set_reason: None,
+        };
+        match set {
+            Set::Ordered(Order {
+                stages,
+                any_order,
+                why,
+            }) => ordered(SetOrder {
+                order: stages
+                    .iter()
+                    .map(|stage| stage.iter().map(ToString::to_string).collect())
+                    .collect(),
+                any_order: *any_order,
+                contradicts: false,
+                why: why.clone(),
+            }),
+            Set::Contradicts(contradiction) => ordered(SetOrder {
+                order: Vec::new(),
+                any_order: false,
+                contradicts: true,
+                why: contradiction.to_string(),
+            }),
+            Set::Unknown { why, .. } => Self {
+                set: None,
+                set_reason: Some(why.clone()),
+            },
+        }
+    }
+}

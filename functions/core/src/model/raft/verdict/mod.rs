@@ -1,0 +1,79 @@
+//! The verdict of `verify` on a snapshot. The module `tag` defines its form in the snapshot's tag.
+
+mod tag;
+#[cfg(test)]
+mod tests;
+
+pub use crate::contract::point::Verdict;
+pub use tag::{begun, begun_at, is_begun};
+
+use jiff::Timestamp;
+
+use super::Position;
+use crate::model::ec2::printable;
+use crate::model::ec2::slot::Slot;
+
+/// The verdict at the beginning of a tag's value. `None` if there is none, as if nothing had been
+/// written. Everything that begins with `corrupt` counts as corrupt: somebody who writes
+/// `corrupted!` by hand means that.
+#[must_use]
+pub fn read(value: &str) -> Option<Verdict> {
+    let value = value.trim_start();
+    if value.starts_with(Verdict::Corrupt.name()) {
+        return Some(Verdict::Corrupt);
+    }
+    let first = value.split_whitespace().next()?;
+    [Verdict::Ok, Verdict::Degraded, Verdict::Unsupported]
+        .into_iter()
+        .find(|verdict| verdict.name() == first)
+}
+
+/// The value of the tag `etcd-backup/verified`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Verified {
+    /// The verdict.
+    pub verdict: Verdict,
+    /// When the snapshot was read, in whole seconds.
+    pub at: Option<Timestamp>,
+    /// Whether the volume was full, so that a restore needs a larger one.
+    pub full: bool,
+    /// The member's position, if its etcd is restorable.
+    pub position: Option<Position>,
+    /// What is wrong, in one line.
+    pub reason: Option<String>,
+}
+
+impl Verified {
+    /// Makes this verdict, found at that moment.
+    #[must_use]
+    pub fn new(verdict: Verdict, at: Timestamp) -> Self {
+        Self {
+            verdict,
+            at: Some(Slot::at(at).time()),
+            full: false,
+            position: None,
+            reason: None,
+        }
+    }
+
+    /// Adds the reason, as one line without spaces at its ends.
+    #[must_use]
+    pub fn because(mut self, reason: &str) -> Self {
+        let words: Vec<&str> = reason
+            .split(|c: char| c.is_whitespace() || c.is_control())
+            .collect();
+        let line = words
+            .into_iter()
+            .filter(|word| !word.is_empty())
+            .collect::<Vec<_>>()
+            .join(" ");
+        self.reason = Some(printable::sentence(&line).to_string()).filter(|line| !line.is_empty());
+        self
+    }
+
+    /// Whether it counts. The verdict of a restorable etcd counts only with a position.
+    #[must_use]
+    pub fn counts(&self) -> bool {
+        !self.verdict.is_restorable() || self.position.is_some()
+    }
+}

@@ -1,0 +1,183 @@
+//! Writes and reads the tag `etcd-backup/verified`. No other module knows its form.
+//!
+//! The value is a verdict, followed by words of the form `key=value`. The free text of `reason`
+//! comes last:
+//! - `ok at=2026-11-23T02:01:07Z revision=119172 index=119600 term=3 last=3.119625 commit=119621
+//!   cluster=6d0a… member=8e9e… voters=3:1a2b3c4d`
+//! - `corrupt at=2026-11-23T02:01:07Z reason=both bbolt metas are broken`
+//!
+//! `full=yes` follows `at` if the volume has no room for etcd to start. `revision` is etcd's
+//! revision, and `index` the consistent index of the database. `term` (of the last `HardState`),
+//! `last` (term and index of the log's last entry), `commit` and `commit-term` (the term in which
+//! the member learned of the commit, if it is not `term`) come from raft. `cluster` and `member`
+//! are etcd's own ids in hexadecimal, and `voters` is a digest of the ids of the voting members.
+//! `starts=no` follows if etcd-manager would start no etcd. The words from `term` on are a
+//! [`Position`].
+//!
+//! While a snapshot is read for the first time, the tag contains `begun at=…`, which is no verdict:
+//! see [`begun`].
+//!
+//! An operator may write the tag by hand, and a newer version may add words. So unknown words are
+//! ignored.
+
+use std::fmt;
+
+use jiff::Timestamp;
+
+use super::Verified;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::MOST_VALUE;
+use crate::model::raft::Position;
+
+/// The first word of the tag while a snapshot is read.
+const BEGUN: &str = "begun";
+
+/// The word that says that the volume was full.
+const FULL: &str = "full";
+const YES: &str = "yes";
+
+/// The word that says that etcd-manager would start no etcd.
+const STARTS: &str = "starts";
+const NO: &str = "no";
+
+/// The tag's value while a snapshot without a verdict is read. It is not a verdict, so it does not
+/// count as one. If it is still there later, the reading ended without a result.
+#[must_use]
+pub fn begun(at: Timestamp) -> String {
+    format!("{BEGUN} at={}", Slot::at(at).time())
+}
+
+/// Whether a tag's value is that of [`begun`].
+#[must_use]
+pub fn is_begun(value: &str) -> bool {
+    value.split_whitespace().next() == Some(BEGUN)
+}
+
+/// When the reading began, if the tag's value says so.
+#[must_use]
+pub fn begun_at(value: &str) -> Option<Timestamp> {
+    value
+        .trim()
+        .strip_prefix(BEGUN)?
+        .strip_prefix(" at=")?
+        .parse()
+        .ok()
+}
+
+impl Verified {
+    /// Reads the tag's value. `None` if it does not begin with a verdict. Unreadable numbers and
+    /// times are ignored.
+    #[must_use]
+    pub fn parse(value: &str) -> Option<Self> {
+        let verdict = super::read(value)?;
+        let (words, reason) = split_reason(value);
+        let word = |key: &str| {
+            words
+                .split_whitespace()
+                .find_map(|word| word.strip_prefix(key)?.strip_prefix('='))
+        };
+        Some(Self {
+            verdict,
+            at: word("at").and_then(|at| at.parse().ok()),
+            full: word(FULL) == Some(YES),
+            position: position(word),
+            reason: reason
+                .map(str::trim)
+                .filter(|reason| !reason.is_empty())
+                .map(str::to_owned),
+        })
+    }
+
+    /// Reads the tag's value for a person. If the tag had no room for the whole reason, that ends
+    /// with its last whole word.
+    #[must_use]
+    pub fn parse_to_show(value: &str) -> Option<Self> {
+        let mut verified = Self::parse(value)?;
+        // A space at its end was trimmed.
+        let is_cut = value.chars().count() + 1 >= MOST_VALUE;
+        if is_cut && let Some(reason) = &mut verified.reason {
+            reason.truncate(reason.rfind(' ').unwrap_or(reason.len()));
+            reason.push_str(" ...");
+        }
+        Some(verified)
+    }
+}
+
+/// Reads the words of a position. `None` if a word is missing that is needed to judge a set.
+fn position<'a>(word: impl Fn(&str) -> Option<&'a str>) -> Option<Position> {
+    let number = |key: &str| word(key)?.parse().ok();
+    let id = |key: &str| u64::from_str_radix(word(key)?, 16).ok();
+    Some(Position {
+        last: word("last")?.parse().ok()?,
+        term: number("term")?,
+        commit: number("commit")?,
+        commit_term: number("commit-term").or_else(|| number("term"))?,
+        revision: word("revision").and_then(|revision| revision.parse().ok()),
+        index: number("index"),
+        cluster: id("cluster"),
+        member: id("member"),
+        voters: word("voters").and_then(|voters| voters.parse().ok()),
+        can_start: word(STARTS) != Some(NO),
+    })
+}
+
+/// Finds the beginning of the free text. Everything after it belongs to the text, even words like
+/// `at=…`.
+fn split_reason(value: &str) -> (&str, Option<&str>) {
+    const REASON: &str = " reason=";
+    value.find(REASON).map_or((value, None), |at| {
+        (&value[..at], Some(&value[at + REASON.len()..]))
+    })
+}
+
+/// A position's words, in their order.
+fn words(position: &Position) -> [(&'static str, Option<String>); 10] {
+    let text = |number: Option<u64>| number.map(|number| number.to_string());
+    let id = |id: Option<u64>| id.map(|id| format!("{id:x}"));
+    [
+        (
+            "revision",
+            position.revision.map(|revision| revision.to_string()),
+        ),
+        ("index", text(position.index)),
+        ("term", text(Some(position.term))),
+        ("last", Some(position.last.to_string())),
+        ("commit", text(Some(position.commit))),
+        (
+            "commit-term",
+            text(Some(position.commit_term).filter(|term| *term != position.term)),
+        ),
+        ("cluster", id(position.cluster)),
+        ("member", id(position.member)),
+        ("voters", position.voters.map(|voters| voters.to_string())),
+        (STARTS, (!position.can_start).then(|| NO.to_owned())),
+    ]
+}
+
+/// At most [`MOST_VALUE`] characters; the end of the reason is cut off. All other words are far
+/// shorter.
+impl fmt::Display for Verified {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut text = self.verdict.name().to_owned();
+        let head = [
+            ("at", self.at.map(|at| at.to_string())),
+            (FULL, self.full.then(|| YES.to_owned())),
+        ];
+        for (key, value) in head.into_iter().chain(self.position.iter().flat_map(words)) {
+            if let Some(value) = value {
+                text = format!("{text} {key}={value}");
+            }
+        }
+        if let Some(reason) = &self.reason {
+            let whole: String = format!("{text} reason={reason}")
+                .chars()
+                .take(MOST_VALUE)
+                .collect();
+            // There may be no room for even a letter of it.
+            let has_room =
+                whole.trim_end().chars().count() > text.chars().count() + " reason=".len();
+            text = if has_room { whole } else { text };
+        }
+        f.write_str(text.trim_end())
+    }
+}

@@ -1,0 +1,128 @@
+//! A snapshot's description. EC2 has no call that changes it, so what was written with the snapshot
+//! stays written.
+
+use std::fmt;
+
+use crate::model::ec2::tags::{self, Tags};
+
+/// The beginning of every description that this tool writes.
+const OURS: &str = "etcd-volume-backup ";
+/// The end of a description if a person said that members were removed on purpose.
+const ACCEPTS_MEMBERS: &str = " accepts-members";
+
+/// `etcd-volume-backup request=<request id> etcd-cluster=<digest> marks=<digest>`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Description {
+    /// The invocation that took the snapshot. If Lambda delivers the event again, the invocation
+    /// has the same id.
+    pub request: String,
+    /// The [digest](super::etcd_cluster_digest) of the etcd cluster's name. It stays true if
+    /// somebody changes the tags.
+    pub etcd_cluster: String,
+    /// The [digest](super::digest) of the marks that were written with the snapshot.
+    pub marks: String,
+    /// Whether the event said that the etcd cluster has fewer members on purpose.
+    pub accepts_members: bool,
+}
+
+impl Description {
+    /// An EC2 filter that matches all descriptions of this tool.
+    pub const FILTER: &str = "etcd-volume-backup request=*";
+
+    /// Reads the description of a snapshot. `None` if this tool did not write it. Version 0.1 wrote
+    /// only the request into it, and nobody can change a description. So its
+    /// [migration](crate::backup::migration) wrote the rest into a tag.
+    #[must_use]
+    pub fn of(description: &str, tags: &Tags) -> Option<Self> {
+        let migrated = || Self::parse(&format!("{description} {}", tags.get(tags::MIGRATED)?));
+        Self::parse(description).or_else(migrated)
+    }
+
+    /// The request, if version 0.1 wrote this description.
+    #[must_use]
+    pub fn former_request(description: &str) -> Option<&str> {
+        description
+            .strip_prefix(OURS)?
+            .strip_prefix("request=")
+            .filter(|request| !request.contains(' '))
+    }
+
+    /// What follows the request.
+    pub(crate) fn rest(&self) -> String {
+        let Self {
+            etcd_cluster,
+            marks,
+            accepts_members,
+            ..
+        } = self;
+        let end = if *accepts_members {
+            ACCEPTS_MEMBERS
+        } else {
+            ""
+        };
+        format!("etcd-cluster={etcd_cluster} marks={marks}{end}")
+    }
+
+    /// Reads a description that says everything.
+    fn parse(text: &str) -> Option<Self> {
+        let rest = text.strip_prefix(OURS)?;
+        let accepts_members = rest.ends_with(ACCEPTS_MEMBERS);
+        let rest = rest.strip_suffix(ACCEPTS_MEMBERS).unwrap_or(rest);
+        let (request, marks) = rest.split_once(" marks=")?;
+        let (request, etcd_cluster) = request
+            .strip_prefix("request=")?
+            .split_once(" etcd-cluster=")?;
+        let [request, etcd_cluster, marks] = [request, etcd_cluster, marks].map(str::to_owned);
+        Some(Self {
+            request,
+            etcd_cluster,
+            marks,
+            accepts_members,
+        })
+    }
+}
+
+impl fmt::Display for Description {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{OURS}request={} {}", self.request, self.rest())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_description_round_trips_and_fits() {
+        for accepts_members in [false, true] {
+            let request = "c6af9ac6-7b61-11e6-9a41-93e8deadbeef".to_owned();
+            let digest = "0123456789abcdef0123456789abcdef".to_owned();
+            let ours = Description {
+                request,
+                etcd_cluster: digest.clone(),
+                marks: digest,
+                accepts_members,
+            };
+            let text = ours.to_string();
+            assert!(text.len() <= 255, "EC2 takes no more");
+            let (former, rest) = text.split_at(text.find(" etcd-cluster").expect("a digest"));
+            let migrated = Tags::from([(tags::MIGRATED.to_owned(), rest.trim().to_owned())]);
+            assert_eq!(
+                Description::former_request(former),
+                Some("c6af9ac6-7b61-11e6-9a41-93e8deadbeef")
+            );
+            assert_eq!(Description::of(former, &migrated), Some(ours.clone()));
+            assert_eq!(Description::former_request(&text), None);
+            assert_eq!(Description::of(&text, &Tags::new()), Some(ours));
+        }
+        for others in [
+            "",
+            "etcd-volume-backup request=1",
+            "etcd-volume-backup request=1 marks=2",
+            "Created by CreateImage",
+            " etcd-volume-backup request=1 etcd-cluster=2 marks=3",
+        ] {
+            assert_eq!(Description::of(others, &Tags::new()), None, "{others:?}");
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! The marks that `backup` writes when it creates a snapshot, so that the snapshot can be found,
+//! judged and restored. None of them is one of kops' own tags, because kops allows a cluster's
+//! masters to change and delete everything with these tags.
+//!
+//! The snapshot's description, which nobody can change afterwards, contains a [digest] of the
+//! marks.
+
+mod description;
+mod named;
+mod packed;
+
+use std::collections::BTreeSet;
+
+pub use self::description::Description;
+pub(crate) use self::named::Named;
+pub use self::packed::{pack, unpack};
+use crate::model::ec2::digest::Digest;
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Membership, Tags};
+
+/// What a snapshot's tags say about it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Marks {
+    /// The member that it is a snapshot of.
+    pub lineage: Lineage,
+    /// The etcd cluster's members at the time.
+    pub members: BTreeSet<Member>,
+    /// Its recovery point's time.
+    pub slot: Slot,
+    /// The volume and its settings at the time.
+    pub volume: RecordedVolume,
+    /// Whether a person took it.
+    pub by_hand: bool,
+}
+
+/// The tags that the [digest] covers, besides the volume's packed tags.
+const MARK_KEYS: [&str; 6] = [
+    tags::SNAPSHOT_CLUSTER,
+    tags::SNAPSHOT_ETCD_CLUSTER,
+    tags::SNAPSHOT_MEMBER,
+    tags::RECOVERY_POINT,
+    tags::VOLUME,
+    tags::TRIGGER,
+];
+
+impl Marks {
+    /// Reads a snapshot's tags. The error names the missing or unreadable tag.
+    pub fn read(tags: &Tags) -> Result<Self, Unmarked> {
+        let word = |key: &'static str| tags.get(key).map(String::as_str).ok_or(Unmarked(key));
+        let membership = Membership::parse(word(tags::SNAPSHOT_MEMBER)?)
+            .map_err(|_| Unmarked(tags::SNAPSHOT_MEMBER))?;
+        let etcd_cluster = EtcdClusterId {
+            cluster: Cluster::parse(word(tags::SNAPSHOT_CLUSTER)?)
+                .map_err(|_| Unmarked(tags::SNAPSHOT_CLUSTER))?,
+            name: EtcdCluster::parse(word(tags::SNAPSHOT_ETCD_CLUSTER)?)
+                .map_err(|_| Unmarked(tags::SNAPSHOT_ETCD_CLUSTER))?,
+        };
+        Ok(Self {
+            lineage: Lineage {
+                etcd_cluster,
+                member: membership.member,
+            },
+            members: membership.members,
+            slot: Slot::parse(word(tags::RECOVERY_POINT)?).ok_or(Unmarked(tags::RECOVERY_POINT))?,
+            volume: RecordedVolume::parse(word(tags::VOLUME)?).ok_or(Unmarked(tags::VOLUME))?,
+            by_hand: match word(tags::TRIGGER)? {
+                "manual" => true,
+                "schedule" => false,
+                _ => return Err(Unmarked(tags::TRIGGER)),
+            },
+        })
+    }
+}
+
+/// The tag that is missing or unreadable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("its tag `{0}` is missing or cannot be read")]
+pub struct Unmarked(pub &'static str);
+
+/// A digest of an etcd cluster's name. A description has no room for the longest names.
+#[must_use]
+pub fn etcd_cluster_digest(etcd_cluster: &EtcdClusterId) -> String {
+    let mut digest = Digest::new();
+    digest.text(&etcd_cluster.cluster);
+    digest.text(&etcd_cluster.name);
+    digest.finish()
+}
+
+/// A digest of the marks. It does not cover what an operator and `verify` write later.
+#[must_use]
+pub fn digest(tags: &Tags) -> String {
+    let is_mark = |key: &str| MARK_KEYS.contains(&key) || key.starts_with(tags::ORIGINALS_PREFIX);
+    let mut digest = Digest::new();
+    for (key, value) in tags.iter().filter(|(key, _)| is_mark(key)) {
+        digest.text(key);
+        digest.text(value);
+    }
+    digest.finish()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn marked() -> Tags {
+        [
+            (tags::SNAPSHOT_CLUSTER, "k8s.example.com"),
+            (tags::SNAPSHOT_ETCD_CLUSTER, "main"),
+            (tags::SNAPSHOT_MEMBER, "a/a,b,c"),
+            (tags::RECOVERY_POINT, "2026-11-23T02:00:00Z"),
+            (
+                tags::VOLUME,
+                "id=vol-a type=gp3 size=20 iops=3000 throughput=125 zone=eu-central-1a \
+                 encrypted=false",
+            ),
+            (tags::TRIGGER, "schedule"),
+            ("etcd-backup/tags/1", "team=x"),
+        ]
+        .map(|(key, value)| (key.to_owned(), value.to_owned()))
+        .into()
+    }
+
+    #[test]
+    fn every_mark_is_needed_and_named_where_it_is_missing() {
+        assert_eq!(
+            Marks::read(&marked()).expect("marks").lineage.to_string(),
+            "member a of main of k8s.example.com"
+        );
+        for key in MARK_KEYS {
+            for value in [None, Some("?")] {
+                let mut tags = marked();
+                tags.remove(key);
+                tags.extend(value.map(|value| (key.to_owned(), value.to_owned())));
+                assert_eq!(Marks::read(&tags), Err(Unmarked(key)), "{value:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn whatever_mark_changes_the_digest_does_and_nothing_else_changes_it() {
+        let before = digest(&marked());
+        assert_eq!(before.len(), 32);
+        for key in marked().keys() {
+            let mut tags = marked();
+            tags.get_mut(key).expect("the tag").push('x');
+            assert_ne!(digest(&tags), before, "{key} changed");
+            tags.remove(key);
+            assert_ne!(digest(&tags), before, "{key} removed");
+        }
+        let mut tags = marked();
+        tags.extend(
+            [tags::KEEP, tags::VERIFIED, "team"].map(|key| (key.to_owned(), "true".to_owned())),
+        );
+        assert_eq!(digest(&tags), before);
+        tags.insert("etcd-backup/tags/2".to_owned(), String::new());
+        assert_ne!(digest(&tags), before, "one was added");
+    }
+}

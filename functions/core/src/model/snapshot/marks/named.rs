@@ -1,0 +1,44 @@
+//! Finds out what a resource belongs to, whoever wrote its tags.
+
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
+use crate::model::ec2::tags::{self, Tags};
+
+/// What tags say about a resource: this tool's marks of a snapshot, or kops' tags. Some tools copy
+/// those of a volume to its snapshots.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Named<'a> {
+    pub cluster: Option<&'a str>,
+    pub etcd_cluster: Option<&'a str>,
+    /// The value of the etcd tag.
+    pub member: Option<&'a str>,
+}
+
+impl<'a> Named<'a> {
+    /// `None` if there are several etcd tags.
+    pub(crate) fn by(tags: &'a Tags) -> Option<Self> {
+        let word = |key| tags.get(key).map(String::as_str);
+        if let member @ Some(_) = word(tags::SNAPSHOT_MEMBER) {
+            return Some(Self {
+                cluster: word(tags::SNAPSHOT_CLUSTER),
+                etcd_cluster: word(tags::SNAPSHOT_ETCD_CLUSTER),
+                member,
+            });
+        }
+        let mut etcd_tags = tags::etcd_tags(tags);
+        let (etcd_cluster, member) = etcd_tags.next().unzip();
+        etcd_tags.next().is_none().then(|| Self {
+            cluster: word(tags::CLUSTER),
+            etcd_cluster,
+            member,
+        })
+    }
+
+    /// The etcd cluster, if the tags name one.
+    pub(crate) fn etcd_cluster(self) -> Option<EtcdClusterId> {
+        let cluster = Cluster::parse(self.cluster?).ok()?;
+        Some(EtcdClusterId {
+            cluster,
+            name: EtcdCluster::parse(self.etcd_cluster?).ok()?,
+        })
+    }
+}

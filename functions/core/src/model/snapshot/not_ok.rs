@@ -1,0 +1,49 @@
+//! Tells the operator what was found in a snapshot that is restored although it is not `ok`.
+
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{Lineage, SnapshotId};
+use crate::model::ec2::printable;
+use crate::model::raft::verdict::{Verdict, Verified};
+
+/// `None` if the snapshot was found `ok`.
+pub(crate) fn warning(
+    snapshot: &SnapshotId,
+    lineage: &Lineage,
+    found: &Verified,
+) -> Option<Warning> {
+    if found.verdict == Verdict::Ok {
+        return None;
+    }
+    let cannot_start = found
+        .position
+        .as_ref()
+        .is_some_and(|position| !position.can_start);
+    let message = if cannot_start {
+        format!(
+            "etcd-manager cannot start member {} of {} from {snapshot}, because its file `state` \
+             or its keys are empty or damaged. If the other members are a quorum, they start \
+             first, and you replace this one afterwards. Otherwise repair these files on its new \
+             node (docs/restore.md#etcd-manager-does-not-start-etcd)",
+            lineage.member, lineage.etcd_cluster.name
+        )
+    } else {
+        was_found(snapshot, found)
+    };
+    Some(lineage.warning(WarningType::SnapshotNotOk, message))
+}
+
+/// `snap-… was found corrupt: both meta pages are bad`.
+pub(crate) fn was_found(
+    snapshot: &SnapshotId,
+    Verified {
+        verdict, reason, ..
+    }: &Verified,
+) -> String {
+    match reason {
+        Some(reason) => format!(
+            "{snapshot} was found {verdict}: {}",
+            printable::sentence(reason)
+        ),
+        None => format!("{snapshot} was found {verdict}"),
+    }
+}
