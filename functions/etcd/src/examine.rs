@@ -5,22 +5,17 @@ use std::sync::Arc;
 use etcd_backup_core::contract::findings::{EtcdId, Findings};
 use etcd_backup_core::contract::point::Verdict;
 
-use crate::after_start;
 use crate::bbolt::Db;
 use crate::blocks::{Blocks, Unreadable};
-use crate::data_dir;
 use crate::examined::{Depth, ExaminedVolume};
 use crate::fault::Fault;
 use crate::files::{self, Files};
 use crate::log::{self, Log};
-use crate::pki;
 use crate::problems::Problems;
-use crate::room;
-use crate::start;
-use crate::state;
 use crate::store::{self, Store};
 use crate::version::V3_7;
 use crate::wal::Replay;
+use crate::{after_start, data_dir, pki, room, start, state};
 
 /// This also applies to the volume of a new cluster whose etcd has not started yet.
 const NO_DATA_DIRECTORY: &str = "no etcd data directory: neither data/<token>/member nor \

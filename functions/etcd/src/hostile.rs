@@ -10,13 +10,10 @@ use crate::bbolt::Db;
 use crate::bbolt::testing::{DbFile, PAGE, value};
 use crate::database::check_db;
 use crate::fault::Fault;
-use crate::files::File;
-use crate::files::InMemory;
-use crate::protobuf;
-use crate::snap;
-use crate::store;
+use crate::files::{File, InMemory};
 use crate::wal::testing::{self, Log};
 use crate::wal::{self, Position};
+use crate::{protobuf, snap, store};
 
 /// A file that counts the bytes that are read.
 struct Counted {

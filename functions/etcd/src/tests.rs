@@ -2,10 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::Blocks;
-use crate::Unreadable;
 use crate::fault::Fault;
 use crate::files::{Entry, File, Files, Free, InMemory, Kind};
+use crate::{Blocks, Unreadable};
 
 /// A volume in memory.
 pub(crate) struct Bytes(pub(crate) Vec<u8>);

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::discovery::{FoundEtcdCluster, FoundMember};
 use super::plan::{MemberPlan, NewSnapshot, Step, Taken};
 use super::problem::MemberProblem;
-use super::request::{Request, Settings, Trigger};
+use super::request::{Request, Trigger};
 use super::slot_snapshots::SlotSnapshots;
 use super::snapshot_tags::snapshot_tags;
 use crate::contract::advice::Text;
@@ -19,9 +19,11 @@ use crate::model::ec2::{printable, tags};
 use crate::model::point::ailment::{Ailment, ailment};
 use crate::model::point::lost::{Lost, has_data, with_data};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::model::recovery::history::Unfinished;
+use crate::model::recovery::record::Record;
+use crate::model::restores::under_way::UnderWay;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::provenance::{asked_until, fits};
-use crate::recover::{Record, Unfinished};
-use crate::restore::UnderWay;
 use crate::text;
 
 /// What the plan of one etcd cluster depends on.
@@ -29,7 +31,7 @@ pub(super) struct Context<'a> {
     pub(super) etcd_cluster: &'a EtcdClusterId,
     pub(super) slot: Slot,
     pub(super) request: &'a Request,
-    pub(super) settings: &'a Settings,
+    pub(super) settings: &'a BackupSettings,
     pub(super) now: Timestamp,
     /// Those of all etcd clusters.
     pub(super) volumes: &'a [Volume],

@@ -14,8 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::backup::Observed;
-use crate::contract::advice::{Remedy, Text};
-use crate::contract::backup::{Event, MigrationAnswer, Outcome, TakenOver};
+use crate::contract::backup::{MigrationAnswer, Outcome, TakenOver};
 use crate::contract::point::PointState;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, VolumeId, Zone};
@@ -27,24 +26,6 @@ use crate::model::point::recovery_point::{Flaw, RecoveryPoint, group};
 use crate::model::snapshot::marks::{Description, Marks, Named, digest, etcd_cluster_digest, pack};
 use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
 use crate::model::snapshot::{OurSnapshot, Snapshot};
-use crate::text;
-
-/// What to do about such snapshots.
-pub(crate) fn take_them_over() -> Text {
-    let migrate = Event {
-        migrate: Some(true),
-        ..Event::default()
-    };
-    text![
-        "Take them over (docs/upgrade.md#from-01). To see first what that changes, ",
-        Remedy::send(Event {
-            dry_run: Some(true),
-            ..migrate.clone()
-        }),
-        ". To do it, ",
-        Remedy::send(migrate),
-    ]
-}
 
 /// What a migration will do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -216,36 +197,6 @@ fn pin_the_newest_sound(points: &mut [FormerPoint], former: &[Snapshot]) -> Vec<
         );
     }
     warnings
-}
-
-/// Warnings about the recovery points of version 0.1 that wait to be taken over, one for each etcd
-/// cluster.
-pub(crate) fn waiting(
-    doubtful: &[Doubtful],
-    is_meant: impl Fn(&EtcdClusterId) -> bool,
-) -> Vec<Warning> {
-    let mut slots: BTreeMap<&EtcdClusterId, BTreeSet<Slot>> = BTreeMap::new();
-    for one in doubtful.iter().filter(|one| one.doubt == Doubt::Former) {
-        let Some(etcd_cluster) = one.etcd_cluster.as_ref().filter(|one| is_meant(one)) else {
-            continue;
-        };
-        slots.entry(etcd_cluster).or_default().extend(one.slot);
-    }
-    let warning = |(etcd_cluster, slots): (&EtcdClusterId, BTreeSet<Slot>)| {
-        let newest = slots
-            .last()
-            .map(|newest| format!(", the newest of {newest}"))
-            .unwrap_or_default();
-        let message = text![
-            format!(
-                "{etcd_cluster}: recovery points of version 0.1 do not count yet: {}{newest}. ",
-                slots.len()
-            ),
-            take_them_over(),
-        ];
-        etcd_cluster.warning(WarningType::MigrationNeeded, message)
-    };
-    slots.into_iter().map(warning).collect()
 }
 
 impl MigrationPlan {

@@ -37,10 +37,9 @@ pub use crate::contract::backup::{
 pub use metrics::EtcdClusterMetrics;
 pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
 pub use plan::{BackupPlan, EtcdClusterPlan, MemberPlan, NewSnapshot, Observed, Step, Taken};
-pub(crate) use planner::MISSED_FOR;
 pub use planner::plan;
 pub use problem::MemberProblem;
 pub use prune::{Deletion, PlannedPoint, PrunePlan, PruneReason};
 pub use report::{Report, cause, report, report_unobserved};
-pub use request::{Request, Settings, Trigger};
+pub use request::{Request, Trigger};
 pub use token_bucket::{Bucket, CallRate, PendingLimit};

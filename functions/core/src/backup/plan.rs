@@ -14,12 +14,12 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::ailment::Ailment;
 use crate::model::point::lost::Lost;
+use crate::model::recovery::history::Unfinished;
 use crate::model::snapshot::SnapshotState;
 use crate::model::snapshot::marks::Description;
-use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
-use crate::recover::Unfinished;
 
 /// How many snapshots a Kubernetes cluster gets before it is the others' turn. kops makes two or
 /// three etcd clusters, and etcd advises against more than seven members.

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use super::discovery::{self, FoundEtcdCluster};
 use super::members::Context;
 use super::plan::{BackupPlan, EtcdClusterPlan, MemberPlan, Observed, Step};
 use super::problem::MemberProblem;
 use super::prune::{Protections, plan_prune};
-use super::request::{Request, Settings, Trigger};
+use super::request::{Request, Trigger};
 use super::slot_snapshots::{Seen, SlotSnapshots};
 use crate::contract::advice::Text;
 use crate::contract::point::PointState;
@@ -19,25 +19,24 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::inventory::missed::is_recent;
+use crate::model::inventory::uncounted::{Existing, Uncounted};
 use crate::model::point::lost::Lost;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::point::retention::KeepReason;
+use crate::model::recovery::history::{self, Unfinished};
+use crate::model::restores::under_way::UnderWay;
+use crate::model::restores::under_way::under_way;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::marks::Named;
-use crate::model::snapshot::uncounted::{Existing, Uncounted};
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
-use crate::recover::{self, Unfinished};
-use crate::restore::{UnderWay, under_way};
-
-/// For this long, an etcd cluster without volumes fails the run, even if no setting names its
-/// cluster. Then it counts as deleted on purpose.
-pub(crate) const MISSED_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// Decides a run.
 #[must_use]
 pub fn plan(
     observed: Observed,
     request: &Request,
-    settings: &Settings,
+    settings: &BackupSettings,
     now: Timestamp,
 ) -> BackupPlan {
     let locks_warning = observed.locks_warning();
@@ -73,7 +72,7 @@ pub fn plan(
         request.scope.contains(etcd_cluster)
             && (one.newest.is_some_and(|newest| is_recent(newest, now)) || is_left())
     });
-    let mut recoveries = recover::unfinished(&records, &volumes);
+    let mut recoveries = history::unfinished(&records, &volumes);
     recoveries.retain(|etcd_cluster, _| request.scope.contains(etcd_cluster));
     warnings.extend(
         recoveries
@@ -111,7 +110,7 @@ pub fn plan(
             points: &points,
             restores,
             recovery: recoveries.get(&etcd_cluster),
-            recovered: recover::kept(&records, &etcd_cluster, &points),
+            recovered: history::kept(&records, &etcd_cluster, &points),
             locked: &locked,
             locks_unknown: locks_unknown.is_some(),
             touched,
@@ -146,11 +145,6 @@ pub fn plan(
         doubtful: seen.doubtful,
         warnings,
     }
-}
-
-/// Whether an etcd cluster that had a snapshot at this time is still missed if it has no volumes.
-fn is_recent(newest: Timestamp, now: Timestamp) -> bool {
-    now.duration_since(newest) < MISSED_FOR
 }
 
 /// The unfinished restores. Each one causes a warning, unless it is part of a recovery.

@@ -1,11 +1,10 @@
 //! What can be wrong with a member.
 
 use crate::contract::advice::{Shell, Text, Tool, switch};
-use crate::field;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::volume::VolumeState;
 use crate::model::ec2::{printable, tags};
-use crate::text;
+use crate::{field, text};
 
 /// What is wrong with a member, or with a volume that claims one.
 #[derive(Debug, Clone, PartialEq, Eq)]

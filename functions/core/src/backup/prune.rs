@@ -5,11 +5,11 @@ use std::fmt;
 
 use jiff::SignedDuration;
 
-use super::request::Settings;
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
 use crate::model::point::retention::{KeepReason, judge};
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// A partial point is deleted when it is this much older than the newest point that counts.
@@ -97,7 +97,7 @@ pub(super) struct Protections<'a> {
 pub(super) fn plan_prune(
     points: &[RecoveryPoint],
     this_run: Slot,
-    settings: &Settings,
+    settings: &BackupSettings,
     protections: &Protections<'_>,
 ) -> PrunePlan {
     let complete: Vec<&RecoveryPoint> = points

@@ -18,6 +18,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Lineage};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
+use crate::model::point::failed_backup::FailedBackup;
 use crate::model::point::lost::Lost;
 use crate::model::point::recovery_point::{PointState, millis, skew};
 use crate::model::snapshot::SnapshotState;
@@ -108,22 +109,9 @@ pub fn report_unobserved(slot: Slot, why: Text) -> Report {
 }
 
 impl Report {
-    /// The report of a run, or of a snapshot, that failed before there were any figures.
-    pub(crate) fn failed(
-        slot: Slot,
-        points: Vec<PointReport>,
-        warnings: Vec<Warning>,
-        failure: Text,
-    ) -> Self {
-        let result = BackupResult {
-            outcome: Outcome::Incomplete,
-            slot: slot.time(),
-            recovery_points: points,
-            pruned: Vec::new(),
-            kept: 0,
-            kept_points: None,
-            warnings,
-        };
+    /// The report of a run that failed before there were any figures.
+    fn failed(slot: Slot, points: Vec<PointReport>, warnings: Vec<Warning>, failure: Text) -> Self {
+        let FailedBackup { result, failure } = FailedBackup::new(slot, points, warnings, failure);
         Self {
             result,
             failure: Some(failure),

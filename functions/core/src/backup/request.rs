@@ -2,19 +2,18 @@
 
 use std::time::Duration;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use crate::contract::advice::{Text, about};
 use crate::contract::backup::Event;
-use crate::field;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::{ClusterSet, Scope};
-use crate::model::ec2::slot::{Period, Slot};
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::Tags;
-use crate::model::point::retention::Policy;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::marks::{Description, digest, etcd_cluster_digest};
 use crate::model::snapshot::provenance::fits;
-use crate::text;
+use crate::{field, text};
 
 /// What started a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,7 +80,7 @@ impl Request {
     /// The run's slot: that of the scheduled time, or for a backup by hand, the second of the
     /// invocation.
     #[must_use]
-    pub fn slot(&self, settings: &Settings, now: Timestamp) -> Slot {
+    pub fn slot(&self, settings: &BackupSettings, now: Timestamp) -> Slot {
         match self.trigger {
             Trigger::Schedule(time) => settings.period.slot(time),
             Trigger::Manual => Slot::at(now),
@@ -91,7 +90,7 @@ impl Request {
     /// How long a scheduled run may still take before the next one begins. No limit for a run by
     /// hand, or if the next one has already begun.
     #[must_use]
-    pub fn time_left(&self, settings: &Settings, now: Timestamp) -> Option<Duration> {
+    pub fn time_left(&self, settings: &BackupSettings, now: Timestamp) -> Option<Duration> {
         let Trigger::Schedule(time) = self.trigger else {
             return None;
         };
@@ -116,25 +115,6 @@ impl Request {
     }
 }
 
-/// The function's settings.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
-    /// `RETENTION`.
-    pub policy: Policy,
-    /// `PRUNE`.
-    pub prune: bool,
-    /// `SLOT`.
-    pub period: Period,
-    /// `MAX_PRUNE`: the limit of deletions per etcd cluster and run.
-    pub max_prune: usize,
-    /// `MAX_SKEW`: a larger skew causes a warning.
-    pub max_skew: SignedDuration,
-    /// `SNAPSHOT_TAGS`: the tags that policies require on every snapshot.
-    pub required_tags: Tags,
-    /// `COPY_LABELS`: whether a volume's labels are tags of its snapshots too.
-    pub copy_labels: bool,
-}
-
 impl Request {
     /// Accepts a scheduled time, unless it is in the future: no snapshot is taken before its slot.
     /// `id` is the invocation's.
@@ -142,7 +122,7 @@ impl Request {
         time: Timestamp,
         id: &str,
         clusters: &ClusterSet,
-        settings: &Settings,
+        settings: &BackupSettings,
         now: Timestamp,
     ) -> Result<Self, Text> {
         let slot = settings.period.slot(time);

@@ -3,16 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::discovery::FoundMember;
-use crate::backup::migration::waiting;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::printable;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::inventory::former::waiting;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::marks::etcd_cluster_digest;
-use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::model::snapshot::provenance::{Doubt, Doubtful};
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::problem::MemberProblem;
-use super::request::{Request, Settings};
+use super::request::Request;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::required_tags::labels_beside;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::marks::pack;
 
 /// `verify` and an operator write these later, so there must be room.
@@ -33,7 +34,7 @@ pub(super) fn snapshot_tags(
     volume: &Volume,
     etcd_cluster: (&EtcdClusterId, &str),
     slot: Slot,
-    (request, settings): (&Request, &Settings),
+    (request, settings): (&Request, &BackupSettings),
 ) -> Result<SnapshotTags, MemberProblem> {
     let mut tags = marks(volume, etcd_cluster, slot, request);
     tags.extend(settings.required_tags.clone());

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use serde_json::Value;
 
 use super::action::{
-    ButtonStyle, joined, open_etcd_cluster, open_point, plan, plan_latest, sent, undone,
+    ButtonStyle, joined, open_etcd_cluster, open_point, plan_latest, sent, undone,
 };
 use super::functions::Function;
 use super::overview::{advice, doubtful_snapshots, in_words, warnings};
@@ -14,9 +14,12 @@ use super::point::kept;
 use super::timeline::timeline;
 use super::view::Viewer;
 use super::words::{Mark, ago, at, count, foreign, list, prose};
+use crate::console::action::plan;
 use crate::contract::restore::Event;
 use crate::contract::warning::Warning;
-use crate::restore::{Finished, NextEvents, RestoreId};
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::restores::finished::Finished;
+use crate::model::restores::under_way::NextEvents;
 use crate::status::{Need, Surveyed, SurveyedMember, SurveyedPoint, SurveyedRestore};
 
 /// The most recovery points in the list.

@@ -11,15 +11,15 @@ use super::overview::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::view::Viewer;
 use super::words::{Mark, ago, at, foreign, prose, set_order};
+use crate::contract::restore::{ListedMember, ListedPoint};
+use crate::contract::verify::VerifyResult;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::retention::KeepReason;
 use crate::model::raft::verdict::{Verdict, Verified};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::fits;
-use crate::restore::{ListedMember, ListedPoint};
 use crate::status::{DoubtfulSnapshot, Surveyed, SurveyedPoint};
-use crate::verify::VerifyResult;
 
 /// Makes the view. It also covers a point that does not exist, or does not exist any more.
 #[must_use]

@@ -10,9 +10,9 @@ use super::page::{page, table};
 use super::view::Viewer;
 use super::words::{Mark, at, count, list, prose};
 use crate::contract::advice::{Part, Piece, Remedy, Step, Text};
-use crate::restore::{
-    Acceptance, Event, MemberReport, Outcome, Refusal, RefusalKind, RestoreResult, StepName,
-    StepReport, StepState,
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::restore::{
+    Acceptance, Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
 };
 
 /// Makes the view of an answer of `plan` or `restore`.

@@ -12,7 +12,7 @@ use super::action::open_point;
 use super::functions::Function;
 use super::view::Viewer;
 use super::words::{Mark, at, count};
-use crate::restore::ListedPoint;
+use crate::contract::restore::ListedPoint;
 use crate::status::{Surveyed, SurveyedPoint};
 
 const HOUR: i64 = 3_600;

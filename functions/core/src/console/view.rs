@@ -6,11 +6,10 @@ use serde_json::{Map, Value, json};
 use super::functions::Functions;
 use crate::contract::advice::{Text, about};
 use crate::contract::console::Event;
-use crate::field;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
-use crate::text;
+use crate::{field, text};
 
 /// A view.
 #[derive(Debug, Clone, PartialEq, Eq)]

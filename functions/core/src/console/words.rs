@@ -7,11 +7,11 @@ use maud::{Markup, html};
 
 use crate::contract::links;
 use crate::contract::point::SetReport;
+use crate::contract::restore::ListedPoint;
 use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::PointState;
 use crate::model::raft::verdict::Verdict;
-use crate::restore::ListedPoint;
 
 /// A moment in the form of the tool's other answers, but easier to read: `2026-11-23 02:00 UTC`.
 pub(crate) fn at(time: Timestamp) -> String {

@@ -3,7 +3,8 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::contract::advice::{Text, as_error};
+use super::advice::as_error;
+use crate::contract::advice::Text;
 use crate::contract::point::PointState;
 use crate::contract::warning::Warning;
 

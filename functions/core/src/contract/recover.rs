@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 use crate::contract::advice::{Steps, Text};
 use crate::contract::error::Refusal;
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::Cluster;
 
 /// The flags of a suggested command.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -36,26 +35,6 @@ pub struct Recover {
     /// Whether the last recovery is taken back.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub undo: bool,
-}
-
-impl Recover {
-    /// Recovers what this cluster has lost, or goes on with its recovery.
-    #[must_use]
-    pub fn of(cluster: &Cluster) -> Self {
-        Self {
-            cluster: Some(cluster.to_string()),
-            ..Self::default()
-        }
-    }
-
-    /// Goes on in this direction.
-    #[must_use]
-    pub fn going(cluster: &Cluster, way: Way) -> Self {
-        Self {
-            undo: way == Way::Back,
-            ..Self::of(cluster)
-        }
-    }
 }
 
 /// The whole command. No name in it needs quotes.

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::choose::Observed;
-use super::store::{Backup, Store};
 use crate::contract::export::{ListResult, Listed, ListedBackup, ListedPoint, Outcome};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::printable;
 use crate::model::ec2::scope::Scope;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
-use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
+use crate::model::reading::Observed;
+use crate::model::store::contents::{Backup, Store};
 
 /// Lists backups and recovery points: for each etcd cluster the `limit` newest of each kind.
 #[must_use]

@@ -4,12 +4,11 @@
 //!
 //! This module knows neither the layout of the store nor how a database is read.
 
-mod choose;
+mod due;
 mod list;
 mod report;
 mod request;
 mod restore;
-mod store;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -21,12 +20,10 @@ pub use crate::contract::export::{
 };
 
 pub use crate::model::ec2::fields::WhichPoint;
-pub use choose::{Candidate, Choice, Observed, choose, has_due};
+pub use due::has_due;
 pub use list::list;
 pub use report::{Exported, judge, needs, report, speaks_of_one_member};
-pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings, WhichSnapshot};
+pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings};
 pub use restore::{RestorePlan, Soundness, pending, plan_restore};
-pub use store::{Backup, Control, Spec, Store};
-pub(crate) use versions::{is_newer_minor, upgrades_in_place};
 pub use versions::{label, unrestorable};
 pub use watch::{ContentsDue, WatchReport, watch};

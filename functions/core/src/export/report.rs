@@ -2,18 +2,17 @@
 
 use std::time::Duration;
 
-use super::choose::Candidate;
 use super::request::RestoreRequest;
 use super::versions;
 use crate::contract::advice::{Remedy, Step, Steps};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::{Event, ExportResult, Mode, Outcome};
+use crate::contract::findings::Findings;
 use crate::contract::warning::{Warning, WarningType};
-use crate::field;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::raft::verdict::Verdict;
-use crate::text;
-use crate::verify::Findings;
+use crate::model::reading::Candidate;
+use crate::{field, text};
 
 /// Makes the answer.
 #[must_use]

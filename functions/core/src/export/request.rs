@@ -4,12 +4,12 @@ use jiff::Timestamp;
 
 use crate::contract::advice::{Text, about, valued};
 use crate::contract::export::{Event, Mode};
-use crate::field;
-use crate::model::ec2::fields::{self, WhichPoint, parsed, recovery_point};
+use crate::model::ec2::fields::{self, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
-use crate::text;
+use crate::model::reading::WhichSnapshot;
+use crate::{field, text};
 
 /// The settings of the function.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,22 +70,6 @@ pub struct RestoreRequest {
     /// Whether the operator says that etcd-manager can restore it, where the store does not show
     /// that.
     pub allow_unknown_etcd_manager: bool,
-}
-
-/// Which snapshot.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum WhichSnapshot {
-    /// A snapshot of a recovery point.
-    Point {
-        /// Of this etcd cluster.
-        etcd_cluster: EtcdClusterId,
-        /// Which point.
-        point: WhichPoint,
-        /// The snapshot of this member; if `None`, the best one.
-        member: Option<Member>,
-    },
-    /// This snapshot.
-    Snapshot(SnapshotId),
 }
 
 impl Request {

@@ -6,17 +6,16 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::report::{LOSES, restore_event, when};
 use super::request::RestoreRequest;
-use super::store::{Spec, Store};
 use super::versions::{self, Condition};
 use crate::contract::advice::{Remedy, Shell, Step, Text, Tool, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::{Event, Mode, Outcome, RestoreAnswer};
 use crate::contract::warning::{Warning, WarningType};
-use crate::field;
 use crate::model::ec2::digest::Digest;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::printable;
-use crate::text;
+use crate::model::store::contents::{Spec, Store};
+use crate::{field, text};
 
 /// A plan can be applied for this long. The mark that it was applied stays longer: a lifecycle rule
 /// counts in days.

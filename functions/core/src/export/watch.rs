@@ -5,12 +5,12 @@ use std::ops::RangeInclusive;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::store::{Backup, Store};
-use crate::backup::MISSED_FOR;
 use crate::contract::export::{Maker, Outcome, WatchResult, WatchedStore};
 use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::printable;
+use crate::model::inventory::missed::MISSED_FOR;
+use crate::model::store::contents::{Backup, Store};
 use crate::model::trial;
 
 /// In this hour of the day (UTC), the newest backup is read completely.

@@ -1,7 +1,18 @@
 //! What is there, and what it means.
 
 pub mod ec2;
+#[cfg(test)]
+pub(crate) mod fixtures;
+pub mod inventory;
+pub mod kops;
 pub mod point;
 pub mod raft;
+pub mod reading;
+pub mod recovery;
+pub mod restoration;
+pub mod restore_marks;
+pub mod restores;
+pub mod settings;
 pub mod snapshot;
+pub mod store;
 pub mod trial;

@@ -164,7 +164,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::backup::tests::fixtures::{etcd_cluster, our_snapshot};
+    use crate::model::fixtures::{etcd_cluster, our_snapshot};
     use crate::model::snapshot::SnapshotState;
 
     const OURS: &str = "try-20261221t140000-00ff.etcd-backup.invalid";

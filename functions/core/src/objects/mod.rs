@@ -8,15 +8,16 @@ use crate::contract::advice::{Remedy, Step, Steps, Text, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::findings::Findings;
 use crate::contract::objects::{Event, Mode, Named, Source};
-use crate::export::{Choice, ExportRequest, Observed, WhichSnapshot, choose};
-use crate::field;
-pub use crate::model::ec2::fields::WhichPoint;
 use crate::model::ec2::fields::{self, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::recovery_point::group;
-use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
-use crate::text;
+use crate::model::reading::choose;
+use crate::model::reading::{Choice, Observed, WhichSnapshot};
+use crate::{field, text};
+
+pub use crate::model::ec2::fields::WhichPoint;
 
 /// An accepted event.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -184,16 +185,9 @@ pub fn backwards<'a>(
         }
         named => vec![named.clone()],
     };
-    meant.into_iter().map(|which| {
-        choose(
-            observed,
-            &ExportRequest {
-                which,
-                allow_degraded: true,
-            },
-            clusters,
-        )
-    })
+    meant
+        .into_iter()
+        .map(|which| choose(observed, &which, clusters))
 }
 
 /// No recovery point has what was looked for. `read`: how many could be read. `skipped`: why the

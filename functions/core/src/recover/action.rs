@@ -1,12 +1,14 @@
 //! What the shell is told to do.
 
 use super::probe::NewSnapshot;
-use super::record::Size;
 use crate::contract::advice::Text;
 use crate::contract::error::Refusal;
 use crate::model::ec2::ids::{InstanceId, SnapshotId};
 use crate::model::ec2::tags::Tags;
-use crate::restore::{NewVolume, RestoreId, TagChange};
+use crate::model::recovery::record::Size;
+use crate::model::restoration::new_volume::NewVolume;
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::restore_marks::parking::TagChange;
 
 /// The next action of a recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -4,18 +4,18 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::action::{Action, Call, Due, Next, Phase, call_all, stop_if, try_all};
 use super::health::{Health, Watched};
-use super::history::{self, Contradiction, LAG};
 use super::nodes::Nodes;
 use super::observed::{Observed, Settings};
 use super::probe::{self, Probes, Taken};
-use super::record::{Mark, Record};
 use super::versions::Versions;
 use super::volumes::Volumes;
 use super::way_back::Initiator;
 use super::{outage, store};
 use crate::contract::error::Refusal;
 use crate::contract::recover::Way;
-use crate::restore::RestoreId;
+use crate::model::recovery::history::{self, Contradiction, LAG};
+use crate::model::recovery::record::{Mark, Record};
+use crate::model::restore_marks::id::RestoreId;
 use crate::text;
 
 /// How long a phase waits. A lifecycle hook and a load balancer can hold a node for ten minutes,

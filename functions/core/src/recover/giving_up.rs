@@ -8,15 +8,15 @@ use jiff::Timestamp;
 
 use super::action::{Action, Due, Next, Phase};
 use super::course::{Course, Job};
-use super::history::{self, Contradiction};
 use super::nodes::Nodes;
 use super::observed::{Observed, Settings};
 use super::probe;
-use super::record::{Mark, Record};
 use super::versions::Versions;
 use super::way_back::Initiator;
 use crate::contract::recover::Way;
 use crate::model::ec2::volume::VolumeState;
+use crate::model::recovery::history::{self, Contradiction};
+use crate::model::recovery::record::{Mark, Record};
 use crate::text;
 
 /// Decides the next action of a run that has given up. It is `Done` at once if the run has left no

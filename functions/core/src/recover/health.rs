@@ -9,12 +9,12 @@ use super::nodes::Nodes;
 use super::observed::{Observed, Settings};
 use super::probe::{self, Probes, Taken};
 use super::proof::Baseline;
-use super::record::{Mark, Record};
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::ec2::printable;
 use crate::model::ec2::volume::Volume;
 use crate::model::raft::{LogEnd, Position, quorum};
+use crate::model::recovery::record::{Mark, Record};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::text;
 

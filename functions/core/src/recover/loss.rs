@@ -11,11 +11,11 @@ use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
+use crate::model::kops::discovery::claims;
 use crate::model::point::lost::{Lost, has_data, is_blank};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::marks::unpack;
-use crate::restore::claims;
 use crate::text;
 
 /// What is left of an etcd cluster.

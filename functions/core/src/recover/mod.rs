@@ -7,10 +7,8 @@
 //! nodes run again.
 
 // What is known.
-mod history;
 mod observed;
 mod probe;
-mod record;
 
 // Whether it may begin, and what it would do.
 mod loss;
@@ -20,7 +18,9 @@ mod propose;
 mod propose_new;
 mod propose_undo;
 mod ready;
+mod restoration;
 mod store;
+mod survivors;
 mod versions;
 
 // The way there, and back.
@@ -45,8 +45,6 @@ pub use crate::contract::recover::{
 pub use action::{Action, Call, Next, Phase};
 pub use course::{HELP_AFTER, Job, next};
 pub use giving_up::after_giving_up;
-pub use history::{LAG, Unfinished};
-pub(crate) use history::{kept, unfinished};
 pub use nodes::group_names;
 pub use observed::{
     FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle, Observed,
@@ -54,5 +52,4 @@ pub use observed::{
 };
 pub use probe::NewSnapshot;
 pub use propose::{Proposal, Proposed, Request, by_hand, propose};
-pub use record::{Record, Size};
 pub use report::{Stop, ended, refused, repeated, stopped};

@@ -5,17 +5,16 @@
 use std::collections::BTreeMap;
 
 use super::action::{Action, Call, Due, call_all};
-use super::history::LAG;
 use super::observed::{FailedLaunch, Group, Instance, InstanceState, Launch, Observed};
-use super::record::{Mark, Record, Size, Sizes};
 use super::volumes::Volumes;
-use crate::contract::advice::{Shell, Text, Tool};
+use crate::contract::advice::{Shell, Text, Tool, join};
 use crate::contract::recover::GroupReport;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{Cluster, Zone};
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
-use crate::restore::join;
+use crate::model::recovery::history::LAG;
+use crate::model::recovery::record::{Mark, Record, Size, Sizes};
 use crate::text;
 
 /// kops names a group `<instance group>.masters.<cluster>` or

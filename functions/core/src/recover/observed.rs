@@ -4,27 +4,28 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::record::{Record, Size};
 use crate::contract::findings::Findings;
-use crate::export::Control;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
-use crate::model::raft::{Position, quorum};
+use crate::model::kops::discovery::{listed, live};
+use crate::model::raft::{Position, findings, quorum};
+use crate::model::recovery::record::{Record, Size};
+use crate::model::restoration::encryption::DefaultEncryption;
+use crate::model::settings::{BackupSettings, RestoreSettings};
 use crate::model::snapshot::Snapshot;
-use crate::restore::{self, DefaultEncryption, listed, live};
-use crate::{backup, verify};
+use crate::model::store::contents::Control;
 
 /// The settings of the functions whose work a recovery does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     /// For the volumes.
-    pub restore: restore::Settings,
+    pub restore: RestoreSettings,
     /// For the snapshots.
-    pub backup: backup::Settings,
+    pub backup: BackupSettings,
 }
 
 /// Everything that is known about one cluster.
@@ -282,7 +283,7 @@ impl Observed {
 
     /// Where the member of a snapshot stood, if it was read and has a restorable etcd.
     pub(super) fn position(&self, snapshot: &SnapshotId) -> Option<Position> {
-        verify::position(self.found.get(snapshot)?).ok()
+        findings::position(self.found.get(snapshot)?).ok()
     }
 
     /// The members of an etcd cluster, as its live volumes list them.
@@ -301,19 +302,5 @@ impl Observed {
             .map(|(_, member)| member)
             .collect();
         counted.len() >= quorum(self.members(name).len())
-    }
-
-    /// The same for a restore.
-    pub(super) fn for_restore(
-        &self,
-        volumes: Vec<Volume>,
-        snapshots: Vec<Snapshot>,
-    ) -> restore::Observed {
-        restore::Observed {
-            volumes,
-            snapshots,
-            encryption: self.encryption.clone(),
-            ..restore::Observed::default()
-        }
     }
 }

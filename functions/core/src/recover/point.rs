@@ -4,7 +4,7 @@ use jiff::Timestamp;
 
 use super::observed::Observed;
 use super::propose::{Halt, Request, by_hand_for};
-use crate::contract::advice::{Remedy, Text};
+use crate::contract::advice::{Remedy, Text, join};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::findings::Findings;
 use crate::contract::recover::Recover;
@@ -13,12 +13,12 @@ use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::{printable, tags};
+use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::point::replaced_data::{self, KEPT_FOR, Replacement};
 use crate::model::raft::quorum;
 use crate::model::raft::verdict::{self, Verdict};
 use crate::model::snapshot::{OurSnapshot, Snapshot, not_ok};
-use crate::restore::{join, verify_event};
 use crate::text;
 
 /// How many newer points are read only to see whether they have a sound quorum. The operator waits

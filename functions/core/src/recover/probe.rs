@@ -7,10 +7,10 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::action::{Action, Due};
 use super::observed::{Observed, Settings};
-use super::record::Record;
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::tags::{self, Tags};
+use crate::model::recovery::record::Record;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 /// By how much a record's times may be ahead of EC2's. They are estimated from its last response.

@@ -6,20 +6,20 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 
 use super::action::Call;
-use super::history::{self, Unfinished};
 use super::observed::{Observed, Settings};
 use super::outage;
 use super::point::{Points, as_read};
 use super::propose_undo::undo;
-use super::record::{Mark, Record, Restored};
 use crate::contract::advice::{Fields, Remedy, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Answer, Recover, Way};
 use crate::contract::restore::{Event, Mode};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
+use crate::model::recovery::history::{self, Unfinished};
+use crate::model::recovery::record::{Mark, Record, Restored};
+use crate::model::restore_marks::id::RestoreId;
 use crate::model::snapshot::Snapshot;
-use crate::restore::RestoreId;
 use crate::text;
 
 /// For this long after its end, the same command only reports a recovery. It may have been killed

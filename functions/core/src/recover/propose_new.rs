@@ -2,25 +2,25 @@
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, Timestamp};
-
 use super::action::Call;
 use super::loss::Loss;
 use super::point::Points;
 use super::propose::{Halt, MAIN, Proposed, Proposing, Request, by_hand_for, refuse};
-use super::record::{Intent, Mark, Record, Restored};
-use super::{history, nodes, outage, volumes};
-use crate::backup::MISSED_FOR;
-use crate::contract::advice::{Shell, Tool};
+use super::restoration::{Checked, Restoration, RestoredMember};
+use super::{nodes, outage};
+use crate::contract::advice::{Shell, Tool, join};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Recover, Way};
-use crate::contract::warning::{Warning, WarningType};
+use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
+use crate::model::inventory::missed::MISSED_FOR;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::history;
+use crate::model::recovery::record::{Intent, Mark, Record, Restored};
+use crate::model::restore_marks::role::Made;
 use crate::model::snapshot::Snapshot;
-use crate::restore::{self, RestoreId, RestorePlan, join};
 use crate::text;
 
 impl Proposing<'_> {
@@ -71,36 +71,21 @@ impl Proposing<'_> {
                 self.must_not_be_discarded(points, point)?;
             }
             let plan = self.plan(points, point, snapshots)?;
-            let is_told = |warning: &&Warning| {
-                !matches!(
-                    warning.kind,
-                    WarningType::RefusalOverridden
-                        | WarningType::VolumeReplaced
-                        | WarningType::DataReplaced
-                        | WarningType::WritesLost
-                        | WarningType::SnapshotNotOk
-                )
-            };
             warnings.extend(points.passed_over(point, request.at)?);
             warnings.extend(points.not_ok(point, self.now));
-            warnings.extend(plan.warnings.iter().filter(is_told).cloned());
-            asked.extend(
-                plan.would_retire(&observed.volumes, self.now)
-                    .into_iter()
-                    .take(1)
-                    .map(|(_, change)| Call::Retag(change)),
-            );
-            let member = |one: &restore::MemberPlan| {
+            warnings.extend(plan.warnings);
+            asked.extend(plan.retirement.map(Call::Retag));
+            let member = |one: &RestoredMember| {
                 (
-                    one.lineage.member.clone(),
-                    (one.new.snapshot.clone(), one.stage, one.old.clone()),
+                    one.member.clone(),
+                    (one.snapshot.clone(), one.stage, one.old.clone()),
                 )
             };
             let survivors = loss.has_lost_quorum().then(|| loss.with_data.clone());
             let one = Restored {
                 point: point.slot.time(),
                 survivors,
-                size: plan.apply.size,
+                size: plan.size,
                 members: plan.members.iter().map(member).collect(),
             };
             etcd.insert(points.etcd_cluster.name.clone(), one);
@@ -297,10 +282,10 @@ impl Proposing<'_> {
         points: &Points<'_>,
         point: &RecoveryPoint,
         snapshots: &[Snapshot],
-    ) -> Result<RestorePlan, Halt> {
+    ) -> Result<Checked, Halt> {
         let mut volumes = self.observed.volumes.clone();
         volumes.retain(|volume| {
-            let is_void = |(_, made): (_, restore::Made<'_>)| {
+            let is_void = |(_, made): (_, Made<'_>)| {
                 self.records
                     .iter()
                     .any(|record| record.id.as_str() == made.restore)
@@ -308,20 +293,16 @@ impl Proposing<'_> {
             !volume.waits_for().is_some_and(is_void)
                 || tags::etcd_tags(&volume.tags).next().is_some()
         });
-        // No volume can be of this restore yet, whatever its age says.
-        let later = volumes
-            .iter()
-            .map(|volume| volume.created)
-            .fold(self.now, Timestamp::max);
-        let id = RestoreId::new(
-            later
-                .checked_add(SignedDuration::from_secs(1))
-                .unwrap_or(later),
-            0,
-        );
-        let request = volumes::request(&id, points.etcd_cluster.clone(), point.slot);
-        let observed = self.observed.for_restore(volumes, snapshots.to_vec());
-        let plan = restore::plan(&observed, &request, &self.settings.restore, self.now)?;
+        let plan = Restoration {
+            id: self.id,
+            etcd_cluster: &points.etcd_cluster,
+            slot: point.slot,
+            volumes: &volumes,
+            snapshots,
+            encryption: self.observed.encryption.as_ref(),
+            settings: &self.settings.restore,
+        }
+        .check(self.now)?;
         match Refusal::all(&plan.refusals) {
             Some(refusal) if refusal.kind == RefusalKind::RestoreInProgress => Err(refusal.into()),
             Some(refusal) => {

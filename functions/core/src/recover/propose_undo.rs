@@ -1,13 +1,12 @@
 //! Says what the undo of the last recovery would do.
 
-use super::history::{self, Contradiction};
 use super::nodes;
 use super::propose::{Halt, Proposed, Proposing};
-use super::record::{Mark, Record, Undo};
-use crate::contract::advice::Text;
+use crate::contract::advice::{Text, join};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Recover, Way};
-use crate::restore::join;
+use crate::model::recovery::history::{self, Contradiction};
+use crate::model::recovery::record::{Mark, Record, Undo};
 use crate::text;
 
 pub(super) fn undo(proposing: &Proposing<'_>) -> Result<Proposed, Halt> {

@@ -5,13 +5,13 @@ use super::action::{Action, Call};
 use super::nodes::Nodes;
 use super::probe::{self, Probes, Taken};
 use super::propose::{Halt, Proposal, Proposed, Proposing, by_hand, refuse};
-use super::record::{Mark, Record};
 use super::versions::Versions;
 use super::volumes::Volumes;
 use super::{report, store};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Answer, Recover, Way};
 use crate::contract::warning::Warning;
+use crate::model::recovery::record::{Mark, Record};
 use crate::text;
 
 impl Proposing<'_> {

@@ -8,9 +8,8 @@ use super::course::{Course, Job};
 use super::nodes::Nodes;
 use super::observed::{Instance, InstanceState, Observed, Settings};
 use super::point::Points;
-use super::record::{Entry, Mark, Record};
 use super::undo_limits;
-use crate::contract::advice::{Remedy, Shell, Step, Steps, Text};
+use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, join};
 use crate::contract::error::Refusal;
 use crate::contract::objects;
 use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Recover, Way};
@@ -18,9 +17,12 @@ use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::claimants;
+use crate::model::kops::spec::larger_in_spec;
+use crate::model::kops::terraform;
 use crate::model::point::lost::{Leftovers, join_empty};
+use crate::model::recovery::record::{Entry, Mark, Record};
 use crate::model::snapshot::Snapshot;
-use crate::restore::{Terraform, claimants, join, larger_in_spec};
 use crate::text;
 
 /// The result of a request that was refused.
@@ -487,7 +489,7 @@ fn survivors<'a>(observed: &'a Observed, record: &'a Record) -> impl Iterator<It
 fn terraform(observed: &Observed, record: &Record) -> Step {
     let entries: Vec<_> = record.entries().collect();
     let live = |entry: &Entry<'_>| claimants(&observed.volumes, &entry.lineage).next();
-    let learns = Terraform::learns(
+    let learns = terraform::learns(
         entries
             .iter()
             .filter_map(|entry| Some((entry.lineage.clone(), live(entry)?.id.as_str()))),
@@ -495,7 +497,7 @@ fn terraform(observed: &Observed, record: &Record) -> Step {
     if entries
         .iter()
         .filter_map(live)
-        .any(|volume| Terraform::is_named_in(&volume.tags))
+        .any(|volume| terraform::is_named_in(&volume.tags))
     {
         return Step::new(text!["Terraform's state has other volumes. ", learns]);
     }

@@ -3,12 +3,11 @@
 use super::action::{Action, Call, Due, call_all, stop_if};
 use super::nodes::Nodes;
 use super::observed::{Group, Instance, InstanceState, Lifecycle};
-use super::record::Size;
-use crate::contract::advice::{Shell, Text};
+use crate::contract::advice::{Shell, Text, join};
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::InstanceId;
 use crate::model::ec2::volume::Volume;
-use crate::restore::join;
+use crate::model::recovery::record::Size;
 use crate::text;
 
 const NO_NEW_NODE: &str = "No new node starts while an old one may run";

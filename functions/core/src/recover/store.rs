@@ -2,11 +2,11 @@
 //! there (docs/restore.md#what-destroys-a-healthy-etcd-cluster).
 
 use super::observed::{Observed, Store};
-use super::record::Record;
 use super::versions::Versions;
 use crate::contract::advice::{Shell, Text, Tool};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::ids::EtcdCluster;
+use crate::model::recovery::record::Record;
 use crate::text;
 
 /// What is in the way if the nodes start in the record's direction. The snapshots [to

@@ -1,12 +1,11 @@
 //! Warns where an undo does less than an operator may expect.
 
 use super::observed::Observed;
-use super::record::{Entry, Mark, Record};
-use crate::contract::advice::Text;
+use crate::contract::advice::{Text, join};
 use crate::contract::recover::{Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::slot::Slot;
-use crate::restore::join;
+use crate::model::recovery::record::{Entry, Mark, Record};
 use crate::text;
 
 /// The warnings before a recovery or an undo begins.

@@ -11,14 +11,14 @@
 use super::action::{Action, Call, Due, try_all};
 use super::observed::{Observed, Settings, Store};
 use super::probe::{self, Probes, Taken};
-use super::record::Record;
 use crate::contract::advice::Text;
 use crate::contract::recover::Way;
 use crate::contract::warning::{Warning, WarningType};
-use crate::export::{is_newer_minor, upgrades_in_place};
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::printable;
+use crate::model::recovery::record::Record;
 use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::model::store::version::{is_newer_minor, upgrades_in_place};
 use crate::text;
 
 const AFTER_A_FAILED_UPGRADE: &str = "docs/recover.md#after-a-failed-upgrade-of-etcd";

@@ -8,44 +8,23 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::action::{Action, Call, Due, call_all, stop_if, try_all};
-use super::history::kept_new;
 use super::observed::{Observed, Settings};
 use super::probe::NewSnapshot;
-use super::record::{Entry, Mark, Record};
-use crate::backup::{self, Trigger};
-use crate::contract::advice::Shell;
+use super::restoration::{Restoration, RestoredMember};
+use crate::contract::advice::{Shell, join};
 use crate::contract::recover::Way;
-use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
-use crate::model::ec2::scope::Scope;
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::kops::discovery::{claimants, claims};
+use crate::model::recovery::history::kept_new;
+use crate::model::recovery::record::{Entry, Mark, Record};
+use crate::model::restoration::blueprint::Blueprint;
+use crate::model::restoration::overrides::Overrides;
+use crate::model::restore_marks::parking::{TagChange, discovery, give_back, retire};
 use crate::model::snapshot::Snapshot;
-use crate::restore::{
-    self, Allow, Apply, Blueprint, Overrides, Pins, RestoreId, RestoreRequest, TagChange,
-    WhichPoint, WhichSnapshots, claimants, claims, discovery, give_back, join, retire,
-};
 use crate::text;
-
-/// The restore of one etcd cluster. Attached volumes are no obstacle, because the recovery stops
-/// their nodes.
-pub(super) fn request(id: &RestoreId, etcd_cluster: EtcdClusterId, point: Slot) -> RestoreRequest {
-    RestoreRequest {
-        id: id.clone(),
-        which: WhichSnapshots::Point {
-            etcd_cluster,
-            point: WhichPoint::Slot(point),
-            members: None,
-        },
-        zone: None,
-        replace: true,
-        cut_over: true,
-        empty_others: false,
-        apply: None,
-        allowed: [Allow::Attached].into(),
-        overrides: Overrides::default(),
-    }
-}
 
 /// The volumes of one recovery.
 #[derive(Clone, Copy)]
@@ -69,28 +48,34 @@ impl<'a> Volumes<'a> {
             settings,
             ..
         } = self;
-        let seen = observed.for_restore(observed.volumes.clone(), observed.snapshots.clone());
         let mut all = BTreeMap::new();
         for (name, restored) in &record.intent.etcd {
-            let mut stages: BTreeMap<usize, Vec<Member>> = BTreeMap::new();
-            let mut pins = Pins::default();
-            for (member, (snapshot, stage, _)) in &restored.members {
-                stages.entry(*stage).or_default().push(member.clone());
-                pins.snapshots.insert(member.clone(), snapshot.clone());
+            let members: Vec<_> = restored
+                .members
+                .iter()
+                .map(|(member, (snapshot, stage, old))| RestoredMember {
+                    member: member.clone(),
+                    snapshot: snapshot.clone(),
+                    stage: *stage,
+                    old: old.clone(),
+                })
+                .collect();
+            let drawn = Restoration {
+                id: &record.id,
+                etcd_cluster: &observed.id_of(name),
+                slot: Slot::at(restored.point),
+                volumes: &observed.volumes,
+                snapshots: &observed.snapshots,
+                encryption: observed.encryption.as_ref(),
+                settings: &settings.restore,
             }
-            let mut request = request(&record.id, observed.id_of(name), Slot::at(restored.point));
-            request.apply = Some(Apply {
-                stages: Vec::new(),
-                stage: 1,
-                pins,
-            });
-            request.overrides.size = restored.size;
-            request.overrides.initialization_rate = record.intent.rate;
-            let drawn = restore::blueprints(
-                &seen,
-                &request,
-                stages.into_values().collect(),
-                &settings.restore,
+            .blueprints(
+                &members,
+                &Overrides {
+                    size: restored.size,
+                    initialization_rate: record.intent.rate,
+                    ..Overrides::default()
+                },
             );
             for mut blueprint in drawn.map_err(|refusal| Action::stop(refusal.message))? {
                 if let Some(name) = blueprint.new.tags.get_mut(tags::NAME) {
@@ -137,33 +122,25 @@ impl<'a> Volumes<'a> {
             .filter_map(|id| observed.volume(id))
             .cloned()
             .collect();
-        let scope = Scope {
-            clusters: settings.restore.clusters.clone(),
-            etcd_cluster: None,
-        };
-        let request = backup::Request::new(record.id.as_str(), Trigger::Manual, scope);
-        let plan = backup::plan(
-            backup::Observed {
-                volumes,
-                ..backup::Observed::default()
-            },
-            &request,
-            &settings.backup,
-            now,
-        );
+        let volumes: Vec<Volume> = volumes;
         try_all(
-            plan.etcd_clusters
-                .iter()
-                .flat_map(backup::EtcdClusterPlan::new_snapshots)
-                .map(|(_, new)| {
-                    let mut tags = new.tags_without_labels();
-                    tags.insert(record.survivor_key(), new.lineage.member.to_string());
-                    Call::Snapshot(NewSnapshot {
-                        volume: new.volume.clone(),
-                        description: new.description.to_string(),
-                        tags,
-                    })
-                }),
+            super::survivors::snapshots(
+                &volumes,
+                &record.id,
+                &settings.restore.clusters,
+                &settings.backup,
+                now,
+            )
+            .into_iter()
+            .map(|new| {
+                let mut tags = new.tags_without_labels();
+                tags.insert(record.survivor_key(), new.lineage.member.to_string());
+                Call::Snapshot(NewSnapshot {
+                    volume: new.volume.clone(),
+                    description: new.description.to_string(),
+                    tags,
+                })
+            }),
         )
     }
 

@@ -5,13 +5,13 @@ use jiff::SignedDuration;
 use super::action::{Action, Call, Due, try_all};
 use super::course::Course;
 use super::probe::{self, Probes, Taken};
-use super::record::{Entry, Mark, Undo};
 use super::versions::Versions;
 use super::{nodes, store};
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::quorum;
+use crate::model::recovery::record::{Entry, Mark, Undo};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::text;
 

@@ -13,30 +13,34 @@ mod trouble;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-
-use crate::contract::advice::Text;
-use crate::contract::warning::{Warning, WarningType};
-
-pub use crate::contract::status::{EtcdClusterStatus, Need, Status};
 use need::Signs;
-pub use report::of_list;
-pub use trouble::Trouble;
 
 use crate::backup::{
-    self, EtcdClusterPlan, MemberPlan, MemberProblem, Observed, PlannedPoint, Request, Settings,
-    Trigger,
+    self, EtcdClusterPlan, MemberPlan, MemberProblem, Observed, PlannedPoint, Request, Trigger,
 };
+use crate::contract::advice::Text;
+use crate::contract::restore::ListedPoint;
+use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::inventory::list::list;
 use crate::model::point::lost::Lost;
 use crate::model::point::retention::KeepReason;
+use crate::model::recovery::history::Unfinished;
+use crate::model::restores::finished::Finished;
+use crate::model::restores::finished::finished;
+use crate::model::restores::under_way::under_way;
+use crate::model::restores::under_way::{NextEvents, UnderWay};
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::marks::etcd_cluster_digest;
 use crate::model::snapshot::provenance::Doubtful;
-use crate::recover::Unfinished;
-use crate::restore::{self, Finished, ListedPoint, NextEvents, UnderWay, finished, under_way};
+
+pub use crate::contract::status::{EtcdClusterStatus, Need, Status};
+pub use report::of_list;
+pub use trouble::Trouble;
 
 /// All etcd clusters of a scope, the most urgent first.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -131,7 +135,12 @@ pub struct SurveyedRestore {
 /// restores can only be found among the volumes that they retired, so `observed` must contain those
 /// too.
 #[must_use]
-pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Timestamp) -> Survey {
+pub fn survey(
+    observed: &Observed,
+    scope: &Scope,
+    settings: &BackupSettings,
+    now: Timestamp,
+) -> Survey {
     let planned = backup::plan(observed.clone(), &dry_run(scope), settings, now);
     let Observed {
         snapshots,
@@ -141,7 +150,7 @@ pub fn survey(observed: &Observed, scope: &Scope, settings: &Settings, now: Time
     } = observed;
     // Without volumes, `list` reports no restores. Each restore is shown with its etcd cluster
     // instead.
-    let listed = restore::list(
+    let listed = list(
         (snapshots.clone(), &[], unreadable.clone()),
         scope,
         usize::MAX,

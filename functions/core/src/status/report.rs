@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::trouble::read_a_new_point;
 use super::{EtcdClusterStatus, Need, Status, Survey, Surveyed, SurveyedMember, Trouble, survey};
-use crate::backup::{Observed, Settings};
+use crate::backup::Observed;
 use crate::contract::advice::{Remedy, Step};
 use crate::contract::point::PointState;
 use crate::contract::recover::Recover;
@@ -17,6 +17,7 @@ use crate::model::ec2::printable;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::point::retention::Policy;
+use crate::model::settings::BackupSettings;
 use crate::text;
 
 impl Survey {
@@ -47,7 +48,7 @@ pub fn of_list(
     period: Period,
     now: Timestamp,
 ) -> Vec<EtcdClusterStatus> {
-    let settings = Settings {
+    let settings = BackupSettings {
         period,
         policy: Policy::default(),
         prune: false,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::backup::{EtcdClusterPlan, Observed};
-use crate::contract::advice::{Remedy, Shell, Text, Tool};
+use crate::contract::advice::{Remedy, Shell, Text, Tool, join};
 use crate::contract::recover::Recover;
 use crate::contract::status::{MemberTrouble, Need, TroubleKind};
 use crate::contract::{backup, verify};
@@ -14,7 +14,6 @@ use crate::model::ec2::volume::Volume;
 use crate::model::point::ailment::Ailment;
 use crate::model::point::lost::{Leftovers, join_empty};
 use crate::model::raft::quorum;
-use crate::restore::join;
 use crate::text;
 
 const LOOK_AT_ETCD: &str = "See which members are healthy: `etcdctl endpoint health --cluster` \

@@ -11,12 +11,12 @@ use super::plan::{Examination, Examinations, Observed};
 use super::planner::in_order;
 use super::report::{Message, Notice};
 use super::request::{Reads, Settings, ToObserve};
-use crate::backup::Report;
 use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
+use crate::model::point::failed_backup::FailedBackup;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// The messages that Lambda takes from the queue together, in any order. Several can be about one
@@ -161,7 +161,7 @@ pub struct BatchPlan {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Announcement {
     /// The detail of the event `Etcd Backup Failed`.
-    pub report: Report,
+    pub report: FailedBackup,
     /// The messages that reported it.
     pub messages: Vec<String>,
 }
@@ -187,7 +187,7 @@ pub struct Unread<'a> {
 }
 
 impl BatchPlan {
-    pub(super) fn announce(&mut self, failed: Result<Report, String>, messages: Vec<String>) {
+    pub(super) fn announce(&mut self, failed: Result<FailedBackup, String>, messages: Vec<String>) {
         match failed {
             Ok(report) => self.failed.push(Announcement { report, messages }),
             Err(why) => self.passed_over.push(why),

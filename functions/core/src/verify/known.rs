@@ -13,11 +13,11 @@ use crate::contract::verify::Spread;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::outcomes::with_outcomes;
+use crate::model::point::advice::ways_out;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::point::replaced_data::{Replacement, replacements};
 use crate::model::raft::set::Set;
 use crate::model::snapshot::{Snapshot, SnapshotState};
-use crate::restore::ways_out;
 use crate::text;
 
 /// The observed recovery points of these etcd clusters, with everything that is known of them so

@@ -24,7 +24,6 @@ pub use crate::contract::verify::{
 pub use crate::model::ec2::fields::WhichPoint;
 pub use batch::{Announcement, Batch, BatchPlan, Reading, Unread};
 pub use findings::ExaminationOutcome;
-pub(crate) use findings::position;
 pub use known::KnownPoints;
 pub use periodic::Periodic;
 pub use plan::{Examination, Examinations, Observed, VerifyPlan};

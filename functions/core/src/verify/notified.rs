@@ -10,10 +10,11 @@ use super::periodic::Periodic;
 use super::plan::{Examination, Observed};
 use super::planner::{examination, members};
 use super::request::{Reads, Settings};
-use crate::backup::{Action, MemberReport, PointReport, Report};
+use crate::contract::backup::{Action, MemberReport, PointReport};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::printable;
+use crate::model::point::failed_backup::FailedBackup;
 use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
 use crate::model::raft::verdict;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
@@ -52,7 +53,11 @@ impl<'a> Seen<'a> {
     }
 
     /// The report of a backup whose snapshot failed, or why there is nothing to tell.
-    pub(super) fn failed(&self, ours: &OurSnapshot, cause: Option<&str>) -> Result<Report, String> {
+    pub(super) fn failed(
+        &self,
+        ours: &OurSnapshot,
+        cause: Option<&str>,
+    ) -> Result<FailedBackup, String> {
         backup_failed(ours, &self.point_of(ours), cause, &self.observed.unreadable)
     }
 
@@ -186,7 +191,7 @@ pub(super) fn backup_failed(
     point: &RecoveryPoint,
     cause: Option<&str>,
     unreadable: &[Warning],
-) -> Result<Report, String> {
+) -> Result<FailedBackup, String> {
     let (id, slot, lineage) = (&failed.id, failed.slot, &failed.lineage);
     if let Some(other) = point.taken().get(&lineage.member) {
         return Err(format!(
@@ -199,7 +204,7 @@ pub(super) fn backup_failed(
         .unwrap_or("EC2 does not say why");
     let error = format!("snapshot {id} failed: {}", printable::sentence(why));
     let failure = format!("slot {slot}: {lineage}: {error}");
-    Ok(Report::failed(
+    Ok(FailedBackup::new(
         slot,
         vec![reported(point, failed, error)],
         unreadable.to_vec(),

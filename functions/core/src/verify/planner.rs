@@ -15,12 +15,12 @@ use crate::model::ec2::fields::WhichPoint;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use crate::model::inventory::uncounted::remedy;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, group, position};
 use crate::model::raft::set::PositionUnknown;
 use crate::model::raft::verdict;
-use crate::model::snapshot::own_and_doubtful::OwnAndDoubtful;
 use crate::model::snapshot::provenance::{Provenance, provenance};
-use crate::model::snapshot::uncounted::remedy;
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 use crate::text;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::findings::{ExaminationOutcome, position};
+use super::findings::ExaminationOutcome;
 use super::known::{Comparison, compare};
 use super::plan::{Examination, Examinations};
 use super::request::snapshot;
@@ -15,13 +15,13 @@ use crate::contract::verify::{
     Answer, MemberReport, Notification, Outcome, SweepResult, VerifyResult,
 };
 use crate::contract::warning::{Warning, WarningType};
-use crate::field;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::printable;
+use crate::model::raft::findings::position;
 use crate::model::raft::set::Set;
 use crate::model::raft::verdict::Verdict;
-use crate::text;
+use crate::{field, text};
 
 /// A run's report.
 #[derive(Debug, Clone, PartialEq)]

@@ -6,12 +6,11 @@ use super::periodic::Periodic;
 use super::plan::Observed;
 use crate::contract::advice::{Text, about};
 use crate::contract::verify::Event;
-use crate::field;
 use crate::model::ec2::fields::{WhichPoint, etcd_cluster, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::snapshot::Snapshot;
-use crate::text;
+use crate::{field, text};
 
 /// One invocation.
 #[derive(Debug, Clone, PartialEq, Eq)]

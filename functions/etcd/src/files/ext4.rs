@@ -15,8 +15,8 @@ use super::device::Device;
 use super::directory::{self, Link, ROOT};
 use super::extents::{self, Geometry, Run};
 use super::in_memory::{InMemory, within};
-use super::journal::Journal;
-use super::{Entry, File, Files, Free, Kind, journal, recognise};
+use super::journal::{self, Journal};
+use super::{Entry, File, Files, Free, Kind, recognise};
 use crate::blocks::Blocks;
 use crate::fault::{Fault, broken, index};
 

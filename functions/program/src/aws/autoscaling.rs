@@ -7,7 +7,8 @@ use aws_sdk_autoscaling::types::{
 };
 use etcd_backup_core::model::ec2::ids::{Cluster, InstanceId, Zone};
 use etcd_backup_core::model::ec2::tags;
-use etcd_backup_core::recover::{FailedLaunch, Group, GroupMember, Lifecycle, Size};
+use etcd_backup_core::model::recovery::record::Size;
+use etcd_backup_core::recover::{FailedLaunch, Group, GroupMember, Lifecycle};
 use jiff::Timestamp;
 
 use crate::aws::failure::Failure;

@@ -118,7 +118,7 @@ impl Session {
         &self,
         cluster: &str,
         name: &str,
-        (flag, typed): (&str, &str),
+        (flag, typed): (&'static str, &str),
     ) -> Result<String, Stopped> {
         let all = Event {
             cluster: Some(cluster.to_owned()),

@@ -1,7 +1,6 @@
 //! A command's way to AWS: with the caller's own permissions, or through the deployed functions.
 
-use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::advice::Request;
+use etcd_backup_core::contract::advice::{Remedy, Request};
 use etcd_backup_core::text;
 use std::cell::Cell;
 use std::collections::HashMap;

@@ -8,8 +8,8 @@ use etcd_backup_core::contract::advice::{Remedy, switch};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::Source;
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::export::WhichSnapshot;
 use etcd_backup_core::model::ec2::printable;
+use etcd_backup_core::model::reading::WhichSnapshot;
 use etcd_backup_core::text;
 use etcd_backup_etcd::objects::undelete::{
     End, Permission, Plan, Refused, Report, Run, Sameness, Seen, Survey, Terms, Turn,

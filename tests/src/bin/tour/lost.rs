@@ -12,15 +12,13 @@ use scenarios::observed::Volume;
 use scenarios::{Account, RunningFunction};
 use serde_json::json;
 
-use crate::Demo;
 use crate::hours::minute;
 use crate::made::made;
 use crate::points::existing;
-use crate::positions;
 use crate::restored::{about, invoke};
 use crate::scene::{CLUSTER, MEMBERS, Scene};
-use crate::steps;
 use crate::text::{paragraph, promise, spaced, table};
+use crate::{Demo, positions, steps};
 
 const ETCD: &str = "main";
 /// How many recovery points are listed.

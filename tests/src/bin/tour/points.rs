@@ -10,10 +10,9 @@ use scenarios::observed::Snapshot;
 use scenarios::{Account, RunningFunction};
 use serde_json::json;
 
-use crate::Demo;
 use crate::hours::{Hours, minute};
-use crate::scene;
 use crate::text::{paragraph, promise, spaced, table};
+use crate::{Demo, scene};
 
 const MEMBERS: usize = scene::MEMBERS.len();
 

@@ -12,14 +12,12 @@ use scenarios::tags::Tags;
 use scenarios::{Account, RunningFunction};
 use serde_json::json;
 
-use crate::Demo;
 use crate::hours::Hours;
 use crate::made::made;
-use crate::positions;
 use crate::restored::{about, invoke};
 use crate::scene::{CLUSTER, MEMBERS, Scene};
-use crate::steps;
 use crate::text::{paragraph, promise, shortened, spaced, table};
+use crate::{Demo, positions, steps};
 
 const ETCD: &str = "events";
 /// The restored point is this much older than the newest slot.

@@ -1,7 +1,8 @@
 use super::*;
-use crate::backup::tests::fixtures::{main_of_example, point};
-use crate::backup::{Request, Settings, Trigger};
+use crate::backup::{Request, Trigger};
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::fixtures::{main_of_example, point};
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState::Completed;
 use crate::model::snapshot::marks::unpack;
 
@@ -167,7 +168,7 @@ fn a_migration_that_stops_anywhere_continues_and_meanwhile_nothing_is_pruned() {
         let backup = crate::backup::plan(
             with_volumes(&snapshots),
             &request,
-            &Settings::retention("keep-last=9"),
+            &BackupSettings::retention("keep-last=9"),
             now,
         );
         let deleted: usize = backup
@@ -410,7 +411,7 @@ fn what_is_left_beside_a_whole_point_does_not_pause_the_pruning() {
     let backup = crate::backup::plan(
         with_volumes(&snapshots),
         &request,
-        &Settings::retention("keep-last=1"),
+        &BackupSettings::retention("keep-last=1"),
         now,
     );
     let deleted: usize = backup

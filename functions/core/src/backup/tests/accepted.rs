@@ -3,11 +3,12 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::super::{BackupPlan, EtcdClusterPlan, NewSnapshot, Observed, Request, Settings, plan};
-use super::fixtures::our_snapshot;
+use super::super::{BackupPlan, EtcdClusterPlan, NewSnapshot, Observed, Request, plan};
 use super::plans::{SLOT, deleted, in_words, three_volumes};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
+use crate::model::fixtures::our_snapshot;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::Completed;
 
@@ -15,7 +16,7 @@ use crate::model::snapshot::SnapshotState::Completed;
 struct Account {
     volumes: Vec<Volume>,
     snapshots: Vec<Snapshot>,
-    settings: Settings,
+    settings: BackupSettings,
 }
 
 impl Account {
@@ -24,7 +25,7 @@ impl Account {
         let mut account = Self {
             volumes: three_volumes(),
             snapshots: Vec::new(),
-            settings: Settings::retention(retention),
+            settings: BackupSettings::retention(retention),
         };
         for hour in 0..48 {
             account.succeeds(hour);

@@ -1,11 +1,11 @@
 //! Which volume is snapshotted for which member, and the warnings in ambiguous cases.
 
-use super::fixtures::{etcd_cluster, point};
 use super::plans::{SLOT, in_words, planned, scheduled, three_volumes};
 use crate::backup::Request;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::ec2::warning::told;
+use crate::model::fixtures::{etcd_cluster, point};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason;
 use crate::model::snapshot::SnapshotState::Completed;

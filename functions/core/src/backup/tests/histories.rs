@@ -9,9 +9,9 @@ use SnapshotState::{Completed, Error, Other, Pending};
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
-use super::fixtures::{MEMBERS, our_snapshot, stood};
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
+use crate::model::fixtures::{MEMBERS, our_snapshot, stood};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 

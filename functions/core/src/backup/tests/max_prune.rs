@@ -6,22 +6,22 @@ use std::sync::Arc;
 
 use proptest::prelude::*;
 
-use super::super::Settings;
-use super::fixtures::point;
 use super::histories::{Run, ids, runs};
 use super::plans::{Pruned, pruned};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
+use crate::model::fixtures::point;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::policies;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState::{Completed, Error};
 
 /// The snapshots that remain when repeated runs delete nothing more.
 fn at_the_end(
     points: &[RecoveryPoint],
     this_run: Slot,
-    settings: &Settings,
+    settings: &BackupSettings,
 ) -> BTreeSet<SnapshotId> {
     let Pruned { gone, left, .. } = pruned(points, this_run, settings);
     if gone.is_empty() {
@@ -34,16 +34,16 @@ fn at_the_end(
 proptest! {
     #[test]
     fn judging_twice_deletes_nothing_more(Run { points, slot } in runs(), policy in policies()) {
-        let left = pruned(&points, slot, &Settings::keeping(policy)).left;
-        prop_assert_eq!(pruned(&left, slot, &Settings::keeping(policy)).plan.deletions, []);
+        let left = pruned(&points, slot, &BackupSettings::keeping(policy)).left;
+        prop_assert_eq!(pruned(&left, slot, &BackupSettings::keeping(policy)).plan.deletions, []);
     }
 
     #[test]
     fn max_prune_is_kept_in_whole_points_oldest_first(
         Run { points, slot } in runs(), policy in policies(), max in 0..12_usize,
     ) {
-        let all = pruned(&points, slot, &Settings::keeping(policy)).plan.deletions;
-        let capped = pruned(&points, slot, &Settings::keeping(policy).at_most(max)).plan;
+        let all = pruned(&points, slot, &BackupSettings::keeping(policy)).plan.deletions;
+        let capped = pruned(&points, slot, &BackupSettings::keeping(policy).at_most(max)).plan;
         prop_assert!(capped.deletions.len() <= max);
         prop_assert!(all.is_sorted_by_key(|deletion| deletion.slot));
         let (now, later) = all.split_at(capped.deletions.len());
@@ -63,7 +63,7 @@ proptest! {
     fn small_steps_keep_what_one_large_step_does(
         Run { points, slot } in runs(), policy in policies(), spare in 0..4_usize,
     ) {
-        let in_one = Settings::keeping(policy);
+        let in_one = BackupSettings::keeping(policy);
         // If a run may delete the largest point, every run makes progress.
         let largest = points.iter().map(|point| point.snapshots.len()).max().unwrap_or_default();
         let in_steps = in_one.clone().at_most(largest + spare);
@@ -88,7 +88,7 @@ fn only_a_point_larger_than_max_prune_stops_pruning_and_is_told() {
         let plan = pruned(
             &points,
             points[0].slot,
-            &Settings::retention("keep-last=1").at_most(max_prune),
+            &BackupSettings::retention("keep-last=1").at_most(max_prune),
         )
         .plan;
         assert_eq!(
@@ -107,13 +107,13 @@ fn deleting_a_failed_snapshot_makes_no_partial_point_complete() {
     Arc::make_mut(&mut partial.snapshots[0].members).retain(|member| member.as_str() == "a");
     let points = [point("2026-11-23T01:00:00Z", &[Completed; 3]), partial];
     let next = Slot::parse("2026-11-23T02:00:00Z").expect("a slot");
-    let left = pruned(&points, next, &Settings::retention("keep-last=1")).left;
+    let left = pruned(&points, next, &BackupSettings::retention("keep-last=1")).left;
     assert_eq!(
         left.iter().map(RecoveryPoint::state).collect::<Vec<_>>(),
         [PointState::Complete, PointState::Partial]
     );
     assert_eq!(
-        pruned(&left, next, &Settings::retention("keep-last=1"))
+        pruned(&left, next, &BackupSettings::retention("keep-last=1"))
             .plan
             .deletions,
         []

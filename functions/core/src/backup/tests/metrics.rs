@@ -2,14 +2,13 @@
 
 use jiff::SignedDuration;
 
-use super::super::{
-    BackupPlan, DeletionOutcome, EtcdClusterMetrics, MemberOutcome, Request, Settings,
-};
-use super::fixtures::{main_of_example, point};
+use super::super::{BackupPlan, DeletionOutcome, EtcdClusterMetrics, MemberOutcome, Request};
 use super::outcomes::{carried_out, reported, reported_as_planned};
 use super::plans::{SLOT, planned, planned_by, scheduled, three_volumes};
 use crate::contract::metric::Metric;
 use crate::model::ec2::volume::Volume;
+use crate::model::fixtures::{main_of_example, point};
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
@@ -100,7 +99,7 @@ fn the_backlog_is_what_should_be_gone_and_is_not() {
         "2026-11-23T00:00:00Z",
         "2026-11-22T23:00:00Z",
     ]);
-    let settings = Settings::retention("keep-last=1").at_most(4);
+    let settings = BackupSettings::retention("keep-last=1").at_most(4);
     let plan = planned_by(
         &settings,
         &Request::scheduled(SLOT),
@@ -146,7 +145,7 @@ fn an_etcd_cluster_is_well_with_all_its_members_and_a_complete_point_of_two_peri
             points(&[newest]),
         ));
         assert_eq!(
-            metrics.is_well(Settings::retention("keep-last=1").period),
+            metrics.is_well(BackupSettings::retention("keep-last=1").period),
             is_well,
             "{members}, {newest}"
         );

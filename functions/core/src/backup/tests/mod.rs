@@ -3,7 +3,6 @@
 mod accepted;
 mod closest_set;
 mod discovery;
-pub(crate) mod fixtures;
 pub(crate) mod histories;
 mod max_prune;
 mod metrics;
@@ -16,6 +15,7 @@ mod prune_promises;
 mod replacements;
 mod report;
 mod report_pruning;
+mod requests;
 mod rewriting;
 mod slots;
 mod snapshot_tags;

@@ -1,12 +1,12 @@
 //! Etcd clusters whose volumes are gone, and names for which nothing is found.
 
 use super::super::{BackupPlan, Request};
-use super::fixtures::point;
 use super::plans::{NOW, SLOT, deleted, in_words, planned, three_volumes};
 use crate::contract::warning::WarningType;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::warning::told;
+use crate::model::fixtures::point;
 use crate::model::point::retention::KeepReason;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::Completed;

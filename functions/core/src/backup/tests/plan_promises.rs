@@ -5,14 +5,15 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
-use super::super::{BackupPlan, Observed, Request, Settings, plan};
-use super::fixtures::{MEMBERS, etcd_cluster, our_snapshot};
+use super::super::{BackupPlan, Observed, Request, plan};
 use super::histories::{Run, runs};
 use super::plans::{SLOT, deleted};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::fixtures::{MEMBERS, etcd_cluster, our_snapshot};
 use crate::model::point::retention::Policy;
 use crate::model::point::retention::tests::policies::policies;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 /// The resources of one etcd cluster: volumes, snapshots of ours, and their copies.
@@ -91,7 +92,7 @@ fn now(hours: i64) -> Timestamp {
 
 /// The plan of a run now.
 fn planned(observed: Observed, request: &Request, policy: Policy) -> BackupPlan {
-    plan(observed, request, &Settings::keeping(policy), now(0))
+    plan(observed, request, &BackupSettings::keeping(policy), now(0))
 }
 
 proptest! {
@@ -137,7 +138,7 @@ proptest! {
         accounts in accounts(), request in requests(), policy in policies(), hours in 0..200_000_i64,
     ) {
         let observed = observed(&accounts);
-        let at = |hours| deleted(&plan(observed.clone(), &request, &Settings::keeping(policy), now(hours)));
+        let at = |hours| deleted(&plan(observed.clone(), &request, &BackupSettings::keeping(policy), now(hours)));
         // Years after every point.
         let later = 100_000;
         prop_assert_eq!(at(later + hours), at(later));
@@ -159,7 +160,7 @@ proptest! {
     fn a_run_that_does_not_prune_deletes_nothing(
         accounts in accounts(), request in requests(), policy in policies(), by_setting: bool,
     ) {
-        let settings = Settings { prune: !by_setting, ..Settings::keeping(policy) };
+        let settings = BackupSettings { prune: !by_setting, ..BackupSettings::keeping(policy) };
         let request = Request { prune: by_setting, ..request };
         prop_assert_eq!(deleted(&plan(observed(&accounts), &request, &settings, now(0))), BTreeSet::new());
     }

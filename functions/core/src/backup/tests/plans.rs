@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 
 use super::super::prune::{Protections, PrunePlan, plan_prune};
-use super::super::{BackupPlan, MemberPlan, Observed, Request, Settings, Step, plan};
-use super::fixtures::MEMBERS;
+use super::super::{BackupPlan, MemberPlan, Observed, Request, Step, plan};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::fixtures::MEMBERS;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 
 /// When the runs of the tables happen, and their slot.
@@ -22,7 +23,7 @@ pub(super) fn three_volumes() -> Vec<Volume> {
 
 /// The plan of a request.
 pub(super) fn planned_by(
-    settings: &Settings,
+    settings: &BackupSettings,
     request: &Request,
     volumes: Vec<Volume>,
     snapshots: Vec<Snapshot>,
@@ -42,7 +43,7 @@ pub(super) fn planned(
     snapshots: Vec<Snapshot>,
 ) -> BackupPlan {
     planned_by(
-        &Settings::retention("keep-last=1"),
+        &BackupSettings::retention("keep-last=1"),
         request,
         volumes,
         snapshots,
@@ -106,7 +107,11 @@ pub(super) struct Pruned {
 }
 
 /// Prunes these points, newest first, in a run that works on this slot.
-pub(super) fn pruned(points: &[RecoveryPoint], this_run: Slot, settings: &Settings) -> Pruned {
+pub(super) fn pruned(
+    points: &[RecoveryPoint],
+    this_run: Slot,
+    settings: &BackupSettings,
+) -> Pruned {
     pruned_beside(&Protections::default(), points, this_run, settings)
 }
 
@@ -114,7 +119,7 @@ pub(super) fn pruned_beside(
     protections: &Protections<'_>,
     points: &[RecoveryPoint],
     this_run: Slot,
-    settings: &Settings,
+    settings: &BackupSettings,
 ) -> Pruned {
     let plan = plan_prune(points, this_run, settings, protections);
     let gone: BTreeSet<SnapshotId> = plan

@@ -6,7 +6,6 @@ use jiff::SignedDuration;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use super::super::Settings;
 use super::super::prune::Protections;
 use super::histories::{Run, runs};
 use super::plans::{Pruned, pruned, pruned_beside};
@@ -15,6 +14,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::{a_policy_and_a_larger_one, policies};
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 
@@ -79,7 +79,7 @@ proptest! {
     fn the_newest_complete_sound_and_verified_points_survive(
         Run { points, slot } in runs(), policy in policies(), max in 0..40_usize,
     ) {
-        let left = pruned(&points, slot, &Settings::keeping(policy).at_most(max)).left;
+        let left = pruned(&points, slot, &BackupSettings::keeping(policy).at_most(max)).left;
         for these in [complete, sound, verified] {
             let newest = |points: &[RecoveryPoint]| these(points).first().map(|point| point.slot);
             prop_assert_eq!(newest(&left), newest(&points));
@@ -95,7 +95,7 @@ proptest! {
         let ids: Vec<&SnapshotId> = points.iter().flat_map(|point| &point.snapshots).map(|one| &one.id).collect();
         let (locked, restored) = (*locked.get(&ids), *restored.get(&ids));
         let protections = Protections { locked: [locked].into(), restored_from: [restored].into(), ..Protections::default() };
-        let settings = Settings::keeping(policy);
+        let settings = BackupSettings::keeping(policy);
         let Pruned { plan, left, .. } = pruned_beside(&protections, &points, slot, &settings.clone().at_most(max));
         let is_protected = |point: &&RecoveryPoint| {
             let protects = |one: &OurSnapshot| one.pinned || one.id == *locked || one.id == *restored;
@@ -115,7 +115,7 @@ proptest! {
     fn only_completed_and_failed_snapshots_that_are_there_are_deleted_each_once(
         Run { points, slot } in runs(), policy in policies(),
     ) {
-        let Pruned { plan, gone, .. } = pruned(&points, slot, &Settings::keeping(policy));
+        let Pruned { plan, gone, .. } = pruned(&points, slot, &BackupSettings::keeping(policy));
         prop_assert_eq!(gone.len(), plan.deletions.len());
         for deletion in &plan.deletions {
             let point = find(&points, deletion.slot).expect("the point");
@@ -130,7 +130,7 @@ proptest! {
         Run { points, slot } in runs(), policy in policies(),
         why in prop_oneof![Just(KeepReason::PruneOff), Just(KeepReason::MemberFailed)],
     ) {
-        let settings = Settings::keeping(policy);
+        let settings = BackupSettings::keeping(policy);
         let protections = Protections { paused: Some(why), ..Protections::default() };
         let paused = pruned_beside(&protections, &points, slot, &settings).plan;
         prop_assert_eq!((paused.deletions.len(), paused.backlog), (0, 0));
@@ -145,7 +145,7 @@ proptest! {
     fn failed_and_partial_snapshots_go_once_a_newer_point_is_complete(
         Run { points, slot } in runs(), policy in policies(),
     ) {
-        let gone = pruned(&points, slot, &Settings::keeping(policy)).gone;
+        let gone = pruned(&points, slot, &BackupSettings::keeping(policy)).gone;
         let newest = sound(&points).first().map(|point| point.slot);
         for point in points.iter().filter(|point| !point.is_pinned() && point.slot != slot) {
             let is_older = newest.is_some_and(|newest| newest > point.slot);
@@ -168,7 +168,7 @@ proptest! {
     fn a_complete_point_that_stays_loses_only_its_surplus_once_it_is_settled(
         Run { points, slot } in runs(), policy in policies(),
     ) {
-        let Pruned { plan, left, .. } = pruned(&points, slot, &Settings::keeping(policy));
+        let Pruned { plan, left, .. } = pruned(&points, slot, &BackupSettings::keeping(policy));
         let completed = |point: &RecoveryPoint| point.snapshots.iter().filter(|one| one.state == Completed).count();
         let sound = sound(&points);
         for before in complete(&points) {
@@ -188,7 +188,7 @@ proptest! {
     fn every_point_without_a_reason_to_stay_is_emptied(
         Run { points, slot } in runs(), policy in policies(), max in 0..40_usize,
     ) {
-        let Pruned { plan, left, .. } = pruned(&points, slot, &Settings::keeping(policy).at_most(max));
+        let Pruned { plan, left, .. } = pruned(&points, slot, &BackupSettings::keeping(policy).at_most(max));
         prop_assert!(plan.points.iter().map(|point| point.slot).eq(points.iter().map(|point| point.slot)));
         for planned in plan.points.iter().filter(|planned| planned.reasons.is_empty()) {
             let left = find(&left, planned.slot).into_iter().flat_map(|point| &point.snapshots);
@@ -200,7 +200,7 @@ proptest! {
     fn a_larger_policy_never_deletes_more(
         Run { points, slot } in runs(), (policy, larger) in a_policy_and_a_larger_one(),
     ) {
-        let [by_policy, by_larger] = [policy, larger].map(|one| pruned(&points, slot, &Settings::keeping(one)).gone);
+        let [by_policy, by_larger] = [policy, larger].map(|one| pruned(&points, slot, &BackupSettings::keeping(one)).gone);
         prop_assert!(by_larger.is_subset(&by_policy), "{:?}", by_larger.difference(&by_policy));
     }
 
@@ -208,7 +208,7 @@ proptest! {
     fn the_last_point_of_a_replaced_volume_survives_thirty_days(
         Run { points, slot } in runs(), policy in policies(),
     ) {
-        let left = pruned(&points, slot, &Settings::keeping(policy)).left;
+        let left = pruned(&points, slot, &BackupSettings::keeping(policy)).left;
         let volumes = |point: &RecoveryPoint| -> BTreeSet<_> {
             point.chosen().values().map(|snapshot| snapshot.volume.id.clone()).collect()
         };

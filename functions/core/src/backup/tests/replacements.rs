@@ -3,12 +3,12 @@
 
 use jiff::SignedDuration;
 
-use super::super::Settings;
-use super::fixtures::point;
 use super::plans::pruned;
 use crate::model::ec2::slot::Slot;
+use crate::model::fixtures::point;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
 /// The revision of the old etcd. The new one reaches it after twenty days.
@@ -25,7 +25,7 @@ fn slot(hour: i64) -> Slot {
 /// before the next run. `before` changes the three old points, and `after` those that the runs
 /// take. Returns the hours after which the last old point still existed, and the points in the end.
 fn after_32_days(
-    settings: &Settings,
+    settings: &BackupSettings,
     before: impl Fn(RecoveryPoint) -> RecoveryPoint,
     after: impl Fn(i64, RecoveryPoint) -> RecoveryPoint,
 ) -> (Vec<i64>, Vec<RecoveryPoint>) {
@@ -63,7 +63,7 @@ fn the_last_point_of_a_replaced_volume_stays_for_thirty_days_and_goes_in_the_end
         ("keep-last=3", 6, 4),
         ("keep-last=3,keep-daily=7", usize::MAX, 10),
     ] {
-        let settings = Settings::retention(policy).at_most(max_prune);
+        let settings = BackupSettings::retention(policy).at_most(max_prune);
         let (stays, left) = after_32_days(&settings, |point| point, of_new_volume);
         assert_eq!(
             stays,
@@ -76,7 +76,7 @@ fn the_last_point_of_a_replaced_volume_stays_for_thirty_days_and_goes_in_the_end
 
 #[test]
 fn a_pinned_old_point_never_holds_points_but_the_first_of_the_new_volume() {
-    let settings = Settings::retention("keep-last=3");
+    let settings = BackupSettings::retention("keep-last=3");
     let (_, points) = after_32_days(&settings, RecoveryPoint::pinned, of_new_volume);
     let plan = pruned(&points, slot(32 * 24), &settings).plan;
     let held = plan
@@ -104,7 +104,7 @@ fn the_last_point_before_replaced_data_stays_for_thirty_days_under_every_policy_
             }
         };
         let before = |point: RecoveryPoint| point.holding("c1", OLD_REVISION);
-        let (stays, left) = after_32_days(&Settings::retention(policy), before, emptied);
+        let (stays, left) = after_32_days(&BackupSettings::retention(policy), before, emptied);
         assert!(
             stays == (0..=30 * 24 + 2).collect::<Vec<_>>(),
             "{policy}: until hour {:?}",
@@ -131,7 +131,7 @@ fn the_first_point_of_new_data_stays_only_if_an_older_one_still_shows_the_replac
         holding("2026-03-01T10:00:00Z", 150),
         holding("2026-02-27T00:00:00Z", 100),
     ];
-    let settings = Settings::retention("keep-monthly=3");
+    let settings = BackupSettings::retention("keep-monthly=3");
     let next = Slot::parse("2026-04-20T01:00:00Z").expect("a slot");
     let left = pruned(&points, next, &settings).left;
     assert_eq!(

@@ -5,7 +5,6 @@ use jiff::SignedDuration;
 use super::super::{
     MemberOutcome, MemberReport, Outcome, PointReport, Report, Request, report_unobserved,
 };
-use super::fixtures::{etcd_cluster, our_snapshot, point};
 use super::outcomes::{carried_out, reported, reported_as_planned, untried};
 use super::plans::{SLOT, planned, scheduled, three_volumes};
 use crate::contract::warning::WarningType;
@@ -13,6 +12,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::ec2::warning::{told, warns};
+use crate::model::fixtures::{etcd_cluster, our_snapshot, point};
 use crate::model::point::recovery_point::PointState;
 use crate::model::snapshot::SnapshotState::{Completed, Pending};
 

@@ -1,10 +1,10 @@
 //! What a run's answer says about recovery points: what was deleted, what is left, and why.
 
 use super::super::{DeletionOutcome, MemberOutcome, Request};
-use super::fixtures::point;
 use super::outcomes::{carried_out, reported, reported_as_planned, untried};
 use super::plans::{SLOT, planned, scheduled, three_volumes};
 use crate::model::ec2::warning::told;
+use crate::model::fixtures::point;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason::{KeepLast, NewestComplete, Pending as IsPending};
 use crate::model::snapshot::Snapshot;

@@ -6,16 +6,17 @@ use std::sync::Arc;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use super::super::{Request, Settings};
-use super::fixtures::{MEMBERS, etcd_cluster};
+use super::super::Request;
 use super::histories::{Run, runs};
 use super::plans::{self, SLOT, planned_by};
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::fixtures::{MEMBERS, etcd_cluster};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::Policy;
 use crate::model::point::retention::tests::policies::policies;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const CLUSTERS: [&str; 2] = ["one", "two"];
@@ -185,7 +186,7 @@ fn shrink(points: &mut [RecoveryPoint], first: Index) {
 fn deleted(account: &Account, policy: Policy, request: &Request) -> BTreeSet<SnapshotId> {
     let Account { volumes, snapshots } = account.clone();
     plans::deleted(&planned_by(
-        &Settings::keeping(policy),
+        &BackupSettings::keeping(policy),
         request,
         volumes,
         snapshots,

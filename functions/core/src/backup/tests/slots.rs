@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 
-use super::super::{BackupPlan, Settings};
-use super::fixtures::{MEMBERS, our_snapshot, point};
+use super::super::BackupPlan;
 use super::plans::{SLOT, deleted, in_words, planned, scheduled, three_volumes};
 use crate::backup::{MemberOutcome, MemberProblem, Request};
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::warning::told;
+use crate::model::fixtures::{MEMBERS, our_snapshot, point};
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{self, Completed, Error, Other, Pending};
 
@@ -33,7 +34,7 @@ fn steps(plan: &BackupPlan) -> Vec<String> {
 fn a_scheduled_run_ends_when_the_next_one_begins() {
     let left = |request: Request, now: &str| {
         request.time_left(
-            &Settings::retention("keep-last=1"),
+            &BackupSettings::retention("keep-last=1"),
             now.parse().expect("a time"),
         )
     };

@@ -2,14 +2,15 @@
 
 use crate::contract::warning::WarningType;
 
-use super::super::{BackupPlan, Settings, Step};
-use super::fixtures::MEMBERS;
+use super::super::{BackupPlan, Step};
 use super::plans::{SLOT, in_words, planned, planned_by, scheduled, three_volumes};
 use crate::backup::Request;
 use crate::model::ec2::required_tags;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::warning::{told, warns};
+use crate::model::fixtures::MEMBERS;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::marks::unpack;
 
 /// The tags of member a's new snapshot.
@@ -220,10 +221,10 @@ fn more_tags_of_kops_than_fit_fail_the_member_alone() {
 /// A scheduled run if policies require these tags.
 fn with_required(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> BackupPlan {
     let required_tags = required_tags::parse(required).expect("tags");
-    let settings = Settings {
+    let settings = BackupSettings {
         required_tags,
         copy_labels,
-        ..Settings::retention("keep-last=1")
+        ..BackupSettings::retention("keep-last=1")
     };
     planned_by(&settings, &Request::scheduled(SLOT), volumes, Vec::new())
 }

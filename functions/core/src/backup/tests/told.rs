@@ -3,10 +3,10 @@
 use proptest::prelude::*;
 
 use super::super::Report;
-use super::fixtures::point;
 use super::outcomes::reported_as_planned;
 use super::plans::{SLOT, scheduled, three_volumes};
 use crate::model::ec2::tags;
+use crate::model::fixtures::point;
 use crate::model::snapshot::SnapshotState::Completed;
 
 /// Keys whose values appear in messages. A key that ends in `/` gets a random end.

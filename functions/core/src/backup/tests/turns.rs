@@ -1,10 +1,10 @@
 //! Which etcd cluster is snapshotted first if EC2 does not accept all calls at once.
 
 use super::super::BackupPlan;
-use super::fixtures::point;
 use super::plans::{scheduled, three_volumes};
 use crate::model::ec2::ids::Cluster;
 use crate::model::ec2::slot::Slot;
+use crate::model::fixtures::point;
 use crate::model::snapshot::SnapshotState::Completed;
 
 /// Etcd clusters whose last snapshots were of that slot, and taken at that time.

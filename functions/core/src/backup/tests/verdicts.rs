@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 
+use super::super::Request;
 use super::super::prune::PrunePlan;
-use super::super::{Request, Settings};
 use super::histories::{Run, ids, runs, unread};
 use super::plans::{SLOT, deleted, planned_by, pruned, three_volumes};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::policies;
+use crate::model::settings::BackupSettings;
 
 fn reasons<'a>(plan: &'a PrunePlan, point: &RecoveryPoint) -> &'a BTreeSet<KeepReason> {
     let planned = plan
@@ -21,7 +22,7 @@ fn reasons<'a>(plan: &'a PrunePlan, point: &RecoveryPoint) -> &'a BTreeSet<KeepR
 }
 
 /// The remaining points if they came one by one, oldest first, and each run pruned.
-fn after_every_run(points: &[RecoveryPoint], settings: &Settings) -> Vec<RecoveryPoint> {
+fn after_every_run(points: &[RecoveryPoint], settings: &BackupSettings) -> Vec<RecoveryPoint> {
     points.iter().rev().fold(Vec::new(), |mut left, point| {
         left.insert(0, point.clone());
         pruned(&left, point.slot, settings).left
@@ -34,14 +35,14 @@ proptest! {
         let gone = |points: &[RecoveryPoint]| {
             let snapshots = points.iter().flat_map(RecoveryPoint::observed).collect();
             let request = Request::scheduled(SLOT);
-            deleted(&planned_by(&Settings::keeping(policy), &request, three_volumes(), snapshots))
+            deleted(&planned_by(&BackupSettings::keeping(policy), &request, three_volumes(), snapshots))
         };
         prop_assert!(gone(&points).is_subset(&gone(&unread(&points))));
     }
 
     #[test]
     fn run_after_run_a_verdict_never_adds_a_deletion(Run { points, .. } in runs(), policy in policies()) {
-        let settings = Settings::keeping(policy);
+        let settings = BackupSettings::keeping(policy);
         let judged = ids(&after_every_run(&points, &settings));
         let unjudged = ids(&after_every_run(&unread(&points), &settings));
         prop_assert!(unjudged.is_subset(&judged), "{:?}", unjudged.difference(&judged));
@@ -51,7 +52,7 @@ proptest! {
     fn corrupt_points_take_no_place_of_others_and_are_nothing_but_old(
         Run { points, slot } in runs(), policy in policies(),
     ) {
-        let plan = |points: &[RecoveryPoint]| pruned(points, slot, &Settings::keeping(policy)).plan;
+        let plan = |points: &[RecoveryPoint]| pruned(points, slot, &BackupSettings::keeping(policy)).plan;
         let is_corrupt = |point: &RecoveryPoint| point.state() == PointState::Complete && point.is_corrupt();
         let (corrupt, others): (Vec<_>, Vec<_>) = points.iter().cloned().partition(is_corrupt);
         let (judged, unjudged, alone) = (plan(&points), plan(&unread(&points)), plan(&others));

@@ -3,16 +3,20 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use crate::backup::tests::fixtures::{MEMBERS, our_snapshot, stood};
-use crate::backup::{self, NewSnapshot, Observed, Request, Settings, Trigger};
+use crate::backup::{self, NewSnapshot, Observed, Request, Trigger};
 use crate::console::Viewer;
+use crate::contract::restore::RestoreResult;
 use crate::contract::warning::Warning;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
+use crate::model::fixtures::{MEMBERS, our_snapshot, stood};
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::settings::RestoreSettings;
+use crate::model::settings::{BackupSettings, ForeignSnapshots};
 use crate::model::snapshot::{Snapshot, SnapshotState};
-use crate::restore::{self, ForeignSnapshots, RestoreId, RestoreResult};
+use crate::restore;
 use crate::status::{Survey, Surveyed, survey};
 
 const ARN: &str = "arn:aws:lambda:eu-central-1:123456789012:function:etcd-volume-backup-console";
@@ -116,7 +120,7 @@ impl Account {
             snapshots: self.snapshots.clone(),
             ..restore::Observed::default()
         };
-        let settings = restore::Settings {
+        let settings = RestoreSettings {
             clusters: ClusterSet::All,
             max_skew: SignedDuration::from_secs(5),
             foreign: ForeignSnapshots::Off,
@@ -131,9 +135,11 @@ impl Account {
 }
 
 /// What the stack sets by default.
-fn settings() -> Settings {
-    Settings::retention("keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12")
-        .at_most(30)
+fn settings() -> BackupSettings {
+    BackupSettings::retention(
+        "keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12",
+    )
+    .at_most(30)
 }
 
 fn everything() -> Scope {

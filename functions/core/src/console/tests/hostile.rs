@@ -6,13 +6,14 @@ use serde_json::json;
 use super::account::{Account, viewer};
 use crate::console::{etcd_cluster, interrupted, overview, point, refused, restore, verified};
 use crate::contract::advice::Remedy;
+use crate::contract::findings::Findings;
+use crate::contract::verify::{MemberReport, Outcome, VerifyResult};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
 use crate::model::raft::verdict::Verdict;
 use crate::status::Surveyed;
-use crate::verify::{Findings, MemberReport, Outcome, VerifyResult};
 
 /// Ends an attribute, an element, a comment and a JSON text, and begins elements that do something.
 const HOSTILE: &str = "\"'></cwdb-action></svg></style>--><img src=x \

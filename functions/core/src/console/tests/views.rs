@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 use super::account::{Account, now, viewer};
 use crate::console::words::{Mark, prose};
 use crate::console::{Viewer, etcd_cluster, overview, point, restore, whole_file};
+use crate::contract::restore::{Event, RestoreResult};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
-use crate::restore::{Event, NextEvents, RestoreResult};
+use crate::model::restores::under_way::NextEvents;
 use crate::status::SurveyedRestore;
 
 const CLUSTER: &str = "k8s.example.com";

@@ -2,6 +2,7 @@
 //! to do something, it has a [`Part`] instead of words, and each door fills in how one does that
 //! there: with an event, a button or a command.
 
+mod join;
 mod part;
 mod shell;
 mod step;
@@ -9,6 +10,7 @@ mod step;
 mod tests;
 mod text;
 
+pub use join::join;
 pub use part::{Fields, Part, Remedy, Request, about, fields, switch, valued};
 pub use shell::{Shell, Tool, quoted};
 pub use step::{Step, Steps};

@@ -5,8 +5,6 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::model::ec2::ids::{Cluster, InstanceId};
-
 names! {
     /// A program on the operator's own machine.
     pub enum Tool {
@@ -39,25 +37,6 @@ impl Shell {
                 .map(|argument| argument.to_string())
                 .collect(),
         }
-    }
-
-    /// `kops VERB cluster`. Without the name, kops would take the cluster of kubectl's current context.
-    #[must_use]
-    pub fn kops(verb: &str, cluster: &Cluster, flags: &[&str]) -> Self {
-        Self::new(
-            Tool::Kops,
-            [&[verb, "cluster", "--name", cluster.as_str()], flags].concat(),
-        )
-    }
-
-    /// `aws ec2 terminate-instances` of these instances.
-    pub fn terminate<'i>(instances: impl IntoIterator<Item = &'i InstanceId>) -> Self {
-        let call = ["ec2", "terminate-instances", "--instance-ids"];
-        Self::new(
-            Tool::Aws,
-            call.into_iter()
-                .chain(instances.into_iter().map(InstanceId::as_str)),
-        )
     }
 
     /// The same command with one more flag.

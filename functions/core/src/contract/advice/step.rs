@@ -4,7 +4,8 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
-use super::text::{Piece, Text, known};
+use super::text::known;
+use super::text::{Piece, Text};
 
 /// One step of the operator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

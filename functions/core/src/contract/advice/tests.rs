@@ -2,7 +2,6 @@ use serde_json::json;
 
 use super::*;
 use crate::contract::restore::Event;
-use crate::field;
 use crate::text;
 
 fn replace() -> Fields {

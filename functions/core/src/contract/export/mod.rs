@@ -5,13 +5,13 @@ mod event;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-pub use event::{Event, Mode};
-
 use crate::contract::advice::Steps;
 use crate::contract::error::Refusal;
 use crate::contract::nothing::NothingResult;
 use crate::contract::point::{PointState, Verdict};
 use crate::contract::warning::Warning;
+
+pub use event::{Event, Mode};
 
 names! {
     /// How a run ended.

@@ -6,15 +6,18 @@ use serde_json::{Value, json};
 
 use super::super::*;
 use super::{COMPLETED, OLDER, SLOT};
-use crate::backup::tests::fixtures::{our_snapshot, point};
 use crate::contract::advice::Text;
+use crate::contract::error::Refusal;
+use crate::contract::findings::Findings;
 use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::fixtures::{our_snapshot, point};
 use crate::model::raft::verdict::Verdict;
+use crate::model::reading::Candidate;
+use crate::model::reading::Observed;
+use crate::model::reading::choose;
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
-use crate::restore::Refusal;
-use crate::verify::Findings;
 
 fn accepted(event: &Value) -> Result<Request, Text> {
     let event: Event = serde_json::from_value(event.clone()).map_err(|error| error.to_string())?;
@@ -30,7 +33,7 @@ fn chosen(event: &Value, snapshots: Vec<Snapshot>) -> Result<Vec<String>, Refusa
             snapshots,
             unreadable: Vec::new(),
         },
-        &request,
+        &request.which,
         &ClusterSet::All,
     )?;
     Ok(choice

@@ -8,10 +8,15 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::super::*;
 use super::{COMPLETED, OLDER, SLOT};
-use crate::backup::tests::fixtures::{main_of_example, point};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::warning::warns;
+use crate::model::fixtures::{main_of_example, point};
+use crate::model::reading::Observed;
+use crate::model::store::contents::Backup;
+use crate::model::store::contents::Control;
+use crate::model::store::contents::Spec;
+use crate::model::store::contents::Store;
 
 fn at(time: &str) -> Timestamp {
     time.parse().expect("a time")

@@ -1,5 +1,6 @@
 //! EC2's words in the project's own types: ids, tags and volumes, and what kops writes into them.
 
+mod commands;
 pub mod digest;
 pub(crate) mod fields;
 pub mod ids;

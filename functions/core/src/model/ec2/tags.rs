@@ -62,7 +62,7 @@ pub const TRIGGER: &str = "etcd-backup/trigger";
 pub const KEEP: &str = "etcd-backup/keep";
 /// On a snapshot: what `verify` found.
 pub const VERIFIED: &str = "etcd-backup/verified";
-/// On a snapshot: the prefix of a recovery's [record](crate::recover::Record). Its id follows.
+/// On a snapshot: the prefix of a recovery's [record](crate::model::recovery::record::Record). Its id follows.
 pub const RECOVERY_PREFIX: &str = "etcd-backup/recovery/";
 /// On a snapshot that only shows whether a member runs: the recovery's id.
 pub const PROBE: &str = "etcd-backup/probe";

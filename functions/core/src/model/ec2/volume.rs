@@ -155,3 +155,13 @@ pub(crate) fn iops_range(volume_type: &str, size_gib: u32) -> RangeInclusive<u32
 pub(crate) fn throughput_range(iops: u32) -> RangeInclusive<u32> {
     125..=(iops / 4).clamp(125, 2000)
 }
+
+/// Why a volume failed, as far as that is known.
+pub(crate) fn failed(volume: &Volume) -> String {
+    let key = volume.kms_key.as_ref().map_or(String::new(), |key| {
+        format!(
+            " (maybe the KMS key {key} is disabled, or the function's role or EC2 may not use it)"
+        )
+    });
+    format!("its volume {} is `{}`{key}", volume.id, volume.state)
+}

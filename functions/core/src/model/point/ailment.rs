@@ -102,7 +102,7 @@ pub(crate) fn ailment(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::tests::fixtures::{point, stood};
+    use crate::model::fixtures::{point, stood};
     use crate::model::snapshot::SnapshotState::Completed;
 
     /// A point in which the logs of a, b and c end at these indexes.

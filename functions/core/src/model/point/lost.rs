@@ -345,7 +345,7 @@ mod tests {
     /// sections.
     #[test]
     fn the_runbook_says_the_same() {
-        let runbook = include_str!("../../../../docs/restore.md")
+        let runbook = include_str!("../../../../../docs/restore.md")
             .split_whitespace()
             .collect::<Vec<_>>()
             .join(" ");

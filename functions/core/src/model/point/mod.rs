@@ -1,8 +1,10 @@
 //! Recovery points: the snapshots of one etcd cluster for one slot, how long they are kept, and
 //! what they show about the etcd cluster.
 
+pub(crate) mod advice;
 pub mod ailment;
 pub mod at;
+pub mod failed_backup;
 pub mod lost;
 pub mod recovery_point;
 pub mod replaced_data;

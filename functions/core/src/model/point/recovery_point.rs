@@ -343,7 +343,7 @@ pub fn skew(started: impl Iterator<Item = Timestamp> + Clone) -> Option<SignedDu
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::backup::tests::fixtures::{our_snapshot, point};
+    use crate::model::fixtures::{our_snapshot, point};
 
     #[test]
     fn a_point_is_as_far_as_its_slowest_member() {

@@ -217,7 +217,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::backup::tests::fixtures::{MEMBERS, main_of_example, point};
+    use crate::model::fixtures::{MEMBERS, main_of_example, point};
     use crate::model::snapshot::SnapshotState::Completed;
 
     fn at(hour: u8) -> RecoveryPoint {

@@ -10,6 +10,7 @@
 
 mod agree;
 mod contradict;
+pub(crate) mod findings;
 mod judge;
 mod position;
 pub mod set;

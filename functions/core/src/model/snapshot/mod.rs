@@ -2,9 +2,7 @@
 
 pub mod marks;
 pub(crate) mod not_ok;
-pub mod own_and_doubtful;
 pub mod provenance;
-pub mod uncounted;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -113,7 +111,7 @@ impl Snapshot {
 }
 
 /// A snapshot that is ours, see [`crate::model::snapshot::provenance`]. Values that several snapshots
-/// share are behind an [`Arc`], see [`crate::model::snapshot::own_and_doubtful`].
+/// share are behind an [`Arc`], see [`crate::model::inventory::own_and_doubtful`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OurSnapshot {
     /// Its id.

@@ -269,8 +269,8 @@ fn read_ours(snapshot: &Snapshot, made: Option<&Description>) -> Result<OurSnaps
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::backup::tests::fixtures::our_snapshot;
     use crate::model::ec2::ids::VolumeId;
+    use crate::model::fixtures::our_snapshot;
     use crate::model::snapshot::SnapshotState::Completed;
 
     const SLOT: &str = "2026-11-23T02:00:00Z";

@@ -1,11 +1,12 @@
 //! The table of `next`: what is observed and what the record has, and then the action.
 
-use super::super::{FailedLaunch, InstanceState, Lifecycle, Request, Size};
+use super::super::{FailedLaunch, InstanceState, Lifecycle, Request};
 use super::operator::{roll_back, undo};
 use super::world::{Never, World, zone};
 use crate::model::ec2::ids::InstanceId;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::VolumeState;
+use crate::model::recovery::record::Size;
 
 /// The changes of a run, in their order.
 fn changes(world: &mut World, request: &Request) -> Vec<String> {

@@ -2,11 +2,12 @@
 
 use proptest::prelude::*;
 
-use super::super::{Answer, Outcome, Request, Size};
+use super::super::{Answer, Outcome, Request};
 use super::operator::{roll_back, undo};
 use super::world::{Never, Pace, World};
 use crate::contract::advice::{Part, Remedy};
 use crate::model::ec2::ids::{EtcdCluster, InstanceId};
+use crate::model::recovery::record::Size;
 
 const OLD_OF_B_AND_C: [&str; 2] = ["vol-old-main-b", "vol-old-main-c"];
 

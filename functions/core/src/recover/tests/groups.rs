@@ -1,7 +1,8 @@
 //! Which groups are the control plane's.
 
-use super::super::{Group, Size};
+use super::super::Group;
 use crate::model::ec2::ids::Cluster;
+use crate::model::recovery::record::Size;
 
 /// The names and role tags are those of kops' expected outputs (`tests/integration/update_cluster`)
 /// from 1.10 on.

@@ -3,13 +3,14 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::world::{World, member_in};
-use crate::backup;
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::settings::ForeignSnapshots;
+use crate::model::settings::{BackupSettings, RestoreSettings};
 use crate::recover::{
     self, Action, Answer, Call, Job, Next, Observed, Proposal, Proposed, Request, Settings, Stop,
 };
-use crate::restore::{self, RestoreId};
 
 /// No run needs so many actions. A loop that gets there would never end.
 const MOST_ACTIONS: usize = 2000;
@@ -17,16 +18,16 @@ const MOST_ACTIONS: usize = 2000;
 type Decide = fn(&Observed, &Job, &Settings, Timestamp) -> Next;
 
 fn settings() -> Settings {
-    let restore = restore::Settings {
+    let restore = RestoreSettings {
         clusters: ClusterSet::All,
         max_skew: SignedDuration::from_secs(5),
-        foreign: restore::ForeignSnapshots::Off,
+        foreign: ForeignSnapshots::Off,
         required_tags: tags::Tags::new(),
         copy_labels: true,
     };
     Settings {
         restore,
-        backup: backup::Settings::retention("keep-last=1"),
+        backup: BackupSettings::retention("keep-last=1"),
     }
 }
 

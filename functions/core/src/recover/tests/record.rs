@@ -1,9 +1,10 @@
 //! The record in a snapshot's tags.
 
-use super::super::record::{Mark, Record, Size};
-use super::super::{Call, Way, history};
-use crate::backup::tests::fixtures::our_snapshot;
+use super::super::{Call, Way};
 use crate::model::ec2::tags::{self, Tags};
+use crate::model::fixtures::our_snapshot;
+use crate::model::recovery::history;
+use crate::model::recovery::record::{Mark, Record, Size};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const ID: &str = "20261123T021500.041Z-1a2b3c4d";

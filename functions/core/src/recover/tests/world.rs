@@ -12,12 +12,10 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
     Call, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle,
-    NewSnapshot, Observed, Size, Store,
+    NewSnapshot, Observed, Store,
 };
-use crate::backup::tests::fixtures::{etcd_cluster, our_snapshot};
 use crate::contract::findings::{EtcdId, Findings};
 use crate::contract::point::Verdict;
-use crate::export::Control;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
@@ -25,9 +23,13 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::status_checks::VolumeFault;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::fixtures::{etcd_cluster, our_snapshot};
 use crate::model::raft::quorum;
+use crate::model::recovery::record::Size;
+use crate::model::restoration::new_volume::NewVolume;
+use crate::model::restore_marks::parking::TagChange;
 use crate::model::snapshot::{Snapshot, SnapshotState};
-use crate::restore::{NewVolume, TagChange};
+use crate::model::store::contents::Control;
 
 pub(super) const CLUSTER: &str = "k8s.example.com";
 /// The time of the recovery point that each world begins with.

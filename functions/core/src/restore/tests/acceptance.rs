@@ -4,8 +4,11 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-use super::super::kops::claimants;
 use super::*;
+use crate::model::kops::acceptance::Expected;
+use crate::model::kops::acceptance::acceptance;
+use crate::model::kops::discovery::claimants;
+use crate::model::kops::generation::Generation;
 
 /// protokube's `FindVolumes`, run by the master of a zone, and `ParseEtcdClusterSpec`.
 fn protokube_finds(volume: &Volume, zone: &str, member: &str) -> bool {

@@ -3,10 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use super::super::kops::{claimants, claims};
-use super::super::membership::listed;
 use super::*;
 use crate::model::ec2::ids::Lineage;
+use crate::model::kops::acceptance::acceptance;
+use crate::model::kops::discovery::{claimants, claims, listed};
+use crate::model::restoration::new_volume::NewVolume;
+use crate::model::restore_marks::parking::TagChange;
 
 /// The beginning of the ids of new volumes. The member follows.
 const NEW: &str = "vol-new-";

@@ -1,7 +1,8 @@
 //! The answers to a plan, an apply and an undo, with the operator's steps.
 
-use super::super::parking::give_back;
 use super::*;
+use crate::model::kops::acceptance::acceptance;
+use crate::model::restore_marks::parking::give_back;
 
 /// All steps: `retire a vol-a planned, tag a - planned`.
 fn steps(result: &RestoreResult) -> String {

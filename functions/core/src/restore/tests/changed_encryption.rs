@@ -3,6 +3,9 @@
 use std::sync::Arc;
 
 use super::*;
+use crate::model::restoration::encryption::DefaultEncryption;
+use crate::model::settings::ForeignSnapshots;
+use crate::model::settings::RestoreSettings;
 
 const NOW_ENCRYPTED: &str = "are encrypted, as EBS does here by default, but the old ones were not";
 const NOT_ENCRYPTED: &str = "are not encrypted, but those of the etcd cluster are";
@@ -42,7 +45,7 @@ fn warned_of(
         encryption,
         ..observed(volumes, snapshots)
     };
-    let settings = Settings {
+    let settings = RestoreSettings {
         foreign: ForeignSnapshots::Any,
         ..settings()
     };

@@ -1,7 +1,8 @@
 //! Between the steps of an apply: whether the next step may be taken.
 
-use super::super::parking::discovery;
 use super::*;
+use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::parking::discovery;
 
 const EACH: [ApplyPhase; 3] = [ApplyPhase::Created, ApplyPhase::Retired, ApplyPhase::Tagged];
 

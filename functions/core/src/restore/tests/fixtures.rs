@@ -5,18 +5,23 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
-    Allow, Apply, Described, ForeignSnapshots, Master, NewVolumes, Observed, Overrides, Pins,
-    Refusal, RefusalKind, Request, RestoreId, RestorePlan, RestoreRequest, Settings, TagChange,
-    UndoPlan, UndoRequest, WhichPoint, WhichSnapshots, parking, plan, plan_undo,
+    Allow, Apply, Described, Master, NewVolumes, Observed, Pins, Refusal, RefusalKind, Request,
+    RestorePlan, RestoreRequest, UndoPlan, UndoRequest, WhichPoint, WhichSnapshots, plan_undo,
 };
-use crate::backup::tests::fixtures::{MEMBERS, main_of_example, point};
 use crate::model::ec2::ids::{InstanceId, Lineage, Member, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::fixtures::{MEMBERS, main_of_example, point};
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::restoration::overrides::Overrides;
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::restore_marks::parking::{self, TagChange};
+use crate::model::settings::ForeignSnapshots;
+use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::restore::plan::planner::plan;
 
 pub(super) const SLOT: &str = "2026-11-23T02:00:00Z";
 pub(super) const OLDER_SLOT: &str = "2026-11-23T01:00:00Z";
@@ -177,8 +182,8 @@ pub(super) fn instance_id(id: &str) -> InstanceId {
     InstanceId::parse(id).expect("an id")
 }
 
-pub(super) fn settings() -> Settings {
-    Settings {
+pub(super) fn settings() -> RestoreSettings {
+    RestoreSettings {
         clusters: ClusterSet::All,
         max_skew: SignedDuration::from_secs(5),
         foreign: ForeignSnapshots::Off,

@@ -1,8 +1,8 @@
 //! Only a quorum of a point is restored. The others' volumes are retired, and these members join
 //! empty.
 
-use super::super::parking::retire_emptied;
 use super::*;
+use crate::model::restore_marks::parking::retire_emptied;
 
 /// The point with one member's snapshot failed.
 fn without_a() -> Vec<Snapshot> {

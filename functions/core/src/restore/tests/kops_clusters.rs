@@ -7,7 +7,8 @@ use kops_volumes::{Configuration, Listed, configurations};
 
 use super::account::Account;
 use super::*;
-use crate::backup::{self, NewSnapshot, Request, Settings};
+use crate::backup::{self, NewSnapshot, Request};
+use crate::model::settings::BackupSettings;
 
 /// The volumes as EC2 lists them, all detached.
 fn volumes(configuration: &Configuration) -> Vec<Volume> {
@@ -60,7 +61,7 @@ fn snapshots(volumes: &[Volume]) -> Vec<Snapshot> {
     let plan = backup::plan(
         observed,
         &Request::scheduled(SLOT),
-        &Settings::retention("keep-last=1"),
+        &BackupSettings::retention("keep-last=1"),
         now(),
     );
     assert_eq!((plan.warnings, plan.not_found), (Vec::new(), Vec::new()));

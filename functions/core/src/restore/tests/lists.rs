@@ -2,6 +2,7 @@
 
 use super::SnapshotState::{Completed, Error, Pending};
 use super::*;
+use crate::model::inventory::list::list;
 use crate::model::raft::verdict::Verdict;
 
 fn everything() -> Scope {

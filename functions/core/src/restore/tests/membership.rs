@@ -8,7 +8,8 @@ use proptest::sample::subsequence;
 
 use super::account::Account;
 use super::*;
-use crate::backup::tests::fixtures::our_snapshot;
+use crate::model::fixtures::our_snapshot;
+use crate::model::kops::acceptance::acceptance;
 
 const FIVE: [&str; 5] = ["a", "b", "c", "d", "e"];
 const ETCD: &str = "k8s.io/etcd/main";

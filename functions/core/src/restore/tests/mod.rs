@@ -35,7 +35,6 @@ mod volume_settings;
 use jiff::SignedDuration;
 
 use super::*;
-use crate::backup::tests::fixtures::{MEMBERS, main_of_example, point, stood};
 use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone,
@@ -45,6 +44,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::ec2::warning::warns;
+use crate::model::fixtures::{MEMBERS, main_of_example, point, stood};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use fixtures::*;

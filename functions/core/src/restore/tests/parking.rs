@@ -4,8 +4,9 @@ use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use super::super::parking::{TagsError, discovery, give_back, originals, retire};
 use super::*;
+use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::parking::{TagsError, discovery, give_back, originals, retire};
 
 /// Texts that would break a careless packing.
 fn texts(least: usize, most: usize) -> impl Strategy<Value = String> {

@@ -1,8 +1,8 @@
 //! The progress of an earlier try, as the volumes show it, and what the same event then does.
 
-use super::super::parking::{discovery, retire};
-use super::super::progress::{Progress, progress};
 use super::*;
+use crate::model::restore_marks::parking::{discovery, retire};
+use crate::restore::plan::progress::{Progress, progress};
 
 /// The progress in one word, with the volume or the reason.
 fn found(volumes: &[Volume]) -> String {

@@ -4,6 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::contract::advice::Text;
+use crate::model::restoration::overrides::Overrides;
 
 fn accept(event: Value) -> Result<Request, Text> {
     accept_of(event, &ClusterSet::All)

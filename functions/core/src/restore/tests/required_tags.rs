@@ -2,6 +2,8 @@
 
 use super::*;
 use crate::model::ec2::required_tags;
+use crate::model::restore_marks::parking::TagChange;
+use crate::model::settings::RestoreSettings;
 
 /// The plan of a single member, whose volume had the labels `team=etcd` and `stage=live`.
 fn planned(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> RestorePlan {
@@ -12,7 +14,7 @@ fn planned(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> RestorePl
     plan(
         &observed(volumes, vec![snapshot]),
         &of_slot(),
-        &Settings {
+        &RestoreSettings {
             required_tags,
             copy_labels,
             ..settings()

@@ -1,6 +1,8 @@
 //! A restore of a single snapshot, whoever took it: its tags and the event say what it belongs to.
 
 use super::*;
+use crate::model::settings::ForeignSnapshots;
+use crate::model::settings::RestoreSettings;
 
 /// A snapshot that some other tool took.
 fn foreign() -> Snapshot {
@@ -38,7 +40,7 @@ fn planned_with(
     plan(
         &observed,
         request,
-        &Settings {
+        &RestoreSettings {
             foreign,
             ..settings()
         },
@@ -273,7 +275,7 @@ fn a_snapshot_of_a_cluster_that_is_not_looked_after_is_refused() {
     let refusal = plan(
         &observed(Vec::new(), snapshots()),
         &request,
-        &Settings {
+        &RestoreSettings {
             clusters,
             ..settings()
         },

@@ -1,6 +1,7 @@
 //! Members tagged in stages.
 
 use super::*;
+use crate::model::restore_marks::parking::TagChange;
 
 const STAGES: [&[&str]; 2] = [&["a", "c"], &["b"]];
 

@@ -3,6 +3,9 @@
 use serde_json::{Value, json};
 
 use super::*;
+use crate::model::restores::finished::finished;
+use crate::model::restores::under_way::UnderWay;
+use crate::model::restores::under_way::under_way;
 
 fn marked(member: &str, mark: &str) -> Volume {
     new_volume(member, ID).tagged(tags::STAGE, mark)

@@ -1,7 +1,8 @@
 //! Undo: what may be undone, what prevents it, and that everything is as before afterwards.
 
-use super::super::parking::{give_back, retire};
 use super::*;
+use crate::model::kops::acceptance::acceptance;
+use crate::model::restore_marks::parking::{give_back, retire};
 
 fn undone(request: &UndoRequest, volumes: &[Volume]) -> Vec<Volume> {
     carried_out(

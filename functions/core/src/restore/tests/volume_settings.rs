@@ -2,10 +2,12 @@
 
 use proptest::prelude::*;
 
-use super::super::new_volume::settings;
 use super::*;
 use crate::contract::advice::Text;
 use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::restoration::encryption::DefaultEncryption;
+use crate::model::restoration::new_volume::settings;
+use crate::model::restoration::overrides::Overrides;
 
 /// `type size iops throughput encrypted key`, as words, with `-` for missing values.
 fn in_words(settings: Result<VolumeSettings, Text>) -> String {

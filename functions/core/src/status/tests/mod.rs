@@ -3,13 +3,14 @@ mod troubles;
 use jiff::Timestamp;
 
 use super::{Need, Survey, Surveyed, survey};
-use crate::backup::tests::fixtures::{MEMBERS, point};
-use crate::backup::{Observed, Settings};
+use crate::backup::Observed;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::fixtures::{MEMBERS, point};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason;
+use crate::model::settings::BackupSettings;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const SLOT: &str = "2026-11-23T02:00:00Z";
@@ -40,7 +41,7 @@ fn look(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Survey {
     survey(
         &observed,
         &everything,
-        &Settings::retention("keep-last=1"),
+        &BackupSettings::retention("keep-last=1"),
         now,
     )
 }

@@ -1,10 +1,10 @@
 //! Members that have their volumes and do not work, and the commands that replace one.
 
 use super::*;
-use crate::backup::tests::fixtures::stood;
 use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::{InstanceId, VolumeId};
 use crate::model::ec2::status_checks::{StatusChecks, VolumeFault};
+use crate::model::fixtures::stood;
 
 const NOW: &str = "2026-11-23T02:30:00Z";
 const BEFORE: &str = "2026-11-23T01:00:00Z";
@@ -61,7 +61,7 @@ fn surveyed(observed: &Observed) -> Survey {
     survey(
         observed,
         &everything,
-        &Settings::retention("keep-last=5"),
+        &BackupSettings::retention("keep-last=5"),
         NOW.parse().expect("a time"),
     )
 }

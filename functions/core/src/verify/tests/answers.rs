@@ -8,9 +8,9 @@ use super::super::{
     Answer, ExaminationOutcome, Findings, Request, VerifyReport, detail_type, report,
 };
 use super::fixtures::{Found, OLDER_SLOT, SLOT, examined, id, latest, of_events, snapshots};
-use crate::backup::tests::fixtures::{main_of_example, point};
 use crate::model::ec2::tags;
 use crate::model::ec2::warning::warns;
+use crate::model::fixtures::{main_of_example, point};
 use crate::model::raft::verdict::Verdict;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::Completed;

@@ -10,10 +10,10 @@ use super::fixtures::{
     DAILY, Found, OLDER_SLOT, SLOT, batch, completed, id, notified, observed, of_events, only,
     reading, snapshots,
 };
-use crate::backup::tests::fixtures::{our_snapshot, point};
 use crate::model::ec2::ids::{Cluster, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::tags;
+use crate::model::fixtures::{our_snapshot, point};
 use crate::model::raft::verdict;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
 

@@ -7,8 +7,8 @@ use proptest::prelude::*;
 
 use super::super::{EtcdId, ExaminationOutcome, Findings, Request, Spread, VerifyResult, report};
 use super::fixtures::{Found, SLOT, examined, snapshots, surplus};
-use crate::backup::tests::fixtures::{MEMBERS, our_snapshot};
 use crate::model::ec2::warning::warns;
+use crate::model::fixtures::{MEMBERS, our_snapshot};
 use crate::model::raft::verdict::Verdict;
 use crate::model::snapshot::SnapshotState::Completed;
 

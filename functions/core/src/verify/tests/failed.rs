@@ -4,9 +4,9 @@ use serde_json::json;
 
 use super::super::{Announcement, BatchPlan, Notice};
 use super::fixtures::{SLOT, batch, id, notified, now, observed, only};
-use crate::backup::Report;
-use crate::backup::tests::fixtures::{our_snapshot, point};
 use crate::model::ec2::tags;
+use crate::model::fixtures::{our_snapshot, point};
+use crate::model::point::failed_backup::FailedBackup;
 use crate::model::point::recovery_point::PointState;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
@@ -19,7 +19,7 @@ fn failed(cause: Option<&str>) -> Notice {
 }
 
 #[track_caller]
-fn reported(notice: &Notice, snapshots: Vec<Snapshot>) -> Report {
+fn reported(notice: &Notice, snapshots: Vec<Snapshot>) -> FailedBackup {
     let BatchPlan {
         failed,
         points,
@@ -42,9 +42,8 @@ fn it_is_told_as_a_run_would_have_told_it() {
     let error = format!("snapshot snap-b-{SLOT} failed: the key is disabled");
     assert_eq!(
         report.failure,
-        Some(format!("slot {SLOT}: member b of main of k8s.example.com: {error}").into())
+        format!("slot {SLOT}: member b of main of k8s.example.com: {error}")
     );
-    assert_eq!(report.metrics, []);
     let member = json!({
         "member": "b", "zone": "eu-central-1b", "volume": "vol-b", "snapshot": format!("snap-b-{SLOT}"),
         "action": "failed", "error": error,
@@ -60,9 +59,7 @@ fn it_is_told_as_a_run_would_have_told_it() {
 #[test]
 fn the_cause_is_ec2s_word_wherever_it_says_one() {
     let mut one = our_snapshot(SLOT, "b", Error);
-    let said = |notice: &Notice, snapshot: Snapshot| {
-        reported(notice, vec![snapshot]).failure.expect("it failed")
-    };
+    let said = |notice: &Notice, snapshot: Snapshot| reported(notice, vec![snapshot]).failure;
     assert!(said(&failed(None), one.observed()).ends_with("failed: EC2 does not say why"));
     one.state_message = Some("no access to the key".to_owned());
     assert!(said(&failed(None), one.observed()).ends_with("failed: no access to the key"));

@@ -8,14 +8,14 @@ use super::super::{
     Batch, BatchPlan, EtcdId, ExaminationOutcome, Examinations, Findings, Message, Notice,
     Observed, Periodic, Reads, Request, Settings, VerifyPlan, WhichPoint, plan,
 };
-use crate::backup::tests::fixtures::{MEMBERS, main_of_example, our_snapshot, point};
+use crate::contract::error::Refusal;
 use crate::model::ec2::ids::{Cluster, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::{Period, Slot};
+use crate::model::fixtures::{MEMBERS, main_of_example, our_snapshot, point};
 use crate::model::raft::verdict::Verdict;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::Completed;
-use crate::restore::Refusal;
 
 pub(super) const SLOT: &str = "2026-11-23T02:00:00Z";
 pub(super) const OLDER_SLOT: &str = "2026-11-23T01:00:00Z";

@@ -5,8 +5,8 @@ use super::fixtures::{
     OLDER_SLOT, SLOT, batch, completed, id, ids, notified, now, observed, of_events, only,
     snapshots, surplus,
 };
-use crate::backup::tests::fixtures::{MEMBERS, our_snapshot, point, stood};
 use crate::model::ec2::tags;
+use crate::model::fixtures::{MEMBERS, our_snapshot, point, stood};
 use crate::model::raft::verdict;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{self, Completed, Error, Other, Pending};

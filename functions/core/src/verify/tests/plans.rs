@@ -7,10 +7,10 @@ use super::fixtures::{
     OLDER_SLOT, SLOT, examined, id, ids, latest, now, observed, of_events, of_slot, only,
     snapshots, surplus,
 };
-use crate::backup::tests::fixtures::{MEMBERS, main_of_example, our_snapshot, point, stood};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::warning::{told, warns};
+use crate::model::fixtures::{MEMBERS, main_of_example, our_snapshot, point, stood};
 use crate::model::raft::verdict::{self, Verdict};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Other, Pending};

@@ -9,9 +9,9 @@ use super::super::{Examinations, Notice, Periodic, Reads, Request, VerifyPlan, p
 use super::fixtures::{
     DAILY, HOUR, batch, completed, id, latest, now, observed, of_events, reading,
 };
-use crate::backup::tests::fixtures::point;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::ec2::tags;
+use crate::model::fixtures::point;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{self, Completed, Error, Pending};
 

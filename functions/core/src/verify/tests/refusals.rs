@@ -4,11 +4,11 @@ use super::super::{Request, plan};
 use super::fixtures::{
     OLDER_SLOT, SLOT, id, latest, now, observed, of_events, of_slot, only, planned, snapshots,
 };
-use crate::backup::tests::fixtures::{our_snapshot, point};
+use crate::contract::error::RefusalKind;
 use crate::model::ec2::tags;
+use crate::model::fixtures::{our_snapshot, point};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Other, Pending};
-use crate::restore::RefusalKind;
 
 #[track_caller]
 fn refused(request: &Request, snapshots: Vec<Snapshot>) -> (RefusalKind, String) {

@@ -2,7 +2,7 @@
 
 use super::super::{EtcdId, Examination, ExaminationOutcome, Findings, KnownPoints, Request};
 use super::fixtures::{Found, examined, now, observed};
-use crate::backup::tests::fixtures::{main_of_example, point};
+use crate::model::fixtures::{main_of_example, point};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::verdict::Verdict;
 use crate::model::snapshot::Snapshot;

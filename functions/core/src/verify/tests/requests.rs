@@ -4,9 +4,9 @@ use serde_json::{Value, json};
 
 use super::super::{Event, Notice, Notification, Reads, Request, Settings, ToObserve, WhichPoint};
 use super::fixtures::{DAILY, SLOT, id, latest, observed, of_slot, only, reading, snapshots};
-use crate::backup::tests::fixtures::main_of_example;
 use crate::contract::advice::Text;
 use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::fixtures::main_of_example;
 
 fn accept(event: Value) -> Result<Request, Text> {
     let event: Event = serde_json::from_value(event).map_err(|error| error.to_string())?;

@@ -4,8 +4,7 @@ use std::sync::Mutex;
 
 use super::super::testing::{DbFile, PAGE, Page, bucket, inline, value};
 use super::*;
-use crate::files::File;
-use crate::files::InMemory;
+use crate::files::{File, InMemory};
 
 #[test]
 fn more_buckets_than_any_etcd_has_are_not_read() {

@@ -1,7 +1,8 @@
 //! The configuration of `backup`.
 
-use etcd_backup_core::backup::{CallRate, Settings};
+use etcd_backup_core::backup::CallRate;
 use etcd_backup_core::model::point::retention::Policy;
+use etcd_backup_core::model::settings::BackupSettings;
 
 use super::reader::{Configuration, InvalidConfiguration, ON_OFF, Reader, Shared, period, whole};
 
@@ -11,7 +12,7 @@ pub struct BackupConfig {
     /// `CLUSTERS`, `CONCURRENCY`, `EVENT_BUS`.
     pub shared: Shared,
     /// `RETENTION`, `PRUNE`, `SLOT`, `MAX_PRUNE`, `MAX_SKEW`, `SNAPSHOT_TAGS`, `COPY_LABELS`.
-    pub settings: Settings,
+    pub settings: BackupSettings,
     /// `SNAPSHOT_RATE`.
     pub snapshot_rate: CallRate,
 }
@@ -58,7 +59,7 @@ impl Configuration for BackupConfig {
             return Err(InvalidConfiguration(read.invalid));
         };
         let max_prune = max_prune as usize;
-        let settings = Settings {
+        let settings = BackupSettings {
             policy,
             prune,
             period,

@@ -1,7 +1,7 @@
 //! The configuration of `restore`, and of `plan`, which is the same binary.
 
 use etcd_backup_core::model::ec2::slot::Period;
-use etcd_backup_core::restore::{ForeignSnapshots, Settings};
+use etcd_backup_core::model::settings::{ForeignSnapshots, RestoreSettings};
 
 use super::reader::{Configuration, InvalidConfiguration, Reader, Shared, period};
 
@@ -20,7 +20,7 @@ pub struct RestoreConfig {
     /// `CLUSTERS`, `CONCURRENCY`, `EVENT_BUS`.
     pub shared: Shared,
     /// `CLUSTERS`, `MAX_SKEW`, `FOREIGN_SNAPSHOTS`, `VOLUME_TAGS`, `COPY_LABELS`.
-    pub settings: Settings,
+    pub settings: RestoreSettings,
     /// `SLOT`. By it, a list judges whether the newest point is old.
     pub period: Period,
     /// `MODES`.
@@ -67,7 +67,7 @@ impl Configuration for RestoreConfig {
                 Some((required_tags, copy_labels)),
             ) => {
                 let clusters = shared.clusters.clone();
-                let settings = Settings {
+                let settings = RestoreSettings {
                     clusters,
                     max_skew,
                     foreign,

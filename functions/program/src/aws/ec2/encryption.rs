@@ -1,6 +1,6 @@
 //! EBS's default for encryption.
 
-use etcd_backup_core::restore::DefaultEncryption;
+use etcd_backup_core::model::restoration::encryption::DefaultEncryption;
 
 use super::client::Ec2;
 use crate::aws::failure::Failure;

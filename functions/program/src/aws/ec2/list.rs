@@ -3,8 +3,8 @@
 use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
-use etcd_backup_core::model::snapshot::own_and_doubtful::OwnAndDoubtful;
-use etcd_backup_core::model::snapshot::uncounted::Existing;
+use etcd_backup_core::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use etcd_backup_core::model::inventory::uncounted::Existing;
 use etcd_backup_core::text;
 use tokio::time::{Instant, timeout_at};
 

@@ -10,9 +10,9 @@ use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::ec2::volume::Volume;
+use etcd_backup_core::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::model::snapshot::marks::Description;
-use etcd_backup_core::model::snapshot::own_and_doubtful::OwnAndDoubtful;
 use etcd_backup_core::model::trial::Belongings;
 
 use super::client::{Ec2, Permit};

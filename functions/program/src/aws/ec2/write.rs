@@ -10,7 +10,7 @@ use aws_sdk_ec2::types::{ResourceType, Tag, TagSpecification, VolumeType};
 use etcd_backup_core::backup::{NewSnapshot, Taken};
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags::Tags;
-use etcd_backup_core::restore::NewVolume;
+use etcd_backup_core::model::restoration::new_volume::NewVolume;
 
 use super::client::{Ec2, Permit};
 use super::convert;

@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Args;
 use etcd_backup_core::contract::restore::{Event, Mode};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
-use etcd_backup_core::restore::RestoreId;
+use etcd_backup_core::model::restore_marks::id::RestoreId;
 
 use super::{Command, restored};
 use crate::aws::config::RestoreConfig;

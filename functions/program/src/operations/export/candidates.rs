@@ -8,11 +8,12 @@ use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::nothing::NothingResult;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::export::{
-    Candidate, ExportRequest, ExportResult, Exported, Observed, WhichPoint, WhichSnapshot, choose,
-    has_due, judge, label, needs, report, speaks_of_one_member,
+    ExportRequest, ExportResult, Exported, WhichPoint, has_due, judge, label, needs, report,
+    speaks_of_one_member,
 };
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::slot::Slot;
+use etcd_backup_core::model::reading::{Candidate, Observed, WhichSnapshot};
 use etcd_backup_core::restore::{Refusal, RefusalKind};
 use etcd_backup_core::text;
 use etcd_backup_core::verify::Findings;
@@ -28,6 +29,7 @@ use crate::operations::export::copy::copy;
 use crate::operations::export::error::ExportError;
 use crate::operations::export::store::object;
 use crate::operations::sink::Progress;
+use etcd_backup_core::model::reading::choose;
 
 /// The most bytes of blocks that are kept in memory. They are enough for the blocks that are read
 /// ahead.
@@ -42,7 +44,7 @@ impl Export {
         run: Run<'_>,
     ) -> Result<ExportResult, ExportError> {
         let choice = match (
-            choose(observed, request, &self.config.settings.clusters),
+            choose(observed, &request.which, &self.config.settings.clusters),
             &request.which,
         ) {
             (Err(refusal), WhichSnapshot::Point { etcd_cluster, .. }) => {
@@ -100,7 +102,7 @@ impl Export {
             allow_degraded: false,
         };
         // The recovery point may have been pruned since.
-        let choice = match choose(observed, &request, &self.config.settings.clusters) {
+        let choice = match choose(observed, &request.which, &self.config.settings.clusters) {
             Ok(choice) => choice,
             Err(refusal) => return nothing(refusal.to_string()),
         };

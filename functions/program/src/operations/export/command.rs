@@ -1,9 +1,8 @@
 //! The command that makes etcd-manager restore a backup.
 
 use etcd_backup_core::contract::advice::{Remedy, about};
-use etcd_backup_core::export::{
-    RestoreAnswer, RestorePlan, RestoreRequest, Spec, pending, plan_restore,
-};
+use etcd_backup_core::export::{RestoreAnswer, RestorePlan, RestoreRequest, pending, plan_restore};
+use etcd_backup_core::model::store::contents::Spec;
 use etcd_backup_core::restore::{Refusal, RefusalKind};
 use etcd_backup_core::text;
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Name, restore_command};

@@ -4,8 +4,10 @@ use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::export::{Answer, Event};
 use etcd_backup_core::contract::nothing::NothingResult;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::export::{self, Observed, Request};
-use etcd_backup_core::model::snapshot::uncounted::Existing;
+use etcd_backup_core::export::{self, Request};
+use etcd_backup_core::model::inventory::uncounted::Existing;
+use etcd_backup_core::model::reading::Observed;
+use etcd_backup_core::model::reading::WhichSnapshot;
 use tokio::join;
 use tokio::time::timeout_at;
 
@@ -113,7 +115,7 @@ impl Export {
         let ec2 = &self.ec2;
         let named = match request {
             Request::Export(export::ExportRequest {
-                which: export::WhichSnapshot::Snapshot(id),
+                which: WhichSnapshot::Snapshot(id),
                 ..
             }) => Some(id),
             _ => None,

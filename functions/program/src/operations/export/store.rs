@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_core::export::{Backup, Control, Observed, Store};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::reading::Observed;
+use etcd_backup_core::model::store::contents::{Backup, Control, Store};
 use etcd_backup_etcd::etcd_manager::{BackupFolder, Listing, MOST_BYTES, Place};
 use futures::future::join_all;
 use tokio::time::timeout_at;

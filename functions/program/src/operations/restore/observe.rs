@@ -4,9 +4,8 @@ use etcd_backup_core::backup;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
-use etcd_backup_core::restore::{
-    Observed, RestoreRequest, Settings, UndoRequest, WhichSnapshots, subject,
-};
+use etcd_backup_core::model::settings::RestoreSettings;
+use etcd_backup_core::restore::{Observed, RestoreRequest, UndoRequest, WhichSnapshots, subject};
 use futures::future::try_join_all;
 
 use super::error::unobserved;
@@ -17,7 +16,7 @@ use crate::operations::Stopped;
 pub(crate) async fn for_restore(
     ec2: &Ec2,
     request: &RestoreRequest,
-    settings: &Settings,
+    settings: &RestoreSettings,
 ) -> Result<Observed, Stopped> {
     // A later stage makes no volumes, so EBS's default does not matter to it.
     let is_apply = request

@@ -9,11 +9,13 @@ use etcd_backup_core::contract::restore::Answer;
 use etcd_backup_core::model::ec2::ids::VolumeId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::volume::Volume;
+use etcd_backup_core::model::inventory::list::list;
+use etcd_backup_core::model::restore_marks::id::RestoreId;
 use etcd_backup_core::restore::{
-    self, Event, ListResult, Mode, Outcome, Refusal, RefusalKind, Request, RestoreId, RestorePlan,
+    self, Event, ListResult, Mode, Outcome, Refusal, RefusalKind, Request, RestorePlan,
     RestoreRequest, RestoreResult, UndoPlan, UndoRequest, WhichSnapshots,
 };
-use etcd_backup_core::status;
+use etcd_backup_core::{field, status};
 use serde_json::json;
 use tokio::time::{sleep, timeout_at};
 
@@ -30,7 +32,6 @@ use crate::aws::links::Docs;
 use crate::aws::time;
 use crate::operations::sink::Progress;
 use crate::operations::{Done, Operation, Run, Stopped};
-use etcd_backup_core::field;
 
 /// The operation, ready for its requests.
 pub(crate) struct Restore {
@@ -108,7 +109,7 @@ impl Running<'_> {
             unreadable,
             ..
         } = observed;
-        let listed = restore::list(
+        let listed = list(
             (snapshots, &volumes, unreadable),
             scope,
             limit,

@@ -1,9 +1,9 @@
 //! Handles a batch of EC2's notifications. One listing is enough to ignore all that are about other
 //! people's snapshots.
 
-use etcd_backup_core::backup::Report;
 use etcd_backup_core::contract::notification::DetailType;
 use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_core::model::point::failed_backup::FailedBackup;
 use etcd_backup_core::verify::{Announcement, Batch, BatchPlan, Observed};
 use futures::future::join_all;
 use tracing::{info, warn};
@@ -103,8 +103,8 @@ async fn announce<'a>(running: &Running<'_>, plan: &'a BatchPlan) -> Vec<&'a str
         .collect()
 }
 
-async fn publish(running: &Running<'_>, report: &Report) -> Result<(), Warning> {
-    let failure = report.failure.as_deref();
+async fn publish(running: &Running<'_>, report: &FailedBackup) -> Result<(), Warning> {
+    let failure = Some(report.failure.as_str());
     let detail = with_failure(|most| fit(&report.result, most), failure, MOST_DETAIL);
     running
         .verify

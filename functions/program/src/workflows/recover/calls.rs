@@ -3,8 +3,8 @@
 
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags;
+use etcd_backup_core::model::restore_marks::parking::TagChange;
 use etcd_backup_core::recover::{Call, NewSnapshot};
-use etcd_backup_core::restore::TagChange;
 use futures::future::join_all;
 use tokio::time::Instant;
 

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use etcd_backup_core::export::Control;
 use etcd_backup_core::model::ec2::ids::{EtcdCluster, SnapshotId};
 use etcd_backup_core::model::ec2::status_checks::StatusChecks;
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::snapshot::Snapshot;
+use etcd_backup_core::model::store::contents::Control;
 use etcd_backup_core::recover::{Group, Launch, Lifecycle, Observed, Phase, Store};
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Listing, MOST_BYTES, Template};
 use etcd_backup_etcd::{Depth, Unreadable};

@@ -11,11 +11,12 @@ use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::Refusal;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{Cluster, SnapshotId, VolumeId};
+use etcd_backup_core::model::recovery::history;
+use etcd_backup_core::model::restore_marks::id::RestoreId;
 use etcd_backup_core::recover::{
     self, Action, Answer, Call, Job, Next, Observed, Phase, Proposal, Proposed, Request, Settings,
     Stop, Way,
 };
-use etcd_backup_core::restore::RestoreId;
 use etcd_backup_core::text;
 use etcd_backup_etcd::etcd_manager::Template;
 use jiff::{SignedDuration, Timestamp};
@@ -321,7 +322,7 @@ impl<'a> Recovery<'a> {
         self.look(phase).await?;
         let known = &self.observed.snapshots;
         self.unlisted.retain(|id, taken| {
-            taken.elapsed() < recover::LAG.unsigned_abs() && known.iter().all(|one| one.id != *id)
+            taken.elapsed() < history::LAG.unsigned_abs() && known.iter().all(|one| one.id != *id)
         });
         Ok(match self.unlisted.keys().next() {
             Some(snapshot) => Next {

@@ -1,9 +1,10 @@
 //! Reads a time that somebody has typed.
 
+use jiff::Timestamp;
+use jiff::ToSpan;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::friendly::SpanParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
-use jiff::{Timestamp, ToSpan};
 
 /// Why a text names no single moment.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

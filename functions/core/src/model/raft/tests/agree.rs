@@ -106,9 +106,9 @@ fn real(truth: &str) -> Position {
 #[test]
 fn a_real_member_that_lacks_keys_differs_from_the_others() {
     let [three, torn, fourth] = [
-        include_str!("../../../../etcd/tests/fixtures/3.7-three-a.json"),
-        include_str!("../../../../etcd/tests/fixtures/3.7-sent-db-c.json"),
-        include_str!("../../../../etcd/tests/fixtures/3.7-learner.json"),
+        include_str!("../../../../../etcd/tests/fixtures/3.7-three-a.json"),
+        include_str!("../../../../../etcd/tests/fixtures/3.7-sent-db-c.json"),
+        include_str!("../../../../../etcd/tests/fixtures/3.7-learner.json"),
     ]
     .map(real);
     let members = [

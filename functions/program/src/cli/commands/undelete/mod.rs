@@ -195,7 +195,7 @@ impl Undelete {
             .iter()
             .find(|(_, value)| value.as_deref() == Some(""))
         {
-            return Err(Stopped::invalid(about(flag, "is empty")));
+            return Err(Stopped::invalid(about(*flag, "is empty")));
         }
         if choices.iter().all(|(_, value)| value.is_none()) {
             return Err(Stopped::invalid(

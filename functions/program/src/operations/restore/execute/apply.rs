@@ -5,9 +5,9 @@ use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::warning::WarningType;
 use etcd_backup_core::model::ec2::ids::{Lineage, Member};
 use etcd_backup_core::model::ec2::volume::Volume;
-use etcd_backup_core::restore::{
-    ApplyPhase, Clearance, Done, RestorePlan, StepName, TagChange, acceptance,
-};
+use etcd_backup_core::model::kops::acceptance::acceptance;
+use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::restore::{ApplyPhase, Clearance, Done, RestorePlan, StepName};
 use etcd_backup_core::text;
 use futures::future::join_all;
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use etcd_backup_core::model::ec2::ids::{EtcdClusterId, Member};
 use etcd_backup_core::model::ec2::volume::Volume;
-use etcd_backup_core::restore::TagChange;
+use etcd_backup_core::model::restore_marks::parking::TagChange;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep_until, timeout_at};
 

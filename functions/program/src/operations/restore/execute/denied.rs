@@ -4,7 +4,8 @@
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::Lineage;
 use etcd_backup_core::model::ec2::volume::Volume;
-use etcd_backup_core::restore::{MemberPlan, RestorePlan, TagChange};
+use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::restore::{MemberPlan, RestorePlan};
 use futures::future::{join, join_all};
 use tokio::time::timeout_at;
 

@@ -3,7 +3,9 @@
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::model::ec2::volume::Volume;
-use etcd_backup_core::restore::{Done, StepName, TagChange, UndoPlan, acceptance};
+use etcd_backup_core::model::kops::acceptance::acceptance;
+use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::restore::{Done, StepName, UndoPlan};
 
 use super::calls::{Calls, changes};
 use super::interruption::Interruption;

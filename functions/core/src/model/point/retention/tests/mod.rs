@@ -8,7 +8,7 @@ mod verdicts;
 use std::collections::BTreeSet;
 
 use super::{KeepReason, Policy, judge};
-use crate::backup::tests::fixtures::point;
+use crate::model::fixtures::point;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::SnapshotState::Completed;
 

@@ -7,8 +7,8 @@ use super::super::KeepReason::{
     ReplacementData, ReplacementVolume, VolumeReplaced, WouldStayIfSound,
 };
 use super::{Under, complete};
-use crate::backup::tests::fixtures::MEMBERS;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::fixtures::MEMBERS;
 
 #[test]
 fn a_corrupt_point_is_not_the_newest_holds_no_place_and_ends_no_window() {

@@ -1,0 +1,46 @@
+//! Requests that read as sentences.
+
+use super::super::{Request, Trigger};
+use crate::model::ec2::ids::{Cluster, EtcdCluster};
+use crate::model::ec2::scope::{ClusterSet, Scope};
+
+impl Request {
+    /// A scheduled run over everything, which prunes.
+    pub(crate) fn scheduled(time: &str) -> Self {
+        let scope = Scope {
+            clusters: ClusterSet::All,
+            etcd_cluster: None,
+        };
+        let trigger = Trigger::Schedule(time.parse().expect("a time"));
+        Self {
+            prune: true,
+            ..Self::new("scheduled", trigger, scope)
+        }
+    }
+
+    /// A run by hand over everything, which does not prune.
+    pub(crate) fn by_hand(id: &str) -> Self {
+        let run = Self::scheduled("2026-11-23T02:00:00Z");
+        Self {
+            id: id.to_owned(),
+            trigger: Trigger::Manual,
+            prune: false,
+            ..run
+        }
+    }
+
+    /// Over only these clusters.
+    pub(crate) fn of_clusters(mut self, names: &[&str]) -> Self {
+        let names = names
+            .iter()
+            .map(|name| Cluster::parse(name).expect("a cluster"));
+        self.scope.clusters = ClusterSet::Named(names.collect());
+        self
+    }
+
+    /// Over only this etcd cluster.
+    pub(crate) fn of_etcd_cluster(mut self, name: &str) -> Self {
+        self.scope.etcd_cluster = Some(EtcdCluster::parse(name).expect("an etcd cluster"));
+        self
+    }
+}

@@ -1,0 +1,10 @@
+//! Lists in messages.
+
+/// The items with commas between them.
+pub fn join<'a, T: ToString + 'a>(items: impl IntoIterator<Item = &'a T>) -> String {
+    items
+        .into_iter()
+        .map(ToString::to_string)
+        .collect::<Vec<_>>()
+        .join(", ")
+}

@@ -1,0 +1,407 @@
+//! Volumes, snapshots and recovery points that read as sentences.
+
+use std::sync::Arc;
+
+use jiff::SignedDuration;
+
+use crate::model::ec2::ids::{
+    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone,
+};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::ec2::tags::{self, Membership, Tags};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::retention::Policy;
+use crate::model::raft::verdict::{Verdict, Verified};
+use crate::model::raft::{LogEnd, Position, Voters};
+use crate::model::settings::BackupSettings;
+use crate::model::snapshot::marks::{Description, Marks, digest, etcd_cluster_digest, pack};
+use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
+
+pub(crate) const MEMBERS: [&str; 3] = ["a", "b", "c"];
+
+pub(crate) fn main_of_example() -> EtcdClusterId {
+    etcd_cluster("k8s.example.com", "main")
+}
+
+pub(crate) fn etcd_cluster(cluster: &str, name: &str) -> EtcdClusterId {
+    EtcdClusterId {
+        cluster: Cluster::parse(cluster).expect("a cluster"),
+        name: EtcdCluster::parse(name).expect("an etcd cluster"),
+    }
+}
+
+/// A snapshot of ours, of one of three members, started at the slot's time.
+pub(crate) fn our_snapshot(slot: &str, member: &str, state: SnapshotState) -> OurSnapshot {
+    let slot = Slot::parse(slot).expect("a slot");
+    OurSnapshot {
+        id: SnapshotId::parse(&format!("snap-{member}-{slot}")).expect("an id"),
+        lineage: Arc::new(Lineage {
+            etcd_cluster: main_of_example(),
+            member: Member::parse(member).expect("a member"),
+        }),
+        members: Arc::new(
+            MEMBERS
+                .iter()
+                .map(|member| Member::parse(member).expect("a member"))
+                .collect(),
+        ),
+        slot,
+        volume: Arc::new(RecordedVolume {
+            made_blank: false,
+            ..Volume::of_member(member).recorded()
+        }),
+        state,
+        state_message: None,
+        started: slot.time(),
+        pinned: false,
+        verified: None,
+        request: "another".to_owned(),
+        accepts_members: false,
+    }
+}
+
+/// The tag that `verify` writes for a sound member of three, in term 2. Its database has applied
+/// its whole log.
+pub(crate) fn stood(member: &str, last: u64, commit: u64) -> String {
+    let id = |member: &str| {
+        MEMBERS
+            .iter()
+            .position(|one| *one == member)
+            .map_or(0xa4, |n| 0xa1 + n as u64)
+    };
+    let position = Position {
+        last: LogEnd {
+            term: 2,
+            index: last,
+        },
+        term: 2,
+        commit,
+        commit_term: 2,
+        revision: i64::try_from(last).ok(),
+        index: Some(last),
+        cluster: Some(0xc1),
+        member: Some(id(member)),
+        voters: Some(Voters::of(MEMBERS.map(id))),
+        can_start: true,
+    };
+    let at = "2026-11-23T02:01:07Z".parse().expect("a time");
+    Verified {
+        position: Some(position),
+        ..Verified::new(Verdict::Ok, at)
+    }
+    .to_string()
+}
+
+/// A point of members a, b, ... in these states.
+pub(crate) fn point(slot: &str, states: &[SnapshotState]) -> RecoveryPoint {
+    let snapshots = MEMBERS
+        .iter()
+        .zip(states)
+        .map(|(member, state)| our_snapshot(slot, member, *state));
+    RecoveryPoint::new(Slot::parse(slot).expect("a slot"), snapshots.collect())
+}
+
+impl RecoveryPoint {
+    /// The last member's snapshot was this much later than the others.
+    pub(crate) fn skewed_by_ms(mut self, late: i64) -> Self {
+        let snapshot = self.snapshots.last_mut().expect("a snapshot");
+        snapshot.started += SignedDuration::from_millis(late);
+        self
+    }
+
+    /// One of its snapshots is pinned.
+    pub(crate) fn pinned(mut self) -> Self {
+        self.snapshots.last_mut().expect("a snapshot").pinned = true;
+        self
+    }
+
+    /// One member's snapshots have this verdict.
+    pub(crate) fn found(mut self, member: &str, verified: &str) -> Self {
+        for snapshot in self
+            .snapshots
+            .iter_mut()
+            .filter(|snapshot| snapshot.lineage.member.as_str() == member)
+        {
+            snapshot.verified = Some(verified.to_owned());
+        }
+        self
+    }
+
+    /// One member's snapshots were found corrupt.
+    pub(crate) fn corrupt(self) -> Self {
+        self.found(
+            "b",
+            "corrupt at=2026-11-23T02:01:07Z reason=both bbolt metas are broken",
+        )
+    }
+
+    /// All members were found sound, at the same position.
+    pub(crate) fn verified(self) -> Self {
+        MEMBERS
+            .into_iter()
+            .fold(self, |point, member| point.stood(member, 100, 100))
+    }
+
+    /// One member was found sound. Its log ends at `last`, and it knows the entries up to `commit`
+    /// to be committed.
+    pub(crate) fn stood(self, member: &str, last: u64, commit: u64) -> Self {
+        self.found(member, &stood(member, last, commit))
+    }
+
+    /// One member was found sound, but it belongs to another etcd cluster than the others.
+    pub(crate) fn of_another_etcd(self, member: &str) -> Self {
+        self.found(
+            member,
+            &stood(member, 100, 100).replace("cluster=c1", "cluster=c2"),
+        )
+    }
+
+    /// All members were found sound, with an etcd of this cluster id at this revision.
+    pub(crate) fn holding(self, cluster: &str, revision: u64) -> Self {
+        let found = |member| {
+            stood(member, revision, revision).replace("cluster=c1", &format!("cluster={cluster}"))
+        };
+        MEMBERS
+            .into_iter()
+            .fold(self, |point, member| point.found(member, &found(member)))
+    }
+
+    /// One member's snapshots are of that volume.
+    pub(crate) fn of_volume(mut self, member: &str, volume: &str) -> Self {
+        for snapshot in self
+            .snapshots
+            .iter_mut()
+            .filter(|snapshot| snapshot.lineage.member.as_str() == member)
+        {
+            Arc::make_mut(&mut snapshot.volume).id = VolumeId::parse(volume).expect("an id");
+        }
+        self
+    }
+}
+
+impl BackupSettings {
+    /// Prunes by this policy, without a limit. Five seconds of skew are allowed.
+    pub(crate) fn keeping(policy: Policy) -> Self {
+        Self {
+            policy,
+            prune: true,
+            period: Period::new(SignedDuration::from_hours(1)).expect("a period"),
+            max_prune: usize::MAX,
+            max_skew: SignedDuration::from_secs(5),
+            required_tags: Tags::new(),
+            copy_labels: true,
+        }
+    }
+
+    /// As [`Self::keeping`], in the words of `RETENTION`.
+    pub(crate) fn retention(policy: &str) -> Self {
+        Self::keeping(Policy::parse(policy).expect("a policy"))
+    }
+
+    /// Deletes at most this many snapshots per etcd cluster.
+    pub(crate) fn at_most(mut self, max_prune: usize) -> Self {
+        self.max_prune = max_prune;
+        self
+    }
+}
+
+impl OurSnapshot {
+    /// The same snapshot in another etcd cluster, with ids of its own.
+    pub(crate) fn moved_to(mut self, etcd_cluster: &EtcdClusterId) -> Self {
+        let EtcdClusterId { cluster, name } = etcd_cluster;
+        self.id = SnapshotId::parse(&format!("{}-{name}-{cluster}", self.id)).expect("an id");
+        let volume = Arc::make_mut(&mut self.volume);
+        volume.id = VolumeId::parse(&format!("{}-{name}-{cluster}", volume.id)).expect("an id");
+        Arc::make_mut(&mut self.lineage).etcd_cluster = etcd_cluster.clone();
+        self
+    }
+
+    /// The snapshot as EC2 lists it.
+    pub(crate) fn observed(&self) -> Snapshot {
+        let membership = Membership {
+            member: self.lineage.member.clone(),
+            members: (*self.members).clone(),
+        };
+        let etcd_cluster = &self.lineage.etcd_cluster;
+        let EtcdClusterId { cluster, name } = etcd_cluster;
+        let volume = Tags::from([
+            (
+                tags::NAME.to_owned(),
+                etcd_cluster.volume_name(self.lineage.member.as_str()),
+            ),
+            (tags::CLUSTER.to_owned(), cluster.to_string()),
+            (etcd_cluster.etcd_key(), membership.to_string()),
+            (tags::ROLE_MASTER.to_owned(), tags::ROLE.to_owned()),
+            (tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned()),
+            (etcd_cluster.owned_key(), tags::OWNED.to_owned()),
+        ]);
+        let mut tags = Tags::from([
+            (tags::SNAPSHOT_CLUSTER.to_owned(), cluster.to_string()),
+            (tags::SNAPSHOT_ETCD_CLUSTER.to_owned(), name.to_string()),
+            (tags::SNAPSHOT_MEMBER.to_owned(), membership.to_string()),
+            (tags::RECOVERY_POINT.to_owned(), self.slot.to_string()),
+            (tags::VOLUME.to_owned(), self.volume.to_string()),
+            (tags::TRIGGER.to_owned(), "schedule".to_owned()),
+        ]);
+        tags.extend(pack(&volume));
+        let description = Description {
+            request: self.request.clone(),
+            etcd_cluster: etcd_cluster_digest(etcd_cluster),
+            marks: digest(&tags),
+            accepts_members: self.accepts_members,
+        };
+        if self.pinned {
+            tags.insert(tags::KEEP.to_owned(), "true".to_owned());
+        }
+        if let Some(verified) = &self.verified {
+            tags.insert(tags::VERIFIED.to_owned(), verified.clone());
+        }
+        Snapshot {
+            id: self.id.clone(),
+            volume: self.volume.id.clone(),
+            state: self.state,
+            state_message: self.state_message.clone(),
+            started: self.started,
+            description: description.to_string(),
+            is_of_account: true,
+            owner: "123456789012".to_owned(),
+            size_gib: self.volume.size_gib,
+            encrypted: self.volume.encrypted,
+            kms_key: self.volume.kms_key.clone(),
+            archived: false,
+            tags,
+        }
+    }
+}
+
+impl RecoveryPoint {
+    /// The snapshots as EC2 lists them.
+    pub(crate) fn observed(&self) -> Vec<Snapshot> {
+        self.snapshots.iter().map(OurSnapshot::observed).collect()
+    }
+}
+
+impl Snapshot {
+    pub(crate) fn tagged(mut self, key: &str, value: &str) -> Self {
+        self.tags.insert(key.to_owned(), value.to_owned());
+        self
+    }
+
+    pub(crate) fn without_tag(mut self, key: &str) -> Self {
+        self.tags.remove(key).expect("the tag");
+        self
+    }
+
+    pub(crate) fn started_at(self, time: &str) -> Self {
+        Self {
+            started: time.parse().expect("a time"),
+            ..self
+        }
+    }
+
+    /// A copy. It has another id, and a meaningless volume id, as EC2 gives to copies.
+    pub(crate) fn copied(self) -> Self {
+        let id = format!("{}-copy", self.id);
+        self.copied_as(&id)
+    }
+
+    pub(crate) fn copied_as(mut self, id: &str) -> Self {
+        self.id = SnapshotId::parse(id).expect("an id");
+        self.volume = VolumeId::parse("vol-ffffffff").expect("an id");
+        self
+    }
+
+    /// Taken by the invocation with this request id.
+    pub(crate) fn taken_by(mut self, request: &str) -> Self {
+        let mut description = Description::of(&self.description, &self.tags).expect("one of ours");
+        description.request = request.to_owned();
+        self.description = description.to_string();
+        self
+    }
+
+    /// The snapshot that the tool would take of a volume with these tags.
+    pub(crate) fn of_volume_with(mut self, tags: &Tags) -> Self {
+        self.tags
+            .retain(|key, _| !key.starts_with(tags::ORIGINALS_PREFIX));
+        self.tags.extend(pack(tags));
+        self.marked(&[])
+    }
+
+    /// The snapshot that the tool would take with these marks.
+    pub(crate) fn marked(mut self, marks: &[(&str, &str)]) -> Self {
+        self.tags.extend(
+            marks
+                .iter()
+                .map(|(key, value)| ((*key).to_owned(), (*value).to_owned())),
+        );
+        let mut description = Description::of(&self.description, &self.tags).expect("one of ours");
+        let marks = Marks::read(&self.tags).expect("all marks");
+        description.etcd_cluster = etcd_cluster_digest(&marks.lineage.etcd_cluster);
+        description.marks = digest(&self.tags);
+        self.description = description.to_string();
+        self
+    }
+}
+
+impl Volume {
+    /// The attached volume of one of three members.
+    pub(crate) fn of_member(member: &str) -> Self {
+        let tags = [
+            (tags::CLUSTER, "k8s.example.com"),
+            (
+                "k8s.io/etcd/main",
+                &format!("{member}/{}", MEMBERS.join(",")),
+            ),
+        ];
+        Self {
+            id: VolumeId::parse(&format!("vol-{member}")).expect("an id"),
+            state: VolumeState::InUse,
+            zone: Zone::parse(&format!("eu-central-1{member}")).expect("a zone"),
+            size_gib: 20,
+            volume_type: "gp3".to_owned(),
+            iops: Some(3000),
+            throughput: Some(125),
+            encrypted: true,
+            kms_key: None,
+            created: "2026-01-01T00:00:00Z".parse().expect("a time"),
+            snapshot: None,
+            attached_to: Vec::new(),
+            attached_since: None,
+            tags: tags
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .into(),
+        }
+    }
+
+    /// The same member's volume in another etcd cluster, with an id of its own.
+    pub(crate) fn moved_to(mut self, etcd_cluster: &EtcdClusterId) -> Self {
+        let EtcdClusterId { cluster, name } = etcd_cluster;
+        let members = self.tags.remove("k8s.io/etcd/main").expect("the tag");
+        let id = format!("{}-{name}-{cluster}", self.id);
+        self.named(&id)
+            .tagged(tags::CLUSTER, cluster.as_str())
+            .tagged(&etcd_cluster.etcd_key(), &members)
+    }
+
+    pub(crate) fn named(mut self, id: &str) -> Self {
+        self.id = VolumeId::parse(id).expect("an id");
+        self
+    }
+
+    pub(crate) fn in_state(mut self, state: VolumeState) -> Self {
+        self.state = state;
+        self
+    }
+
+    pub(crate) fn tagged(mut self, key: &str, value: &str) -> Self {
+        self.tags.insert(key.to_owned(), value.to_owned());
+        self
+    }
+
+    pub(crate) fn without_tag(mut self, key: &str) -> Self {
+        self.tags.remove(key).expect("the tag");
+        self
+    }
+}

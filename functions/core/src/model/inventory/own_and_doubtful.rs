@@ -1,0 +1,233 @@
+//! Sorts the snapshots of a listing while they are read: ours, doubtful ones, and others of an etcd
+//! cluster.
+
+use std::borrow::Borrow;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+use crate::contract::warning::Warning;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Membership};
+use crate::model::inventory::former::waiting;
+use crate::model::recovery::record::Record;
+use crate::model::snapshot::marks::Named;
+use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
+use crate::model::snapshot::{OurSnapshot, Snapshot};
+
+/// Our snapshots of a listing, and the doubtful ones. An account may have a hundred thousand
+/// snapshots. To save memory, this does not keep their tags, and stores values that are equal only
+/// once.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct OwnAndDoubtful {
+    /// The snapshots that count.
+    pub ours: Vec<OurSnapshot>,
+    /// Snapshots that have our mark, but are not ours.
+    pub doubtful: Vec<Doubtful>,
+    /// Snapshots that others took or copied, if their tags name an etcd cluster.
+    pub others: Vec<Other>,
+    /// The records of recoveries, which are in the tags of our snapshots.
+    pub recoveries: Vec<Record>,
+    common: Common,
+}
+
+/// A snapshot of an etcd cluster that this tool did not take.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Other {
+    /// The snapshot.
+    pub snapshot: SnapshotId,
+    /// When it was taken or copied, according to EC2.
+    pub started: Timestamp,
+    /// The etcd cluster that its tags name.
+    pub etcd_cluster: Arc<EtcdClusterId>,
+    /// The member that its tags name.
+    pub member: Option<Member>,
+    /// For a copy of one of ours: the slot of the original.
+    pub slot: Option<Slot>,
+    /// Whether it is a copy, so that its volume may have been in another region.
+    pub is_copy: bool,
+    /// Whether it has our marks: it is a copy of one of ours.
+    pub is_marked: bool,
+}
+
+impl OwnAndDoubtful {
+    /// Adds the result of another listing. A snapshot that is in both counts once. If somebody
+    /// changed its marks between the two listings, it is ours in one and doubtful in the other.
+    /// Then nothing of its etcd cluster is pruned.
+    pub fn join(&mut self, other: Self) {
+        self.ours.extend(other.ours);
+        self.ours.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+        self.ours.dedup_by(|a, b| a.id == b.id);
+        self.doubtful.extend(other.doubtful);
+        self.doubtful
+            .sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
+        self.doubtful.dedup_by(|a, b| a.snapshot == b.snapshot);
+        self.others.extend(other.others);
+        self.others
+            .sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
+        self.others.dedup_by(|a, b| a.snapshot == b.snapshot);
+        self.recoveries.extend(other.recoveries);
+        self.common.lineages.extend(other.common.lineages);
+    }
+
+    /// All etcd clusters of which there is a snapshot, whether it counts or not.
+    #[must_use]
+    pub fn etcd_clusters(&self) -> BTreeSet<&EtcdClusterId> {
+        let ours = self
+            .common
+            .lineages
+            .iter()
+            .map(|lineage| &lineage.etcd_cluster);
+        let doubtful = self
+            .doubtful
+            .iter()
+            .filter_map(|one| one.etcd_cluster.as_ref());
+        ours.chain(doubtful)
+            .chain(self.others.iter().map(|one| &*one.etcd_cluster))
+            .collect()
+    }
+
+    /// Our snapshots of these etcd clusters, and warnings about the doubtful ones that may be of
+    /// them. Those of version 0.1 are told together.
+    pub(crate) fn within(
+        self,
+        is_meant: impl Fn(&EtcdClusterId) -> bool,
+    ) -> (Vec<OurSnapshot>, Vec<Warning>) {
+        let Self {
+            mut ours,
+            mut doubtful,
+            ..
+        } = self;
+        ours.retain(|one| is_meant(&one.lineage.etcd_cluster));
+        let mut warnings = waiting(&doubtful, &is_meant);
+        doubtful.retain(|one| {
+            one.doubt != Doubt::Former && one.etcd_cluster.as_ref().is_none_or(&is_meant)
+        });
+        warnings.extend(doubtful.iter().map(Doubtful::warning));
+        (ours, warnings)
+    }
+
+    fn add(&mut self, snapshot: &Snapshot) {
+        let is_marked = match provenance(snapshot) {
+            Provenance::Ours(mut one) => {
+                self.common.share(&mut one);
+                self.ours.push(*one);
+                self.recoveries.extend(Record::on(snapshot));
+                return;
+            }
+            Provenance::Doubtful(mut one) => {
+                if let Some(keys) = &mut one.only_kops_tags {
+                    share(&mut self.common.kops_tags, keys);
+                }
+                self.doubtful.push(one);
+                return;
+            }
+            Provenance::Copy => true,
+            Provenance::Foreign => false,
+        };
+        self.others
+            .extend(
+                Named::by(&snapshot.tags)
+                    .and_then(Named::etcd_cluster)
+                    .map(|etcd_cluster| {
+                        let mut etcd_cluster = Arc::new(etcd_cluster);
+                        share(&mut self.common.etcd_clusters, &mut etcd_cluster);
+                        let member = Named::by(&snapshot.tags)
+                            .and_then(|named| Membership::parse(named.member?).ok());
+                        let slot = snapshot
+                            .tags
+                            .get(tags::RECOVERY_POINT)
+                            .and_then(|slot| Slot::parse(slot));
+                        Other {
+                            snapshot: snapshot.id.clone(),
+                            started: snapshot.started,
+                            etcd_cluster,
+                            member: member.map(|membership| membership.member),
+                            slot,
+                            is_copy: snapshot.is_copy(),
+                            is_marked,
+                        }
+                    }),
+            );
+    }
+}
+
+impl<S: Borrow<Snapshot>> Extend<S> for OwnAndDoubtful {
+    fn extend<T: IntoIterator<Item = S>>(&mut self, snapshots: T) {
+        snapshots
+            .into_iter()
+            .for_each(|snapshot| self.add(snapshot.borrow()));
+    }
+}
+
+impl<S: Borrow<Snapshot>> FromIterator<S> for OwnAndDoubtful {
+    fn from_iter<T: IntoIterator<Item = S>>(snapshots: T) -> Self {
+        let mut sorted = Self::default();
+        sorted.extend(snapshots);
+        sorted
+    }
+}
+
+/// The values that several snapshots share.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+struct Common {
+    lineages: BTreeSet<Arc<Lineage>>,
+    members: BTreeSet<Arc<BTreeSet<Member>>>,
+    volumes: BTreeSet<Arc<RecordedVolume>>,
+    etcd_clusters: BTreeSet<Arc<EtcdClusterId>>,
+    kops_tags: BTreeSet<Arc<BTreeSet<String>>>,
+}
+
+impl Common {
+    fn share(&mut self, one: &mut OurSnapshot) {
+        share(&mut self.lineages, &mut one.lineage);
+        share(&mut self.members, &mut one.members);
+        share(&mut self.volumes, &mut one.volume);
+    }
+}
+
+fn share<T: Ord>(known: &mut BTreeSet<Arc<T>>, one: &mut Arc<T>) {
+    if let Some(known) = known.get(one) {
+        *one = Arc::clone(known);
+    } else {
+        known.insert(Arc::clone(one));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::fixtures::our_snapshot;
+    use crate::model::snapshot::SnapshotState::Completed;
+
+    fn at(hour: u8) -> Snapshot {
+        our_snapshot(&format!("2026-11-23T0{hour}:00:00Z"), "a", Completed).observed()
+    }
+
+    #[test]
+    fn what_snapshots_have_in_common_is_kept_once() {
+        let sorted: OwnAndDoubtful = [at(1), at(2)].into_iter().collect();
+        let [one, other] = &sorted.ours[..] else {
+            panic!("{sorted:?}")
+        };
+        assert_eq!(Some(one), at(1).ours().as_ref());
+        assert!(Arc::ptr_eq(&one.lineage, &other.lineage));
+        assert!(Arc::ptr_eq(&one.members, &other.members));
+        assert!(Arc::ptr_eq(&one.volume, &other.volume));
+    }
+
+    #[test]
+    fn a_snapshot_that_is_on_two_listings_counts_once() {
+        let doubtful = at(3).tagged("etcd-backup/volume", "?");
+        let mut sorted: OwnAndDoubtful = [&at(2), &doubtful, &at(1).copied()].into_iter().collect();
+        sorted.join([at(1), at(2), doubtful, at(1).copied()].iter().collect());
+        assert_eq!(
+            sorted.ours,
+            [at(1), at(2)].map(|one| one.ours().expect("ours"))
+        );
+        assert_eq!((sorted.doubtful.len(), sorted.others.len()), (1, 1));
+    }
+}

@@ -1,0 +1,61 @@
+//! What to do about a recovery point that cannot be restored as it is.
+
+use crate::contract::advice::{Remedy, Text};
+use crate::contract::restore::{Event, Mode};
+use crate::contract::verify;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::slot::Slot;
+use crate::model::raft::Agreement;
+use crate::model::raft::set::Contradiction;
+use crate::text;
+
+/// The end of a message. `replace`: the operator allows that live volumes are retired.
+pub(crate) fn ways_out(
+    etcd_cluster: &EtcdClusterId,
+    slot: Slot,
+    contradiction: &Contradiction,
+    replace: bool,
+) -> Text {
+    let Contradiction {
+        agreement: Agreement { best, quorum },
+        ..
+    } = contradiction;
+    let plan = |members: &[Member]| Event {
+        recovery_point: Some(slot.to_string()),
+        members: Some(members.iter().map(ToString::to_string).collect()),
+        ..etcd_cluster.event(Mode::Plan)
+    };
+    let mut ways = vec![Text::from("Take another point")];
+    if !quorum.is_empty() {
+        let event = Event {
+            others: Some("empty".to_owned()),
+            replace: replace.then_some(true),
+            ..plan(quorum)
+        };
+        ways.push(text![
+            "Or, to restore the members that agree and replace the others afterwards, ",
+            Remedy::send(event),
+        ]);
+    }
+    if let Some(best) = best {
+        let event = Event {
+            cut_over: Some(false),
+            ..plan(std::slice::from_ref(best))
+        };
+        ways.push(text![
+            "Or make an etcd from {best}'s snapshot alone \
+             (docs/restore.md#make-an-etcd-from-one-member). For its volume, ",
+            Remedy::send(event),
+        ]);
+    }
+    Text::join(ways, ". ")
+}
+
+pub(crate) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::Event {
+    verify::Event {
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        recovery_point: Some(slot.to_string()),
+        ..verify::Event::default()
+    }
+}

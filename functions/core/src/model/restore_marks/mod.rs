@@ -1,0 +1,5 @@
+//! The tags by which a restore marks the volumes that it makes and those that it retires.
+
+pub mod id;
+pub mod parking;
+pub mod role;

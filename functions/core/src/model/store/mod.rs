@@ -1,0 +1,4 @@
+//! etcd-manager's backup store.
+
+pub mod contents;
+pub mod version;

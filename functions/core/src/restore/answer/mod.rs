@@ -1,0 +1,3 @@
+//! The answer: what was done, and the events that can follow.
+
+pub(crate) mod report;

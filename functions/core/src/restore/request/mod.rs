@@ -1,0 +1,4 @@
+//! The event, as a request.
+
+pub(crate) mod accept;
+pub(crate) mod accepted;

@@ -1,0 +1,36 @@
+//! The steps that follow both a restore and its undo.
+
+use std::collections::BTreeSet;
+
+use crate::contract::advice::{Shell, Step, join};
+use crate::model::ec2::ids::{Cluster, Member};
+use crate::text;
+
+/// Without the first file, etcd-manager takes the etcd cluster for a new one. The second one is a
+/// command to restore a backup, which stays there if it failed.
+pub(crate) fn check_store() -> Step {
+    Step::new(
+        "If etcd-manager runs this etcd cluster, check its store before any control-plane node \
+         starts: it must have `control/etcd-cluster-created`, and this file must not be empty. \
+         Delete any `control/<time>/_command.json` that waits there \
+         (docs/restore.md#what-destroys-a-healthy-etcd-cluster)",
+    )
+    .with("Otherwise etcd-manager moves the data of all volumes away, and starts an empty etcd")
+}
+
+/// The step that lets kops run again.
+pub(crate) fn resume_kops(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step {
+    let check = if emptied.is_empty() {
+        "it neither makes nor replaces one of these volumes".to_owned()
+    } else {
+        format!(
+            "it changes no restored volume. It may only make blank ones, for {}",
+            join(emptied)
+        )
+    };
+    Step::new(text![
+        "Allow `kops update cluster` and `kops reconcile cluster` again. First check with a dry \
+         run that {check}: ",
+        Shell::kops("update", cluster, &[]),
+    ])
+}

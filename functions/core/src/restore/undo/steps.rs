@@ -1,0 +1,40 @@
+//! The operator's steps after an undo.
+
+use std::collections::BTreeSet;
+
+use super::undo_plan::UndoMember;
+use crate::contract::advice::{Step, Steps, join};
+use crate::model::ec2::ids::{Cluster, Zone};
+use crate::model::kops::terraform::{before_terraform, exchange, forget};
+use crate::restore::observed::Observed;
+use crate::restore::steps::common::{check_store, resume_kops};
+use crate::restore::steps::masters::Masters;
+
+/// The steps after an undo. The masters must be down before it.
+pub(crate) fn of_undo(observed: &Observed, cluster: &Cluster, members: &[UndoMember]) -> Steps {
+    let zones: BTreeSet<&Zone> = members.iter().flat_map(UndoMember::zones).collect();
+    let new = join(members.iter().filter_map(|member| member.new.as_ref()));
+    let steps = [
+        check_store(),
+        Masters::of(observed, &zones, &[], true).up(true),
+        step_of_undo(members),
+        resume_kops(cluster, &BTreeSet::new()),
+        Step::new(format!(
+            "The volumes that were restored are retired, not deleted: {new}"
+        )),
+    ];
+    steps.into_iter().collect()
+}
+
+/// The same after an undo, for operators who have put the restored volumes into Terraform's state.
+pub(crate) fn step_of_undo(members: &[UndoMember]) -> Step {
+    let commands = members.iter().flat_map(|one| match one.old.first() {
+        Some((old, _)) => exchange(&one.lineage, old.as_str()).to_vec(),
+        None => vec![forget(&one.lineage)],
+    });
+    Step::new(
+        "If you have put the restored volumes into Terraform's state, it must learn the old ones \
+         again",
+    )
+    .with(before_terraform(commands))
+}
