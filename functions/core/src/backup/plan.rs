@@ -17,7 +17,7 @@ use crate::model::ec2::volume::Volume;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::ailment::Ailment;
 use crate::model::point::lost::Lost;
-use crate::model::recovery::history::Unfinished;
+use crate::model::recovery::unfinished::Unfinished;
 use crate::model::snapshot::SnapshotState;
 use crate::model::snapshot::marks::Description;
 

@@ -24,9 +24,9 @@ use crate::model::inventory::uncounted::{Existing, Uncounted};
 use crate::model::point::lost::Lost;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::point::retention::KeepReason;
-use crate::model::recovery::history::{self, Unfinished};
-use crate::model::restores::under_way::UnderWay;
-use crate::model::restores::under_way::under_way;
+use crate::model::recovery::history;
+use crate::model::recovery::unfinished::{Unfinished, unfinished};
+use crate::model::restores::under_way::{UnderWay, under_way};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::marks::Named;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
@@ -72,7 +72,7 @@ pub fn plan(
         request.scope.contains(etcd_cluster)
             && (one.newest.is_some_and(|newest| is_recent(newest, now)) || is_left())
     });
-    let mut recoveries = history::unfinished(&records, &volumes);
+    let mut recoveries = unfinished(&records, &volumes);
     recoveries.retain(|etcd_cluster, _| request.scope.contains(etcd_cluster));
     warnings.extend(
         recoveries

@@ -1,11 +1,11 @@
 //! What the shell is told to do.
 
-use super::probe::NewSnapshot;
 use crate::contract::advice::Text;
 use crate::contract::error::Refusal;
-use crate::model::ec2::ids::{InstanceId, SnapshotId};
+use crate::model::ec2::ids::{InstanceId, SnapshotId, VolumeId};
 use crate::model::ec2::tags::Tags;
 use crate::model::recovery::record::Size;
+use crate::model::recovery::stored::RecordTags;
 use crate::model::restoration::new_volume::NewVolume;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restore_marks::parking::TagChange;
@@ -61,11 +61,20 @@ pub enum Action {
     },
     /// Go on with this recovery instead. Another operator began it at the same time.
     Adopt(RestoreId),
-    /// Stop, for this reason, after these probes are deleted.
-    Stop(Text, Vec<SnapshotId>),
-    /// Refuse an undo that has changed nothing yet, after these probes are deleted. Only they could
-    /// show the reason.
-    Refuse(Vec<Refusal>, Vec<SnapshotId>),
+    /// Stop.
+    Stop {
+        /// The reason.
+        why: Text,
+        /// The probes to delete first.
+        probes: Vec<SnapshotId>,
+    },
+    /// Refuse an undo that has changed nothing yet. Only probes could show the reason.
+    Refuse {
+        /// The reasons.
+        refusals: Vec<Refusal>,
+        /// The probes to delete first.
+        probes: Vec<SnapshotId>,
+    },
     /// Nothing is left to do.
     Done,
 }
@@ -74,7 +83,7 @@ pub enum Action {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Call {
     /// Writes a part of the record.
-    Record(SnapshotId, Tags),
+    Record(RecordTags),
     /// Makes a volume.
     Create(Box<NewVolume>),
     /// Writes tags on a volume, and then removes others.
@@ -96,19 +105,40 @@ pub enum Call {
     Terminate(InstanceId),
 }
 
-/// `Err` is what has to be done before a recovery may go on, so that `?` leaves at the first step
-/// that is due.
+/// A snapshot to take.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewSnapshot {
+    /// Of this volume.
+    pub volume: VolumeId,
+    /// Its description.
+    pub description: String,
+    /// Its tags.
+    pub tags: Tags,
+}
+
+/// How far one step of a recovery is. `Ok` means that AWS shows the step as done. `Err` is no
+/// failure: it is the action that is due first.
+///
+/// So a function lists its steps in their order, each followed by `?`, and leaves at the first one
+/// that is not done. The shell carries that action out, looks again, and calls the same function
+/// from its beginning. Every line can rely on all lines above it.
 pub(super) type Due<T = ()> = Result<T, Action>;
 
 impl Action {
-    pub(super) fn call(call: Call) -> Self {
+    /// Writes a part of the record.
+    pub(super) fn record(tags: RecordTags) -> Self {
+        Self::needing(vec![Call::Record(tags)])
+    }
+
+    fn needing(needed: Vec<Call>) -> Self {
         Self::Call {
             asked: Vec::new(),
             optional: Vec::new(),
-            needed: vec![call],
+            needed,
         }
     }
 
+    /// Waits for something against which the operator can do nothing.
     pub(super) fn wait(why: impl Into<Text>) -> Self {
         Self::Wait {
             why: why.into(),
@@ -116,40 +146,42 @@ impl Action {
         }
     }
 
+    pub(super) fn wait_with_help(why: impl Into<Text>, help: impl Into<Text>) -> Self {
+        Self::Wait {
+            why: why.into(),
+            help: Some(help.into()),
+        }
+    }
+
+    /// Stops, and leaves all probes for the next run.
     pub(super) fn stop(why: impl Into<Text>) -> Self {
-        Self::Stop(why.into(), Vec::new())
+        Self::Stop {
+            why: why.into(),
+            probes: Vec::new(),
+        }
     }
 }
 
-/// These calls are due, if there are any.
+/// These calls are due. The step is done when there are none.
 pub(super) fn call_all(calls: impl IntoIterator<Item = Call>) -> Due {
     let needed: Vec<Call> = calls.into_iter().collect();
     if needed.is_empty() {
-        Ok(())
-    } else {
-        Err(Action::Call {
-            asked: Vec::new(),
-            optional: Vec::new(),
-            needed,
-        })
+        return Ok(());
     }
+    Err(Action::needing(needed))
 }
 
-/// The same for calls that may fail.
-pub(super) fn try_all(calls: impl IntoIterator<Item = Call>) -> Due {
-    let optional: Vec<Call> = calls.into_iter().collect();
+/// The same for snapshots that may fail. The shell notes the volume of one that it has given up in
+/// [`Observed::not_snapshotted`](super::Observed::not_snapshotted). The caller must leave those
+/// out, or the step would never be done.
+pub(super) fn try_all(snapshots: impl IntoIterator<Item = NewSnapshot>) -> Due {
+    let optional: Vec<Call> = snapshots.into_iter().map(Call::Snapshot).collect();
     if optional.is_empty() {
-        Ok(())
-    } else {
-        Err(Action::Call {
-            asked: Vec::new(),
-            optional,
-            needed: Vec::new(),
-        })
+        return Ok(());
     }
-}
-
-/// The recovery stops, if there is a reason.
-pub(super) fn stop_if(why: Option<impl Into<Text>>) -> Due {
-    why.map_or(Ok(()), |why| Err(Action::stop(why)))
+    Err(Action::Call {
+        asked: Vec::new(),
+        optional,
+        needed: Vec::new(),
+    })
 }

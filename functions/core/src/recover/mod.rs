@@ -2,54 +2,48 @@
 //! replaced.
 //!
 //! [`propose()`] checks everything, and says what would happen. From then on, [`next`] makes the
-//! next action from what is observed and the [`Record`]. It remembers nothing, so any machine can
-//! go on after any call. If a run has to stop, [`after_giving_up`] makes the actions that let the
-//! nodes run again.
+//! next action from what is observed and the [record](crate::model::recovery::record::Record). It
+//! remembers nothing, so any machine can go on after any call. If a run has to stop,
+//! [`after_giving_up`] makes the actions that let the nodes run again.
 
-// What is known.
-mod observed;
-mod probe;
-
-// Whether it may begin, and what it would do.
-mod loss;
-mod outage;
-mod point;
-mod propose;
-mod propose_new;
-mod propose_undo;
-mod ready;
-mod restoration;
-mod store;
-mod survivors;
-mod versions;
-
-// The way there, and back.
+// What a recovery sees, and what it tells the shell to do.
 mod action;
-mod course;
-mod giving_up;
+mod observed;
+
+// What it works on.
 mod health;
 mod nodes;
-mod proof;
-mod stopping;
+mod outage;
+mod points;
+mod probes;
+mod restoration;
+mod stores;
+mod survivors;
 mod volumes;
-mod way_back;
 
+// Whether it may begin, each step from then on, and its result.
+mod proposal;
 mod report;
+mod run;
+
 #[cfg(test)]
 mod tests;
-mod undo_limits;
 
 pub use crate::contract::recover::{
     Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way,
 };
-pub use action::{Action, Call, Next, Phase};
-pub use course::{HELP_AFTER, Job, next};
-pub use giving_up::after_giving_up;
-pub use nodes::group_names;
-pub use observed::{
-    FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle, Observed,
-    Settings, Store,
-};
-pub use probe::NewSnapshot;
-pub use propose::{Proposal, Proposed, Request, by_hand, propose};
-pub use report::{Stop, ended, refused, repeated, stopped};
+pub use action::{Action, Call, NewSnapshot, Next, Phase};
+pub use observed::groups::{FailedLaunch, Group, GroupMember, Launch, Lifecycle, group_names};
+pub use observed::instances::{Instance, InstanceState};
+pub use observed::stores::{Store, StoreSpec};
+pub use observed::{Observed, Settings};
+pub use proposal::by_hand::by_hand;
+pub use proposal::propose::propose;
+pub use proposal::proposed::{Proposal, Proposed};
+pub use proposal::request::Request;
+pub use report::answer::refused;
+pub use report::ended::{ended, repeated};
+pub use report::stopped::{Stop, stopped};
+pub use run::giving_up::after_giving_up;
+pub use run::job::{CurrentPhase, HELP_AFTER, Job};
+pub use run::next::next;

@@ -46,8 +46,8 @@ pub const SNAPSHOT_CLUSTER: &str = "etcd-backup/cluster";
 pub const SNAPSHOT_ETCD_CLUSTER: &str = "etcd-backup/etcd-cluster";
 /// On a snapshot: the whole value of the volume's etcd tag, see [`Membership`].
 pub const SNAPSHOT_MEMBER: &str = "etcd-backup/member";
-/// The prefix of the tags that contain the volume's own tags, see [`crate::model::snapshot::marks::pack`].
-/// A number from 1 follows.
+/// The prefix of the tags that contain the volume's own tags, see
+/// [`crate::model::snapshot::marks::pack`]. A number from 1 follows.
 pub const ORIGINALS_PREFIX: &str = "etcd-backup/tags/";
 /// On a snapshot: its slot, RFC 3339.
 pub const RECOVERY_POINT: &str = "etcd-backup/recovery-point";
@@ -62,7 +62,8 @@ pub const TRIGGER: &str = "etcd-backup/trigger";
 pub const KEEP: &str = "etcd-backup/keep";
 /// On a snapshot: what `verify` found.
 pub const VERIFIED: &str = "etcd-backup/verified";
-/// On a snapshot: the prefix of a recovery's [record](crate::model::recovery::record::Record). Its id follows.
+/// On a snapshot: the prefix of a recovery's [record](crate::model::recovery::stored). Its id
+/// follows.
 pub const RECOVERY_PREFIX: &str = "etcd-backup/recovery/";
 /// On a snapshot that only shows whether a member runs: the recovery's id.
 pub const PROBE: &str = "etcd-backup/probe";

@@ -14,7 +14,7 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
 use crate::model::point::replaced_data;
-use crate::model::recovery::history;
+use crate::model::recovery::unfinished::unfinished;
 use crate::model::restores::under_way::under_way;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
@@ -29,7 +29,7 @@ pub fn list(
     now: Timestamp,
 ) -> ListResult {
     let existing = Existing::of(&snapshots);
-    let recoveries = history::unfinished(&snapshots.recoveries, volumes);
+    let recoveries = unfinished(&snapshots.recoveries, volumes);
     let (ours, of_doubtful) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
     for restore in under_way(volumes)
         .into_iter()

@@ -1,35 +1,21 @@
-//! The little that a recovery cannot observe. It is kept in tags of one snapshot of its recovery
-//! point, because kops removes unknown tags from groups and volumes, and a cluster's control-plane
-//! nodes may not tag our snapshots.
-//!
-//! The keys begin with `etcd-backup/recovery/<id>/`. Each is written once, so that a slow second
-//! operator cannot turn a recovery back:
-//! - `intent/1`, …: what it restores, and the groups' sizes, as JSON.
-//! - `volumes/1`, …: the volumes that it has made, in the order of the intent's members.
-//! - `undo/1`, …: that it is taken back.
-//! - `recover-<mark>` and `undo-<mark>`: the time of each [`Mark`].
+//! The little that a recovery cannot observe: what the operator has confirmed, and how far it has
+//! come.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 
-use crate::contract::recover::Way;
+use crate::contract::recover::{Recover, Way};
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId,
 };
-use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags::{self, Tags};
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::snapshot::Snapshot;
-use crate::recover::Call;
 
-const INTENT: &str = "intent/";
-const VOLUMES: &str = "volumes/";
-const UNDO: &str = "undo/";
-const SURVIVOR: &str = "survivor";
+/// The stage whose members start first, and elect a leader.
+pub(crate) const FIRST_STAGE: usize = 1;
+/// The stage whose members join when the first one has a quorum.
+pub(crate) const SECOND_STAGE: usize = 2;
 
 /// One recovery of one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,43 +26,89 @@ pub struct Record {
     /// The snapshot whose tags it is in.
     pub(crate) anchor: SnapshotId,
     pub(crate) intent: Intent,
+    /// The new volumes, in the order of [`Self::members`]. `None` until all of them exist.
     pub(crate) made: Option<Vec<VolumeId>>,
+    /// `None` unless somebody has begun to take it back.
     pub(crate) undo: Option<Undo>,
-    pub(crate) marks: BTreeMap<(Way, Mark), Marked>,
+    /// The milestones that it has reached, on the way there and on the way back.
+    pub(crate) milestones: BTreeMap<(Way, Milestone), Reached>,
 }
 
-/// What was confirmed.
+/// What the operator has confirmed.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Intent {
+    /// Whether she gave `--replace`.
     pub replace: bool,
+    /// The time that she gave with `--at`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
     /// How fast EBS loads the blocks of the new volumes, in MiB/s. A repeated `CreateVolume` must
     /// name the same.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<u32>,
-    pub etcd: BTreeMap<EtcdCluster, Restored>,
+    /// The etcd clusters that get new volumes. The cluster's others only restart.
+    pub etcd: BTreeMap<EtcdCluster, RestoredEtcdCluster>,
+    /// The sizes in which the recovery found the groups.
     pub sizes: Sizes,
 }
 
 /// An etcd cluster that is restored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Restored {
+pub(crate) struct RestoredEtcdCluster {
+    /// The time of its recovery point.
     pub point: Timestamp,
-    /// If it had lost its quorum: the volumes that still had data.
+    /// If it had lost its quorum: the volumes that still had data. `None` for a roll-back.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub survivors: Option<Vec<VolumeId>>,
     /// The size of the new volumes in GiB, if they must be larger.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u32>,
-    /// Of each member: its snapshot, its stage from 1, and the volumes that it had.
-    pub members: BTreeMap<Member, (SnapshotId, usize, Vec<VolumeId>)>,
+    pub members: BTreeMap<Member, MemberIntent>,
 }
 
-/// The sizes in which groups were found, by their names without the cluster's.
+impl RestoredEtcdCluster {
+    /// Whether it had lost its quorum. If not, it is rolled back.
+    pub(crate) fn was_lost(&self) -> bool {
+        self.survivors.is_some()
+    }
+}
+
+/// What a recovery does with one member.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(from = "MemberAsList", into = "MemberAsList")]
+pub(crate) struct MemberIntent {
+    /// The snapshot from which its new volume is made.
+    pub snapshot: SnapshotId,
+    /// The stage in which it gets that volume.
+    pub stage: usize,
+    /// The volumes that it had.
+    pub old: Vec<VolumeId>,
+}
+
+/// A [`MemberIntent`] as it is stored. A list is shorter than an object, and tags have little room.
+#[derive(Serialize, Deserialize)]
+struct MemberAsList(SnapshotId, usize, Vec<VolumeId>);
+
+impl From<MemberAsList> for MemberIntent {
+    fn from(MemberAsList(snapshot, stage, old): MemberAsList) -> Self {
+        Self {
+            snapshot,
+            stage,
+            old,
+        }
+    }
+}
+
+impl From<MemberIntent> for MemberAsList {
+    fn from(member: MemberIntent) -> Self {
+        Self(member.snapshot, member.stage, member.old)
+    }
+}
+
+/// The sizes of Auto Scaling groups, by their names without the cluster's.
 pub(crate) type Sizes = BTreeMap<String, Size>;
 
-/// The size of a group.
+/// The size of an Auto Scaling group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 pub struct Size {
     /// Its minimum.
@@ -85,22 +117,31 @@ pub struct Size {
     pub desired: u32,
 }
 
+impl Size {
+    /// A group of this size runs no instance.
+    pub(crate) const ZERO: Self = Self { min: 0, desired: 0 };
+}
+
 /// That a recovery is taken back.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Undo {
+    /// When that began.
     pub at: Timestamp,
     /// Whether etcd can run on the old volumes. If not, the recovery is only withdrawn.
-    pub returns: bool,
+    #[serde(rename = "returns")]
+    pub etcd_returns: bool,
     /// Whether a run began it because it had to give up. Nobody has confirmed it then, so it starts
     /// no group that was found at 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub automatic: bool,
+    /// The sizes in which the undo found the groups.
     pub sizes: Sizes,
 }
 
-/// How far a recovery has come in one direction. A mark is written before what it permits.
+/// How far a recovery has come in one direction. A run writes a milestone before it does what the
+/// milestone permits. So the next run knows what may have happened, wherever this one dies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
+pub(crate) enum Milestone {
     /// All is ready. The nodes may be stopped.
     Down,
     /// The nodes were seen terminated. The volumes' tags may be changed.
@@ -115,117 +156,97 @@ pub(crate) enum Mark {
     Ended,
 }
 
-/// The value of a mark.
+/// That a milestone is reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Marked {
+pub(crate) struct Reached {
     pub at: Timestamp,
-    /// For `Proven`: the members that are not, each as `<etcd cluster>/<member>`.
-    pub but: Vec<String>,
+    /// For `Proven`: the members that no probe has shown to run.
+    pub unproven: Vec<UnprovenMember>,
 }
 
-impl Mark {
-    const ALL: [(Self, &str); 6] = [
-        (Self::Down, "down"),
-        (Self::Cut, "cut"),
-        (Self::Started, "started"),
-        (Self::Quorum, "quorum"),
-        (Self::Proven, "proven"),
-        (Self::Ended, "ended"),
-    ];
-
-    fn keys() -> impl Iterator<Item = ((Way, Self), String)> {
-        Way::ALL
-            .iter()
-            .flat_map(|way| Self::ALL.map(|(mark, name)| ((*way, mark), format!("{way}-{name}"))))
-    }
+/// A member that no probe has shown to run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct UnprovenMember {
+    pub etcd_cluster: EtcdCluster,
+    pub member: Member,
 }
 
-/// One member of a restored etcd cluster.
+/// All that a record says of one member of a restored etcd cluster.
 #[derive(Debug, Clone)]
-pub(crate) struct Entry<'a> {
+pub(crate) struct RecordedMember<'a> {
     pub lineage: Lineage,
     pub snapshot: &'a SnapshotId,
     pub stage: usize,
+    /// The volumes that it had before the recovery.
     pub old: &'a [VolumeId],
+    /// The volume that the recovery has made for it. `None` until the record names the new volumes.
     pub new: Option<&'a VolumeId>,
 }
 
 impl Record {
-    /// The records in a snapshot's tags. Only a snapshot that is ours can have one, and only one
-    /// that restores it.
-    pub(crate) fn on(snapshot: &Snapshot) -> Vec<Self> {
-        let ids = snapshot
-            .tags
-            .keys()
-            .filter_map(|key| key.strip_prefix(tags::RECOVERY_PREFIX)?.split('/').next());
-        let ids: BTreeSet<&str> = ids.collect();
-        let read = |id: &str| {
-            let (id, cluster) = (
-                RestoreId::parse(id).ok()?,
-                snapshot.ours()?.lineage.etcd_cluster.cluster.clone(),
-            );
-            let (prefix, tags) = (prefix(&id), &snapshot.tags);
-            let marked = |(mark, name)| {
-                let mut words = tags.get(&format!("{prefix}{name}"))?.split_whitespace();
-                Some((
-                    mark,
-                    Marked {
-                        at: words.next()?.parse().ok()?,
-                        but: words.map(str::to_owned).collect(),
-                    },
-                ))
-            };
-            let record = Self {
-                intent: part(tags, &prefix, INTENT)?,
-                made: part(tags, &prefix, VOLUMES),
-                undo: part(tags, &prefix, UNDO),
-                marks: Mark::keys().filter_map(marked).collect(),
-                anchor: snapshot.id.clone(),
-                id,
-                cluster,
-            };
-            let restores_it = record.entries().any(|entry| *entry.snapshot == snapshot.id);
-            restores_it.then_some(record)
-        };
-        ids.into_iter().filter_map(read).collect()
-    }
-
     /// The members of all restored etcd clusters.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = Entry<'_>> {
-        let members = self
-            .intent
-            .etcd
-            .iter()
-            .flat_map(|(name, one)| one.members.iter().map(move |member| (name, member)));
-        members
-            .enumerate()
-            .map(|(nth, (name, (member, (snapshot, stage, old))))| Entry {
-                lineage: Lineage {
-                    etcd_cluster: EtcdClusterId {
-                        cluster: self.cluster.clone(),
-                        name: name.clone(),
+    pub(crate) fn members(&self) -> Vec<RecordedMember<'_>> {
+        let mut new_volumes = self.made.iter().flatten();
+        let mut members = Vec::new();
+        for (name, restored) in &self.intent.etcd {
+            let etcd_cluster = EtcdClusterId {
+                cluster: self.cluster.clone(),
+                name: name.clone(),
+            };
+            for (member, intent) in &restored.members {
+                members.push(RecordedMember {
+                    lineage: Lineage {
+                        etcd_cluster: etcd_cluster.clone(),
+                        member: member.clone(),
                     },
-                    member: member.clone(),
-                },
-                snapshot,
-                stage: *stage,
-                old,
-                new: self.made.as_ref().and_then(|made| made.get(nth)),
-            })
+                    snapshot: &intent.snapshot,
+                    stage: intent.stage,
+                    old: &intent.old,
+                    new: new_volumes.next(),
+                });
+            }
+        }
+        members
     }
 
-    pub(crate) fn entries_of(&self, name: &EtcdCluster) -> Vec<Entry<'_>> {
-        self.entries()
-            .filter(|entry| entry.lineage.etcd_cluster.name == *name)
-            .collect()
+    /// The members of one etcd cluster. There are none if the recovery does not restore it.
+    pub(crate) fn members_of(&self, name: &EtcdCluster) -> Vec<RecordedMember<'_>> {
+        let mut members = self.members();
+        members.retain(|member| member.lineage.etcd_cluster.name == *name);
+        members
     }
 
-    /// The old volumes and the new ones.
+    /// Whether this etcd cluster gets new volumes.
+    pub(crate) fn restores(&self, name: &EtcdCluster) -> bool {
+        self.intent.etcd.contains_key(name)
+    }
+
+    /// The old volumes and the new ones, member by member.
     pub(crate) fn volumes(&self) -> impl Iterator<Item = &VolumeId> {
-        self.entries()
-            .flat_map(|entry| entry.old.iter().chain(entry.new))
+        self.members()
+            .into_iter()
+            .flat_map(|member| member.old.iter().chain(member.new))
     }
 
+    /// The volumes that the members had before the recovery.
+    pub(crate) fn old_volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        self.members().into_iter().flat_map(|member| member.old)
+    }
+
+    /// The volumes that the recovery has made.
+    pub(crate) fn new_volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        self.members().into_iter().filter_map(|member| member.new)
+    }
+
+    pub(crate) fn is_old_volume(&self, volume: &VolumeId) -> bool {
+        self.old_volumes().any(|old| old == volume)
+    }
+
+    pub(crate) fn is_new_volume(&self, volume: &VolumeId) -> bool {
+        self.new_volumes().any(|new| new == volume)
+    }
+
+    /// Its present direction. Once an undo has begun, it never goes forward again.
     pub(crate) fn way(&self) -> Way {
         if self.undo.is_some() {
             Way::Back
@@ -234,10 +255,20 @@ impl Record {
         }
     }
 
+    /// Whether its undo leaves a lost etcd cluster lost, so that there is no etcd to start.
+    pub(crate) fn is_only_withdrawn(&self) -> bool {
+        self.undo.as_ref().is_some_and(|undo| !undo.etcd_returns)
+    }
+
+    /// Whether a run that had to give up has begun its undo.
+    pub(crate) fn is_undone_automatically(&self) -> bool {
+        self.undo.as_ref().is_some_and(|undo| undo.automatic)
+    }
+
     /// Whether this is an old volume that its undo has given back to its member.
     pub(crate) fn has_given_back(&self, volume: &VolumeId) -> bool {
-        self.undo.as_ref().is_some_and(|undo| undo.returns)
-            && self.entries().any(|entry| entry.old.contains(volume))
+        let etcd_returns = self.undo.as_ref().is_some_and(|undo| undo.etcd_returns);
+        etcd_returns && self.is_old_volume(volume)
     }
 
     /// The record as it will be when this undo is written.
@@ -250,97 +281,92 @@ impl Record {
 
     /// When it began in its present direction.
     pub(crate) fn began(&self) -> Timestamp {
-        self.undo
-            .as_ref()
-            .map_or_else(|| self.id.planned(), |undo| undo.at)
+        match &self.undo {
+            Some(undo) => undo.at,
+            None => self.id.planned(),
+        }
     }
 
-    pub(crate) fn when(&self, way: Way, mark: Mark) -> Option<Timestamp> {
-        self.marks.get(&(way, mark)).map(|marked| marked.at)
+    /// The sizes in which the groups were found when it began in its present direction.
+    pub(crate) fn sizes_found(&self) -> &Sizes {
+        match &self.undo {
+            Some(undo) => &undo.sizes,
+            None => &self.intent.sizes,
+        }
     }
 
-    /// Whether it has come so far in its present direction.
-    pub(crate) fn has(&self, mark: Mark) -> bool {
-        self.when(self.way(), mark).is_some()
+    /// When it reached the milestone in this direction.
+    pub(crate) fn when(&self, way: Way, milestone: Milestone) -> Option<Timestamp> {
+        self.milestones
+            .get(&(way, milestone))
+            .map(|reached| reached.at)
     }
 
+    /// Whether it has reached the milestone in its present direction.
+    pub(crate) fn has(&self, milestone: Milestone) -> bool {
+        self.when(self.way(), milestone).is_some()
+    }
+
+    /// Whether it reached the milestone on the way there, whether or not it is undone by now.
+    pub(crate) fn had_going_forward(&self, milestone: Milestone) -> bool {
+        self.when(Way::Forward, milestone).is_some()
+    }
+
+    /// Whether it has reached the milestone in either direction.
+    pub(crate) fn had_either_way(&self, milestone: Milestone) -> bool {
+        Way::ALL
+            .iter()
+            .any(|way| self.when(*way, milestone).is_some())
+    }
+
+    /// Whether a run may have stopped a node.
+    pub(crate) fn has_come_to_the_nodes(&self) -> bool {
+        self.had_either_way(Milestone::Down)
+    }
+
+    /// Whether it was ended in favour of another recovery.
     pub(crate) fn is_given_up(&self) -> bool {
-        self.has(Mark::Ended) && !self.has(Mark::Proven)
+        self.has(Milestone::Ended) && !self.has(Milestone::Proven)
+    }
+
+    /// The members that no probe has shown to run. `None` until its present direction has all the
+    /// proof that it can get.
+    pub(crate) fn unproven(&self) -> Option<&[UnprovenMember]> {
+        let reached = self.milestones.get(&(self.way(), Milestone::Proven))?;
+        Some(&reached.unproven)
     }
 
     /// Whether both restore the same etcd clusters to the same points.
     #[must_use]
     pub fn restores_the_same(&self, other: &Self) -> bool {
-        self.entries()
-            .map(|entry| entry.snapshot)
-            .eq(other.entries().map(|entry| entry.snapshot))
+        self.snapshots().eq(other.snapshots())
     }
 
-    pub(crate) fn write_intent(&self) -> Call {
-        self.write(self.cut(INTENT, &self.intent))
+    /// The snapshots from which it makes volumes.
+    pub(crate) fn snapshots(&self) -> impl Iterator<Item = &SnapshotId> {
+        self.members().into_iter().map(|member| member.snapshot)
     }
 
-    pub(crate) fn write_made(&self, made: &[&VolumeId]) -> Call {
-        self.write(self.cut(VOLUMES, &made))
+    /// The time of the oldest point that it restores.
+    pub(crate) fn oldest_point(&self) -> Option<Timestamp> {
+        self.intent
+            .etcd
+            .values()
+            .map(|restored| restored.point)
+            .min()
     }
 
-    pub(crate) fn write_undo(&self, undo: &Undo) -> Call {
-        self.write(self.cut(UNDO, undo))
-    }
-
-    /// Writes a mark of its present direction.
-    pub(crate) fn write_mark(&self, mark: Mark, at: Timestamp, but: &[String]) -> Call {
-        let mut value = Slot::at(at).to_string();
-        for member in but {
-            if value.len() + member.len() < tags::MOST_VALUE {
-                value = format!("{value} {member}");
-            }
+    /// The command for another recovery of the same etcd clusters, to the last point up to this
+    /// time.
+    pub(crate) fn command_for_another(&self, at: Option<Timestamp>) -> Recover {
+        let names: Vec<&str> = self.intent.etcd.keys().map(EtcdCluster::as_str).collect();
+        Recover {
+            etcd_cluster: Some(names.join(",")),
+            at,
+            initialization_rate: self.intent.rate,
+            replace: true,
+            again: true,
+            ..Recover::of(&self.cluster)
         }
-        let key = Mark::keys().filter(|(it, _)| *it == (self.way(), mark));
-        self.write(
-            key.map(|(_, name)| (prefix(&self.id) + &name, value.clone()))
-                .collect(),
-        )
     }
-
-    /// How many tags it has when it is undone.
-    pub(crate) fn most_tags(&self) -> usize {
-        let made = vec!["vol-00000000000000000"; self.entries().count()];
-        let undo = Undo {
-            at: self.began(),
-            returns: false,
-            automatic: true,
-            sizes: self.intent.sizes.clone(),
-        };
-        self.cut(INTENT, &self.intent).len()
-            + self.cut(VOLUMES, &made).len()
-            + self.cut(UNDO, &undo).len()
-            + Mark::keys().count()
-    }
-
-    /// The key that marks the snapshot of a surviving member.
-    pub(crate) fn survivor_key(&self) -> String {
-        prefix(&self.id) + SURVIVOR
-    }
-
-    fn cut(&self, name: &str, value: &impl Serialize) -> Tags {
-        tags::cut(&json!(value).to_string(), &(prefix(&self.id) + name))
-    }
-
-    fn write(&self, tags: Tags) -> Call {
-        Call::Record(self.anchor.clone(), tags)
-    }
-}
-
-fn prefix(id: &RestoreId) -> String {
-    format!("{}{id}/", tags::RECOVERY_PREFIX)
-}
-
-/// If two operators wrote a part at once, the end of the longer text can follow the shorter one.
-fn part<T: DeserializeOwned>(tags: &Tags, prefix: &str, name: &str) -> Option<T> {
-    let text = tags::joined(tags, &format!("{prefix}{name}"))?;
-    serde_json::Deserializer::from_str(&text)
-        .into_iter()
-        .next()?
-        .ok()
 }

@@ -11,7 +11,7 @@ use crate::model::ec2::printable;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
 use crate::model::raft::quorum;
-use crate::model::recovery::history::Unfinished;
+use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::restore_marks::role::Made;
 use crate::model::restores::events::{names, volume_names};

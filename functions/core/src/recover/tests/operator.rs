@@ -5,6 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::world::{World, member_in};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
+use crate::model::recovery::stored::RecordTags;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::settings::ForeignSnapshots;
 use crate::model::settings::{BackupSettings, RestoreSettings};
@@ -95,7 +96,7 @@ impl World {
                 id: record.id,
                 way: answer.way,
                 since: self.now,
-                phase: None,
+                current: None,
             },
             log: Vec::new(),
         }
@@ -120,7 +121,10 @@ impl World {
         while !run.log.last().is_some_and(|last| last.starts_with(words)) {
             let action = run.next(self);
             assert!(
-                !matches!(action, Action::Stop(..) | Action::Refuse(..) | Action::Done),
+                !matches!(
+                    action,
+                    Action::Stop { .. } | Action::Refuse { .. } | Action::Done
+                ),
                 "never `{words}`: {action:?} after {:#?}",
                 run.log
             );
@@ -138,8 +142,11 @@ impl Run {
 
     fn decide(&mut self, world: &World, decide: Decide) -> Action {
         let next = decide(&world.aws, &self.job, &settings(), world.now);
-        if self.job.phase.is_none_or(|(phase, _)| phase != next.phase) {
-            self.job.phase = Some((next.phase, world.now));
+        if self.job.phase() != Some(next.phase) {
+            self.job.current = Some(recover::CurrentPhase {
+                phase: next.phase,
+                since: world.now,
+            });
         }
         next.action
     }
@@ -171,7 +178,7 @@ impl Run {
             }
             Action::Wait { .. } => world.pass_seconds(15),
             Action::Adopt(other) => self.job.id = other.clone(),
-            Action::Stop(_, probes) | Action::Refuse(_, probes) => {
+            Action::Stop { probes, .. } | Action::Refuse { probes, .. } => {
                 for probe in probes {
                     world.make(&Call::Delete(probe.clone()));
                 }
@@ -184,7 +191,7 @@ impl Run {
     pub(super) fn take_steps(&mut self, world: &mut World, steps: usize) {
         for _ in 0..steps {
             match self.next(world) {
-                Action::Stop(..) | Action::Refuse(..) | Action::Done => return,
+                Action::Stop { .. } | Action::Refuse { .. } | Action::Done => return,
                 action => self.act(world, &action),
             }
         }
@@ -193,13 +200,13 @@ impl Run {
     /// Goes on until it has ended or has to stop.
     pub(super) fn finish(&mut self, world: &mut World) -> Answer {
         match self.drive(world, recover::next) {
-            Action::Refuse(refusals, _) => {
+            Action::Refuse { refusals, .. } => {
                 recover::refused(&world.aws.cluster, self.job.way, refusals)
             }
-            Action::Stop(why, _) => {
+            Action::Stop { why, .. } => {
                 let nodes_stay_down = match self.drive(world, recover::after_giving_up) {
-                    Action::Stop(why, _) => Some(why),
-                    Action::Refuse(refusals, _) => Some(refusals[0].message.clone()),
+                    Action::Stop { why, .. } => Some(why),
+                    Action::Refuse { refusals, .. } => Some(refusals[0].message.clone()),
                     _ => None,
                 };
                 recover::stopped(
@@ -230,7 +237,10 @@ impl Run {
         for _ in 0..MOST_ACTIONS {
             let action = self.decide(world, decide);
             self.act(world, &action);
-            if matches!(action, Action::Stop(..) | Action::Refuse(..) | Action::Done) {
+            if matches!(
+                action,
+                Action::Stop { .. } | Action::Refuse { .. } | Action::Done
+            ) {
                 return action;
             }
         }
@@ -256,15 +266,15 @@ fn in_words(action: &Action, world: &World) -> String {
         }
         Action::Wait { why, .. } => format!("wait: {}", why.as_str()),
         Action::Adopt(_) => "adopt".to_owned(),
-        Action::Stop(why, _) => format!("stop: {}", why.as_str()),
-        Action::Refuse(refusals, _) => format!("refuse: {}", refusals[0].message.as_str()),
+        Action::Stop { why, .. } => format!("stop: {}", why.as_str()),
+        Action::Refuse { refusals, .. } => format!("refuse: {}", refusals[0].message.as_str()),
         Action::Done => "done".to_owned(),
     }
 }
 
 fn call_in_words(call: &Call, world: &World) -> String {
     match call {
-        Call::Record(_, tags) => format!(
+        Call::Record(RecordTags { tags, .. }) => format!(
             "record {}",
             tags.keys().next().unwrap().split('/').nth(3).unwrap()
         ),

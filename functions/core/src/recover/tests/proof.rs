@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::super::proof::Baseline;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::raft::{LogEnd, Position};
+use crate::recover::health::proof::Baseline;
 
 fn volume(member: u64) -> VolumeId {
     VolumeId::parse(&format!("vol-{member}")).unwrap()

@@ -26,10 +26,12 @@ use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::fixtures::{etcd_cluster, our_snapshot};
 use crate::model::raft::quorum;
 use crate::model::recovery::record::Size;
+use crate::model::recovery::stored::RecordTags;
 use crate::model::restoration::new_volume::NewVolume;
 use crate::model::restore_marks::parking::TagChange;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::model::store::contents::Control;
+use crate::recover::StoreSpec;
 
 pub(super) const CLUSTER: &str = "k8s.example.com";
 /// The time of the recovery point that each world begins with.
@@ -200,7 +202,10 @@ impl World {
                 has_created: true,
                 commands: Vec::new(),
             },
-            spec: Ok((self.members.len(), "3.5.16".to_owned())),
+            spec: Ok(StoreSpec {
+                members: self.members.len(),
+                etcd_version: "3.5.16".to_owned(),
+            }),
             spec_written: Some(self.now),
         };
         self.aws.stores.insert(id.name, Ok(store));
@@ -321,7 +326,10 @@ impl World {
 
     /// Writes a version of etcd into the store's spec now.
     pub(super) fn write_spec(&mut self, etcd: &str, version: &str) {
-        self.store(etcd).spec = Ok((self.members.len(), version.to_owned()));
+        self.store(etcd).spec = Ok(StoreSpec {
+            members: self.members.len(),
+            etcd_version: version.to_owned(),
+        });
         self.store(etcd).spec_written = Some(self.now);
     }
 
@@ -380,7 +388,10 @@ impl World {
 
     pub(super) fn make(&mut self, call: &Call) {
         match call {
-            Call::Record(anchor, tags) => {
+            Call::Record(RecordTags {
+                snapshot: anchor,
+                tags,
+            }) => {
                 let anchor = self
                     .aws
                     .snapshots

@@ -3,17 +3,18 @@
 
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags;
+use etcd_backup_core::model::recovery::stored::RecordTags;
 use etcd_backup_core::model::restore_marks::parking::TagChange;
 use etcd_backup_core::recover::{Call, NewSnapshot};
 use futures::future::join_all;
 use tokio::time::Instant;
 
-use super::Recovery;
+use super::recovery::{FailedCall, Recovery};
 use crate::aws::failure::{Failure, Meaning};
 
 /// How often an optional snapshot is tried. EC2 refuses one for 15 s after another of the same
 /// volume.
-const TRIES: u32 = 18;
+const TRIES_OF_A_SNAPSHOT: u32 = 18;
 
 /// What a call has made.
 enum Made {
@@ -28,127 +29,122 @@ impl Recovery<'_> {
         &self,
         calls: impl IntoIterator<Item = &'c Call>,
     ) -> Result<(), Failure> {
-        let ec2 = &self.ec2;
-        let one = async |call: &Call| {
-            let permit = ec2.permit().await;
-            match call {
-                Call::Record(snapshot, tags) => {
-                    ec2.would_tag_snapshot(snapshot, tags, &permit).await
-                }
-                Call::Create(new) => match ec2.would_create_volume(new, &permit).await {
-                    Err(Failure {
-                        meaning: Meaning::Denied,
-                        ..
-                    }) => {
-                        ec2.would_create_volume(&new.without_labels(), &permit)
-                            .await
-                    }
-                    asked => asked,
-                },
-                Call::Retag(TagChange {
-                    volume,
-                    write,
-                    take,
-                }) => ec2.would_change_tags(volume, write, take, &permit).await,
-                Call::Snapshot(NewSnapshot {
-                    volume,
-                    description,
-                    tags,
-                }) => ec2.would_take_snapshot(volume, description, tags).await,
-                Call::Delete(snapshot) => ec2.would_delete_snapshot(snapshot).await,
-                Call::Resize { group, .. } => self.auto_scaling.would_resize(group).await,
-                Call::Terminate(instance) => ec2.would_terminate(instance).await,
-            }
+        let answers = join_all(calls.into_iter().map(|call| Box::pin(self.ask_one(call)))).await;
+        // Only a policy's answer counts, or that there was no answer. A volume that has failed,
+        // say, is no reason against its replacement.
+        let counts = |failure: &Failure| match failure.meaning {
+            Meaning::Denied => true,
+            Meaning::Busy => false,
+            _ => failure.is_passing(),
         };
-        let answers = join_all(calls.into_iter().map(|call| Box::pin(one(call)))).await;
-        // Only a policy's answer counts. A volume that has failed, say, is no reason against its
-        // replacement.
-        worst(answers.into_iter().filter_map(Result::err).filter(|one| {
-            one.meaning == Meaning::Denied || one.is_passing() && one.meaning != Meaning::Busy
-        }))
+        fail_with_the_worst(answers.into_iter().filter_map(Result::err).filter(counts))
     }
 
-    /// Makes all these calls at once.
-    pub(super) async fn make(&mut self, calls: &[Call]) -> Result<(), Failure> {
-        let failures = self.make_each(calls).await;
-        worst(
-            failures
-                .into_iter()
-                .map(|(call, failure)| match (call, failure.meaning) {
-                    // EC2 protects the instance from termination, but its group still terminates it.
-                    (Call::Terminate(_), Meaning::Refused) => Failure {
-                        meaning: Meaning::Busy,
-                        ..failure
-                    },
-                    _ => failure,
-                }),
-        )
+    async fn ask_one(&self, call: &Call) -> Result<(), Failure> {
+        let ec2 = &self.ec2;
+        let permit = ec2.permit().await;
+        match call {
+            Call::Record(RecordTags { snapshot, tags }) => {
+                ec2.would_tag_snapshot(snapshot, tags, &permit).await
+            }
+            Call::Create(new) => match ec2.would_create_volume(new, &permit).await {
+                // The real call is repeated without labels too.
+                Err(Failure {
+                    meaning: Meaning::Denied,
+                    ..
+                }) => {
+                    ec2.would_create_volume(&new.without_labels(), &permit)
+                        .await
+                }
+                answer => answer,
+            },
+            Call::Retag(TagChange {
+                volume,
+                write,
+                take,
+            }) => ec2.would_change_tags(volume, write, take, &permit).await,
+            Call::Snapshot(NewSnapshot {
+                volume,
+                description,
+                tags,
+            }) => ec2.would_take_snapshot(volume, description, tags).await,
+            Call::Delete(snapshot) => ec2.would_delete_snapshot(snapshot).await,
+            Call::Resize { group, .. } => self.auto_scaling.would_resize(group).await,
+            Call::Terminate(instance) => ec2.would_terminate(instance).await,
+        }
     }
 
-    /// The same for calls that the recovery can do without.
-    pub(super) async fn try_out(&mut self, calls: &[Call]) {
-        for (call, failure) in self.make_each(calls).await {
-            if let Call::Snapshot(NewSnapshot { volume, .. }) = call {
-                let tries = self.tries.entry(volume.clone()).or_default();
-                *tries += 1;
-                if failure.is_passing() && *tries < TRIES {
+    /// Makes calls that the recovery needs, all at once.
+    pub(super) async fn make_needed(&mut self, calls: &[Call]) -> Result<(), Failure> {
+        let mut failures = Vec::new();
+        for FailedCall { call, mut failure } in self.make_all(calls).await {
+            // EC2 protects the instance from termination, but its group still terminates it. So the
+            // run only has to wait.
+            if matches!(call, Call::Terminate(_)) && failure.meaning == Meaning::Refused {
+                failure.meaning = Meaning::Busy;
+            }
+            failures.push(failure);
+        }
+        fail_with_the_worst(failures)
+    }
+
+    /// Makes calls that the recovery can do without. Those that it gives up become warnings in the
+    /// end.
+    pub(super) async fn try_optional(&mut self, calls: &[Call]) {
+        for failed in self.make_all(calls).await {
+            if let Call::Snapshot(NewSnapshot { volume, .. }) = &failed.call {
+                let failures = self.failed_snapshots.entry(volume.clone()).or_default();
+                *failures += 1;
+                if failed.failure.is_passing() && *failures < TRIES_OF_A_SNAPSHOT {
+                    // The core asks for it again.
                     continue;
                 }
                 self.observed.not_snapshotted.insert(volume.clone());
             }
-            self.left_out.push((call.clone(), failure));
+            self.given_up.push(failed);
         }
     }
 
-    async fn make_each<'c>(&mut self, calls: &'c [Call]) -> Vec<(&'c Call, Failure)> {
-        let made = join_all(calls.iter().map(|call| Box::pin(self.make_one(call)))).await;
-        let mut failures = Vec::new();
-        for (call, made) in calls.iter().zip(made) {
-            match (call, made) {
-                (_, Err(failure)) => failures.push((call, failure)),
-                (Call::Create(new), Ok(Made::Volume(volume))) => {
-                    self.observed.created.insert(new.snapshot.clone(), volume);
-                }
-                (Call::Snapshot(new), Ok(Made::Snapshot(snapshot))) => {
-                    self.probes
-                        .extend(new.tags.contains_key(tags::PROBE).then(|| snapshot.clone()));
-                    self.unlisted.insert(snapshot, Instant::now());
-                }
-                (Call::Delete(probe), _) => drop(self.probes.remove(probe)),
-                (Call::Record(anchor, tags), _) => {
-                    let known = self
-                        .observed
-                        .snapshots
-                        .iter_mut()
-                        .filter(|one| one.id == *anchor);
-                    known.for_each(|anchor| anchor.tags.extend(tags.clone()));
-                }
-                _ => {}
+    pub(super) async fn delete_probes(&mut self, probes: Vec<SnapshotId>) {
+        let deletions: Vec<Call> = probes.into_iter().map(Call::Delete).collect();
+        self.try_optional(&deletions).await;
+    }
+
+    /// Makes the calls at once, and returns those that have failed.
+    async fn make_all(&mut self, calls: &[Call]) -> Vec<FailedCall> {
+        let results = join_all(calls.iter().map(|call| Box::pin(self.make_one(call)))).await;
+        let mut failed = Vec::new();
+        for (call, result) in calls.iter().zip(results) {
+            match result {
+                Ok(made) => self.remember(call, made),
+                Err(failure) => failed.push(FailedCall {
+                    call: call.clone(),
+                    failure,
+                }),
             }
         }
-        failures
+        failed
     }
 
     async fn make_one(&self, call: &Call) -> Result<Made, Failure> {
-        let (ec2, permit) = (&self.ec2, self.ec2.permit().await);
+        let ec2 = &self.ec2;
+        let permit = ec2.permit().await;
         match call {
             Call::Create(new) => {
-                return ec2
-                    .create_volume_anyhow(new, &permit)
-                    .await
-                    .map(Made::Volume);
+                let volume = ec2.create_volume_anyhow(new, &permit).await?;
+                return Ok(Made::Volume(volume));
             }
             Call::Snapshot(NewSnapshot {
                 volume,
                 description,
                 tags,
             }) => {
-                return ec2
-                    .take_snapshot(volume, description, tags)
-                    .await
-                    .map(|taken| Made::Snapshot(taken.snapshot));
+                let taken = ec2.take_snapshot(volume, description, tags).await?;
+                return Ok(Made::Snapshot(taken.snapshot));
             }
-            Call::Record(snapshot, tags) => ec2.tag_snapshot(snapshot, tags, &permit).await?,
+            Call::Record(RecordTags { snapshot, tags }) => {
+                ec2.tag_snapshot(snapshot, tags, &permit).await?
+            }
             Call::Retag(TagChange {
                 volume,
                 write,
@@ -169,9 +165,38 @@ impl Recovery<'_> {
         }
         Ok(Made::Nothing)
     }
+
+    /// Notes what a call has done, because the next listing may not show it yet.
+    fn remember(&mut self, call: &Call, made: Made) {
+        match (call, made) {
+            (Call::Create(new), Made::Volume(volume)) => {
+                self.observed.created.insert(new.snapshot.clone(), volume);
+            }
+            (Call::Snapshot(new), Made::Snapshot(snapshot)) => {
+                if new.tags.contains_key(tags::PROBE) {
+                    self.probes.insert(snapshot.clone());
+                }
+                self.unlisted.insert(snapshot, Instant::now());
+            }
+            (Call::Delete(probe), _) => {
+                self.probes.remove(probe);
+            }
+            (Call::Record(written), _) => {
+                for snapshot in &mut self.observed.snapshots {
+                    if snapshot.id == written.snapshot {
+                        snapshot.tags.extend(written.tags.clone());
+                    }
+                }
+            }
+            _ => {}
+        }
+    }
 }
 
-/// The failure that says most: one that will not pass.
-fn worst(failures: impl Iterator<Item = Failure>) -> Result<(), Failure> {
-    failures.min_by_key(Failure::is_passing).map_or(Ok(()), Err)
+/// Fails if there is a failure. One that will not pass says most, so it is preferred.
+fn fail_with_the_worst(failures: impl IntoIterator<Item = Failure>) -> Result<(), Failure> {
+    match failures.into_iter().min_by_key(Failure::is_passing) {
+        Some(worst) => Err(worst),
+        None => Ok(()),
+    }
 }

@@ -5,42 +5,49 @@ use etcd_backup_core::recover::{Action, HELP_AFTER};
 use etcd_backup_core::text;
 use jiff::{SignedDuration, Timestamp};
 
-/// What has happened in a row since some time: the same action, or a failure.
-pub(super) struct Streak<T>(Option<(T, Timestamp)>);
-
-impl<T> Default for Streak<T> {
-    fn default() -> Self {
-        Self(None)
-    }
+/// The same thing several times in a row, such as an action or a failure.
+pub(super) enum Streak<T> {
+    Empty,
+    Running { of: T, since: Timestamp },
 }
 
 impl<T: PartialEq> Streak<T> {
-    /// For how long it has happened already. `None` the first time.
+    /// Notes that this happens now, and returns for how long it has been happening. `None` if it is
+    /// something else than the last time.
     pub(super) fn again(&mut self, what: T, now: Timestamp) -> Option<SignedDuration> {
-        match &self.0 {
-            Some((before, since)) if *before == what => Some(now.duration_since(*since)),
-            _ => {
-                self.0 = Some((what, now));
-                None
-            }
+        if let Self::Running { of, since } = self
+            && *of == what
+        {
+            return Some(now.duration_since(*since));
         }
+        *self = Self::Running {
+            of: what,
+            since: now,
+        };
+        None
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.0.is_none()
+        matches!(self, Self::Empty)
     }
 }
 
 /// A wait that may last so long that the operator should see what helps. Calls in between, such as
 /// probes, do not end it.
-#[derive(Default)]
 pub(super) struct LongWait {
     same_help: Streak<Text>,
-    shown: Option<Text>,
+    last_shown: Option<Text>,
 }
 
 impl LongWait {
-    /// The advice to show now. Each is shown once.
+    pub(super) fn new() -> Self {
+        Self {
+            same_help: Streak::Empty,
+            last_shown: None,
+        }
+    }
+
+    /// The advice to show now, if there is some. The same is not shown twice in a row.
     pub(super) fn advice(&mut self, action: &Action, now: Timestamp) -> Option<Text> {
         let Action::Wait {
             why,
@@ -49,13 +56,14 @@ impl LongWait {
         else {
             return None;
         };
-        let lasts = self.same_help.again(help.clone(), now)?;
-        if lasts < HELP_AFTER || self.shown.as_ref() == Some(help) {
+        let has_lasted = self.same_help.again(help.clone(), now)?;
+        if has_lasted < HELP_AFTER || self.last_shown.as_ref() == Some(help) {
             return None;
         }
-        self.shown = Some(help.clone());
+        self.last_shown = Some(help.clone());
+        let minutes = has_lasted.as_mins();
         Some(text![
-            format!("Still waiting after {} minutes: ", lasts.as_mins()),
+            "Still waiting after {minutes} minutes: ",
             why,
             ". ",
             help

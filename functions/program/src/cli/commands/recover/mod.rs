@@ -1,33 +1,32 @@
-//! `etcd-backup recover`.
+//! `etcd-backup recover`: its flags, and how they become a request.
 
+mod confirmation;
 mod screen;
 
-use std::io::{self, IsTerminal, Write};
-
 use clap::Args;
-use etcd_backup_core::contract::advice::{Remedy, Text};
-use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::restore;
+use etcd_backup_core::contract::advice::Remedy;
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
 use etcd_backup_core::model::ec2::volume::INITIALIZATION_RATES;
-use etcd_backup_core::recover::{self, Answer, Call, Outcome, Proposal, Proposed, Request, Way};
-use etcd_backup_core::text;
+use etcd_backup_core::recover::{self, Request};
+use etcd_backup_core::{field, text};
+use etcd_backup_etcd::etcd_manager::Template;
+use jiff::Timestamp;
 use serde_json::json;
 
+use self::confirmation::{Consent, Dialogue};
 use super::Command;
 use crate::aws::config::{BackupConfig, RestoreConfig, StoreConfig};
-use crate::aws::failure::{Failure, Meaning};
 use crate::aws::time;
 use crate::cli::choose::read_time_of;
 use crate::cli::flags::trimmed;
 use crate::cli::line::Line;
-use crate::cli::output::{Shown, ask, print};
+use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
-use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
 use crate::cli::settings::{Given, Settings};
 use crate::operations::Stopped;
-use crate::workflows::recover::{RENEW_CREDENTIALS, Recovery};
+use crate::workflows::recover::{Recovery, Setup};
 
 /// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
 #[derive(Debug, Args)]
@@ -89,52 +88,42 @@ impl Command for Recover {
     }
 
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
-        let (cluster, mut request) = self.request(session).await?;
-        let store = async {
-            if self.skip_store_check {
-                Ok(None)
-            } else {
-                Ok(session.config::<StoreConfig>("export", true).await?.store)
-            }
-        };
-        let (restore, backup, store) = tokio::try_join!(
-            session.config::<RestoreConfig>("restore", true),
-            session.config::<BackupConfig>("backup", true),
-            store
-        )?;
-        restore
-            .shared
-            .clusters
-            .named(cluster.as_str())
-            .map_err(Stopped::invalid)?;
-        request.lacks_store = store.is_none() && !self.skip_store_check;
-        // `2h ago` counts from EC2's time, and means the same point when the command is repeated.
-        request.at = self
-            .at
-            .as_deref()
-            .map(|at| read_time_of("at", at, time::now()))
-            .transpose()?;
+        // Messages suggest the same command again. It becomes more exact as more is known.
+        session.related.asked = self.command_line();
+        self.check_flags(session)?;
+        let cluster = self.cluster(session).await?;
         session.related.asked = session
             .related
             .asked
             .clone()
-            .flag("at", request.at.map(|at| at.strftime("%FT%TZ")));
-        let settings = (
-            recover::Settings {
-                restore: restore.settings,
-                backup: backup.settings,
-            },
-            restore.shared.concurrency,
-        );
-        let mut recovery = Recovery::new(
-            session.sdk().await?,
-            cluster,
-            settings,
-            store,
-            &session.spinner,
-        )
-        .await;
-        let answer = Box::pin(self.recover(&mut recovery, &request, session)).await?;
+            .flag("cluster", Some(&cluster));
+
+        let setup = self.setup(cluster, session).await?;
+        // The time is read again, because `2h ago` counts from EC2's time, which is known by now.
+        let at = self.time()?;
+        // As a whole time, it means the same point when the command is repeated.
+        session.related.asked = session
+            .related
+            .asked
+            .clone()
+            .flag("at", at.map(|at| at.strftime("%FT%TZ")));
+        let request = Request {
+            etcd_clusters: self.etcd_cluster.iter().cloned().collect(),
+            at,
+            initialization_rate: self.initialization_rate,
+            replace: self.replace,
+            again: self.again,
+            undo: self.undo,
+            lacks_store: setup.stores.is_none() && !self.skip_store_check,
+        };
+
+        let recovery = Recovery::new(session.sdk().await?, setup, &session.spinner).await;
+        let dialogue = Dialogue {
+            recovery,
+            request,
+            session,
+        };
+        let answer = Box::pin(dialogue.hold(self.consent())).await?;
         let screen = screen::of(
             &answer,
             &session.related.asked,
@@ -150,197 +139,96 @@ impl Command for Recover {
 }
 
 impl Recover {
-    /// What the flags ask for, without the time. A flag that is wrong costs no call.
-    async fn request(&self, session: &mut Session) -> Result<(Cluster, Request), Stopped> {
-        let names: Vec<&str> = self.etcd_cluster.iter().map(EtcdCluster::as_str).collect();
-        let flags = recover::Recover {
+    /// The command as it was typed, without `--dry-run` and `--yes`.
+    fn command_line(&self) -> Line {
+        let mut flags = recover::Recover {
             cluster: self.cluster.as_ref().map(ToString::to_string),
-            etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
+            etcd_cluster: None,
             at: None,
             initialization_rate: self.initialization_rate,
             replace: self.replace,
             again: self.again,
             undo: self.undo,
         };
-        let asked = Line::recover(&flags).flag("at", self.at.as_ref());
-        session.related.asked = if self.skip_store_check {
-            asked.switch("skip_store_check")
-        } else {
-            asked
-        };
+        if !self.etcd_cluster.is_empty() {
+            let names: Vec<&str> = self.etcd_cluster.iter().map(EtcdCluster::as_str).collect();
+            flags.etcd_cluster = Some(names.join(","));
+        }
+        let line = Line::recover(&flags).flag("at", self.at.as_ref());
+        if self.skip_store_check {
+            return line.switch("skip_store_check");
+        }
+        line
+    }
+
+    /// A flag that is wrong costs no call.
+    fn check_flags(&self, session: &Session) -> Result<(), Stopped> {
         if session.options.invoke {
-            let why = "--invoke: no function may stop nodes, so a recovery needs your own \
-                       permissions. Leave that out, and ";
-            return Err(Stopped::invalid(text![why, Remedy::again()]));
+            return Err(Stopped::invalid(text![
+                "--invoke: no function may stop nodes, so a recovery needs your own permissions. \
+                 Leave that out, and ",
+                Remedy::again()
+            ]));
         }
-        self.at
-            .as_deref()
-            .map(|at| read_time_of("at", at, time::now()))
-            .transpose()?;
-        let cluster = match &self.cluster {
-            Some(cluster) => cluster.clone(),
-            None => Cluster::parse(&session.default_cluster().await?)
-                .map_err(|why| Stopped::invalid(why.to_string()))?,
+        self.time()?;
+        Ok(())
+    }
+
+    /// The time of `--at`.
+    fn time(&self) -> Result<Option<Timestamp>, Stopped> {
+        let Some(typed) = &self.at else {
+            return Ok(None);
         };
-        session.related.asked = session
-            .related
-            .asked
-            .clone()
-            .flag("cluster", Some(&cluster));
-        let etcd_clusters = self.etcd_cluster.iter().cloned().collect();
-        let Self {
-            initialization_rate,
-            replace,
-            again,
-            undo,
-            ..
-        } = *self;
-        Ok((
+        read_time_of("at", typed, time::now()).map(Some)
+    }
+
+    async fn cluster(&self, session: &mut Session) -> Result<Cluster, Stopped> {
+        if let Some(cluster) = &self.cluster {
+            return Ok(cluster.clone());
+        }
+        let name = session.default_cluster().await?;
+        Cluster::parse(&name).map_err(|why| Stopped::invalid(why.to_string()))
+    }
+
+    /// A recovery does the work of three functions, so it takes their settings.
+    async fn setup(&self, cluster: Cluster, session: &Session) -> Result<Setup, Stopped> {
+        let (restore, backup, stores) = tokio::try_join!(
+            session.config::<RestoreConfig>("restore", true),
+            session.config::<BackupConfig>("backup", true),
+            self.stores(session)
+        )?;
+        restore
+            .shared
+            .clusters
+            .named(cluster.as_str())
+            .map_err(Stopped::invalid)?;
+        let settings = recover::Settings {
+            restore: restore.settings,
+            backup: backup.settings,
+        };
+        Ok(Setup {
             cluster,
-            Request {
-                etcd_clusters,
-                initialization_rate,
-                replace,
-                again,
-                undo,
-                ..Request::default()
-            },
-        ))
-    }
-
-    async fn recover(
-        &self,
-        recovery: &mut Recovery<'_>,
-        request: &Request,
-        session: &Session,
-    ) -> Result<Answer, Stopped> {
-        let shown = match self.propose(recovery, request, session).await? {
-            Ok(proposal) if !self.dry_run => proposal,
-            Ok(proposal) => return Ok(proposal.answer),
-            Err(answer) => return Ok(answer),
-        };
-        let refused = |refusal| {
-            Ok(Answer {
-                outcome: Outcome::Refused,
-                refusals: vec![refusal],
-                ..shown.answer.clone()
-            })
-        };
-        if !self.yes && !io::stdin().is_terminal() {
-            return refused(Refusal::new(
-                RefusalKind::NotConfirmed,
-                "nobody can confirm this without a terminal",
-            ));
-        }
-        session.spinner.clear();
-        // Nobody has to read it.
-        drop(
-            print(
-                &mut io::stderr(),
-                &screen::proposal(&shown.answer, time::now()),
-                session,
-            )
-            .and_then(|()| writeln!(io::stderr())),
-        );
-        let mut confirmed = shown.clone();
-        if !self.yes {
-            if !ask("To go on, type the cluster's name: ")
-                .await
-                .eq_ignore_ascii_case(&shown.answer.cluster)
-            {
-                return Ok(self.refused(
-                    recovery,
-                    Refusal::new(RefusalKind::NotConfirmed, "that is not the cluster's name"),
-                ));
-            }
-            // She may have thought for an hour, and somebody else may have begun.
-            confirmed = match self.propose(recovery, request, session).await? {
-                Ok(now) if now.record.restores_the_same(&shown.record) => now,
-                Ok(_) => {
-                    let why = text![
-                        "the recovery point has changed since you were asked. To see the new one, ",
-                        Remedy::again()
-                    ];
-                    return Ok(self.refused(recovery, Refusal::new(RefusalKind::PlanChanged, why)));
-                }
-                Err(answer) => return Ok(answer),
-            };
-        }
-        if let Err(failure) = recovery
-            .ask(confirmed.asked.iter().filter(|call| is_update(call)))
-            .await
-        {
-            return Ok(self.refused(recovery, not_permitted(failure, Some(&confirmed))?));
-        }
-        let tell = |advice: Text| {
-            session.spinner.clear();
-            // Nobody has to read it.
-            drop(print(
-                &mut io::stderr(),
-                &Screen::new(Tone::Attention, advice),
-                session,
-            ));
-        };
-        Ok(Box::pin(recovery.run(confirmed, &tell)).await)
-    }
-
-    /// What can be confirmed, or else the result.
-    async fn propose(
-        &self,
-        recovery: &mut Recovery<'_>,
-        request: &Request,
-        session: &Session,
-    ) -> Result<Result<Proposal, Answer>, Stopped> {
-        Ok(match Box::pin(recovery.propose(request)).await {
-            Ok(Proposed::Ready(proposal)) => {
-                match recovery
-                    .ask(proposal.asked.iter().filter(|call| !is_update(call)))
-                    .await
-                {
-                    Ok(()) => Ok(*proposal),
-                    Err(failure) => {
-                        Err(self.refused(recovery, not_permitted(failure, Some(&proposal))?))
-                    }
-                }
-            }
-            Ok(Proposed::Ended(record)) => Err(recover::repeated(&recovery.observed, &record)),
-            Ok(Proposed::Refused(_)) if recovery.observed.etcd_clusters().is_empty() => {
-                // A list knows the names that are alike.
-                let listed = session
-                    .list(restore::Event {
-                        cluster: Some(recovery.observed.cluster.to_string()),
-                        ..restore::Event::default()
-                    })
-                    .await?;
-                let why = Text::join(
-                    listed
-                        .answer
-                        .warnings
-                        .into_iter()
-                        .map(|warning| warning.message),
-                    ". ",
-                );
-                Err(self.refused(
-                    recovery,
-                    Refusal::new(RefusalKind::NoSuchRecoveryPoint, why),
-                ))
-            }
-            Ok(Proposed::Refused(refusals)) => Err(recover::refused(
-                &recovery.observed.cluster,
-                self.way(),
-                refusals,
-            )),
-            Ok(Proposed::Read(_)) => unreachable!("a recovery reads what is asked for"),
-            Err(failure) => Err(self.refused(recovery, not_permitted(failure, None)?)),
+            settings,
+            concurrency: restore.shared.concurrency,
+            stores,
         })
     }
 
-    fn way(&self) -> Way {
-        if self.undo { Way::Back } else { Way::Forward }
+    async fn stores(&self, session: &Session) -> Result<Option<Template>, Stopped> {
+        if self.skip_store_check {
+            return Ok(None);
+        }
+        Ok(session.config::<StoreConfig>("export", true).await?.store)
     }
 
-    fn refused(&self, recovery: &Recovery<'_>, refusal: Refusal) -> Answer {
-        recover::refused(&recovery.observed.cluster, self.way(), vec![refusal])
+    fn consent(&self) -> Consent {
+        if self.dry_run {
+            Consent::OnlyShow
+        } else if self.yes {
+            Consent::Given
+        } else {
+            Consent::MustAsk
+        }
     }
 }
 
@@ -351,52 +239,4 @@ fn initialization_rate(typed: &str) -> Result<u32, String> {
         .ok()
         .filter(|rate| INITIALIZATION_RATES.contains(rate));
     rate.ok_or_else(|| format!("it is not a whole number of MiB/s from {least} to {most}"))
-}
-
-/// Auto Scaling can only be asked by an update, which a dry run must not send.
-fn is_update(call: &Call) -> bool {
-    matches!(call, Call::Resize { .. })
-}
-
-/// The refusal, if AWS has denied a call before the first change. Any other failure may pass.
-fn not_permitted(failure: Failure, proposal: Option<&Proposal>) -> Result<Refusal, Stopped> {
-    if failure.meaning == Meaning::Expired {
-        return Err(Stopped::outside(text![
-            "nothing was changed: ",
-            RENEW_CREDENTIALS,
-            ". ",
-            failure.message
-        ]));
-    }
-    if failure.is_passing() {
-        return Err(Stopped::outside(text![
-            "nothing was changed: ",
-            failure.message,
-            "; ",
-            Remedy::again()
-        ]));
-    }
-    let needs = (failure.meaning == Meaning::Denied).then_some(
-        "A recovery needs the stack's managed policy, and guard rails must trust your role \
-         (docs/recover.md#permissions)",
-    );
-    let by_hand = proposal.filter(|it| it.answer.began.is_none() && it.answer.way == Way::Forward);
-    let by_hand = by_hand.map_or_else(
-        || {
-            text![
-                "`plan` and `apply` need less, and with --invoke only the stack's permissions \
-                 (docs/restore.md)"
-            ]
-        },
-        |proposal| {
-            text![
-                "With --invoke, `plan` and `apply` use the stack's permissions. ",
-                recover::by_hand(&proposal.record)
-            ]
-        },
-    );
-    Ok(Refusal::new(
-        RefusalKind::NotPermitted,
-        failure.message.and(needs).and(Some(by_hand)),
-    ))
 }

@@ -2,6 +2,8 @@
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::RefusalKind;
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::contract::links;
 use etcd_backup_core::recover::{Answer, Change, EtcdClusterReport, GroupReport, Outcome, Way};
 use etcd_backup_core::text;
 use jiff::Timestamp;
@@ -9,6 +11,10 @@ use jiff::Timestamp;
 use crate::cli::line::Line;
 use crate::cli::screen::{Screen, Tone, age, count, moment};
 
+/// A recovery that has ended this many minutes ago is shown with its age.
+const OLD_NEWS_AFTER_MINUTES: i64 = 2;
+
+/// The screen of any result. `asked` is the command that has led to it.
 pub(super) fn of(answer: &Answer, asked: &Line, in_full: bool, now: Timestamp) -> Screen {
     match answer.outcome {
         Outcome::Planned => {
@@ -20,78 +26,61 @@ pub(super) fn of(answer: &Answer, asked: &Line, in_full: bool, now: Timestamp) -
             screen
         }
         Outcome::Refused => refused(answer, asked, now),
-        Outcome::Stopped => {
-            let mut screen = Screen::new(
-                Tone::Bad,
-                text!["Stopped: ", answer.stopped.clone().unwrap_or_default()],
-            );
-            screen.warn(&answer.warnings);
-            answer
-                .next_steps
-                .iter()
-                .for_each(|step| screen.say(&step.what));
-            screen
-        }
+        Outcome::Stopped => stopped(answer),
         Outcome::Recovered | Outcome::Undone | Outcome::Withdrawn => ended(answer, in_full, now),
     }
 }
 
 /// What a person confirms.
 pub(super) fn proposal(answer: &Answer, now: Timestamp) -> Screen {
-    let Answer {
-        cluster,
-        way,
-        began,
-        ..
-    } = answer;
-    let (lost, back) = (
-        names(answer, Change::Restore),
-        names(answer, Change::RollBack),
-    );
-    let left = without_old_quorum(answer);
-    let verdict = match (way, began) {
-        (Way::Forward, Some(began)) => {
-            format!(
-                "{cluster} has a recovery that began {}. This goes on with it.",
-                age(*began, now)
-            )
-        }
-        (Way::Back, Some(began)) => {
-            format!(
-                "{cluster} has an undo that began {}. This goes on with it.",
-                age(*began, now)
-            )
-        }
-        (Way::Back, None) if left.is_empty() => {
-            format!("This takes the recovery of {cluster} back.")
-        }
-        (Way::Back, None) => {
-            format!("This withdraws the recovery of {cluster}, and leaves {left} lost.")
-        }
-        (Way::Forward, None) if back.is_empty() => {
-            format!("{cluster} has lost etcd. This restores {lost}.")
-        }
-        (Way::Forward, None) => format!("This takes {back} of {cluster} back in time."),
-    };
-    let mut screen = Screen::new(Tone::Attention, verdict);
-    consequences(&mut screen, answer, now);
+    let mut screen = Screen::new(Tone::Attention, headline_of_proposal(answer, now));
+    add_consequences(&mut screen, answer, now);
     screen
 }
 
-fn consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
-    let row = |one: &EtcdClusterReport| {
-        let lost = if one.change == Change::Restore {
+fn headline_of_proposal(answer: &Answer, now: Timestamp) -> Text {
+    let cluster = &answer.cluster;
+    if let Some(began) = answer.began {
+        let what = match answer.way {
+            Way::Forward => "a recovery",
+            Way::Back => "an undo",
+        };
+        return text![
+            "{cluster} has {what} that began ",
+            age(began, now),
+            ". This goes on with it."
+        ];
+    }
+    if answer.way == Way::Back {
+        let stay_lost = names_without_old_quorum(answer);
+        if stay_lost.is_empty() {
+            return text!["This takes the recovery of {cluster} back."];
+        }
+        return text!["This withdraws the recovery of {cluster}, and leaves {stay_lost} lost."];
+    }
+    let rolled_back = names_with(Change::RollBack, answer);
+    if rolled_back.is_empty() {
+        let lost = names_with(Change::Restore, answer);
+        return text!["{cluster} has lost etcd. This restores {lost}."];
+    }
+    text!["This takes {rolled_back} of {cluster} back in time."]
+}
+
+/// Adds which data each etcd cluster gets, what is lost, and what happens to the nodes.
+fn add_consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
+    let row = |etcd: &EtcdClusterReport| {
+        let lost = if etcd.change == Change::Restore {
             " LOST"
         } else {
             ""
         };
-        [
-            one.etcd_cluster.clone(),
-            format!("{} of {}{lost}", one.volumes, one.members),
-            data(answer, one, now),
-        ]
+        let volumes = format!("{} of {}{lost}", etcd.volumes, etcd.members);
+        let data =
+            new_data(etcd, answer.way, now).unwrap_or_else(|| "its own volumes, as now".to_owned());
+        [etcd.etcd_cluster.clone(), volumes, data]
     };
-    let volumes = if answer.began.is_some() || answer.way == Way::Back {
+    let has_new_volumes = answer.began.is_some() || answer.way == Way::Back;
+    let volumes = if has_new_volumes {
         "OLD VOLUMES"
     } else {
         "VOLUMES"
@@ -101,110 +90,129 @@ fn consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
         ["ETCD", volumes, "GETS THE DATA OF"],
         answer.etcd_clusters.iter().map(row),
     );
-    let loses = match (answer.way, answer.loses_since) {
-        (Way::Forward, _) if without_old_quorum(answer).is_empty() => Some(
-            "What was written since is lost, unless you take this back with --undo.".to_owned(),
-        ),
-        (Way::Forward, _) => Some("What was written since is lost.".to_owned()),
-        (Way::Back, Some(since)) => Some(format!(
-            "What was written from {} until now is lost. Only etcd goes back: what controllers \
-             have deleted in AWS stays deleted.",
-            moment(since, now)
-        )),
-        (Way::Back, None) => None,
-    };
-    let groups = |runs_etcd: bool| {
-        answer
-            .groups
-            .iter()
-            .filter(move |group| group.runs_etcd == runs_etcd)
-    };
-    let nodes = |runs_etcd| {
-        groups(runs_etcd)
-            .map(|group| group.starts.max(group.found) as usize)
-            .sum::<usize>()
-    };
-    let replaced = (!answer.groups.is_empty()).then(|| {
-        if !answer.stops_nodes {
-            return "No member has got a new volume yet. So it only gives the groups their sizes \
-                 back, and waits for no node."
-                .to_owned();
-        }
-        let more = match nodes(false) {
-            0 => String::new(),
-            some => format!(" and {}", count(some, "API server node")),
-        };
-        format!(
-            "It replaces {}{more}, and no worker. The Kubernetes API is down meanwhile. Pause \
-             whatever runs `kops update cluster` or `terraform apply`.",
-            count(nodes(true), "control-plane node")
-        )
-    });
-    let said: Vec<String> = loses.into_iter().chain(replaced).collect();
-    screen.say(if said.is_empty() {
-        "No node is stopped.".to_owned()
+
+    let mut sentences = Vec::new();
+    sentences.extend(what_is_lost(answer, now));
+    sentences.extend(what_happens_to_the_nodes(answer));
+    if sentences.is_empty() {
+        screen.say("No node is stopped.");
     } else {
-        said.join(" ")
-    });
-    let at_zero: Vec<&str> = answer
+        screen.say(Text::join(sentences, " "));
+    }
+
+    let found_at_zero: Vec<&str> = answer
         .groups
         .iter()
-        .filter(|GroupReport { found, starts, .. }| found != starts)
-        .map(|one| one.group.as_str())
+        .filter(|group| group.found != group.starts)
+        .map(|group| group.group.as_str())
         .collect();
-    if !at_zero.is_empty() {
+    if !found_at_zero.is_empty() {
         screen.say(format!(
             "These groups were found at 0, and start at 1: {}",
-            at_zero.join(", ")
+            found_at_zero.join(", ")
         ));
     }
     screen.warn(&answer.warnings);
 }
 
-/// Which data an etcd cluster has afterwards.
-fn data(answer: &Answer, one: &EtcdClusterReport, now: Timestamp) -> String {
-    match (one.recovery_point, answer.way) {
-        (None, _) => "its own volumes, as now".to_owned(),
-        (Some(point), Way::Forward) => moment(point, now),
-        (Some(_), Way::Back) if one.has_old_quorum => "its old volumes".to_owned(),
-        (Some(_), Way::Back) => "nothing: it is lost".to_owned(),
+fn what_is_lost(answer: &Answer, now: Timestamp) -> Option<Text> {
+    if answer.way == Way::Back {
+        let since = answer.loses_since?;
+        return Some(text![
+            "What was written from ",
+            moment(since, now),
+            " until now is lost. Only etcd goes back: what controllers have deleted in AWS stays \
+             deleted."
+        ]);
     }
+    let can_be_undone = answer.etcd_clusters.iter().all(|etcd| etcd.has_old_quorum);
+    if can_be_undone {
+        return Some(text![
+            "What was written since is lost, unless you take this back with --undo."
+        ]);
+    }
+    Some(text!["What was written since is lost."])
 }
 
-/// `main and events`.
-fn those(answer: &Answer, counts: impl Fn(&&EtcdClusterReport) -> bool) -> String {
-    answer
+fn what_happens_to_the_nodes(answer: &Answer) -> Option<Text> {
+    if answer.groups.is_empty() {
+        return None;
+    }
+    if !answer.stops_nodes {
+        return Some(text![
+            "No member has got a new volume yet. So it only gives the groups their sizes back, \
+             and waits for no node."
+        ]);
+    }
+    let (with_etcd, api_servers): (Vec<_>, Vec<_>) =
+        answer.groups.iter().partition(|group| group.runs_etcd);
+    let mut nodes = count(nodes_of(&with_etcd), "control-plane node");
+    if nodes_of(&api_servers) > 0 {
+        nodes = format!(
+            "{nodes} and {}",
+            count(nodes_of(&api_servers), "API server node")
+        );
+    }
+    Some(text![
+        "It replaces {nodes}, and no worker. The Kubernetes API is down meanwhile. Pause whatever \
+         runs `kops update cluster` or `terraform apply`."
+    ])
+}
+
+fn nodes_of(groups: &[&GroupReport]) -> usize {
+    groups
+        .iter()
+        .map(|group| group.starts.max(group.found) as usize)
+        .sum()
+}
+
+/// Which data an etcd cluster has afterwards. `None` if it only restarts.
+fn new_data(etcd: &EtcdClusterReport, way: Way, now: Timestamp) -> Option<String> {
+    let point = etcd.recovery_point?;
+    Some(match way {
+        Way::Forward => moment(point, now),
+        Way::Back if etcd.has_old_quorum => "its old volumes".to_owned(),
+        Way::Back => "nothing: it is lost".to_owned(),
+    })
+}
+
+/// The names of some etcd clusters: `main and events`.
+fn names(answer: &Answer, is_meant: impl Fn(&EtcdClusterReport) -> bool) -> String {
+    let names: Vec<&str> = answer
         .etcd_clusters
         .iter()
-        .filter(counts)
-        .map(|one| one.etcd_cluster.as_str())
-        .collect::<Vec<_>>()
-        .join(" and ")
+        .filter(|etcd| is_meant(etcd))
+        .map(|etcd| etcd.etcd_cluster.as_str())
+        .collect();
+    names.join(" and ")
 }
 
-fn names(answer: &Answer, change: Change) -> String {
-    those(answer, |one| one.change == change)
+fn names_with(change: Change, answer: &Answer) -> String {
+    names(answer, |etcd| etcd.change == change)
 }
 
-fn without_old_quorum(answer: &Answer) -> String {
-    those(answer, |one| !one.has_old_quorum)
+fn names_without_old_quorum(answer: &Answer) -> String {
+    names(answer, |etcd| !etcd.has_old_quorum)
 }
 
 fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
     let mut messages = answer.refusals.iter().map(|refusal| &refusal.message);
-    let mut screen = Screen::new(
-        Tone::Bad,
-        text!["Refused: ", messages.next().cloned().unwrap_or_default()],
-    );
-    messages.for_each(|message: &Text| screen.say(text!["Also, ", message]));
+    let first = messages.next().cloned().unwrap_or_default();
+    let mut screen = Screen::new(Tone::Bad, text!["Refused: ", first]);
+    for message in messages {
+        screen.say(text!["Also, ", message]);
+    }
+
+    // Only a proposal that nobody could confirm is refused with its etcd clusters.
+    if !answer.etcd_clusters.is_empty() {
+        add_consequences(&mut screen, answer, now);
+        screen.command(
+            "Nothing was changed. To do this without being asked",
+            asked.clone().switch("yes"),
+        );
+        return screen;
+    }
     match answer.refusals.last().map(|refusal| refusal.kind) {
-        _ if !answer.etcd_clusters.is_empty() => {
-            consequences(&mut screen, answer, now);
-            screen.command(
-                "Nothing was changed. To do this without being asked",
-                asked.clone().switch("yes"),
-            );
-        }
         Some(
             RefusalKind::NothingLost | RefusalKind::NothingToUndo | RefusalKind::MemberRollback,
         ) => {
@@ -214,92 +222,113 @@ fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
             );
         }
         Some(RefusalKind::NoSuchRecoveryPoint) => {
-            screen.otherwise("To see the recovery points", Line::new("list"))
+            screen.otherwise("To see the recovery points", Line::new("list"));
         }
         Some(RefusalKind::NotConfirmed) => {
-            screen.otherwise("Nothing was changed. To try again", asked.clone())
+            screen.otherwise("Nothing was changed. To try again", asked.clone());
         }
         _ => screen.otherwise("Nothing was changed. When that is corrected", asked.clone()),
     }
     screen
 }
 
+fn stopped(answer: &Answer) -> Screen {
+    let why = answer.stopped.clone().unwrap_or_default();
+    let mut screen = Screen::new(Tone::Bad, text!["Stopped: ", why]);
+    screen.warn(&answer.warnings);
+    for step in answer.next_steps.iter() {
+        screen.say(&step.what);
+    }
+    screen
+}
+
 fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
-    let cluster = &answer.cluster;
-    let earlier = answer
-        .ended
-        .filter(|ended| now.duration_since(*ended).as_mins() >= 2);
-    let when = earlier
-        .map(|ended| format!(" {}", age(ended, now)))
-        .unwrap_or_default();
-    let runs = if answer.is_success() {
-        "runs again"
+    let is_withdrawn = answer.outcome == Outcome::Withdrawn;
+    let leaves_etcd_lost = is_withdrawn && !names_without_old_quorum(answer).is_empty();
+    let tone = if answer.is_success() && !leaves_etcd_lost {
+        Tone::Good
     } else {
-        "has started, but not all members are proven to run"
+        Tone::Attention
     };
-    let lost = without_old_quorum(answer);
-    let verdict = match answer.outcome {
-        Outcome::Withdrawn if lost.is_empty() => {
-            format!("Withdrawn{when}: {cluster} has the volumes that the recovery found.")
-        }
-        Outcome::Withdrawn => {
-            format!("Withdrawn{when}: {cluster} has lost {lost}, and no recovery is under way.")
-        }
-        Outcome::Undone => format!("Undone{when}: etcd of {cluster} {runs}."),
-        _ => format!("Recovered{when}: etcd of {cluster} {runs}."),
-    };
-    let is_good = answer.is_success() && (answer.outcome != Outcome::Withdrawn || lost.is_empty());
-    let mut screen = Screen::new(if is_good { Tone::Good } else { Tone::Attention }, verdict);
-    if answer.outcome != Outcome::Withdrawn {
-        let row = |one: &EtcdClusterReport| {
-            let unproven = one.unproven.clone().unwrap_or_default();
-            let data = if one.recovery_point.is_some() {
-                data(answer, one, now)
-            } else {
-                "unchanged".to_owned()
-            };
-            [
-                one.etcd_cluster.clone(),
-                data,
-                format!(
-                    "{} of {}",
-                    one.members.saturating_sub(unproven.len()),
-                    one.members
-                ),
-                unproven.join(", "),
-            ]
-        };
-        screen.table(
-            None,
-            ["ETCD", "DATA", "PROVEN", "NOT PROVEN"],
-            answer.etcd_clusters.iter().map(row),
-        );
-        let down = answer.down_seconds.unwrap_or_default();
-        let also = if names(answer, Change::Restore).is_empty() {
-            ""
-        } else {
-            ", and before that since the loss"
-        };
-        screen.say(format!(
-            "The API was down for about {}m {:02}s{also}. Snapshots show that a new leader has \
-             written to each proven member's log. They do not show that Kubernetes works: check \
-             `kubectl get nodes`.",
-            down / 60,
-            down % 60
-        ));
+    let mut screen = Screen::new(tone, headline_of_end(answer, now));
+    if !is_withdrawn {
+        add_proof(&mut screen, answer, now);
     }
     screen.warn(&answer.warnings);
     screen.steps("What is left to do", &answer.next_steps, in_full);
-    let status = Line::status(Some(cluster));
+
+    let status = Line::status(Some(&answer.cluster));
     if answer.is_success() {
         screen.otherwise("To see how things stand", status);
     } else {
-        screen.command(
-            "First make sure that all members run (docs/restore.md#etcdctl-on-a-master), and \
-             replace one that cannot start (docs/restore.md#one-of-three-members-is-lost). To see \
-             their volumes",
-            status,
-        );
+        let first = text![
+            "First make sure that all members run (",
+            links::ETCDCTL_ON_A_MASTER,
+            "), and replace one that cannot start (",
+            links::ONE_OF_THREE_MEMBERS_IS_LOST,
+            "). To see their volumes"
+        ];
+        screen.command(&first, status);
     }
     screen
+}
+
+fn headline_of_end(answer: &Answer, now: Timestamp) -> Text {
+    let mut headline = Text::from(match answer.outcome {
+        Outcome::Withdrawn => "Withdrawn",
+        Outcome::Undone => "Undone",
+        _ => "Recovered",
+    });
+    if let Some(ended) = answer.ended
+        && now.duration_since(ended).as_mins() >= OLD_NEWS_AFTER_MINUTES
+    {
+        headline.push(text![" ", age(ended, now)]);
+    }
+
+    let cluster = &answer.cluster;
+    let lost = names_without_old_quorum(answer);
+    let state = match answer.outcome {
+        Outcome::Withdrawn if lost.is_empty() => {
+            format!("{cluster} has the volumes that the recovery found")
+        }
+        Outcome::Withdrawn => format!("{cluster} has lost {lost}, and no recovery is under way"),
+        _ if answer.is_success() => format!("etcd of {cluster} runs again"),
+        _ => format!("etcd of {cluster} has started, but not all members are proven to run"),
+    };
+    text![headline, ": {state}."]
+}
+
+/// Adds which members are proven to run, and for how long the API was down.
+fn add_proof(screen: &mut Screen, answer: &Answer, now: Timestamp) {
+    let row = |etcd: &EtcdClusterReport| {
+        let unproven = etcd.unproven.as_deref().unwrap_or_default();
+        let proven = etcd.members.saturating_sub(unproven.len());
+        let data = new_data(etcd, answer.way, now).unwrap_or_else(|| "unchanged".to_owned());
+        [
+            etcd.etcd_cluster.clone(),
+            data,
+            format!("{proven} of {}", etcd.members),
+            unproven.join(", "),
+        ]
+    };
+    screen.table(
+        None,
+        ["ETCD", "DATA", "PROVEN", "NOT PROVEN"],
+        answer.etcd_clusters.iter().map(row),
+    );
+
+    let down = answer.down_seconds.unwrap_or_default();
+    let mut duration = format!("{}m {:02}s", down / 60, down % 60);
+    if answer
+        .etcd_clusters
+        .iter()
+        .any(|etcd| etcd.change == Change::Restore)
+    {
+        duration.push_str(", and before that since the loss");
+    }
+    screen.say(text![
+        "The API was down for about {duration}. Snapshots show that a new leader has written to \
+         each proven member's log. They do not show that Kubernetes works: check `kubectl get \
+         nodes`."
+    ]);
 }

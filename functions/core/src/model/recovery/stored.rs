@@ -1,0 +1,225 @@
+//! How a record is stored. It is in tags of one snapshot of its recovery point, because kops
+//! removes unknown tags from groups and volumes, and a cluster's control-plane nodes may not tag
+//! our snapshots.
+//!
+//! The keys begin with `etcd-backup/recovery/<id>/`. Each is written once, so that a slow second
+//! operator cannot turn a recovery back:
+//! - `intent/1`, …: what it restores, and the groups' sizes, as JSON.
+//! - `volumes/1`, …: the volumes that it has made, in the order of the intent's members.
+//! - `undo/1`, …: that it is taken back.
+//! - `recover-<milestone>` and `undo-<milestone>`: the time of each [`Milestone`]. After that of
+//!   `proven` stand the members that are not proven, each as `<etcd cluster>/<member>`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+
+use super::record::{Milestone, Reached, Record, Undo, UnprovenMember};
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::snapshot::Snapshot;
+
+const INTENT: &str = "intent/";
+const VOLUMES: &str = "volumes/";
+const UNDO: &str = "undo/";
+const SURVIVOR: &str = "survivor";
+
+/// As long as the id of a real volume.
+const ANY_VOLUME: &str = "vol-00000000000000000";
+
+/// A part of a record, as the tags to write.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RecordTags {
+    /// The snapshot that holds the record.
+    pub snapshot: SnapshotId,
+    /// The tags.
+    pub tags: Tags,
+}
+
+impl Milestone {
+    const ALL: [Self; 6] = [
+        Self::Down,
+        Self::Cut,
+        Self::Started,
+        Self::Quorum,
+        Self::Proven,
+        Self::Ended,
+    ];
+
+    fn name(self) -> &'static str {
+        match self {
+            Self::Down => "down",
+            Self::Cut => "cut",
+            Self::Started => "started",
+            Self::Quorum => "quorum",
+            Self::Proven => "proven",
+            Self::Ended => "ended",
+        }
+    }
+}
+
+impl Record {
+    /// The records in a snapshot's tags.
+    pub(crate) fn on(snapshot: &Snapshot) -> Vec<Self> {
+        let ids: BTreeSet<&str> = snapshot.tags.keys().filter_map(|key| id_in(key)).collect();
+        ids.into_iter()
+            .filter_map(|id| Self::read(snapshot, id))
+            .collect()
+    }
+
+    /// Only a snapshot that is ours can hold a record, and only that of a recovery which restores
+    /// it.
+    fn read(snapshot: &Snapshot, id: &str) -> Option<Self> {
+        let id = RestoreId::parse(id).ok()?;
+        let ours = snapshot.ours()?;
+        let tags = &snapshot.tags;
+        let record = Self {
+            cluster: ours.lineage.etcd_cluster.cluster.clone(),
+            anchor: snapshot.id.clone(),
+            intent: read_json(tags, &key(&id, INTENT))?,
+            made: read_json(tags, &key(&id, VOLUMES)),
+            undo: read_json(tags, &key(&id, UNDO)),
+            milestones: read_milestones(tags, &id),
+            id,
+        };
+        if !record.snapshots().any(|restored| *restored == snapshot.id) {
+            return None;
+        }
+        Some(record)
+    }
+
+    /// The tags with which the record begins to exist.
+    pub(crate) fn intent_tags(&self) -> RecordTags {
+        self.json_tags(INTENT, &self.intent)
+    }
+
+    /// The tags that name the new volumes. These must be in the order of [`Self::members`].
+    pub(crate) fn volumes_tags(&self, made: &[&VolumeId]) -> RecordTags {
+        self.json_tags(VOLUMES, &made)
+    }
+
+    /// The tags that turn the recovery round.
+    pub(crate) fn undo_tags(&self, undo: &Undo) -> RecordTags {
+        self.json_tags(UNDO, undo)
+    }
+
+    /// The tag of a milestone in its present direction.
+    pub(crate) fn milestone_tags(&self, milestone: Milestone, at: Timestamp) -> RecordTags {
+        self.milestone_with_value(milestone, Slot::at(at).to_string())
+    }
+
+    /// The tag of the milestone `Proven`, with as many of the unproven members as fit into its
+    /// value.
+    pub(crate) fn proven_tags(&self, at: Timestamp, unproven: &[UnprovenMember]) -> RecordTags {
+        let mut value = Slot::at(at).to_string();
+        for UnprovenMember {
+            etcd_cluster,
+            member,
+        } in unproven
+        {
+            let word = format!(" {etcd_cluster}/{member}");
+            if value.len() + word.len() <= tags::MOST_VALUE {
+                value.push_str(&word);
+            }
+        }
+        self.milestone_with_value(Milestone::Proven, value)
+    }
+
+    /// How many tags it can come to have, which is when it is undone.
+    pub(crate) fn most_tags(&self) -> usize {
+        let made = vec![ANY_VOLUME; self.members().len()];
+        let longest_undo = Undo {
+            at: self.began(),
+            etcd_returns: false,
+            automatic: true,
+            sizes: self.intent.sizes.clone(),
+        };
+        let milestones = Way::ALL.len() * Milestone::ALL.len();
+        self.intent_tags().tags.len()
+            + self.json_tags(VOLUMES, &made).tags.len()
+            + self.undo_tags(&longest_undo).tags.len()
+            + milestones
+    }
+
+    /// The key that marks the snapshot of a surviving member.
+    pub(crate) fn survivor_key(&self) -> String {
+        key(&self.id, SURVIVOR)
+    }
+
+    fn milestone_with_value(&self, milestone: Milestone, value: String) -> RecordTags {
+        let key = milestone_key(&self.id, self.way(), milestone);
+        RecordTags {
+            snapshot: self.anchor.clone(),
+            tags: Tags::from([(key, value)]),
+        }
+    }
+
+    /// The value as JSON, cut into numbered tags.
+    fn json_tags(&self, part: &str, value: &impl Serialize) -> RecordTags {
+        let tags = tags::cut(&json!(value).to_string(), &key(&self.id, part));
+        RecordTags {
+            snapshot: self.anchor.clone(),
+            tags,
+        }
+    }
+}
+
+fn key(id: &RestoreId, part: &str) -> String {
+    format!("{}{id}/{part}", tags::RECOVERY_PREFIX)
+}
+
+fn milestone_key(id: &RestoreId, way: Way, milestone: Milestone) -> String {
+    key(id, &format!("{way}-{}", milestone.name()))
+}
+
+/// The id in the key of a record's tag.
+fn id_in(key: &str) -> Option<&str> {
+    key.strip_prefix(tags::RECOVERY_PREFIX)?.split('/').next()
+}
+
+/// Reads the first JSON value in numbered tags, and ignores what follows it. If two operators wrote
+/// a part at once, the end of the longer text can follow the shorter one.
+fn read_json<T: DeserializeOwned>(tags: &Tags, prefix: &str) -> Option<T> {
+    let text = tags::joined(tags, prefix)?;
+    serde_json::Deserializer::from_str(&text)
+        .into_iter()
+        .next()?
+        .ok()
+}
+
+fn read_milestones(tags: &Tags, id: &RestoreId) -> BTreeMap<(Way, Milestone), Reached> {
+    let mut milestones = BTreeMap::new();
+    for &way in Way::ALL {
+        for milestone in Milestone::ALL {
+            if let Some(value) = tags.get(&milestone_key(id, way, milestone))
+                && let Some(reached) = read_reached(value)
+            {
+                milestones.insert((way, milestone), reached);
+            }
+        }
+    }
+    milestones
+}
+
+fn read_reached(value: &str) -> Option<Reached> {
+    let mut words = value.split_whitespace();
+    let at = words.next()?.parse().ok()?;
+    Some(Reached {
+        at,
+        unproven: words.filter_map(read_unproven).collect(),
+    })
+}
+
+fn read_unproven(word: &str) -> Option<UnprovenMember> {
+    let (etcd_cluster, member) = word.split_once('/')?;
+    Some(UnprovenMember {
+        etcd_cluster: EtcdCluster::parse(etcd_cluster).ok()?,
+        member: Member::parse(member).ok()?,
+    })
+}

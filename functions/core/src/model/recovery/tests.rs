@@ -1,0 +1,118 @@
+//! The record in a snapshot's tags.
+
+use super::history;
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::{EtcdCluster, Member};
+use crate::model::ec2::tags;
+use crate::model::fixtures::our_snapshot;
+use crate::model::recovery::record::{Milestone, Record, Size, UnprovenMember};
+use crate::model::snapshot::{Snapshot, SnapshotState};
+
+const ID: &str = "20261123T021500.041Z-1a2b3c4d";
+const LATER: &str = "20261123T021501.000Z-00000000";
+const TIME: &str = "2026-11-23T02:16:00Z";
+
+fn anchor() -> Snapshot {
+    our_snapshot("2026-11-23T02:00:00Z", "a", SnapshotState::Completed).observed()
+}
+
+/// The snapshot with a record as version 0.4 writes it, and these further tags of it.
+fn with(mut snapshot: Snapshot, id: &str, more: &[(&str, &str)]) -> Snapshot {
+    let source = anchor().id;
+    let intent = format!(
+        r#"{{"etcd":{{"main":{{"members":{{"a":["{source}",1,["vol-old"]]}},"point":"2026-11-23T02:00:00Z"}}}},"#
+    );
+    let rest = r#""replace":true,"sizes":{"a.masters":{"desired":1,"min":0}}}"#;
+    let all = [("intent/1", intent.as_str()), ("intent/2", rest)]
+        .into_iter()
+        .chain(more.iter().copied());
+    snapshot.tags.extend(
+        all.map(|(key, value)| (format!("etcd-backup/recovery/{id}/{key}"), value.to_owned())),
+    );
+    snapshot
+}
+
+#[test]
+fn a_record_is_read_as_it_was_written() {
+    let more = [
+        ("volumes/1", r#"["vol-new"]"#),
+        ("recover-proven", "2026-11-23T02:16:00Z events/c"),
+        ("unknown", "later"),
+    ];
+    let [record] = &Record::on(&with(anchor(), ID, &more))[..] else {
+        panic!("one record")
+    };
+    assert_eq!(
+        record
+            .volumes()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>(),
+        ["vol-old", "vol-new"]
+    );
+    assert_eq!(
+        record.intent.sizes["a.masters"],
+        Size { min: 0, desired: 1 }
+    );
+    let unproven = [UnprovenMember {
+        etcd_cluster: EtcdCluster::parse("events").unwrap(),
+        member: Member::parse("c").unwrap(),
+    }];
+    assert_eq!(
+        record.milestones[&(Way::Forward, Milestone::Proven)].unproven,
+        unproven
+    );
+
+    let mut again = anchor();
+    again.tags.extend(record.intent_tags().tags);
+    again.tags.extend(
+        record
+            .volumes_tags(&[record.made.as_ref().unwrap().first().unwrap()])
+            .tags,
+    );
+    again
+        .tags
+        .extend(record.proven_tags(TIME.parse().unwrap(), &unproven).tags);
+    assert_eq!(Record::on(&again), std::slice::from_ref(record));
+    assert!(again.ours().is_some(), "the snapshot still counts");
+}
+
+#[test]
+fn only_a_snapshot_that_counts_and_is_restored_can_have_a_record() {
+    let other = our_snapshot("2026-11-23T01:00:00Z", "a", SnapshotState::Completed).observed();
+    for snapshot in [
+        anchor().tagged(tags::CLUSTER, "k8s.example.com"),
+        anchor().copied(),
+        other,
+    ] {
+        assert_eq!(Record::on(&with(snapshot, ID, &[])), []);
+    }
+    assert_eq!(Record::on(&with(anchor(), ID, &[("intent/2", "}")])), []);
+}
+
+#[test]
+fn the_rest_of_a_longer_text_of_another_operator_does_no_harm() {
+    let undo = format!(r#"{{"at":"{TIME}","returns":true,"sizes":{{}}}}"#);
+    let records = Record::on(&with(
+        anchor(),
+        ID,
+        &[("undo/1", &undo), ("undo/2", r#"n":1}}}"#)],
+    ));
+    assert_eq!(records[0].way(), Way::Back);
+}
+
+#[test]
+fn of_two_records_the_one_wins_that_has_come_to_the_nodes_and_else_the_earlier() {
+    let (down, ended) = (("recover-down", TIME), ("recover-ended", TIME));
+    for (earlier, later, open, last) in [
+        (vec![], vec![], Some(ID), Some(ID)),
+        (vec![], vec![down], Some(LATER), Some(LATER)),
+        (vec![down], vec![down], Some(ID), Some(ID)),
+        (vec![down, ended], vec![], Some(LATER), Some(LATER)),
+        (vec![down, ended], vec![ended], None, Some(ID)),
+    ] {
+        let records = Record::on(&with(with(anchor(), ID, &earlier), LATER, &later));
+        let found = [history::open(&records), history::last(&records)]
+            .map(|record| record.map(|it| it.id.as_str()));
+        assert_eq!(found, [open, last], "{earlier:?}, {later:?}");
+    }
+}

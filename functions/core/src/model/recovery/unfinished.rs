@@ -1,0 +1,94 @@
+//! The recoveries that are under way, and how to go on with them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::history;
+use super::record::Record;
+use crate::contract::advice::Text;
+use crate::contract::recover::{Recover, Way};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{Cluster, EtcdClusterId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::text;
+
+/// A recovery that is under way.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Unfinished {
+    /// Its id.
+    pub id: String,
+    cluster: Cluster,
+    way: Way,
+    began: Timestamp,
+    /// If only an undo can end it: why.
+    why_stuck: Option<String>,
+}
+
+/// The recoveries that are under way, for each etcd cluster that they restore.
+pub(crate) fn unfinished(
+    records: &[Record],
+    volumes: &[Volume],
+) -> BTreeMap<EtcdClusterId, Unfinished> {
+    let clusters: BTreeSet<&Cluster> = records.iter().map(|record| &record.cluster).collect();
+    let mut recoveries = BTreeMap::new();
+    for cluster in clusters {
+        let Some(record) =
+            history::open(records.iter().filter(|record| record.cluster == *cluster))
+        else {
+            continue;
+        };
+        // Nobody has to finish a void record, unless it keeps the nodes down.
+        let is_void = record.contradiction(volumes).is_some();
+        if is_void && !record.is_stuck(volumes) {
+            continue;
+        }
+        let recovery = Unfinished::of(record, volumes);
+        for member in record.members() {
+            recoveries.insert(member.lineage.etcd_cluster, recovery.clone());
+        }
+    }
+    recoveries
+}
+
+impl Unfinished {
+    pub(crate) fn of(record: &Record, volumes: &[Volume]) -> Self {
+        Self {
+            id: record.id.to_string(),
+            cluster: record.cluster.clone(),
+            way: record.way(),
+            began: record.began(),
+            why_stuck: record.why_stuck(volumes),
+        }
+    }
+
+    /// What is under way, and how to go on.
+    #[must_use]
+    pub fn advice(&self) -> Text {
+        if let Some(why) = &self.why_stuck {
+            return text![
+                "A recovery has stopped the control-plane nodes, and cannot go on: {why}. To \
+                 start them on the old volumes, ",
+                Recover::going(&self.cluster, Way::Back),
+            ];
+        }
+        let what = match self.way {
+            Way::Forward => "A recovery",
+            Way::Back => "The undo of a recovery",
+        };
+        let began = Slot::at(self.began);
+        text![
+            "{what} began at {began}, and is not finished. To go on from any machine, ",
+            Recover::going(&self.cluster, self.way)
+        ]
+    }
+
+    /// The same as a warning about one of its etcd clusters.
+    pub(crate) fn warning(&self, etcd_cluster: &EtcdClusterId) -> Warning {
+        etcd_cluster.warning(
+            WarningType::RestoreUnderWay,
+            text!["{etcd_cluster}: ", self.advice()],
+        )
+    }
+}

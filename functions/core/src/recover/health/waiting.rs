@@ -1,0 +1,159 @@
+//! Says what a run waits for while members are not proven.
+
+use super::evidence::{EtcdHealth, MemberHealth, Probe};
+use super::watcher::Watcher;
+use crate::contract::links;
+use crate::model::ec2::printable;
+use crate::model::ec2::volume::Volume;
+use crate::model::snapshot::Snapshot;
+use crate::recover::action::{Action, Due};
+use crate::text;
+
+/// Why a member is not proven. The one that is furthest from running comes first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Obstacle {
+    NoNode,
+    NoLeader,
+    ProbePending,
+    OtherMembers,
+}
+
+/// An obstacle, with the action that tells the operator of it.
+struct Wait {
+    obstacle: Obstacle,
+    action: Action,
+}
+
+impl Watcher<'_> {
+    /// Waits if a member of these etcd clusters is not proven yet. It names only the worst
+    /// obstacle, because the others usually follow from it.
+    pub(crate) fn wait_for<'e>(
+        self,
+        etcd_clusters: impl IntoIterator<Item = &'e EtcdHealth<'e>>,
+    ) -> Due {
+        let mut waits = Vec::new();
+        for etcd in etcd_clusters {
+            if let Some(probe) = etcd.awaited_for_baseline {
+                waits.push(wait_for_copy(probe));
+            }
+            for member in &etcd.members {
+                if let Some(volume) = member.volume
+                    && etcd.waits_for(member)
+                {
+                    waits.push(self.wait_for_member(etcd, member, volume));
+                }
+            }
+        }
+        match waits.into_iter().min_by_key(|wait| wait.obstacle) {
+            Some(worst) => Err(worst.action),
+            None => Ok(()),
+        }
+    }
+
+    fn wait_for_member(
+        self,
+        etcd: &EtcdHealth<'_>,
+        member: &MemberHealth<'_>,
+        volume: &Volume,
+    ) -> Wait {
+        if volume.attached_since.is_none() {
+            return Wait {
+                obstacle: Obstacle::NoNode,
+                action: self.control_plane().wait_for_attachment(volume),
+            };
+        }
+        let pending = member.probes.iter().find(|probe| probe.is_pending());
+        if let Some(last) = member.finished_probes().next_back() {
+            if !etcd.lags(member) {
+                return Wait {
+                    obstacle: Obstacle::OtherMembers,
+                    action: Action::wait(format!("{} has no quorum yet", etcd.name)),
+                };
+            }
+            // A probe that was taken too early is no reason to blame the member while a later one
+            // is on its way.
+            if pending.is_none() || member.had_time_for_a_leader() {
+                return Wait {
+                    obstacle: Obstacle::NoLeader,
+                    action: self.explain_lag(etcd, member, last),
+                };
+            }
+        }
+        match pending {
+            Some(probe) => wait_for_copy(probe.snapshot),
+            None => Wait {
+                obstacle: Obstacle::ProbePending,
+                action: Action::wait("EC2 takes a probe"),
+            },
+        }
+    }
+
+    /// The wait for a member whose last probe does not show it to run, with what that probe shows
+    /// instead.
+    fn explain_lag(
+        self,
+        etcd: &EtcdHealth<'_>,
+        member: &MemberHealth<'_>,
+        last: &Probe<'_>,
+    ) -> Action {
+        let who = format!("member {} of {}", member.name, etcd.name);
+        let read_the_log = text![
+            "Read its node's log of etcd (",
+            links::IF_THE_MEMBERS_DO_NOT_BECOME_HEALTHY,
+            ")"
+        ];
+        let Some(position) = &last.position else {
+            let why = printable::sentence(self.why_no_etcd(last.snapshot));
+            return Action::wait_with_help(
+                text!["the probe of {who} shows no etcd: {why}"],
+                read_the_log,
+            );
+        };
+        if etcd
+            .baseline
+            .as_ref()
+            .is_some_and(|baseline| baseline.is_foreign(position))
+        {
+            return Action::wait_with_help(
+                text!["{who} has another etcd on its volume"],
+                read_the_log,
+            );
+        }
+        if !position.can_start {
+            return Action::wait_with_help(
+                text![
+                    "etcd-manager cannot start {who}, because its `state` or its keys are empty \
+                     or damaged"
+                ],
+                text!["Read ", links::ETCD_MANAGER_DOES_NOT_START_ETCD],
+            );
+        }
+        if etcd.quorum.is_some() {
+            return Action::wait_with_help(text!["{who} has not joined the others"], read_the_log);
+        }
+        Action::wait_with_help(text!["{who} has seen no leader"], read_the_log)
+    }
+
+    /// What was found in the probe instead of an etcd, or else why EC2 could not take it.
+    fn why_no_etcd<'s>(&'s self, probe: &'s Snapshot) -> &'s str {
+        let found = self
+            .observed
+            .found
+            .get(&probe.id)
+            .and_then(|findings| findings.reason.as_deref());
+        found
+            .or(probe.state_message.as_deref())
+            .unwrap_or("it has failed")
+    }
+}
+
+fn wait_for_copy(probe: &Snapshot) -> Wait {
+    let action = Action::wait_with_help(
+        format!("EBS copies the probe {}", probe.id),
+        "AWS promises no time for that, and etcd may be running already: try `kubectl get nodes`",
+    );
+    Wait {
+        obstacle: Obstacle::ProbePending,
+        action,
+    }
+}

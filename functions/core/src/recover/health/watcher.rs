@@ -1,0 +1,214 @@
+//! Gathers the probes of each etcd cluster, and has them read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::evidence::{EtcdHealth, MemberHealth, Probe};
+use super::proof::Baseline;
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
+use crate::model::ec2::volume::Volume;
+use crate::model::raft::{LogEnd, Position};
+use crate::model::recovery::record::{Milestone, Record};
+use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::recover::action::Due;
+use crate::recover::nodes::ControlPlane;
+use crate::recover::observed::{Observed, Settings};
+use crate::recover::probes::{self, ProbeKind, Probes};
+
+/// Watches the etcd clusters of a recovery.
+#[derive(Clone, Copy)]
+pub(crate) struct Watcher<'a> {
+    pub observed: &'a Observed,
+    pub record: &'a Record,
+    pub settings: &'a Settings,
+    /// When this run entered its present phase.
+    pub waits_since: Timestamp,
+    pub now: Timestamp,
+}
+
+impl<'a> Watcher<'a> {
+    /// Has the new probes read, and then judges each etcd cluster.
+    pub(crate) fn watch(self) -> Due<Vec<EtcdHealth<'a>>> {
+        let names = self.observed.starting_etcd_clusters(self.record);
+        names
+            .into_iter()
+            .map(|name| self.watch_etcd_cluster(name))
+            .collect()
+    }
+
+    /// Whether probes show that a restored etcd cluster gets no leader, although its members have
+    /// had their volumes for long enough. Only then may other data help.
+    pub(crate) fn finds_no_leader(self) -> bool {
+        let Ok(etcd_clusters) = self.watch() else {
+            return false;
+        };
+        etcd_clusters
+            .iter()
+            .any(|etcd| etcd.is_restored && etcd.gets_no_leader())
+    }
+
+    pub(super) fn probes(self, kind: ProbeKind) -> Probes<'a> {
+        Probes::new(self.observed, self.record, kind)
+    }
+
+    pub(super) fn control_plane(self) -> ControlPlane<'a> {
+        ControlPlane {
+            observed: self.observed,
+            record: self.record,
+        }
+    }
+
+    /// The live volumes whose logs only a probe can show: all but those that come from the recovery
+    /// point.
+    pub(super) fn volumes_with_unknown_logs(self, name: &EtcdCluster) -> Vec<&'a Volume> {
+        if self.starts_from_the_point(name) {
+            return Vec::new();
+        }
+        self.observed.live_volumes(name)
+    }
+
+    fn starts_from_the_point(self, name: &EtcdCluster) -> bool {
+        self.record.way() == Way::Forward && self.record.restores(name)
+    }
+
+    fn watch_etcd_cluster(self, name: EtcdCluster) -> Due<EtcdHealth<'a>> {
+        let observed = self.observed;
+        let before_start = self.snapshots_before_start(&name);
+        probes::read(observed, before_start.iter().map(|(_, snapshot)| *snapshot))?;
+        let mut positions_before: BTreeMap<VolumeId, Position> = BTreeMap::new();
+        for (volume, snapshot) in &before_start {
+            if let Some(position) = observed.position(&snapshot.id) {
+                positions_before.insert((*volume).clone(), position);
+            }
+        }
+
+        let mut members = Vec::new();
+        for member in self.member_names(&name) {
+            members.push(self.watch_member(&name, member, &positions_before));
+        }
+        let after_start = members.iter().flat_map(|member| &member.probes);
+        probes::read(observed, after_start.map(|probe| probe.snapshot))?;
+
+        // A quorum of logs is enough for a baseline, so a probe that never completes holds nothing
+        // up.
+        let baseline = Baseline::of(members.len(), &positions_before);
+        let awaited_for_baseline = match baseline {
+            Some(_) => None,
+            None => before_start
+                .iter()
+                .map(|(_, snapshot)| *snapshot)
+                .find(|snapshot| snapshot.state == SnapshotState::Pending),
+        };
+        Ok(EtcdHealth {
+            is_restored: self.record.restores(&name),
+            quorum: baseline
+                .as_ref()
+                .and_then(|baseline| quorum_shown(baseline, &members)),
+            name,
+            baseline,
+            awaited_for_baseline,
+            members,
+        })
+    }
+
+    /// The volumes, each with the snapshot that shows its log from before the start: the one that
+    /// it was made from, or its newest probe of that time.
+    fn snapshots_before_start(self, name: &EtcdCluster) -> Vec<(&'a VolumeId, &'a Snapshot)> {
+        let mut snapshots = Vec::new();
+        if self.starts_from_the_point(name) {
+            for member in self.record.members_of(name) {
+                if let (Some(volume), Some(snapshot)) =
+                    (member.new, self.observed.snapshot(member.snapshot))
+                {
+                    snapshots.push((volume, snapshot));
+                }
+            }
+        }
+        for volume in self.volumes_with_unknown_logs(name) {
+            if let Some(newest) = self.probes(ProbeKind::BeforeStart).of(&volume.id).pop() {
+                snapshots.push((&volume.id, newest));
+            }
+        }
+        snapshots
+    }
+
+    /// The record names the members of a restored etcd cluster, and the volumes' tags those of
+    /// another.
+    fn member_names(self, name: &EtcdCluster) -> BTreeSet<Member> {
+        match self.record.intent.etcd.get(name) {
+            Some(restored) => restored.members.keys().cloned().collect(),
+            None => self.observed.members(name),
+        }
+    }
+
+    fn watch_member(
+        self,
+        etcd_cluster: &EtcdCluster,
+        name: Member,
+        positions_before: &BTreeMap<VolumeId, Position>,
+    ) -> MemberHealth<'a> {
+        let Self {
+            observed,
+            record,
+            now,
+            ..
+        } = self;
+        // Of several volumes, the member runs on the attached one.
+        let volume = observed
+            .live(etcd_cluster)
+            .into_iter()
+            .filter(|live| live.member == name.as_str())
+            .map(|live| live.volume)
+            .max_by_key(|volume| volume.is_attached());
+        let Some(volume) = volume else {
+            return MemberHealth {
+                name,
+                volume: None,
+                probes: Vec::new(),
+                is_hopeless: false,
+            };
+        };
+        let started = record.when(record.way(), Milestone::Started).unwrap_or(now);
+        let mut probes = Vec::new();
+        for snapshot in self
+            .probes(ProbeKind::AfterStart)
+            .taken_since(&volume.id, started)
+        {
+            probes.push(Probe {
+                snapshot,
+                position: observed.position(&snapshot.id),
+            });
+        }
+        MemberHealth {
+            name,
+            volume: Some(volume),
+            probes,
+            is_hopeless: self.is_hopeless(volume, positions_before.get(&volume.id)),
+        }
+    }
+
+    /// `before` is what was read of the volume before the nodes started.
+    fn is_hopeless(self, volume: &Volume, before: Option<&Position>) -> bool {
+        if before.is_some_and(|position| !position.can_start) {
+            return true;
+        }
+        if self.record.way() == Way::Forward {
+            return false;
+        }
+        // An undo must not wait for the very thing that made the recovery stop.
+        let gets_no_node =
+            !volume.is_attached() && self.control_plane().failed_launch(&volume.zone).is_some();
+        let is_impaired = self.observed.status_checks.volumes.contains_key(&volume.id);
+        let gets_no_probe = is_impaired || self.observed.not_snapshotted.contains(&volume.id);
+        gets_no_node || gets_no_probe
+    }
+}
+
+/// What the logs of a quorum have reached, if the members' probes show one.
+fn quorum_shown(baseline: &Baseline, members: &[MemberHealth<'_>]) -> Option<LogEnd> {
+    let probes = members.iter().flat_map(|member| &member.probes);
+    baseline
+        .quorum(probes.filter_map(|probe| Some((&probe.snapshot.volume, probe.position.as_ref()?))))
+}

@@ -1,0 +1,146 @@
+//! Which groups and instances are the control plane, and which sizes its groups have.
+
+use crate::contract::recover::GroupReport;
+use crate::model::ec2::volume::Volume;
+use crate::model::recovery::record::{Milestone, Record, Size, Sizes};
+use crate::recover::action::Call;
+use crate::recover::observed::Observed;
+use crate::recover::observed::groups::Group;
+use crate::recover::observed::instances::{Instance, InstanceState};
+
+/// The control plane of a cluster, during one recovery.
+#[derive(Clone, Copy)]
+pub(crate) struct ControlPlane<'a> {
+    pub observed: &'a Observed,
+    pub record: &'a Record,
+}
+
+/// The two sizes of a group that a recovery knows.
+#[derive(Clone, Copy)]
+pub(super) struct GroupSizes {
+    /// The one in which it was found.
+    pub found: Size,
+    /// The one in which it starts again.
+    pub starts: Size,
+}
+
+/// The groups' sizes for the record of a new recovery or undo. `before` is the record that it
+/// follows.
+pub(crate) fn sizes_to_record(observed: &Observed, before: Option<&Record>) -> Sizes {
+    // Such a recovery may have set groups to 0, and only its record knows how large they were.
+    let may_keep_groups_down = |record: &&Record| {
+        record.has_come_to_the_nodes()
+            && !record.has(Milestone::Quorum)
+            && !record.has(Milestone::Proven)
+    };
+    let recorded = before.filter(may_keep_groups_down).map(Record::sizes_found);
+
+    let mut sizes = Sizes::new();
+    for group in &observed.groups {
+        let Some(name) = group.short_name(&observed.cluster) else {
+            continue;
+        };
+        let recorded_size = recorded.and_then(|sizes| sizes.get(name));
+        sizes.insert(
+            name.to_owned(),
+            recorded_size.copied().unwrap_or(group.size),
+        );
+    }
+    sizes
+}
+
+/// The call that gives a group this size.
+pub(super) fn resize(group: &Group, size: Size) -> Call {
+    let max = if group.max < size.desired {
+        Some(size.desired)
+    } else {
+        None
+    };
+    Call::Resize {
+        group: group.name.clone(),
+        size,
+        max,
+    }
+}
+
+impl<'a> ControlPlane<'a> {
+    pub(super) fn groups(self) -> impl Iterator<Item = &'a Group> {
+        let Observed {
+            groups, cluster, ..
+        } = self.observed;
+        groups
+            .iter()
+            .filter(|group| group.is_control_plane(cluster))
+    }
+
+    pub(super) fn groups_with_etcd(self) -> impl Iterator<Item = &'a Group> {
+        self.groups().filter(|group| group.runs_etcd())
+    }
+
+    /// The instances of its groups, also those that have ended.
+    pub(super) fn nodes(self) -> impl Iterator<Item = &'a Instance> {
+        self.observed
+            .nodes
+            .iter()
+            .filter(move |node| self.groups().any(|group| node.is_in(group)))
+    }
+
+    /// Those that nobody has begun to terminate.
+    pub(super) fn alive_nodes(self) -> impl Iterator<Item = &'a Instance> {
+        self.nodes()
+            .filter(|node| node.state == InstanceState::Alive)
+    }
+
+    /// `None` if the group was made after the record.
+    pub(super) fn sizes_of(self, group: &Group) -> Option<GroupSizes> {
+        let name = group.short_name(&self.observed.cluster)?;
+        let found = *self.record.sizes_found().get(name)?;
+        // The runbooks advise to set the groups with etcd to 0, so a recovery starts such a group.
+        // An undo does not if etcd cannot run on the old volumes, or if nobody has confirmed it.
+        let stays_as_found =
+            self.record.is_only_withdrawn() || self.record.is_undone_automatically();
+        let starts = if found.desired == 0 && group.runs_etcd() && !stays_as_found {
+            Size { min: 1, desired: 1 }
+        } else {
+            found
+        };
+        Some(GroupSizes { found, starts })
+    }
+
+    /// All volumes on which an etcd of the cluster has run, or will. One can be there twice.
+    pub(super) fn etcd_volumes(self) -> Vec<&'a Volume> {
+        let mut volumes = self.observed.all_live_volumes();
+        volumes.extend(
+            self.record
+                .volumes()
+                .filter_map(|id| self.observed.volume(id)),
+        );
+        volumes
+    }
+
+    /// Whether a group with etcd is smaller than it was found, or all of them are at 0.
+    pub(crate) fn is_kept_down(self) -> bool {
+        let is_smaller = |group: &Group| {
+            self.sizes_of(group)
+                .is_some_and(|sizes| group.size.desired < sizes.found.desired)
+        };
+        self.groups_with_etcd().any(is_smaller)
+            || self.groups_with_etcd().all(|group| group.size.desired == 0)
+    }
+
+    /// The groups for the result.
+    pub(crate) fn report(self) -> Vec<GroupReport> {
+        let mut reports = Vec::new();
+        for group in self.groups() {
+            if let Some(GroupSizes { found, starts }) = self.sizes_of(group) {
+                reports.push(GroupReport {
+                    group: group.name.clone(),
+                    runs_etcd: group.runs_etcd(),
+                    found: found.desired,
+                    starts: starts.desired,
+                });
+            }
+        }
+        reports
+    }
+}

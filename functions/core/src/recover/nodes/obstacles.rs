@@ -1,0 +1,229 @@
+//! What would keep the nodes from being replaced, and what the operator should know before they
+//! are. All of it is found out while the API still runs.
+
+use std::collections::BTreeMap;
+
+use super::control_plane::{ControlPlane, resize};
+use crate::contract::advice::{Shell, Text, Tool, join};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::Zone;
+use crate::model::ec2::volume::Volume;
+use crate::model::ec2::{printable, tags};
+use crate::recover::action::Call;
+use crate::recover::observed::groups::{Group, Launch};
+use crate::text;
+
+/// Without these processes, a group does not replace an instance that EC2 has terminated.
+const REPLACING_PROCESSES: [&str; 4] = ["HealthCheck", "Launch", "ReplaceUnhealthy", "Terminate"];
+
+/// Without this one, a group does not register its new instances with its load balancers.
+const REGISTERING_PROCESS: &str = "AddToLoadBalancer";
+
+impl ControlPlane<'_> {
+    /// Why stopping the nodes would not stop etcd, or would cost a volume.
+    pub(crate) fn why_it_cannot_stop(self) -> Option<Text> {
+        for volume in self.etcd_volumes() {
+            if let Some(why) = self.attached_to_a_stranger(volume) {
+                return Some(why);
+            }
+            if let Some(why) = self.deleted_with_its_node(volume) {
+                return Some(why);
+            }
+        }
+        None
+    }
+
+    fn attached_to_a_stranger(self, volume: &Volume) -> Option<Text> {
+        let stranger = volume
+            .attached_to
+            .iter()
+            .find(|holder| !self.nodes().any(|node| node.id == **holder))?;
+        let id = &volume.id;
+        Some(text![
+            "{id} is attached to {stranger}, which is in no Auto Scaling group of the control \
+             plane. Stop etcd there, and detach the volume"
+        ])
+    }
+
+    fn deleted_with_its_node(self, volume: &Volume) -> Option<Text> {
+        let id = &volume.id;
+        let (node, device) = self
+            .alive_nodes()
+            .find_map(|node| Some((&node.id, node.deletes.get(id)?)))?;
+        let mapping =
+            serde_json::json!([{"DeviceName": device, "Ebs": {"DeleteOnTermination": false}}])
+                .to_string();
+        let keep = [
+            "ec2",
+            "modify-instance-attribute",
+            "--instance-id",
+            node.as_str(),
+            "--block-device-mappings",
+            &mapping,
+        ];
+        Some(text![
+            "terminating {node} would delete {id}. Keep it: ",
+            Shell::new(Tool::Aws, keep)
+        ])
+    }
+
+    /// Why new nodes would not start for the members of one etcd cluster. `zones` has the zone of
+    /// each member.
+    pub(crate) fn why_it_cannot_start(self, zones: &[Zone]) -> Vec<Text> {
+        let mut reasons = Vec::new();
+        for group in &self.observed.groups {
+            if group.has_control_plane_role() && !group.is_control_plane(&self.observed.cluster) {
+                let name = printable::value(&group.name);
+                reasons.push(text![
+                    "the group {name} has a role of the control plane, but kops did not name it"
+                ]);
+            }
+        }
+        reasons.extend(self.too_few_nodes(zones));
+        for group in self.groups() {
+            reasons.extend(suspended_processes(group));
+            reasons.extend(warm_pool(group));
+            reasons.extend(self.nothing_to_launch(group));
+        }
+        reasons
+    }
+
+    /// Names the zones that have more members than the groups there start nodes.
+    fn too_few_nodes(self, zones: &[Zone]) -> Option<Text> {
+        let mut members_by_zone: BTreeMap<&Zone, usize> = BTreeMap::new();
+        for zone in zones {
+            *members_by_zone.entry(zone).or_default() += 1;
+        }
+        members_by_zone.retain(|zone, members| self.nodes_starting_in(zone) < *members);
+        if members_by_zone.is_empty() {
+            return None;
+        }
+        let zones = join(members_by_zone.into_keys());
+        Some(text![
+            "no Auto Scaling group of kops starts a control-plane node for each member in \
+             {zones}. The groups are gone, or Spotinst runs the nodes"
+        ])
+    }
+
+    /// A group that was found at 0 starts one node.
+    fn nodes_starting_in(self, zone: &Zone) -> usize {
+        self.groups_with_etcd()
+            .filter(|group| group.zones.contains(zone))
+            .filter_map(|group| self.sizes_of(group))
+            .map(|sizes| sizes.found.desired.max(1) as usize)
+            .sum()
+    }
+
+    fn nothing_to_launch(self, group: &Group) -> Option<Text> {
+        let name = &group.name;
+        match self.observed.launches.get(name)? {
+            Launch::Possible(_) => None,
+            Launch::TemplateGone => Some(text![
+                "{name} cannot launch an instance: its launch template is gone"
+            ]),
+            Launch::ImageGone(image) => {
+                let image = printable::value(image);
+                Some(text![
+                    "{name} cannot launch an instance: its image {image} is gone. Give its launch \
+                     template another one"
+                ])
+            }
+        }
+    }
+
+    /// What else changes when the nodes are replaced.
+    pub(crate) fn warnings(self) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        let changed = join(
+            self.groups()
+                .filter(|group| self.has_another_template_now(group))
+                .map(|group| &group.name),
+        );
+        if !changed.is_empty() {
+            let message = format!(
+                "the launch template of {changed} has changed since the nodes started. The new \
+                 nodes get that change"
+            );
+            warnings.push(Warning::new(WarningType::NodesAffected, message));
+        }
+        let mut keys = self
+            .observed
+            .instances
+            .iter()
+            .flat_map(|instance| instance.tags.keys());
+        if keys.any(|key| key.starts_with(tags::KARPENTER_PREFIX)) {
+            let message = "Karpenter will terminate those of its nodes that the restored data do \
+                           not know, without draining them";
+            warnings.push(Warning::new(WarningType::NodesAffected, message));
+        }
+        warnings
+    }
+
+    /// Whether the group would launch another version of its template than one of its instances
+    /// has.
+    fn has_another_template_now(self, group: &Group) -> bool {
+        let Some(Launch::Possible(Some(next))) = self.observed.launches.get(&group.name) else {
+            return false;
+        };
+        group
+            .members
+            .iter()
+            .filter_map(|member| member.template_version.as_ref())
+            .any(|version| version != next)
+    }
+
+    /// Calls like those that stop the nodes, to ask AWS whether it would allow them. Each group
+    /// keeps its size in these.
+    pub(crate) fn calls_to_ask(self) -> Vec<Call> {
+        let terminations = self
+            .alive_nodes()
+            .map(|node| Call::Terminate(node.id.clone()));
+        let resizings = self.groups().map(|group| resize(group, group.size));
+        terminations.chain(resizings).collect()
+    }
+}
+
+fn suspended_processes(group: &Group) -> Option<Text> {
+    let needed = REPLACING_PROCESSES.into_iter().chain([REGISTERING_PROCESS]);
+    let suspended: Vec<&str> = needed
+        .filter(|process| group.suspended.contains(*process))
+        .collect();
+    let consequence = match suspended.as_slice() {
+        [] => return None,
+        [REGISTERING_PROCESS] => "add no node to the API's load balancer",
+        _ => "replace no instance",
+    };
+    let name = &group.name;
+    let resume = [
+        "autoscaling",
+        "resume-processes",
+        "--auto-scaling-group-name",
+        name,
+        "--scaling-processes",
+    ];
+    Some(text![
+        "{name} would {consequence}, because processes are suspended. Resume them: ",
+        Shell::new(Tool::Aws, resume.iter().chain(&suspended))
+    ])
+}
+
+/// kops allows a pool for API servers (`ValidateInstanceGroup`). It is filled up to the group's
+/// maximum.
+fn warm_pool(group: &Group) -> Option<Text> {
+    if !group.has_warm_pool {
+        return None;
+    }
+    let name = &group.name;
+    let delete = [
+        "autoscaling",
+        "delete-warm-pool",
+        "--auto-scaling-group-name",
+        name,
+        "--force-delete",
+    ];
+    Some(text![
+        "{name} cannot be stopped, because its warm pool would launch instances. Delete the pool, \
+         which kops makes again at its next update: ",
+        Shell::new(Tool::Aws, delete)
+    ])
+}

@@ -1,0 +1,195 @@
+//! Stops the control-plane nodes, and waits until none of them can run an etcd any more.
+
+use std::collections::BTreeSet;
+
+use super::control_plane::{ControlPlane, resize};
+use crate::contract::advice::{Shell, Text, join};
+use crate::contract::links;
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::{InstanceId, VolumeId};
+use crate::model::ec2::volume::Volume;
+use crate::model::recovery::record::Size;
+use crate::recover::action::{Action, Call, Due, call_all};
+use crate::recover::observed::groups::{Group, Lifecycle};
+use crate::recover::observed::instances::{Instance, InstanceState};
+use crate::text;
+
+impl<'a> ControlPlane<'a> {
+    /// Sets the groups to 0, and terminates their instances through EC2. That passes protection
+    /// from scale-in, and waits for no load balancer and no lifecycle hook, whose handler needs the
+    /// Kubernetes API.
+    pub(crate) fn stop(self) -> Due {
+        // This was checked before, but somebody may have attached a volume since.
+        if let Some(why) = self.why_it_cannot_stop() {
+            return Err(Action::stop(why));
+        }
+        let running: Vec<&Group> = self
+            .groups()
+            .filter(|group| group.size != Size::ZERO)
+            .collect();
+        // The record has no size of such a group, so nobody could give it its size back.
+        if let Some(Group { name, .. }) =
+            running.iter().find(|group| self.sizes_of(group).is_none())
+        {
+            return Err(Action::stop(text![
+                "the group {name} was made during the recovery. Set it to 0 until the recovery \
+                 has ended"
+            ]));
+        }
+        self.end_the_slow_nodes_first()?;
+
+        // The groups are at 0 first, or they would replace the terminated nodes at once.
+        call_all(running.into_iter().map(|group| resize(group, Size::ZERO)))?;
+        call_all(self.alive_nodes().map(terminate))?;
+
+        if let Some(node) = self
+            .nodes()
+            .find(|node| node.state != InstanceState::Terminated)
+        {
+            return Err(self.wait_for_termination(node));
+        }
+        self.wait_until_all_nodes_are_listed()?;
+        if let Some(volume) = self.held_volumes().first() {
+            return Err(wait_for_detachment(volume));
+        }
+        Ok(())
+    }
+
+    /// A node on a bad host can stay `shutting-down` for hours (EC2's user guide, on
+    /// troubleshooting terminations). As long as the other nodes are a quorum, they are touched
+    /// only when it has ended.
+    ///
+    /// Its group keeps its size, because it may have healthy nodes too. A replacement is stopped
+    /// with all the others.
+    fn end_the_slow_nodes_first(self) -> Due {
+        let slow: Vec<&Instance> = self.nodes().filter(|node| self.may_be_slow(node)).collect();
+        if slow.is_empty() || !self.others_keep_a_quorum() {
+            return Ok(());
+        }
+        let alive = slow
+            .iter()
+            .copied()
+            .filter(|node| node.state == InstanceState::Alive);
+        call_all(alive.map(terminate))?;
+        if let Some(node) = slow
+            .iter()
+            .find(|node| node.state == InstanceState::ShuttingDown)
+        {
+            return Err(self.wait_for_termination(node));
+        }
+        for node in slow {
+            if let Some(volume) = self.volumes_held_by(node).first() {
+                return Err(wait_for_detachment(volume));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a node is impaired, or has begun to end and is not through. EC2 checks only the
+    /// status of running instances, so a later run knows an impaired node only by the latter.
+    fn may_be_slow(self, node: &Instance) -> bool {
+        match node.state {
+            InstanceState::Alive => self.observed.status_checks.is_impaired(&node.id),
+            InstanceState::ShuttingDown => true,
+            InstanceState::Terminated => !self.volumes_held_by(node).is_empty(),
+        }
+    }
+
+    /// Whether some etcd cluster has a quorum on nodes that are not slow, and whose groups have not
+    /// been set to 0.
+    fn others_keep_a_quorum(self) -> bool {
+        let stays = |node: &Instance| {
+            self.groups()
+                .any(|group| node.is_in(group) && group.size.desired > 0)
+        };
+        let serving: Vec<&Instance> = self
+            .alive_nodes()
+            .filter(|node| !self.may_be_slow(node) && stays(node))
+            .collect();
+        let is_served = |volume: &Volume| {
+            serving
+                .iter()
+                .any(|node| volume.attached_to.contains(&node.id))
+        };
+        self.observed
+            .live_etcd_clusters()
+            .iter()
+            .any(|name| self.observed.has_quorum(name, is_served))
+    }
+
+    /// A group may have launched an instance a moment ago. One on standby was launched long before:
+    /// if EC2 does not list it, it was terminated more than an hour ago.
+    fn wait_until_all_nodes_are_listed(self) -> Due {
+        for member in self.groups().flat_map(|group| &group.members) {
+            let is_listed = self.nodes().any(|node| node.id == member.id);
+            if member.lifecycle == Lifecycle::Staying && !is_listed {
+                return Err(Action::wait(format!("EC2 does not list {} yet", member.id)));
+            }
+        }
+        Ok(())
+    }
+
+    /// The attached etcd volumes that are waited for. An undo does not wait until EC2 has detached
+    /// one from a terminated node: no etcd runs there, and the other members can start without it.
+    fn held_volumes(self) -> Vec<&'a Volume> {
+        let is_undo = self.record.way() == Way::Back;
+        let mut volumes = self.etcd_volumes();
+        volumes.retain(|volume| {
+            volume.is_attached() && !(is_undo && self.is_only_on_terminated_nodes(volume))
+        });
+        volumes
+    }
+
+    fn is_only_on_terminated_nodes(self, volume: &Volume) -> bool {
+        let is_terminated = |id: &InstanceId| {
+            self.nodes()
+                .any(|node| node.id == *id && node.state == InstanceState::Terminated)
+        };
+        !volume.attached_to.is_empty() && volume.attached_to.iter().all(is_terminated)
+    }
+
+    fn volumes_held_by(self, node: &Instance) -> Vec<&'a Volume> {
+        let mut volumes = self.held_volumes();
+        volumes.retain(|volume| volume.attached_to.contains(&node.id));
+        volumes
+    }
+
+    /// `recover` never forces a termination by itself, because that may damage a volume that an
+    /// undo needs. It only shows the command.
+    fn wait_for_termination(self, node: &Instance) -> Action {
+        let Instance { id, zone, .. } = node;
+        let volumes: BTreeSet<&VolumeId> = self
+            .volumes_held_by(node)
+            .into_iter()
+            .map(|volume| &volume.id)
+            .collect();
+        let mut help = text![
+            why_it_waits(),
+            ". If only its host is bad, you can force its termination"
+        ];
+        if !volumes.is_empty() {
+            let volumes = join(volumes);
+            help.push(text![
+                ". That flushes no file system, so it may damage {volumes}, which an undo would \
+                 need"
+            ]);
+        }
+        help.push(text![": ", Shell::terminate([id]).with("--force")]);
+        Action::wait_with_help(text!["{id} in {zone} is shutting down"], help)
+    }
+}
+
+fn terminate(node: &Instance) -> Call {
+    Call::Terminate(node.id.clone())
+}
+
+fn wait_for_detachment(Volume { id, zone, .. }: &Volume) -> Action {
+    Action::wait_with_help(text!["{id} in {zone} is being detached"], why_it_waits())
+}
+
+fn why_it_waits() -> Text {
+    text![
+        "No new node starts while an old one may run. If the zone is down, read ",
+        links::A_ZONE_IS_LOST
+    ]
+}

@@ -1,0 +1,235 @@
+//! What AWS shows of a cluster, as far as a recovery needs it.
+
+pub(super) mod groups;
+pub(super) mod instances;
+pub(super) mod stores;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::groups::{Group, Launch};
+use self::instances::Instance;
+use self::stores::Store;
+use crate::contract::findings::Findings;
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId};
+use crate::model::ec2::status_checks::StatusChecks;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::{listed, live};
+use crate::model::raft::{Position, findings, quorum};
+use crate::model::recovery::record::Record;
+use crate::model::restoration::encryption::DefaultEncryption;
+use crate::model::settings::{BackupSettings, RestoreSettings};
+use crate::model::snapshot::{Snapshot, SnapshotState};
+
+/// The settings of the functions whose work a recovery does.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Settings {
+    /// For the volumes.
+    pub restore: RestoreSettings,
+    /// For the snapshots.
+    pub backup: BackupSettings,
+}
+
+/// Everything that is known about one cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Observed {
+    /// The cluster.
+    pub cluster: Cluster,
+    /// Volumes with an etcd tag or a mark of a restore, and those that [snapshots and records
+    /// name](Self::named_volumes).
+    pub volumes: Vec<Volume>,
+    /// This account's snapshots of the cluster: recovery points and probes.
+    pub snapshots: Vec<Snapshot>,
+    /// EBS's default for encryption, if it could be read.
+    pub encryption: Option<DefaultEncryption>,
+    /// The Auto Scaling groups with the cluster's tag.
+    pub groups: Vec<Group>,
+    /// The instances of groups that have [the names of the control plane's](groups::group_names).
+    pub nodes: Vec<Instance>,
+    /// The instances with the cluster's tag. They are only shown, and never touched.
+    pub instances: Vec<Instance>,
+    /// The volumes and instances that EC2 finds impaired.
+    pub status_checks: StatusChecks,
+    /// What each group of the control plane would launch.
+    pub launches: BTreeMap<String, Launch>,
+    /// The store of each etcd cluster, or why it cannot be read. Empty if the stores are not
+    /// checked.
+    pub stores: BTreeMap<EtcdCluster, Result<Store, String>>,
+    /// What was read in snapshots.
+    pub found: BTreeMap<SnapshotId, Findings>,
+    /// The volumes that EC2 has named in its responses to this run, by their snapshots. Tags could
+    /// be forged.
+    pub created: BTreeMap<SnapshotId, VolumeId>,
+    /// Volumes of which EC2 took no snapshot, although this run has asked. The recovery can do
+    /// without these.
+    pub not_snapshotted: BTreeSet<VolumeId>,
+}
+
+/// A volume that a control-plane node would use.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct LiveVolume<'a> {
+    pub volume: &'a Volume,
+    /// The member's name as the volume's tag has it. It need not be a valid name.
+    pub member: &'a str,
+}
+
+impl Observed {
+    /// Nothing is known yet.
+    #[must_use]
+    pub fn of(cluster: Cluster) -> Self {
+        Self {
+            cluster,
+            volumes: Vec::new(),
+            snapshots: Vec::new(),
+            encryption: None,
+            groups: Vec::new(),
+            nodes: Vec::new(),
+            instances: Vec::new(),
+            status_checks: StatusChecks::default(),
+            launches: BTreeMap::new(),
+            stores: BTreeMap::new(),
+            found: BTreeMap::new(),
+            created: BTreeMap::new(),
+            not_snapshotted: BTreeSet::new(),
+        }
+    }
+
+    /// The volumes that may matter although they have lost their tags.
+    #[must_use]
+    pub fn named_volumes(&self) -> BTreeSet<VolumeId> {
+        let mut named: BTreeSet<VolumeId> = self
+            .snapshots
+            .iter()
+            .map(|snapshot| snapshot.volume.clone())
+            .collect();
+        for record in self.records() {
+            named.extend(record.volumes().cloned());
+        }
+        named
+    }
+
+    /// The etcd clusters that have volumes or recovery points.
+    #[must_use]
+    pub fn etcd_clusters(&self) -> BTreeSet<EtcdCluster> {
+        let mut names = self.live_etcd_clusters();
+        for snapshot in self.snapshots.iter().filter_map(Snapshot::ours) {
+            let etcd_cluster = &snapshot.lineage.etcd_cluster;
+            if etcd_cluster.cluster == self.cluster {
+                names.insert(etcd_cluster.name.clone());
+            }
+        }
+        names
+    }
+
+    /// The etcd clusters for which a control-plane node would find a volume.
+    pub(super) fn live_etcd_clusters(&self) -> BTreeSet<EtcdCluster> {
+        let mut names: BTreeSet<EtcdCluster> = self
+            .volumes
+            .iter()
+            .flat_map(|volume| tags::etcd_tags(&volume.tags))
+            .filter_map(|(name, _value)| EtcdCluster::parse(name).ok())
+            .collect();
+        names.retain(|name| !self.live(name).is_empty());
+        names
+    }
+
+    /// The etcd clusters that start with the nodes: the live ones, and those that this recovery
+    /// restores.
+    pub(super) fn starting_etcd_clusters(&self, record: &Record) -> BTreeSet<EtcdCluster> {
+        let mut names = self.live_etcd_clusters();
+        names.extend(record.intent.etcd.keys().cloned());
+        names
+    }
+
+    /// The volumes that a control-plane node would use for the etcd cluster, each with its member.
+    pub(super) fn live(&self, name: &EtcdCluster) -> Vec<LiveVolume<'_>> {
+        live(&self.volumes, &self.id_of(name))
+            .map(|(volume, member)| LiveVolume { volume, member })
+            .collect()
+    }
+
+    /// The same without their members.
+    pub(super) fn live_volumes(&self, name: &EtcdCluster) -> Vec<&Volume> {
+        self.live(name)
+            .into_iter()
+            .map(|live| live.volume)
+            .collect()
+    }
+
+    /// The same for all etcd clusters.
+    pub(super) fn all_live_volumes(&self) -> Vec<&Volume> {
+        self.live_etcd_clusters()
+            .iter()
+            .flat_map(|name| self.live_volumes(name))
+            .collect()
+    }
+
+    pub(super) fn id_of(&self, name: &EtcdCluster) -> EtcdClusterId {
+        EtcdClusterId {
+            cluster: self.cluster.clone(),
+            name: name.clone(),
+        }
+    }
+
+    /// The volume, unless it is gone or going.
+    pub(super) fn volume(&self, id: &VolumeId) -> Option<&Volume> {
+        self.volumes
+            .iter()
+            .find(|volume| volume.id == *id && !volume.is_leaving())
+    }
+
+    pub(super) fn snapshot(&self, id: &SnapshotId) -> Option<&Snapshot> {
+        self.snapshots.iter().find(|snapshot| snapshot.id == *id)
+    }
+
+    /// The records of the cluster's recoveries.
+    #[must_use]
+    pub fn records(&self) -> Vec<Record> {
+        self.snapshots
+            .iter()
+            .flat_map(Record::on)
+            .filter(|record| record.cluster == self.cluster)
+            .collect()
+    }
+
+    /// Where the member of a snapshot stood, if it was read and has a restorable etcd.
+    pub(super) fn position(&self, snapshot: &SnapshotId) -> Option<Position> {
+        findings::position(self.found.get(snapshot)?).ok()
+    }
+
+    /// Those of these snapshots that are completed, and that this run has not read yet.
+    pub(super) fn unread<'s>(
+        &self,
+        snapshots: impl IntoIterator<Item = &'s Snapshot>,
+    ) -> Vec<SnapshotId> {
+        snapshots
+            .into_iter()
+            .filter(|snapshot| {
+                snapshot.state == SnapshotState::Completed && !self.found.contains_key(&snapshot.id)
+            })
+            .map(|snapshot| snapshot.id.clone())
+            .collect()
+    }
+
+    /// The members of an etcd cluster, as its live volumes list them.
+    pub(super) fn members(&self, name: &EtcdCluster) -> BTreeSet<Member> {
+        let etcd_cluster = self.id_of(name);
+        self.live_volumes(name)
+            .into_iter()
+            .filter_map(|volume| listed(&volume.tags, &etcd_cluster))
+            .flatten()
+            .collect()
+    }
+
+    /// Whether the live volumes that pass this test are a quorum of the etcd cluster.
+    pub(super) fn has_quorum(&self, name: &EtcdCluster, counts: impl Fn(&Volume) -> bool) -> bool {
+        // A member with two volumes counts once.
+        let counted: BTreeSet<&str> = self
+            .live(name)
+            .into_iter()
+            .filter(|live| counts(live.volume))
+            .map(|live| live.member)
+            .collect();
+        counted.len() >= quorum(self.members(name).len())
+    }
+}

@@ -1,0 +1,29 @@
+//! The files in a store that decide what etcd-manager does when it starts.
+
+use jiff::Timestamp;
+
+use crate::model::store::contents::Control;
+
+/// The store of one etcd cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Store {
+    /// Its place: `s3://…`.
+    pub place: String,
+    /// Its bucket.
+    pub bucket: String,
+    /// The marker and the commands.
+    pub control: Control,
+    /// Its spec, or why that cannot be read.
+    pub spec: Result<StoreSpec, String>,
+    /// When the spec was last written.
+    pub spec_written: Option<Timestamp>,
+}
+
+/// What etcd-manager is told to make of an etcd cluster. kops writes it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoreSpec {
+    /// The number of members.
+    pub members: usize,
+    /// The version of etcd.
+    pub etcd_version: String,
+}

@@ -1,0 +1,63 @@
+//! The recovery points of one etcd cluster.
+
+use jiff::Timestamp;
+
+use super::observed::Observed;
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::snapshot::Snapshot;
+
+/// The etcd cluster without which Kubernetes cannot work.
+pub(super) const MAIN: &str = "main";
+
+/// The recovery points of one etcd cluster.
+pub(super) struct Points<'a> {
+    pub observed: &'a Observed,
+    pub etcd_cluster: EtcdClusterId,
+    /// The newest first, whether they count or not.
+    pub all: Vec<RecoveryPoint>,
+}
+
+impl<'a> Points<'a> {
+    /// `snapshots` are the observed ones, perhaps with the verdicts of this run.
+    pub(super) fn of(observed: &'a Observed, snapshots: &[Snapshot], name: &EtcdCluster) -> Self {
+        let etcd_cluster = observed.id_of(name);
+        let ours = snapshots.iter().filter_map(Snapshot::ours).collect();
+        let all = group(ours).remove(&etcd_cluster).unwrap_or_default();
+        Self {
+            observed,
+            etcd_cluster,
+            all,
+        }
+    }
+
+    pub(super) fn name(&self) -> &EtcdCluster {
+        &self.etcd_cluster.name
+    }
+
+    /// Those that count, and have nothing from after this time. The newest is first.
+    pub(super) fn up_to(&self, at: Option<Timestamp>) -> impl Iterator<Item = &RecoveryPoint> {
+        self.all
+            .iter()
+            .filter(move |point| is_up_to(point, at) && point.counts())
+    }
+
+    /// The newest of these.
+    pub(super) fn newest_up_to(&self, at: Option<Timestamp>) -> Option<&RecoveryPoint> {
+        self.up_to(at).next()
+    }
+}
+
+/// Whether a point has nothing from after this time. A slot's own time means that slot, although
+/// its snapshots were taken a moment later.
+pub(super) fn is_up_to(point: &RecoveryPoint, at: Option<Timestamp>) -> bool {
+    let Some(at) = at else { return true };
+    if point.slot.time() == at {
+        return true;
+    }
+    point.slot.time() < at
+        && point
+            .chosen()
+            .values()
+            .all(|snapshot| snapshot.started <= at)
+}

@@ -1,0 +1,161 @@
+//! Probes: snapshots that only show where a member's log ends, or which etcd wrote it. They have no
+//! mark of a recovery point, so no version of this tool counts them, doubts them or prunes them.
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::action::{Action, Due, NewSnapshot};
+use super::observed::{Observed, Settings};
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::tags;
+use crate::model::recovery::record::Record;
+use crate::model::snapshot::Snapshot;
+
+/// By how much a record's times may be ahead of EC2's. They are estimated from its last response.
+const RECORD_AHEAD_BY: SignedDuration = SignedDuration::from_mins(1);
+
+/// What a probe is taken for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum ProbeKind {
+    /// It is taken while no etcd runs on the volume, and shows the term that a new leader must
+    /// exceed.
+    BeforeStart,
+    /// It is taken after the nodes have started, and shows whether a new leader has written.
+    AfterStart,
+    /// It is taken at any time before they start, and only shows the version of etcd.
+    Version,
+}
+
+/// The probes of one recovery, in one direction, of one kind.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Probes<'a> {
+    pub observed: &'a Observed,
+    pub record: &'a Record,
+    pub way: Way,
+    pub kind: ProbeKind,
+}
+
+impl<'a> Probes<'a> {
+    /// Those of the record's present direction.
+    pub(super) fn new(observed: &'a Observed, record: &'a Record, kind: ProbeKind) -> Self {
+        Self {
+            observed,
+            record,
+            way: record.way(),
+            kind,
+        }
+    }
+
+    /// A probe is known by its description. Nobody can change that, so a tag cannot make a recovery
+    /// point look like a probe, and have it deleted.
+    fn description(&self) -> String {
+        let kind = match self.kind {
+            ProbeKind::BeforeStart => "before",
+            ProbeKind::AfterStart => "after",
+            ProbeKind::Version => "version",
+        };
+        format!(
+            "etcd-volume-backup probe={} {kind}={}",
+            self.record.id, self.way
+        )
+    }
+
+    /// The snapshot to take for another probe of this volume.
+    pub(super) fn new_probe(&self, volume: &VolumeId, settings: &Settings) -> NewSnapshot {
+        let mut tags = settings.backup.required_tags.clone();
+        tags.insert(tags::PROBE.to_owned(), self.record.id.to_string());
+        tags.insert(
+            tags::SNAPSHOT_CLUSTER.to_owned(),
+            self.record.cluster.to_string(),
+        );
+        NewSnapshot {
+            volume: volume.clone(),
+            description: self.description(),
+            tags,
+        }
+    }
+
+    /// Those of a volume, the oldest first.
+    pub(super) fn of(&self, volume: &VolumeId) -> Vec<&'a Snapshot> {
+        self.taken_since(volume, self.record.id.planned())
+    }
+
+    /// Those of a volume that were taken since then, the oldest first.
+    pub(super) fn taken_since(&self, volume: &VolumeId, since: Timestamp) -> Vec<&'a Snapshot> {
+        let description = self.description();
+        // Nobody can forge a probe. Only EC2 writes a snapshot's owner, volume and time, and a
+        // control-plane node cannot take a snapshot without a tag of kops.
+        let is_probe = |snapshot: &&Snapshot| {
+            snapshot.is_of_account
+                && snapshot.volume == *volume
+                && since.duration_since(snapshot.started) <= RECORD_AHEAD_BY
+                && snapshot.description == description
+                && !snapshot.tags.keys().any(|key| tags::gives_rights(key))
+        };
+        let mut probes: Vec<&Snapshot> = self.observed.snapshots.iter().filter(is_probe).collect();
+        probes.sort_by_key(|probe| (probe.started, &probe.id));
+        probes
+    }
+}
+
+/// All probes of the cluster's recoveries, also of one that was killed or given up.
+pub(super) fn all(observed: &Observed) -> Vec<SnapshotId> {
+    let mut probes = Vec::new();
+    for record in &observed.records() {
+        for way in Way::ALL {
+            probes.extend(all_of(observed, record, *way));
+        }
+    }
+    probes
+}
+
+/// All probes of one recovery in one direction.
+pub(super) fn all_of(observed: &Observed, record: &Record, way: Way) -> Vec<SnapshotId> {
+    let volumes = volumes_ever_known(observed);
+    let mut ids = Vec::new();
+    for kind in [
+        ProbeKind::BeforeStart,
+        ProbeKind::AfterStart,
+        ProbeKind::Version,
+    ] {
+        let probes = Probes {
+            observed,
+            record,
+            way,
+            kind,
+        };
+        for volume in &volumes {
+            ids.extend(probes.of(volume).into_iter().map(|probe| probe.id.clone()));
+        }
+    }
+    ids
+}
+
+/// The volumes of the cluster's etcd, whether or not they still exist.
+fn volumes_ever_known(observed: &Observed) -> BTreeSet<VolumeId> {
+    let mut volumes = BTreeSet::new();
+    for record in observed.records() {
+        volumes.extend(record.volumes().cloned());
+    }
+    for volume in observed.all_live_volumes() {
+        volumes.insert(volume.id.clone());
+    }
+    for snapshot in observed.snapshots.iter().filter_map(Snapshot::ours) {
+        volumes.insert(snapshot.volume.id.clone());
+    }
+    volumes
+}
+
+/// Has those of these snapshots read that are completed. It does not wait for pending ones.
+pub(super) fn read<'s>(
+    observed: &Observed,
+    snapshots: impl IntoIterator<Item = &'s Snapshot>,
+) -> Due {
+    let unread = observed.unread(snapshots);
+    if unread.is_empty() {
+        return Ok(());
+    }
+    Err(Action::Read(unread))
+}

@@ -1,0 +1,80 @@
+//! Chooses the snapshot in whose tags a new record is kept.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::proposer::Proposer;
+use crate::contract::advice::{Shell, Tool};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::model::ec2::tags;
+use crate::model::recovery::record::{Intent, Record};
+use crate::model::snapshot::Snapshot;
+use crate::text;
+
+/// A new record, on the restored snapshot that has most room for it. There must be room for its
+/// undo too, because a recovery that cannot be undone must not begin.
+pub(super) fn anchored(proposer: &Proposer<'_>, intent: Intent) -> Result<Record, Refusal> {
+    let observed = proposer.observed;
+    let members = intent
+        .etcd
+        .values()
+        .flat_map(|restored| restored.members.values());
+    let anchor = members
+        .filter_map(|member| observed.snapshot(&member.snapshot))
+        .min_by_key(|snapshot| tags::count(snapshot.tags.keys()));
+    let Some(anchor) = anchor else {
+        return Err(Refusal::new(
+            RefusalKind::NoSuchRecoveryPoint,
+            "the recovery point has no snapshot",
+        ));
+    };
+    let record = Record {
+        id: proposer.id.clone(),
+        cluster: observed.cluster.clone(),
+        anchor: anchor.id.clone(),
+        intent,
+        made: None,
+        undo: None,
+        milestones: BTreeMap::new(),
+    };
+    let needed = tags::count(anchor.tags.keys()) + record.most_tags();
+    if needed > tags::MOST {
+        return Err(no_room(anchor, needed - tags::MOST));
+    }
+    Ok(record)
+}
+
+/// The refusal, with the command that removes this many tags from the snapshot.
+fn no_room(anchor: &Snapshot, too_many: usize) -> Refusal {
+    // The snapshot's marks have the volume's labels too, so a restore does not need these. Only
+    // then come the records of earlier recoveries.
+    let is_label =
+        |key: &&String| !key.starts_with(tags::OURS_PREFIX) && !key.starts_with(tags::AWS_PREFIX);
+    let labels = anchor.tags.keys().filter(is_label);
+    let of_earlier_records = anchor
+        .tags
+        .keys()
+        .filter(|key| key.starts_with(tags::RECOVERY_PREFIX));
+    let keys: Value = labels
+        .chain(of_earlier_records)
+        .take(too_many)
+        .map(|key| json!({"Key": key}))
+        .collect();
+
+    let id = &anchor.id;
+    let remove = [
+        "ec2",
+        "delete-tags",
+        "--resources",
+        id.as_str(),
+        "--tags",
+        &keys.to_string(),
+    ];
+    let message = text![
+        "{id} has no room for the record of a recovery. Remove {too_many} tags that no restore \
+         needs: ",
+        Shell::new(Tool::Aws, remove)
+    ];
+    Refusal::new(RefusalKind::TooManyTags, message)
+}

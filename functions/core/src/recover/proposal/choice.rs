@@ -1,0 +1,254 @@
+//! Chooses the recovery point of an etcd cluster. It has the points read one by one, the newest
+//! first, until one is fit.
+
+use jiff::Timestamp;
+
+use super::by_hand::{plan_of_a_quorum, restore_by_hand};
+use super::proposed::{NoProposal, read_if_any};
+use super::request::Request;
+use crate::contract::advice::{Remedy, Text, join};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::recover::Recover;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::Member;
+use crate::model::ec2::printable;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::advice::verify_event;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::quorum;
+use crate::model::snapshot::{OurSnapshot, Snapshot, not_ok};
+use crate::recover::points::{Points, is_up_to};
+use crate::text;
+
+/// How many newer points are read only to see whether they have a sound quorum. The operator waits
+/// meanwhile.
+const MOST_READ_FOR_A_QUORUM: usize = 3;
+
+impl Points<'_> {
+    /// The newest point from which every member can start. One with a member that cannot is taken
+    /// only by its exact time.
+    pub(super) fn choose(&self, request: &Request) -> Result<&RecoveryPoint, NoProposal> {
+        let may_be_taken = |point: &&RecoveryPoint| {
+            point.unstartable().is_empty() || request.at == Some(point.slot.time())
+        };
+        match self.first_restorable(self.up_to(request.at).filter(may_be_taken))? {
+            Some(point) => Ok(point),
+            None => Err(self.none_can_start(request)?.into()),
+        }
+    }
+
+    /// The newest point up to this time in which each member has an etcd, and whose members have a
+    /// known order.
+    pub(super) fn newest_restorable(
+        &self,
+        at: Option<Timestamp>,
+    ) -> Result<Option<&RecoveryPoint>, NoProposal> {
+        self.first_restorable(self.up_to(at))
+    }
+
+    fn first_restorable<'p>(
+        &self,
+        points: impl Iterator<Item = &'p RecoveryPoint>,
+    ) -> Result<Option<&'p RecoveryPoint>, NoProposal> {
+        for point in points.filter(|point| !self.is_archived(point)) {
+            self.read(point)?;
+            let all_have_an_etcd = point
+                .chosen()
+                .values()
+                .all(|snapshot| snapshot.position().is_some());
+            if all_have_an_etcd && point.set().order().is_some() {
+                return Ok(Some(point));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Has the point read, unless this run has done that. A verdict of `verify` is not enough.
+    pub(super) fn read(&self, point: &RecoveryPoint) -> Result<(), NoProposal> {
+        let ids = point
+            .chosen()
+            .into_values()
+            .map(|snapshot| snapshot.id.clone());
+        read_if_any(
+            ids.filter(|id| !self.observed.found.contains_key(id))
+                .collect(),
+        )
+    }
+
+    /// Whether one of its snapshots is in the archive tier, where it can neither be read nor
+    /// restored.
+    fn is_archived(&self, point: &RecoveryPoint) -> bool {
+        point
+            .chosen()
+            .values()
+            .filter_map(|ours| self.observed.snapshot(&ours.id))
+            .any(|snapshot| snapshot.archived)
+    }
+
+    /// The refusal if no point can be chosen, with the best way out.
+    fn none_can_start(&self, request: &Request) -> Result<Refusal, NoProposal> {
+        let etcd_cluster = &self.etcd_cluster;
+        let until = match request.at {
+            Some(at) => format!(" up to {}", Slot::at(at)),
+            None => String::new(),
+        };
+        let restorable = self.newest_restorable(request.at)?;
+        let mut message = text![
+            "{etcd_cluster} has no complete recovery point{until} in which all members can start. "
+        ];
+        if let Some(flaw) = self.flaw_of_the_newest(request.at) {
+            message.push(flaw);
+        }
+
+        if let Some(advice) = self.advice_for_a_sound_quorum(None, request.at)? {
+            message.push(advice);
+        } else if let Some(point) = restorable {
+            let by_its_exact_time = Recover {
+                etcd_cluster: Some(etcd_cluster.name.to_string()),
+                at: Some(point.slot.time()),
+                replace: request.replace,
+                again: request.again,
+                ..Recover::of(&etcd_cluster.cluster)
+            };
+            message.push(text![
+                "To restore it all the same, and to repair the files on the new nodes, ",
+                by_its_exact_time
+            ]);
+        } else {
+            message.push(restore_by_hand(etcd_cluster, None));
+        }
+        Ok(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
+    }
+
+    /// A sentence about the first member of the newest point that cannot start.
+    fn flaw_of_the_newest(&self, at: Option<Timestamp>) -> Option<Text> {
+        let can_start = |snapshot: &OurSnapshot| {
+            snapshot
+                .position()
+                .is_some_and(|position| position.can_start)
+        };
+        let (member, snapshot) = self
+            .newest_up_to(at)?
+            .chosen()
+            .into_iter()
+            .find(|(_, snapshot)| !can_start(snapshot))?;
+        let findings = self.observed.found.get(&snapshot.id)?;
+        let verdict = findings.verdict;
+        let reason = match &findings.reason {
+            Some(reason) => format!(": {}", printable::sentence(reason.trim_end_matches('.'))),
+            None => String::new(),
+        };
+        Some(text![
+            "In the newest, member {member} has the verdict {verdict}{reason}. "
+        ])
+    }
+
+    /// Names the newest point between these times in which a quorum of members can start, and the
+    /// plan that restores those.
+    fn advice_for_a_sound_quorum(
+        &self,
+        after: Option<Slot>,
+        up_to: Option<Timestamp>,
+    ) -> Result<Option<Text>, NoProposal> {
+        let is_between = |point: &&RecoveryPoint| {
+            after.is_none_or(|after| point.slot > after) && is_up_to(point, up_to)
+        };
+        let may_have_one = |point: &&RecoveryPoint| {
+            let has_enough_snapshots = point.chosen().len() >= quorum(point.expected().len());
+            has_enough_snapshots && point.flaw().is_none() && !self.is_archived(point)
+        };
+        for point in self
+            .all
+            .iter()
+            .filter(is_between)
+            .filter(may_have_one)
+            .take(MOST_READ_FOR_A_QUORUM)
+        {
+            self.read(point)?;
+            let members = point.sound_quorum();
+            if !members.is_empty() {
+                return Ok(Some(self.how_to_restore_a_quorum(point, &members)));
+            }
+        }
+        Ok(None)
+    }
+
+    fn how_to_restore_a_quorum(&self, point: &RecoveryPoint, members: &[Member]) -> Text {
+        let etcd_cluster = &self.etcd_cluster;
+        let slot = point.slot;
+        let names = join(members);
+        let mut advice = text!["In the point of {slot}, the members {names} are a sound quorum. "];
+        // `plan` reads no snapshot, and this run writes no verdict.
+        if !point
+            .chosen()
+            .values()
+            .all(|snapshot| self.has_verdict_tag(snapshot))
+        {
+            advice.push(text![
+                "A plan needs its verdicts, so first ",
+                Remedy::send(verify_event(etcd_cluster, slot)),
+                ". "
+            ]);
+        }
+        advice.push(text![
+            "To restore these members by hand, and to replace the others afterwards, ",
+            Remedy::send(plan_of_a_quorum(etcd_cluster, slot, members))
+        ]);
+        advice
+    }
+
+    /// Whether the snapshot has a verdict in EC2, and not only in this run.
+    fn has_verdict_tag(&self, snapshot: &OurSnapshot) -> bool {
+        let listed = self
+            .observed
+            .snapshot(&snapshot.id)
+            .and_then(Snapshot::ours);
+        listed.is_some_and(|listed| listed.verdict().is_some())
+    }
+
+    /// The warning that newer points than the chosen one were asked for, and cannot be restored.
+    pub(super) fn warning_of_newer_points(
+        &self,
+        chosen: &RecoveryPoint,
+        at: Option<Timestamp>,
+    ) -> Result<Option<Warning>, NoProposal> {
+        let is_newer = |point: &&RecoveryPoint| {
+            point.slot > chosen.slot && at.is_none_or(|at| point.slot.time() <= at)
+        };
+        let newer = match self.all.iter().filter(is_newer).count() {
+            0 => return Ok(None),
+            1 => "1 newer recovery point".to_owned(),
+            several => format!("{several} newer recovery points"),
+        };
+        let name = self.name();
+        let message = text![
+            "{name} has {newer}, from which not every member can start: incomplete, damaged, or \
+             of blank volumes"
+        ];
+        let message = message.and(self.advice_for_a_sound_quorum(Some(chosen.slot), at)?);
+        Ok(Some(
+            self.etcd_cluster
+                .warning(WarningType::NewerPointPassedOver, message),
+        ))
+    }
+
+    /// The warnings about those of a point's snapshots that are not `ok`. They are made from the
+    /// findings, because a tag has no room for whole reasons.
+    pub(super) fn warnings_of_findings(
+        &self,
+        point: &RecoveryPoint,
+        now: Timestamp,
+    ) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for snapshot in point.chosen().into_values() {
+            if let Some(findings) = self.observed.found.get(&snapshot.id) {
+                warnings.extend(not_ok::warning(
+                    &snapshot.id,
+                    &snapshot.lineage,
+                    &findings.verified(now),
+                ));
+            }
+        }
+        warnings
+    }
+}

@@ -1,0 +1,140 @@
+//! Refuses to choose by itself where the newest point may not have the data that the operator
+//! wants. She then names a time.
+
+use jiff::Timestamp;
+
+use super::proposed::NoProposal;
+use super::proposer::Proposer;
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::recover::{Recover, Way};
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::replaced_data::{self, KEPT_FOR};
+use crate::model::recovery::record::{Milestone, Record};
+use crate::model::snapshot::OurSnapshot;
+use crate::recover::points::Points;
+use crate::text;
+
+/// Refuses a point that has other data than the points shortly before it.
+pub(super) fn refuse_if_data_were_replaced(
+    points: &Points<'_>,
+    point: &RecoveryPoint,
+) -> Result<(), NoProposal> {
+    // A new etcd on blank volumes is as sound as any other. Only a comparison shows it.
+    if let Some(before) = last_before_blank_volumes(points, point) {
+        points.read(before)?;
+    }
+    let Some(replacement) = replaced_data::recent(&points.all, point) else {
+        return Ok(());
+    };
+    let EtcdClusterId { cluster, name } = &points.etcd_cluster;
+    let roll_back_to = |slot: Slot| Recover {
+        etcd_cluster: Some(name.to_string()),
+        at: Some(slot.time()),
+        replace: true,
+        ..Recover::of(cluster)
+    };
+    let message = text![
+        format!(
+            "{name} has other data since some time between {} and {}, so --at must say which you \
+             want. ",
+            replacement.before, replacement.after
+        ),
+        "For the newest point, ",
+        roll_back_to(point.slot),
+        ". For the last point before, ",
+        roll_back_to(replacement.before),
+    ];
+    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).into())
+}
+
+/// The newest recent point in which most members had other volumes than the blank ones of this
+/// point.
+fn last_before_blank_volumes<'p>(
+    points: &'p Points<'_>,
+    point: &RecoveryPoint,
+) -> Option<&'p RecoveryPoint> {
+    let snapshots = point.chosen();
+    let was_replaced_by_a_blank = |older: &&OurSnapshot| {
+        let Some(newer) = snapshots.get(&older.lineage.member) else {
+            return false;
+        };
+        newer.volume.made_blank && newer.volume.id != older.volume.id
+    };
+    points
+        .up_to(None)
+        .filter(|older| older.slot < point.slot && point.slot.since(older.slot) < KEPT_FOR)
+        .find(|older| {
+            let replaced = older
+                .chosen()
+                .into_values()
+                .filter(was_replaced_by_a_blank)
+                .count();
+            replaced * 2 > snapshots.len()
+        })
+}
+
+/// Until the next backup, the newest point may have the very data that a recovery or its undo has
+/// got rid of.
+pub(super) fn refuse_if_data_were_discarded(
+    proposer: &Proposer<'_>,
+    points: &Points<'_>,
+    point: &RecoveryPoint,
+) -> Result<(), Refusal> {
+    let EtcdClusterId { cluster, name } = &points.etcd_cluster;
+    let last = proposer
+        .records
+        .iter()
+        .filter(|record| record.has(Milestone::Started) && record.restores(name))
+        .max_by_key(|record| &record.id);
+    let Some(kept) = last.and_then(|record| kept_instead_of(point, record, name)) else {
+        return Ok(());
+    };
+    let request = proposer.request;
+    let recover_to = |at| Recover {
+        etcd_cluster: Some(name.to_string()),
+        at: Some(at),
+        replace: request.replace,
+        again: request.again,
+        ..Recover::of(cluster)
+    };
+    let message = text![
+        "the newest point of {name} has data that the last recovery has discarded, so --at must \
+         say which you want. For those data, ",
+        recover_to(point.slot.time()),
+        ". For the data that it kept, ",
+        recover_to(kept),
+    ];
+    Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
+}
+
+/// If the record has discarded the data of this point: the time of the data that it kept.
+fn kept_instead_of(
+    point: &RecoveryPoint,
+    record: &Record,
+    name: &EtcdCluster,
+) -> Option<Timestamp> {
+    let restored = record.intent.etcd.get(name)?.point;
+    let nodes_stopped = record.when(Way::Forward, Milestone::Down)?;
+    let snapshots = point.chosen();
+    match record.way() {
+        // An undo discards what was on the new volumes, and keeps what was there before.
+        Way::Back => {
+            let is_of_new_volumes = snapshots
+                .values()
+                .any(|snapshot| record.is_new_volume(&snapshot.volume.id));
+            is_of_new_volumes.then_some(nodes_stopped)
+        }
+        // A recovery discards what lies between its point and its beginning, but on purpose only if
+        // the operator has said so.
+        Way::Forward => {
+            let was_on_purpose = record.intent.replace || record.intent.at.is_some();
+            let is_from_before = snapshots
+                .values()
+                .all(|snapshot| snapshot.started.as_second() <= nodes_stopped.as_second());
+            let is_discarded = was_on_purpose && is_from_before && restored < point.slot.time();
+            is_discarded.then_some(restored)
+        }
+    }
+}

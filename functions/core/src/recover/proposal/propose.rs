@@ -1,0 +1,204 @@
+//! Decides whether a request goes on with the last recovery, reports it, or begins a new one.
+
+use super::new_recovery::new_recovery;
+use super::proposed::{NoProposal, Proposed};
+use super::proposer::Proposer;
+use super::readiness::{Draft, check_readiness};
+use super::request::Request;
+use super::undo::undo;
+use crate::contract::advice::{Remedy, join, switch};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::fields::flag;
+use crate::contract::recover::{Recover, Way};
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::recovery::history;
+use crate::model::recovery::record::{Milestone, Record};
+use crate::model::recovery::unfinished::Unfinished;
+use crate::model::restore_marks::id::RestoreId;
+use crate::recover::observed::{Observed, Settings};
+use crate::recover::outage::Outage;
+use crate::recover::points::MAIN;
+use crate::text;
+
+/// Decides what a request leads to. A new recovery gets this id, whose time is now.
+#[must_use]
+pub fn propose(
+    observed: &Observed,
+    request: &Request,
+    settings: &Settings,
+    id: &RestoreId,
+) -> Proposed {
+    let proposer = Proposer::new(observed, request, settings, id);
+    let result = if request.undo {
+        undo(&proposer)
+    } else {
+        recovery(&proposer)
+    };
+    result.unwrap_or_else(Proposed::from)
+}
+
+/// The record is read before the loss is judged: once the first stage is tagged, nothing looks
+/// lost.
+fn recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
+    let Some(last) = history::last(&proposer.records) else {
+        return new_recovery(proposer);
+    };
+    if is_void(proposer, last) {
+        refuse_if_it_needs_its_undo(proposer, last)?;
+        return new_recovery(proposer);
+    }
+    if asks_for_another(proposer, last) {
+        return new_recovery(proposer);
+    }
+    if !last.has(Milestone::Ended) {
+        return go_on(proposer, last);
+    }
+    if last.way() == Way::Forward && proposer.has_just_ended(last) {
+        return just_after(proposer, last);
+    }
+    new_recovery(proposer)
+}
+
+/// Whether the record was given up, or the volumes contradict it.
+fn is_void(proposer: &Proposer<'_>, record: &Record) -> bool {
+    let volumes = &proposer.observed.volumes;
+    if record.is_given_up() {
+        return true;
+    }
+    let listing_may_lag = record.is_ahead_of_listing(volumes, record.id.planned(), proposer.now);
+    !listing_may_lag && record.contradiction(volumes).is_some()
+}
+
+/// A roll-back that is stuck may have retired the old volumes. They look lost, but have the newest
+/// data, so no new recovery passes them over unless the operator says `--again`.
+fn refuse_if_it_needs_its_undo(proposer: &Proposer<'_>, record: &Record) -> Result<(), Refusal> {
+    let request = proposer.request;
+    let volumes = &proposer.observed.volumes;
+    if request.again || !record.is_stuck(volumes) {
+        return Ok(());
+    }
+    // The old volumes still have their tags, so another roll-back finds them, and can be undone.
+    if request.replace && !record.has_retired(volumes) {
+        return Ok(());
+    }
+    let message = text![
+        "the last recovery is not finished. ",
+        Unfinished::of(record, volumes).advice()
+    ];
+    Err(Refusal::new(RefusalKind::RestoreInProgress, message))
+}
+
+/// Whether `--again` lets a new recovery follow this one.
+fn asks_for_another(proposer: &Proposer<'_>, record: &Record) -> bool {
+    if !proposer.request.again {
+        return false;
+    }
+    if record.has(Milestone::Ended) {
+        return true;
+    }
+    // etcd may never start on its volumes. Then only other data help. But the command that began
+    // this very recovery has `--again` too, and must go on with it when it is repeated.
+    let is_other = record.way() == Way::Back || !fits(proposer, record);
+    record.has(Milestone::Started) && is_other
+}
+
+/// Whether the request names no other etcd clusters and no other time than the record.
+fn fits(proposer: &Proposer<'_>, record: &Record) -> bool {
+    let request = proposer.request;
+    let intent = &record.intent;
+    if !request.etcd_clusters.is_empty() && !request.etcd_clusters.iter().eq(intent.etcd.keys()) {
+        return false;
+    }
+    if request.at.is_none() || request.at == intent.at {
+        return true;
+    }
+    // Another time fits too if it leads to the same points.
+    intent.etcd.iter().all(|(name, restored)| {
+        let points = proposer.points(name);
+        points
+            .newest_up_to(request.at)
+            .is_some_and(|point| point.slot.time() == restored.point)
+    })
+}
+
+/// Proposes to go on with an open record.
+fn go_on(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoProposal> {
+    if record.way() == Way::Back || !fits(proposer, record) {
+        return Err(another_is_under_way(proposer.observed, record).into());
+    }
+    // Once it has come to the nodes, a run may find them stopped. It must be able to give their
+    // groups their sizes back, so an outage is no reason to refuse it then.
+    if !record.has_come_to_the_nodes()
+        && let Some(outage) = Outage::find(proposer.observed)
+    {
+        let message = text![
+            outage.message(),
+            ". If the zone is down, this recovery cannot go on. To take it back, ",
+            Recover::going(&record.cluster, Way::Back)
+        ];
+        return Err(Refusal::new(RefusalKind::ZoneImpaired, message).into());
+    }
+    check_readiness(proposer, Draft::of(record.clone()))
+}
+
+fn another_is_under_way(observed: &Observed, record: &Record) -> Refusal {
+    let volumes = &observed.volumes;
+    let points: Vec<String> = record
+        .intent
+        .etcd
+        .iter()
+        .map(|(name, restored)| format!("{name} to {}", restored.point))
+        .collect();
+    let points = join(&points);
+    let mut message = text!["this cluster has a recovery of {points}. "];
+    if record.way() == Way::Forward && record.can_be_undone(volumes) {
+        message.push(text![
+            "To take it back, ",
+            Recover::going(&record.cluster, Way::Back),
+            ". "
+        ]);
+    }
+    message.push(Unfinished::of(record, volumes).advice());
+    Refusal::new(RefusalKind::RestoreInProgress, message)
+}
+
+/// Answers a request that comes just after a recovery has ended. A repeated command must not take
+/// etcd back in time a second time.
+fn just_after(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoProposal> {
+    let request = proposer.request;
+    let intent = &record.intent;
+    let is_repeated = fits(proposer, record)
+        && request.replace == intent.replace
+        && request.at.is_some() == intent.at.is_some();
+    let report = Proposed::Ended(Box::new(record.clone()));
+
+    if !request.replace {
+        // If the volumes were lost once more, the same command is a new recovery.
+        let anew = new_recovery(proposer);
+        if is_repeated && finds_nothing_lost(&anew) {
+            return Ok(report);
+        }
+        return anew;
+    }
+
+    // A roll-back that names no etcd cluster means `main` alone.
+    let was_of_main = intent.etcd.keys().map(EtcdCluster::as_str).eq([MAIN]);
+    if is_repeated && (was_of_main || !request.etcd_clusters.is_empty()) {
+        return Ok(report);
+    }
+    let message = text![
+        "a recovery of this cluster has ended less than an hour ago. If etcd must go back in time \
+         once more, ",
+        Remedy::Again(switch(flag::AGAIN))
+    ];
+    Err(Refusal::new(RefusalKind::AlreadyApplied, message).into())
+}
+
+fn finds_nothing_lost(proposed: &Result<Proposed, NoProposal>) -> bool {
+    let Err(NoProposal::Refused(refusals)) = proposed else {
+        return false;
+    };
+    refusals
+        .iter()
+        .all(|refusal| refusal.kind == RefusalKind::NothingLost)
+}

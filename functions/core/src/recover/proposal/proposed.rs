@@ -1,0 +1,71 @@
+//! What can be said about a request.
+
+use crate::contract::error::Refusal;
+use crate::contract::recover::Answer;
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::recovery::record::Record;
+use crate::recover::action::Call;
+
+/// What can be said about a request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Proposed {
+    /// Nothing yet. These snapshots must be read first.
+    Read(Vec<SnapshotId>),
+    /// It is refused.
+    Refused(Vec<Refusal>),
+    /// It was done a moment ago.
+    Ended(Box<Record>),
+    /// It can begin, or go on.
+    Ready(Box<Proposal>),
+}
+
+/// What would happen.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Proposal {
+    /// The recovery.
+    pub record: Record,
+    /// For the operator, who has to confirm it.
+    pub answer: Answer,
+    /// Calls like those that it will make. AWS must allow them.
+    pub asked: Vec<Call>,
+    /// The calls that begin it, one after the other.
+    pub begin: Vec<Call>,
+}
+
+/// Why there is no proposal, or none yet.
+pub(super) enum NoProposal {
+    /// These snapshots must be read first. Then the request is decided again, from its beginning.
+    Unread(Vec<SnapshotId>),
+    Refused(Vec<Refusal>),
+}
+
+impl From<Refusal> for NoProposal {
+    fn from(refusal: Refusal) -> Self {
+        Self::Refused(vec![refusal])
+    }
+}
+
+impl From<NoProposal> for Proposed {
+    fn from(none: NoProposal) -> Self {
+        match none {
+            NoProposal::Unread(snapshots) => Self::Read(snapshots),
+            NoProposal::Refused(refusals) => Self::Refused(refusals),
+        }
+    }
+}
+
+/// Refuses the request, if there is a reason.
+pub(super) fn refuse_if_any(refusals: Vec<Refusal>) -> Result<(), NoProposal> {
+    if refusals.is_empty() {
+        return Ok(());
+    }
+    Err(NoProposal::Refused(refusals))
+}
+
+/// Has these snapshots read, if there are any.
+pub(super) fn read_if_any(unread: Vec<SnapshotId>) -> Result<(), NoProposal> {
+    if unread.is_empty() {
+        return Ok(());
+    }
+    Err(NoProposal::Unread(unread))
+}

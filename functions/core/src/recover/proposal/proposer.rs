@@ -1,0 +1,85 @@
+//! What a proposal depends on.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::request::Request;
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::tags;
+use crate::model::raft::verdict::{self, Verdict};
+use crate::model::recovery::record::{Milestone, Record};
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::snapshot::Snapshot;
+use crate::recover::observed::{Observed, Settings};
+use crate::recover::points::Points;
+
+/// For this long after its end, the same command only reports a recovery. It may have been killed
+/// before it could.
+const REPORTED_FOR: SignedDuration = SignedDuration::from_hours(1);
+
+/// A request, and all that is known to answer it.
+pub(super) struct Proposer<'a> {
+    pub observed: &'a Observed,
+    pub request: &'a Request,
+    pub settings: &'a Settings,
+    /// The id that a new recovery gets.
+    pub id: &'a RestoreId,
+    pub now: Timestamp,
+    /// The records of the cluster's recoveries.
+    pub records: Vec<Record>,
+    /// The observed snapshots, with the verdicts of this run.
+    pub snapshots: Vec<Snapshot>,
+}
+
+impl<'a> Proposer<'a> {
+    pub(super) fn new(
+        observed: &'a Observed,
+        request: &'a Request,
+        settings: &'a Settings,
+        id: &'a RestoreId,
+    ) -> Self {
+        let now = id.planned();
+        Self {
+            observed,
+            request,
+            settings,
+            id,
+            now,
+            records: observed.records(),
+            snapshots: with_own_verdicts(observed, now),
+        }
+    }
+
+    /// The recovery points of an etcd cluster. What counts is what this run has read in them.
+    pub(super) fn points(&self, name: &EtcdCluster) -> Points<'a> {
+        Points::of(self.observed, &self.snapshots, name)
+    }
+
+    /// Whether the record has ended so recently that the same command only reports it.
+    pub(super) fn has_just_ended(&self, record: &Record) -> bool {
+        let ended = record.when(record.way(), Milestone::Ended);
+        ended.is_some_and(|at| self.now.duration_since(at) < REPORTED_FOR)
+    }
+}
+
+/// The snapshots as if `verify` had tagged them with what this run has read. The run tags none,
+/// because a stack's function would then skip them, and raise no alarm.
+fn with_own_verdicts(observed: &Observed, now: Timestamp) -> Vec<Snapshot> {
+    let mut snapshots = observed.snapshots.clone();
+    for snapshot in &mut snapshots {
+        let Some(findings) = observed.found.get(&snapshot.id) else {
+            continue;
+        };
+        // `verify` may have read deeper than this run, so what it found corrupt stays so.
+        let tagged = snapshot
+            .tags
+            .get(tags::VERIFIED)
+            .and_then(|value| verdict::read(value));
+        if tagged != Some(Verdict::Corrupt) {
+            snapshot.tags.insert(
+                tags::VERIFIED.to_owned(),
+                findings.verified(now).to_string(),
+            );
+        }
+    }
+    snapshots
+}

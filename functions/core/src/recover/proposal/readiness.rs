@@ -1,0 +1,205 @@
+//! The checks that a recovery and its undo have in common: the nodes, the stores, and the calls
+//! that AWS must allow.
+
+use super::by_hand::by_hand;
+use super::proposed::{NoProposal, Proposal, Proposed, read_if_any, refuse_if_any};
+use super::proposer::Proposer;
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::recover::{Recover, Way};
+use crate::contract::warning::Warning;
+use crate::model::ec2::ids::Zone;
+use crate::model::recovery::record::{Milestone, Record};
+use crate::recover::action::Call;
+use crate::recover::nodes::ControlPlane;
+use crate::recover::observed::Observed;
+use crate::recover::probes::{ProbeKind, Probes};
+use crate::recover::report::planned::{self, NodeEffect};
+use crate::recover::stores::{self, Versions};
+use crate::recover::volumes::Volumes;
+use crate::text;
+
+/// A proposal before these checks.
+pub(super) struct Draft {
+    /// As it will be when the run has begun.
+    pub record: Record,
+    /// Calls that AWS must allow, besides those that the checks add.
+    pub asked: Vec<Call>,
+    /// The calls that begin it.
+    pub begin: Vec<Call>,
+    pub warnings: Vec<Warning>,
+}
+
+impl Draft {
+    /// For a recovery that already has its record.
+    pub(super) fn of(record: Record) -> Self {
+        Self {
+            record,
+            asked: Vec::new(),
+            begin: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+}
+
+/// Checks the nodes and the stores, as far as they still matter.
+pub(super) fn check_readiness(
+    proposer: &Proposer<'_>,
+    draft: Draft,
+) -> Result<Proposed, NoProposal> {
+    let Proposer {
+        observed,
+        settings,
+        now,
+        ..
+    } = *proposer;
+    let Draft {
+        record,
+        mut asked,
+        begin,
+        mut warnings,
+    } = draft;
+    let volumes = Volumes {
+        observed,
+        record: &record,
+        settings,
+        now,
+    };
+    let control_plane = ControlPlane {
+        observed,
+        record: &record,
+    };
+
+    if record.way() == Way::Forward
+        && let Some(why) = volumes.tampering()
+    {
+        let message = text![
+            why,
+            ". To do that, ",
+            Recover::going(&record.cluster, Way::Back)
+        ];
+        return Err(Refusal::new(RefusalKind::VolumeAttached, message).into());
+    }
+
+    let effect = effect_on_nodes(volumes);
+    match effect {
+        NodeEffect::None => {}
+        // Nothing about the nodes can make this worse, but etcd-manager reads the stores on each
+        // new one.
+        NodeEffect::SizesGivenBack => refuse_if_any(store_refusals(proposer, &record)?)?,
+        NodeEffect::Replaced => {
+            let refusals = store_refusals(proposer, &record)?;
+            refuse_if_any(with_node_refusals(refusals, control_plane))?;
+            warnings.extend(control_plane.warnings());
+            warnings.extend(observed.status_checks.warning());
+            asked.extend(control_plane.calls_to_ask());
+            asked.extend(probe_to_ask(volumes));
+        }
+    }
+    if effect != NodeEffect::None {
+        warnings.extend(
+            Versions {
+                observed,
+                record: &record,
+            }
+            .upgrade_warnings(),
+        );
+    }
+
+    if record.way() == Way::Forward && record.made.is_none() {
+        let blueprints = volumes
+            .blueprints()
+            .map_err(|why| Refusal::new(RefusalKind::NoSuchRecoveryPoint, why))?;
+        for blueprint in blueprints.into_values() {
+            asked.push(Call::Create(Box::new(blueprint.new)));
+        }
+    }
+    // Any milestone would do: it only shows that the record may be written.
+    asked.push(Call::Record(record.milestone_tags(Milestone::Ended, now)));
+
+    let answer = planned::answer(observed, &record, effect, warnings);
+    Ok(Proposed::Ready(Box::new(Proposal {
+        record,
+        answer,
+        asked,
+        begin,
+    })))
+}
+
+/// What the run still has to do to the nodes.
+fn effect_on_nodes(volumes: Volumes<'_>) -> NodeEffect {
+    let record = volumes.record;
+    if record.has(Milestone::Started) {
+        NodeEffect::None
+    } else if record.way() == Way::Forward || !volumes.are_as_found() {
+        NodeEffect::Replaced
+    } else if record.has_come_to_the_nodes() {
+        NodeEffect::SizesGivenBack
+    } else {
+        NodeEffect::None
+    }
+}
+
+/// A probe of any of the recovery's volumes, to ask EC2 whether it would allow probes.
+fn probe_to_ask(volumes: Volumes<'_>) -> Option<Call> {
+    let Volumes {
+        observed,
+        record,
+        settings,
+        ..
+    } = volumes;
+    let volume = record.volumes().find_map(|id| observed.volume(id))?;
+    let probes = Probes::new(observed, record, ProbeKind::AfterStart);
+    Some(Call::Snapshot(probes.new_probe(&volume.id, settings)))
+}
+
+/// What is in the way in the stores.
+fn store_refusals(proposer: &Proposer<'_>, record: &Record) -> Result<Vec<Refusal>, NoProposal> {
+    let observed = proposer.observed;
+    let with_versions = Versions { observed, record }.snapshots_to_read();
+    read_if_any(observed.unread(with_versions))?;
+    let mut refusals = stores::refusals(observed, record);
+    if proposer.request.lacks_store {
+        let message = "nothing says where etcd-manager's store is, and a wrong file there \
+                       destroys the restored data. Set KOPS_STATE_STORE, or add --store. If you \
+                       have checked it, or etcd-manager does not run, add --skip-store-check";
+        refusals.push(Refusal::new(RefusalKind::StoreNotEtcdManagers, message));
+    }
+    Ok(refusals)
+}
+
+/// Adds to these refusals why the nodes cannot be replaced.
+fn with_node_refusals(mut refusals: Vec<Refusal>, control_plane: ControlPlane<'_>) -> Vec<Refusal> {
+    let ControlPlane { observed, record } = control_plane;
+    let not_replaceable = |why| Refusal::new(RefusalKind::NodesNotReplaceable, why);
+    refusals.extend(control_plane.why_it_cannot_stop().map(not_replaceable));
+
+    let mut cannot_start = control_plane.why_it_cannot_start(&member_zones(observed, record));
+    // If the groups are unfit, and nothing has happened yet, `plan` and `apply` can still restore
+    // the volumes. The last refusal ends the screen, so it says how.
+    let is_untouched = record.way() == Way::Forward && !record.has_come_to_the_nodes();
+    if is_untouched && let Some(last) = cannot_start.last_mut() {
+        last.push(text![". ", by_hand(record)]);
+    }
+    refusals.extend(cannot_start.into_iter().map(not_replaceable));
+    refusals
+}
+
+/// The zone of each member of the largest restored etcd cluster. A node runs one member of each
+/// etcd cluster, so the others need no more nodes.
+fn member_zones(observed: &Observed, record: &Record) -> Vec<Zone> {
+    let zones_of = |name| -> Vec<Zone> {
+        record
+            .members_of(name)
+            .iter()
+            .filter_map(|member| observed.snapshot(member.snapshot)?.ours())
+            .map(|snapshot| snapshot.volume.zone.clone())
+            .collect()
+    };
+    record
+        .intent
+        .etcd
+        .keys()
+        .map(zones_of)
+        .max_by_key(Vec::len)
+        .unwrap_or_default()
+}

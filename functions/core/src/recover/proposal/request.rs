@@ -1,0 +1,42 @@
+//! What the operator asks for.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use crate::model::ec2::ids::EtcdCluster;
+use crate::recover::points::MAIN;
+
+/// What the operator asks for.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a flag by its own name"
+)]
+pub struct Request {
+    /// Only these etcd clusters. If there are none: those that are lost, or `main` for a roll-back.
+    pub etcd_clusters: BTreeSet<EtcdCluster>,
+    /// The time to go back to.
+    pub at: Option<Timestamp>,
+    /// How fast EBS loads the blocks of the new volumes, in MiB/s.
+    pub initialization_rate: Option<u32>,
+    /// Whether etcd clusters that have their volumes go back in time.
+    pub replace: bool,
+    /// Whether another recovery may follow one that has just ended.
+    pub again: bool,
+    /// Whether the last recovery is taken back.
+    pub undo: bool,
+    /// Whether the stores must be checked, and nothing says where they are.
+    pub lacks_store: bool,
+}
+
+impl Request {
+    /// Whether it may restore this etcd cluster. If it names none, that is `main` for a roll-back,
+    /// and otherwise each one that turns out to be lost.
+    pub(super) fn is_about(&self, name: &EtcdCluster) -> bool {
+        if !self.etcd_clusters.is_empty() {
+            return self.etcd_clusters.contains(name);
+        }
+        !self.replace || name.as_str() == MAIN
+    }
+}

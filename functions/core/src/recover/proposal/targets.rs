@@ -1,0 +1,230 @@
+//! Decides which etcd clusters a new recovery restores.
+
+use std::collections::BTreeSet;
+
+use super::by_hand::plan_of_a_quorum;
+use super::loss::Loss;
+use super::other_data::refuse_if_data_were_replaced;
+use super::proposed::{NoProposal, refuse_if_any};
+use super::proposer::Proposer;
+use super::request::Request;
+use crate::contract::advice::{Remedy, join};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::links;
+use crate::contract::recover::Recover;
+use crate::contract::restore::Event;
+use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
+use crate::model::inventory::missed::MISSED_FOR;
+use crate::model::raft::quorum;
+use crate::recover::outage::Outage;
+use crate::recover::points::{MAIN, Points};
+use crate::text;
+
+/// An etcd cluster, with its recovery points and what it has lost.
+pub(super) struct Target<'a> {
+    pub points: Points<'a>,
+    pub loss: Loss,
+}
+
+/// The etcd clusters that a new recovery has to do with.
+pub(super) struct Targets<'a> {
+    /// Those that it restores. There is at least one.
+    pub restored: Vec<Target<'a>>,
+    /// Those that have lost their quorum, and that the request is not about.
+    pub left_lost: Vec<Target<'a>>,
+}
+
+/// Judges all etcd clusters. Without `--replace`, only one that has lost its quorum is restored.
+pub(super) fn targets<'a>(proposer: &Proposer<'a>) -> Result<Targets<'a>, NoProposal> {
+    let request = proposer.request;
+    let all = etcd_clusters(proposer)?;
+    // This comes before the loss is judged: a member in a zone that is down has its volume, and
+    // still does not count.
+    if let Some(outage) = Outage::find(proposer.observed) {
+        return Err(refusal_of_outage(proposer, &outage).into());
+    }
+
+    let mut restored = Vec::new();
+    let mut sound = Vec::new();
+    let mut left_lost = Vec::new();
+    for points in all {
+        let loss = Loss::of(&points)?;
+        let is_lost = loss.has_lost_quorum();
+        let target = Target { points, loss };
+        if !request.is_about(target.points.name()) {
+            if is_lost {
+                left_lost.push(target);
+            }
+        } else if request.replace || is_lost {
+            restored.push(target);
+        } else {
+            sound.push(target);
+        }
+    }
+
+    // If nothing is restored, a volume without its tags is the better explanation of what the
+    // operator has seen.
+    let of_interest = if restored.is_empty() {
+        &sound
+    } else {
+        &restored
+    };
+    refuse_if_any(
+        of_interest
+            .iter()
+            .flat_map(|target| target.loss.only_untagged.clone())
+            .collect(),
+    )?;
+
+    let names_a_sound_one = !request.etcd_clusters.is_empty() && !sound.is_empty();
+    if restored.is_empty() || names_a_sound_one {
+        return Err(nothing_lost(proposer, &sound)?.into());
+    }
+    Ok(Targets {
+        restored,
+        left_lost,
+    })
+}
+
+/// The points of the cluster's etcd clusters, without those that were removed from it long ago.
+fn etcd_clusters<'a>(proposer: &Proposer<'a>) -> Result<Vec<Points<'a>>, Refusal> {
+    let names = proposer.observed.etcd_clusters();
+    refuse_unknown_names(proposer, &names)?;
+    let mut all: Vec<Points<'a>> = names.iter().map(|name| proposer.points(name)).collect();
+
+    let newest_slot = |points: &Points<'_>| points.all.first().map(|point| point.slot);
+    let newest_of_all = all.iter().filter_map(newest_slot).max();
+    let is_backed_up_lately = |points: &Points<'_>| match (newest_of_all, newest_slot(points)) {
+        (Some(of_all), Some(own)) => of_all.since(own) < MISSED_FOR,
+        _ => false,
+    };
+    let live = proposer.observed.live_etcd_clusters();
+    all.retain(|points| {
+        let name = points.name();
+        is_backed_up_lately(points)
+            || name.as_str() == MAIN
+            || live.contains(name)
+            || proposer.request.etcd_clusters.contains(name)
+    });
+    Ok(all)
+}
+
+/// Refuses a request for an etcd cluster that is not among these.
+fn refuse_unknown_names(
+    proposer: &Proposer<'_>,
+    known: &BTreeSet<EtcdCluster>,
+) -> Result<(), Refusal> {
+    let request = proposer.request;
+    let cluster = &proposer.observed.cluster;
+    let refusal = |message| Refusal::new(RefusalKind::NoSuchRecoveryPoint, message);
+    if known.is_empty() {
+        return Err(refusal(text![
+            "{cluster} has no etcd volumes and no recovery points here"
+        ]));
+    }
+    let means_main = request.replace && request.etcd_clusters.is_empty();
+    let lacks_main = !known.iter().any(|name| name.as_str() == MAIN);
+    if (means_main && lacks_main) || !request.etcd_clusters.is_subset(known) {
+        let known = join(known);
+        return Err(refusal(text![
+            "{cluster} has only the etcd clusters {known}"
+        ]));
+    }
+    Ok(())
+}
+
+/// The refusal for etcd clusters that have their quorum, with what helps instead.
+fn nothing_lost(proposer: &Proposer<'_>, sound: &[Target<'_>]) -> Result<Refusal, NoProposal> {
+    let request = proposer.request;
+    let cluster = &proposer.observed.cluster;
+    for Target { points, loss } in sound {
+        if let Some(lost) = &loss.lost {
+            let message = text![
+                format!(
+                    "{} has lost only {}. So ",
+                    points.etcd_cluster,
+                    join(&lost.members)
+                ),
+                lost.advice(Some(cluster))
+            ];
+            return Ok(Refusal::new(RefusalKind::NothingLost, message));
+        }
+    }
+    // All volumes are there, but they may be blank ones on which a new etcd runs.
+    for Target { points, .. } in sound {
+        if let Some(newest) = points.newest_restorable(None)? {
+            refuse_if_data_were_replaced(points, newest)?;
+        }
+    }
+
+    let mut roll_back = Recover {
+        at: request.at,
+        replace: true,
+        ..Recover::of(cluster)
+    };
+    if !request.etcd_clusters.is_empty() {
+        let named: Vec<&str> = request
+            .etcd_clusters
+            .iter()
+            .map(EtcdCluster::as_str)
+            .collect();
+        roll_back.etcd_cluster = Some(named.join(","));
+    }
+    let names = join(sound.iter().map(|target| target.points.name()));
+    let message = text![
+        "{cluster} has all volumes of {names}. If etcd must go back in time, ",
+        roll_back
+    ];
+    Ok(Refusal::new(RefusalKind::NothingLost, message))
+}
+
+/// The refusal while a zone may be down. For a roll-back, it has the way by hand.
+fn refusal_of_outage(proposer: &Proposer<'_>, outage: &Outage<'_>) -> Refusal {
+    let mut message = text![
+        outage.message(),
+        ". If the zone is down, read ",
+        links::A_ZONE_IS_LOST
+    ];
+    if proposer.request.replace
+        && let Some(plan) = plan_without_zone(proposer, &outage.volume.zone)
+    {
+        message.push(text![
+            ". To go back in time without that zone, ",
+            Remedy::send(plan)
+        ]);
+    }
+    Refusal::new(RefusalKind::ZoneImpaired, message)
+}
+
+/// `None` if the members in the other zones are no quorum, or there is no such point.
+fn plan_without_zone(proposer: &Proposer<'_>, zone: &Zone) -> Option<Event> {
+    let Proposer {
+        observed, request, ..
+    } = proposer;
+    // `plan` sees only the verdicts that are in EC2.
+    let points = Points::of(observed, &observed.snapshots, &most_important(request)?);
+    let point = points.newest_up_to(request.at)?;
+    let mut elsewhere: Vec<Member> = Vec::new();
+    for (member, snapshot) in point.chosen() {
+        if snapshot.volume.zone != *zone {
+            elsewhere.push(member.clone());
+        }
+    }
+    if elsewhere.len() < quorum(point.expected().len()) {
+        return None;
+    }
+    // EC2 cannot detach the volume in that zone.
+    Some(Event {
+        allow_attached: Some(true),
+        ..plan_of_a_quorum(&points.etcd_cluster, point.slot, &elsewhere)
+    })
+}
+
+/// `main`, unless the request names only other etcd clusters. Then it is the first of those.
+fn most_important(request: &Request) -> Option<EtcdCluster> {
+    let main = EtcdCluster::parse(MAIN).ok()?;
+    if request.is_about(&main) {
+        return Some(main);
+    }
+    request.etcd_clusters.first().cloned()
+}

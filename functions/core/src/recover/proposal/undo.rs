@@ -1,0 +1,120 @@
+//! Says what the undo of the last recovery would do.
+
+use super::proposed::{NoProposal, Proposed};
+use super::proposer::Proposer;
+use super::readiness::{Draft, check_readiness};
+use crate::contract::advice::{Text, join};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::recover::{Recover, Way};
+use crate::model::recovery::consistency::Contradiction;
+use crate::model::recovery::history;
+use crate::model::recovery::record::{Milestone, Record, Undo};
+use crate::recover::nodes::sizes_to_record;
+use crate::recover::observed::Observed;
+use crate::text;
+
+/// Proposes to begin an undo, or to go on with one.
+pub(super) fn undo(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
+    let cluster = &proposer.observed.cluster;
+    let Some(record) = record_to_undo(proposer) else {
+        return Err(nothing_to_undo(text![
+            "{cluster} has no record of a recovery. It lasts for 30 days. `etcd-backup undo` \
+             takes back what `apply` did"
+        ]));
+    };
+    let has_begun = record.way() == Way::Back;
+    if has_begun && record.has(Milestone::Ended) {
+        if proposer.has_just_ended(record) && !record.is_given_up() {
+            return Ok(Proposed::Ended(Box::new(record.clone())));
+        }
+        return Err(nothing_to_undo(text![
+            "the last recovery of {cluster} is already undone"
+        ]));
+    }
+    match record.contradiction(&proposer.observed.volumes) {
+        Some(Contradiction::Overtaken(why)) => Err(nothing_to_undo(text![
+            "the last recovery of {cluster} no longer counts: {why}"
+        ])),
+        Some(Contradiction::Gone(why)) if has_begun => Err(nothing_to_undo(text![
+            "the undo cannot go on: {why}. To restore etcd instead, ",
+            Recover::of(cluster)
+        ])),
+        None if has_begun => check_readiness(proposer, Draft::of(record.clone())),
+        // A recovery that has lost a new volume is just what an undo is for.
+        Some(Contradiction::Gone(_)) | None => new_undo(proposer, record),
+    }
+}
+
+fn record_to_undo<'p>(proposer: &'p Proposer<'_>) -> Option<&'p Record> {
+    let records = &proposer.records;
+    if let Some(open) = history::open(records) {
+        return Some(open);
+    }
+    // The last record is one that has come to the nodes. If a newer one was just withdrawn before
+    // that, a repeated command must report it, and not undo the one before.
+    if let Some(newest) = records.iter().max_by_key(|record| &record.id)
+        && newest.way() == Way::Back
+        && proposer.has_just_ended(newest)
+    {
+        return Some(newest);
+    }
+    history::last(records)
+}
+
+fn new_undo(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoProposal> {
+    let observed = proposer.observed;
+    if !record.can_be_undone(&observed.volumes) {
+        return Err(too_few_old_volumes(observed, record));
+    }
+    if record.has(Milestone::Ended) {
+        refuse_if_members_were_added(observed, record)?;
+    }
+    // This one is only shown. The run writes its own, after it has checked the old volumes.
+    let undo = Undo {
+        at: proposer.now,
+        etcd_returns: record.has_old_quorum(&observed.volumes),
+        automatic: false,
+        sizes: sizes_to_record(observed, Some(record)),
+    };
+    check_readiness(proposer, Draft::of(record.undone_by(undo)))
+}
+
+fn too_few_old_volumes(observed: &Observed, record: &Record) -> NoProposal {
+    let names = join(record.without_old_quorum(&observed.volumes));
+    let mut message = text![
+        "too few of the old volumes of {names} are left with their data, so etcd could not run on \
+         them"
+    ];
+    if record.intent.replace {
+        let nodes_stopped = record.when(Way::Forward, Milestone::Down);
+        message.push(text![
+            ". To restore the last point from before the roll-back, ",
+            record.command_for_another(nodes_stopped)
+        ]);
+    }
+    nothing_to_undo(message)
+}
+
+/// A member that has joined since the recovery has no old volume, and the old members do not know
+/// it.
+fn refuse_if_members_were_added(observed: &Observed, record: &Record) -> Result<(), Refusal> {
+    for (name, restored) in &record.intent.etcd {
+        let members = observed.members(name);
+        if members
+            .iter()
+            .any(|member| !restored.members.contains_key(member))
+        {
+            let message = format!(
+                "{name} has the members {} by now, and its old volumes know only {}",
+                join(&members),
+                join(restored.members.keys())
+            );
+            return Err(Refusal::new(RefusalKind::MemberRollback, message));
+        }
+    }
+    Ok(())
+}
+
+fn nothing_to_undo(why: Text) -> NoProposal {
+    Refusal::new(RefusalKind::NothingToUndo, why).into()
+}

@@ -1,0 +1,131 @@
+//! What all results of `recover` have in common.
+
+use crate::contract::advice::Steps;
+use crate::contract::error::Refusal;
+use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Way};
+use crate::model::ec2::ids::{Cluster, EtcdCluster};
+use crate::model::recovery::record::{Milestone, Record, RecordedMember};
+use crate::recover::nodes::ControlPlane;
+use crate::recover::observed::Observed;
+use crate::recover::points::MAIN;
+
+/// The result of a request that was refused.
+#[must_use]
+pub fn refused(cluster: &Cluster, way: Way, refusals: Vec<Refusal>) -> Answer {
+    Answer {
+        refusals,
+        ..without_record(Outcome::Refused, cluster, way)
+    }
+}
+
+/// A result that is about no recovery in particular.
+pub(super) fn without_record(outcome: Outcome, cluster: &Cluster, way: Way) -> Answer {
+    Answer {
+        outcome,
+        cluster: cluster.to_string(),
+        way,
+        id: None,
+        began: None,
+        ended: None,
+        loses_since: None,
+        etcd_clusters: Vec::new(),
+        groups: Vec::new(),
+        stops_nodes: false,
+        down_seconds: None,
+        refusals: Vec::new(),
+        stopped: None,
+        warnings: Vec::new(),
+        next_steps: Steps::default(),
+    }
+}
+
+/// A result with all that the record says, and without warnings or steps.
+pub(super) fn of_record(outcome: Outcome, observed: &Observed, record: &Record) -> Answer {
+    let mut etcd_clusters: Vec<EtcdClusterReport> = observed
+        .starting_etcd_clusters(record)
+        .iter()
+        .map(|name| etcd_cluster_report(observed, record, name))
+        .collect();
+    // Among those with the same change, `main` comes first.
+    etcd_clusters.sort_by_key(|report| (report.change, report.etcd_cluster != MAIN));
+
+    // An undo loses what the restored etcd has written since it started.
+    let loses_since = match record.way() {
+        Way::Forward => None,
+        Way::Back => record.when(Way::Forward, Milestone::Started),
+    };
+    Answer {
+        id: Some(record.id.to_string()),
+        began: Some(record.began()),
+        ended: record.when(record.way(), Milestone::Ended),
+        loses_since,
+        etcd_clusters,
+        groups: ControlPlane { observed, record }.report(),
+        down_seconds: down_seconds(record),
+        ..without_record(outcome, &record.cluster, record.way())
+    }
+}
+
+/// The time from when the nodes could be stopped until probes showed a quorum.
+fn down_seconds(record: &Record) -> Option<i64> {
+    let down = record.when(record.way(), Milestone::Down)?;
+    let up = record.when(record.way(), Milestone::Quorum)?;
+    Some(up.duration_since(down).as_secs().max(0))
+}
+
+fn etcd_cluster_report(
+    observed: &Observed,
+    record: &Record,
+    name: &EtcdCluster,
+) -> EtcdClusterReport {
+    let members = record.members_of(name);
+    let unproven = record.unproven().map(|unproven| {
+        unproven
+            .iter()
+            .filter(|member| member.etcd_cluster == *name)
+            .map(|member| member.member.to_string())
+            .collect()
+    });
+    let only_restarted = EtcdClusterReport {
+        etcd_cluster: name.to_string(),
+        change: Change::Restart,
+        recovery_point: None,
+        members: observed.members(name).len(),
+        volumes: observed.live(name).len(),
+        has_old_quorum: true,
+        unproven,
+        new_volumes: Vec::new(),
+        old_volumes: Vec::new(),
+    };
+    let Some(restored) = record.intent.etcd.get(name) else {
+        return only_restarted;
+    };
+
+    let has_old_volume =
+        |member: &&RecordedMember<'_>| member.old.iter().any(|id| observed.volume(id).is_some());
+    let (change, volumes) = match &restored.survivors {
+        Some(survivors) => (Change::Restore, survivors.len()),
+        None => (
+            Change::RollBack,
+            members.iter().filter(has_old_volume).count(),
+        ),
+    };
+    EtcdClusterReport {
+        change,
+        recovery_point: Some(restored.point),
+        members: members.len(),
+        volumes,
+        has_old_quorum: !record.without_old_quorum(&observed.volumes).contains(&name),
+        new_volumes: members
+            .iter()
+            .filter_map(|member| member.new)
+            .map(ToString::to_string)
+            .collect(),
+        old_volumes: members
+            .iter()
+            .flat_map(|member| member.old)
+            .map(ToString::to_string)
+            .collect(),
+        ..only_restarted
+    }
+}

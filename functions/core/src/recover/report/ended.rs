@@ -1,0 +1,50 @@
+//! The result of a recovery or an undo that has ended.
+
+use super::answer::of_record;
+use super::{follow_up, undo_limits};
+use crate::contract::recover::{Answer, Outcome, Way};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::recovery::record::{Milestone, Record};
+use crate::recover::observed::Observed;
+
+/// The result of a recovery or an undo that has ended.
+#[must_use]
+pub fn ended(observed: &Observed, record: &Record) -> Answer {
+    let outcome = outcome(record);
+    let mut answer = of_record(outcome, observed, record);
+    let steps = if outcome == Outcome::Withdrawn {
+        follow_up::after_withdrawal(observed, record)
+    } else {
+        follow_up::after_restart(observed, record)
+    };
+    answer.next_steps = steps.into_iter().collect();
+    if outcome == Outcome::Undone {
+        answer
+            .warnings
+            .extend(undo_limits::earlier_recovery(observed, record));
+    }
+    answer
+}
+
+/// The same for a run that came after the end.
+#[must_use]
+pub fn repeated(observed: &Observed, record: &Record) -> Answer {
+    let mut answer = ended(observed, record);
+    let message = "this had ended before you ran the command. Nothing was changed now";
+    answer
+        .warnings
+        .insert(0, Warning::new(WarningType::AlreadyEnded, message));
+    answer
+}
+
+fn outcome(record: &Record) -> Outcome {
+    if record.way() == Way::Forward {
+        return Outcome::Recovered;
+    }
+    // An undo before the cut does not reach `Started`: it gives no member another volume, and
+    // proves nothing.
+    if record.is_only_withdrawn() || !record.has(Milestone::Started) {
+        return Outcome::Withdrawn;
+    }
+    Outcome::Undone
+}

@@ -1,0 +1,209 @@
+//! The result of a run that has stopped on the way: how it has left the nodes, and which commands
+//! can follow.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::answer::{of_record, without_record};
+use super::follow_up;
+use crate::contract::advice::{Remedy, Step, Text};
+use crate::contract::recover::{Answer, Outcome, Recover, Way};
+use crate::model::recovery::record::{FIRST_STAGE, Milestone, Record};
+use crate::recover::observed::{Observed, Settings};
+use crate::recover::points::Points;
+use crate::recover::run::context::Run;
+use crate::recover::run::job::Job;
+use crate::text;
+
+/// Why a run has stopped.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Stop {
+    /// Why it gave up.
+    pub why: Text,
+    /// Why it could not give the groups their sizes back, if it tried that.
+    pub nodes_stay_down: Option<Text>,
+}
+
+/// The result of a run that stopped on the way.
+#[must_use]
+pub fn stopped(
+    observed: &Observed,
+    job: &Job,
+    stop: Stop,
+    settings: &Settings,
+    now: Timestamp,
+) -> Answer {
+    let records = observed.records();
+    let Some(record) = records.iter().find(|record| record.id == job.id) else {
+        return Answer {
+            stopped: Some(stop.why),
+            ..without_record(Outcome::Stopped, &observed.cluster, job.way)
+        };
+    };
+    let has_withdrawn_itself = job.way == Way::Forward
+        && record.is_undone_automatically()
+        && record.has(Milestone::Proven);
+    let mut steps = Vec::new();
+    if has_withdrawn_itself {
+        steps.extend(after_own_withdrawal(observed, record));
+    } else {
+        let run = Run {
+            observed,
+            record,
+            job,
+            settings,
+            now,
+        };
+        steps.extend(state_of_the_nodes(run, stop.nodes_stay_down));
+        steps.extend(commands_that_can_follow(run));
+    }
+    Answer {
+        stopped: Some(stop.why),
+        way: job.way,
+        next_steps: steps.into_iter().collect(),
+        ..of_record(Outcome::Stopped, observed, record)
+    }
+}
+
+/// The steps after a recovery has given up, and has finished its own undo.
+fn after_own_withdrawal(observed: &Observed, record: &Record) -> Vec<Step> {
+    // Without a time, the command would take a point that is taken meanwhile, of the very data that
+    // are to go.
+    let newest_point = record
+        .intent
+        .etcd
+        .values()
+        .map(|restored| restored.point)
+        .max();
+    let begin_anew = Recover {
+        again: false,
+        ..record.command_for_another(record.intent.at.or(newest_point))
+    };
+
+    let mut steps = vec![Step::new(
+        "So the recovery was withdrawn. The members have kept their old volumes",
+    )];
+    steps.extend(follow_up::after_withdrawal(observed, record));
+    steps.push(Step::new(text![
+        "When the cause is corrected, ",
+        begin_anew
+    ]));
+    steps
+}
+
+/// What has become of the nodes, if a run has stopped between their termination and their start.
+/// `why_down` is why it could not start them again.
+fn state_of_the_nodes(run: Run<'_>, why_down: Option<Text>) -> Option<Step> {
+    let record = run.record;
+    // An undo before the cut has no `Down` of its own, but finds the nodes as its recovery has left
+    // them.
+    let is_undo_before_the_cut = record.has_come_to_the_nodes() && run.volumes().are_as_found();
+    let may_have_stopped_nodes = record.has(Milestone::Down) || is_undo_before_the_cut;
+    if !may_have_stopped_nodes || record.has(Milestone::Started) || record.has(Milestone::Ended) {
+        return None;
+    }
+    if run.control_plane().is_kept_down() {
+        return Some(match why_down {
+            Some(why) => Step::new(text!["The control-plane nodes stay down, because ", why]),
+            None => Step::new("The control-plane nodes stay down until you go on"),
+        });
+    }
+    let mut state = Text::from(
+        "The groups have their sizes, so the other control-plane nodes run, or start again",
+    );
+    if is_between_stages(record) {
+        state.push(
+            ". But only the first stage has its volumes, so etcd may have no quorum until you go \
+             on",
+        );
+    }
+    Some(Step::new(state))
+}
+
+/// Whether the recovery has started its first stage, and has a second one that never got its
+/// volumes.
+fn is_between_stages(record: &Record) -> bool {
+    let has_second_stage = record
+        .members()
+        .iter()
+        .any(|member| member.stage > FIRST_STAGE);
+    has_second_stage
+        && record.had_going_forward(Milestone::Started)
+        && !record.had_going_forward(Milestone::Quorum)
+}
+
+/// The commands that can follow a stop. The usual one comes last, and ends the screen.
+fn commands_that_can_follow(run: Run<'_>) -> Vec<Step> {
+    let Run {
+        observed,
+        record,
+        job,
+        ..
+    } = run;
+    let Observed {
+        cluster, volumes, ..
+    } = observed;
+    // An undo that has stopped before it began can be repeated, although its recovery has ended.
+    let is_open = !record.has(Milestone::Ended) || job.way != record.way();
+    let is_undo = job.way == Way::Back || record.way() == Way::Back;
+
+    let mut commands = Vec::new();
+    if let Some(another) = recovery_of_other_data(run) {
+        commands.push(text![
+            "To restore other data, if etcd cannot start on these volumes, ",
+            another
+        ]);
+    }
+    if is_open && !is_undo && !record.has(Milestone::Proven) && record.can_be_undone(volumes) {
+        commands.push(text![
+            "To take the recovery back, ",
+            Recover::going(cluster, Way::Back)
+        ]);
+    }
+    if is_open && record.contradiction(volumes).is_none() {
+        let way = if is_undo { Way::Back } else { Way::Forward };
+        commands.push(text![
+            "To go on, from any machine, ",
+            Recover::going(cluster, way)
+        ]);
+    } else if !record.is_stuck(volumes) {
+        commands.push(text!["To begin anew, ", Remedy::again()]);
+    }
+    commands.into_iter().map(Step::new).collect()
+}
+
+/// The recovery that may help if etcd cannot start on the volumes of this run.
+fn recovery_of_other_data(run: Run<'_>) -> Option<Recover> {
+    let Run {
+        observed,
+        record,
+        job,
+        ..
+    } = run;
+    if record.is_stuck(&observed.volumes) {
+        // The undo is the way out of that. Only if it has failed too are the same points restored
+        // anew.
+        return match job.way {
+            Way::Forward => None,
+            Way::Back => Some(record.command_for_another(record.oldest_point())),
+        };
+    }
+    let waits_for_a_leader = record.has(Milestone::Started)
+        && !record.has(Milestone::Quorum)
+        && !record.has(Milestone::Ended);
+    // Other data do not help against a launch that fails, or a probe that is slow.
+    if !waits_for_a_leader || !run.watcher().finds_no_leader() {
+        return None;
+    }
+    if record.way() == Way::Back {
+        return Some(record.command_for_another(None));
+    }
+    let just_before = record
+        .oldest_point()?
+        .checked_sub(SignedDuration::from_secs(1))
+        .ok();
+    for name in record.intent.etcd.keys() {
+        // Each etcd cluster needs an earlier point.
+        Points::of(observed, &observed.snapshots, name).newest_up_to(just_before)?;
+    }
+    Some(record.command_for_another(just_before))
+}

@@ -1,0 +1,92 @@
+//! Warns where an undo does less than an operator may expect.
+
+use crate::contract::advice::{Text, join};
+use crate::contract::links;
+use crate::contract::recover::{Recover, Way};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::recovery::record::{Milestone, Record};
+use crate::recover::observed::Observed;
+use crate::text;
+
+/// The warnings before a recovery or an undo begins.
+pub(super) fn before_beginning(observed: &Observed, record: &Record) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    warnings.extend(earlier_recovery(observed, record));
+    warnings.extend(roll_back_beside_a_loss(record));
+    warnings.extend(withdrawal_of_a_running_etcd(record));
+    warnings
+}
+
+/// An undo goes back one recovery. This one may follow another that could still be undone.
+pub(super) fn earlier_recovery(observed: &Observed, record: &Record) -> Option<Warning> {
+    let volumes = &observed.volumes;
+    let can_be_undone =
+        |other: &Record| other.way() == Way::Forward && other.has_old_quorum(volumes);
+    let earlier = observed
+        .records()
+        .into_iter()
+        .find(|other| follows(record, other, volumes) && can_be_undone(other))?;
+    let time = Slot::at(earlier.began());
+    let old = join(earlier.old_volumes());
+    Some(warning(match record.way() {
+        Way::Forward => text![
+            "after this recovery, you can no longer undo that of {time}. The data from before it \
+             are on {old}. To get back to them, use --undo now"
+        ],
+        Way::Back => text![
+            "the old volumes are those that the recovery of {time} made. The data from before it \
+             are on {old} (",
+            links::INSPECT_A_VOLUME,
+            ")"
+        ],
+    }))
+}
+
+/// Whether a recovery replaces the volumes that an earlier one made, or passes over those that a
+/// stuck one has retired.
+fn follows(record: &Record, earlier: &Record, volumes: &[Volume]) -> bool {
+    if earlier.new_volumes().any(|new| record.is_old_volume(new)) {
+        return true;
+    }
+    earlier.id != record.id && earlier.is_stuck(volumes) && earlier.has_retired(volumes)
+}
+
+/// A roll-back cannot be undone if a lost etcd cluster is restored with it.
+fn roll_back_beside_a_loss(record: &Record) -> Option<Warning> {
+    let mut lost = Vec::new();
+    let mut rolled_back = Vec::new();
+    for (name, restored) in &record.intent.etcd {
+        if restored.was_lost() {
+            lost.push(name);
+        } else {
+            rolled_back.push(name);
+        }
+    }
+    if record.way() == Way::Back || lost.is_empty() || rolled_back.is_empty() {
+        return None;
+    }
+    let lost = join(lost);
+    let rolled_back = join(rolled_back);
+    Some(warning(text![
+        "{lost} is lost, so you cannot undo this, also not for {rolled_back}. To be able to, \
+         restore {lost} first"
+    ]))
+}
+
+/// Only a run of `recover` records a quorum. etcd may have got one after the last run had ended.
+fn withdrawal_of_a_running_etcd(record: &Record) -> Option<Warning> {
+    if !record.is_only_withdrawn() || !record.had_going_forward(Milestone::Started) {
+        return None;
+    }
+    Some(warning(text![
+        "the restored etcd may be running by now, and this would end it. To find out, and to keep \
+         it, ",
+        Recover::of(&record.cluster)
+    ]))
+}
+
+fn warning(message: Text) -> Warning {
+    Warning::new(WarningType::UndoLimited, message)
+}

@@ -1,0 +1,216 @@
+//! Begins an undo. It checks the old volumes and the stores before anything changes: if etcd cannot
+//! run on the old volumes, the restored one must go on.
+
+use jiff::SignedDuration;
+
+use super::context::Run;
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::{EtcdCluster, Lineage, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::raft::quorum;
+use crate::model::recovery::record::{Milestone, RecordedMember, Undo};
+use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::recover::action::{Action, Due, try_all};
+use crate::recover::nodes::sizes_to_record;
+use crate::recover::observed::Observed;
+use crate::recover::probes::{self, ProbeKind, Probes};
+use crate::recover::stores::{self, Versions};
+use crate::text;
+
+/// A probe of an undo that never began counts for this long. Somebody may have used the old volume
+/// since.
+const PROBE_HOLDS_FOR: SignedDuration = SignedDuration::from_hours(1);
+
+/// How long an undo waits for its probes while the recovery keeps the nodes down.
+const WAIT_WHILE_DOWN: SignedDuration = SignedDuration::from_mins(5);
+
+/// Who begins an undo.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Initiator {
+    Operator,
+    /// A run that has to give up.
+    Run,
+}
+
+/// A retired old volume, which an undo reads before it begins.
+struct OldVolume<'a> {
+    lineage: Lineage,
+    /// `None` if EC2 took no snapshot of it.
+    probe: Option<&'a Snapshot>,
+}
+
+impl OldVolume<'_> {
+    fn has_probe_in(&self, state: SnapshotState) -> bool {
+        self.probe.is_some_and(|probe| probe.state == state)
+    }
+
+    /// Whether its probe was read, and has an etcd that could start.
+    fn is_sound(&self, observed: &Observed) -> bool {
+        let position = self.probe.and_then(|probe| observed.position(&probe.id));
+        position.is_some_and(|position| position.can_start)
+    }
+}
+
+/// Makes the checks, and then writes the undo into the record.
+pub(super) fn begin_undo(run: Run<'_>, initiator: Initiator) -> Due {
+    let Run {
+        observed,
+        record,
+        now,
+        ..
+    } = run;
+    if !record.can_be_undone(&observed.volumes) {
+        return Err(Action::stop(
+            "etcd runs on the new volumes by now, and too few old ones are left for an undo",
+        ));
+    }
+    let undo = Undo {
+        at: Slot::at(now).time(),
+        etcd_returns: record.has_old_quorum(&observed.volumes),
+        automatic: initiator == Initiator::Run,
+        sizes: sizes_to_record(observed, Some(record)),
+    };
+    // If no node starts because of the undo, neither the volumes nor the stores can do harm.
+    if run.volumes().does_undo_touch_nodes() {
+        if undo.etcd_returns {
+            check_old_volumes(run)?;
+        }
+        check_stores_for(run, &undo)?;
+    }
+    Err(Action::record(record.undo_tags(&undo)))
+}
+
+/// Refuses the undo if a store does not fit the old volumes.
+fn check_stores_for(run: Run<'_>, undo: &Undo) -> Due {
+    let observed = run.observed;
+    let undone = run.record.undone_by(undo.clone());
+    let versions = Versions {
+        observed,
+        record: &undone,
+    };
+    probes::read(observed, versions.snapshots_to_read())?;
+    versions.probe_unknown_versions(run.settings)?;
+    let refusals = stores::refusals(observed, &undone);
+    if refusals.is_empty() {
+        return Ok(());
+    }
+    Err(Action::Refuse {
+        refusals,
+        probes: probes_of_the_undo(run),
+    })
+}
+
+/// Checks that each restored etcd cluster could start on its old volumes.
+fn check_old_volumes(run: Run<'_>) -> Due {
+    let old_volumes = probe_old_volumes(run)?;
+    probes::read(run.observed, old_volumes.iter().filter_map(|old| old.probe))?;
+    for name in run.record.intent.etcd.keys() {
+        let own: Vec<&OldVolume<'_>> = old_volumes
+            .iter()
+            .filter(|old| old.lineage.etcd_cluster.name == *name)
+            .collect();
+        check_etcd_cluster(run, name, &own)?;
+    }
+    Ok(())
+}
+
+/// It is done as soon as a quorum is known to be sound, because a probe in a zone that is down may
+/// never complete.
+fn check_etcd_cluster(run: Run<'_>, name: &EtcdCluster, old_volumes: &[&OldVolume<'_>]) -> Due {
+    let Run {
+        observed,
+        record,
+        job,
+        now,
+        ..
+    } = run;
+    let members = record.members_of(name);
+    let is_sound = |member: &&RecordedMember<'_>| {
+        let has_old_volume = member.old.iter().any(|id| observed.volume(id).is_some());
+        // A volume that was never retired is not among them, and needs no check.
+        let mut own = old_volumes
+            .iter()
+            .filter(|old| old.lineage == member.lineage);
+        has_old_volume && own.all(|old| old.is_sound(observed))
+    };
+    if members.iter().filter(is_sound).count() >= quorum(members.len()) {
+        return Ok(());
+    }
+
+    if old_volumes
+        .iter()
+        .all(|old| old.has_probe_in(SnapshotState::Completed))
+    {
+        return Err(Action::Stop {
+            why: text![
+                "too few of the old volumes of {name} have an etcd that could start, so nothing \
+                 was undone"
+            ],
+            probes: probes_of_the_undo(run),
+        });
+    }
+
+    let pending = old_volumes
+        .iter()
+        .filter_map(|old| old.probe)
+        .find(|probe| probe.state == SnapshotState::Pending);
+    let has_waited_enough = pending.is_none() || now.duration_since(job.since) > WAIT_WHILE_DOWN;
+    let is_api_down = !record.has(Milestone::Quorum) && run.control_plane().is_kept_down();
+    // No restored etcd is at stake then, so unchecked volumes are better than nodes that stay down.
+    if is_api_down && has_waited_enough {
+        return Ok(());
+    }
+    if let Some(pending) = pending {
+        return Err(Action::wait(format!("EBS copies the probe {}", pending.id)));
+    }
+    Err(Action::Stop {
+        why: text![
+            "EC2 took snapshots of too few old volumes of {name} to check them, so nothing was \
+             undone"
+        ],
+        probes: probes_of_the_undo(run),
+    })
+}
+
+/// Takes a probe of each retired old volume. Anything may have happened to those.
+fn probe_old_volumes(run: Run<'_>) -> Due<Vec<OldVolume<'_>>> {
+    let Run {
+        observed,
+        record,
+        job,
+        settings,
+        ..
+    } = run;
+    // The record still goes forward, but these probes are also the baseline of the undo.
+    let probes = Probes {
+        observed,
+        record,
+        way: Way::Back,
+        kind: ProbeKind::BeforeStart,
+    };
+    let since = job.since.checked_sub(PROBE_HOLDS_FOR).unwrap_or(job.since);
+    let mut old_volumes = Vec::new();
+    let mut to_take = Vec::new();
+    for old in run.volumes().old_volumes() {
+        if !old.volume.is_retired() {
+            continue;
+        }
+        let id = &old.volume.id;
+        let newest = probes.taken_since(id, since).pop();
+        if newest.is_none() && !observed.not_snapshotted.contains(id) {
+            to_take.push(probes.new_probe(id, settings));
+        }
+        old_volumes.push(OldVolume {
+            lineage: old.member.lineage,
+            probe: newest,
+        });
+    }
+    try_all(to_take)?;
+    Ok(old_volumes)
+}
+
+/// What an undo that does not begin has to delete. The recovery's own probes stay, because it may
+/// go on.
+fn probes_of_the_undo(run: Run<'_>) -> Vec<SnapshotId> {
+    probes::all_of(run.observed, run.record, Way::Back)
+}

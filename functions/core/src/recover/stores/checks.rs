@@ -1,0 +1,117 @@
+//! What in a store would make etcd-manager destroy the data on which the members start.
+
+use super::versions::Versions;
+use crate::contract::advice::{Shell, Text, Tool};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::links;
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::recovery::record::Record;
+use crate::recover::observed::Observed;
+use crate::recover::observed::stores::Store;
+use crate::text;
+
+/// What is in the way if the nodes start in the record's direction. The snapshots [to
+/// read](Versions::snapshots_to_read) must be read.
+pub(crate) fn refusals(observed: &Observed, record: &Record) -> Vec<Refusal> {
+    let mut refusals = against_any_data(observed, record);
+    refusals.extend(against_these_data(observed, record));
+    refusals
+}
+
+/// What is in the way in the store of any etcd cluster that will start, whichever data it has.
+fn against_any_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
+    let starting = observed.starting_etcd_clusters(record);
+    let mut refusals = Vec::new();
+    for (name, store) in observed
+        .stores
+        .iter()
+        .filter(|(name, _)| starting.contains(name))
+    {
+        let store = match store {
+            Ok(store) => store,
+            Err(why) => {
+                refusals.push(unfit(text![
+                    "the store of {name} cannot be read: {why}. Check --store"
+                ]));
+                continue;
+            }
+        };
+        for key in &store.control.commands {
+            refusals.push(waiting_command(store, key));
+        }
+        if !store.control.has_created {
+            refusals.push(missing_marker(store));
+        }
+    }
+    refusals
+}
+
+/// The specs that do not fit the data: by their number of members, or else by their version of
+/// etcd.
+fn against_these_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
+    let mut refusals = Vec::new();
+    for (name, store) in &observed.stores {
+        let Ok(store) = store else { continue };
+        // Without its marker, it may be another store altogether.
+        if !store.control.has_created {
+            continue;
+        }
+        let mismatch = other_members(record, name, store)
+            .or_else(|| Versions { observed, record }.mismatch(name));
+        refusals.extend(mismatch.map(unfit));
+    }
+    refusals
+}
+
+fn unfit(message: Text) -> Refusal {
+    Refusal::new(RefusalKind::StoreNotEtcdManagers, message)
+}
+
+fn waiting_command(Store { place, bucket, .. }: &Store, key: &str) -> Refusal {
+    let message = text![
+        "a command waits in {place}. etcd-manager would carry it out at its start, and replace \
+         all data. Delete it: ",
+        Shell::new(Tool::Aws, ["s3", "rm", &format!("s3://{bucket}/{key}")]),
+    ];
+    Refusal::new(RefusalKind::CommandPending, message)
+}
+
+fn missing_marker(Store { place, .. }: &Store) -> Refusal {
+    unfit(text![
+        "{place} lacks `control/etcd-cluster-created`, or it is empty. etcd-manager would move \
+         all data away, and start an empty etcd. Check --store. If the store is right, write that \
+         file (",
+        links::WHAT_DESTROYS_A_HEALTHY_ETCD_CLUSTER,
+        ")"
+    ])
+}
+
+/// Why the spec does not fit the members of a restored etcd cluster.
+fn other_members(record: &Record, name: &EtcdCluster, store: &Store) -> Option<Text> {
+    let in_data = record.intent.etcd.get(name)?.members.len();
+    // A recovery that is only withdrawn leaves this etcd cluster lost.
+    if record.is_only_withdrawn() {
+        return None;
+    }
+    let place = &store.place;
+    let in_spec = match &store.spec {
+        Ok(spec) => spec.members,
+        Err(why) => {
+            return Some(text![
+                "the spec in {place} cannot be read, so etcd-manager would not start etcd: {why}"
+            ]);
+        }
+    };
+    if in_spec == in_data {
+        return None;
+    }
+    let mismatch = if record.undo.is_some() {
+        format!("the old volumes have {in_data}. Change")
+    } else {
+        format!("the recovery point has {in_data}. Take another point, or change")
+    };
+    Some(text![
+        "the spec in {place} has {in_spec} members, and {mismatch} the cluster's spec and let \
+         kops write it to the store"
+    ])
+}

@@ -1,0 +1,313 @@
+//! Compares the version of etcd in a store's spec with that of the data on which the members will
+//! start.
+//!
+//! etcd-manager reads the spec when it becomes the leader, so at the latest when the nodes are
+//! replaced. It upgrades data by one minor version in place. For any other difference, it moves the
+//! data away, and builds a new etcd from a dump.
+//!
+//! So a cluster can run with a spec that would destroy it at its next start. That is why an etcd
+//! cluster that is not restored is checked too, and so are the old volumes of an undo.
+
+use std::cmp::Reverse;
+
+use crate::contract::advice::Text;
+use crate::contract::links;
+use crate::contract::recover::Way;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdCluster, VolumeId};
+use crate::model::ec2::printable;
+use crate::model::recovery::record::Record;
+use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::model::store::version::{is_newer_minor, upgrades_in_place};
+use crate::recover::action::{Action, Due, try_all};
+use crate::recover::observed::stores::Store;
+use crate::recover::observed::{Observed, Settings};
+use crate::recover::probes::{self, ProbeKind, Probes};
+use crate::text;
+
+/// The versions of one recovery, in the record's direction.
+#[derive(Clone, Copy)]
+pub(crate) struct Versions<'a> {
+    pub observed: &'a Observed,
+    pub record: &'a Record,
+}
+
+/// An etcd cluster whose spec can be read.
+struct Specified<'a> {
+    name: &'a EtcdCluster,
+    store: &'a Store,
+    /// The version of etcd in the spec.
+    version: &'a str,
+}
+
+/// The data on which an etcd cluster will start.
+enum Data<'a> {
+    /// These snapshots of the recovery point.
+    Point(Vec<&'a Snapshot>),
+    /// These volumes from before the recovery.
+    Old(Vec<&'a VolumeId>),
+    /// These volumes, which it has now.
+    Own(Vec<&'a VolumeId>),
+}
+
+/// A snapshot, and the version of etcd that was read in it.
+struct Reading<'a> {
+    snapshot: &'a Snapshot,
+    version: &'a str,
+}
+
+impl Reading<'_> {
+    /// Whether it shows the version that its volume has now. A snapshot from before the spec was
+    /// written may not: the spec may have named a newer version in between.
+    fn is_conclusive(&self, store: &Store) -> bool {
+        let is_probe = self.snapshot.ours().is_none();
+        is_probe
+            || store
+                .spec_written
+                .is_some_and(|written| self.snapshot.started > written)
+    }
+}
+
+impl<'a> Versions<'a> {
+    /// The snapshots that are read before a run begins or goes on.
+    pub(crate) fn snapshots_to_read(self) -> Vec<&'a Snapshot> {
+        let mut snapshots = Vec::new();
+        for etcd_cluster in self.specified() {
+            match self.data(etcd_cluster.name) {
+                Data::Point(of_point) => snapshots.extend(of_point),
+                Data::Old(volumes) | Data::Own(volumes) => {
+                    let newest = self.readable_snapshots(&volumes).into_iter().next();
+                    snapshots.extend(newest);
+                }
+            }
+        }
+        snapshots
+    }
+
+    /// Probes the volumes whose version no recovery point shows for certain. As soon as one probe
+    /// of an etcd cluster shows it, the others are not waited for.
+    pub(crate) fn probe_unknown_versions(self, settings: &Settings) -> Due {
+        let mut to_take = Vec::new();
+        let mut taken = Vec::new();
+        for volume in self.volumes_of_unknown_version() {
+            let probes = self.probes_before_start(volume);
+            if probes.is_empty() && !self.observed.not_snapshotted.contains(volume) {
+                to_take.push(self.probes(ProbeKind::Version).new_probe(volume, settings));
+            }
+            taken.extend(probes);
+        }
+        try_all(to_take)?;
+        probes::read(self.observed, taken.iter().copied())?;
+        if let Some(Snapshot { id, volume, .. }) = taken
+            .iter()
+            .find(|probe| probe.state == SnapshotState::Pending)
+        {
+            return Err(Action::wait_with_help(
+                text!["EBS copies the probe {id}, which shows the version of etcd on {volume}"],
+                "If you know that the store's spec is not older than etcd's data, add \
+                 --skip-store-check",
+            ));
+        }
+        // If no probe shows an etcd, there are no data that the spec could harm.
+        Ok(())
+    }
+
+    /// Why etcd-manager would not keep the data of this etcd cluster, as far as they were read.
+    pub(super) fn mismatch(self, name: &EtcdCluster) -> Option<Text> {
+        let etcd_cluster = self
+            .specified()
+            .into_iter()
+            .find(|specified| specified.name == name)?;
+        let (data_have, remedy) = match self.data(name) {
+            Data::Point(snapshots) => {
+                let version = self
+                    .versions_in(&snapshots)
+                    .find(|version| !upgrades_in_place(version, etcd_cluster.version))?;
+                (
+                    format!("the recovery point has {version}"),
+                    "Take another point, or write".to_owned(),
+                )
+            }
+            Data::Old(volumes) => {
+                let version = self.unfit_version_on(&volumes, &etcd_cluster)?;
+                (
+                    format!("the old volumes have {version}"),
+                    "First write".to_owned(),
+                )
+            }
+            Data::Own(volumes) => {
+                let version = self.unfit_version_on(&volumes, &etcd_cluster)?;
+                let remedy = match self.record.way() {
+                    Way::Forward => format!("Restore {name} too, or write"),
+                    Way::Back => "First write".to_owned(),
+                };
+                (format!("the volumes of {name} have {version}"), remedy)
+            }
+        };
+        let place = &etcd_cluster.store.place;
+        let in_spec = printable::value(etcd_cluster.version);
+        Some(text![
+            "the spec in {place} names etcd {in_spec}, and {data_have}. etcd-manager would move \
+             these data away, and build a new etcd from a dump. {remedy} their version into the \
+             spec (",
+            links::AFTER_A_FAILED_UPGRADE_OF_ETCD,
+            ")"
+        ])
+    }
+
+    /// The warnings that etcd-manager will upgrade the restored data. After a failed upgrade,
+    /// nobody wants that.
+    pub(crate) fn upgrade_warnings(self) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for Specified { name, version, .. } in self.specified() {
+            let Data::Point(snapshots) = self.data(name) else {
+                continue;
+            };
+            let Some(in_data) = self
+                .versions_in(&snapshots)
+                .find(|in_data| is_newer_minor(version, in_data))
+            else {
+                continue;
+            };
+            let in_spec = printable::value(version);
+            let message = text![
+                "the recovery point of {name} has etcd {in_data}, and its store's spec names \
+                 {in_spec}. etcd-manager will upgrade the restored data as soon as the members \
+                 run. To stay on {in_data}, follow ",
+                links::AFTER_A_FAILED_UPGRADE_OF_ETCD
+            ];
+            warnings.push(
+                self.observed
+                    .id_of(name)
+                    .warning(WarningType::EtcdWillUpgrade, message),
+            );
+        }
+        warnings
+    }
+
+    fn specified(self) -> Vec<Specified<'a>> {
+        let mut specified = Vec::new();
+        for (name, store) in &self.observed.stores {
+            if let Ok(store) = store
+                && let Ok(spec) = &store.spec
+            {
+                specified.push(Specified {
+                    name,
+                    store,
+                    version: &spec.etcd_version,
+                });
+            }
+        }
+        specified
+    }
+
+    fn data(self, name: &EtcdCluster) -> Data<'a> {
+        let Self { observed, record } = self;
+        let members = record.members_of(name);
+        if members.is_empty() {
+            let volumes = observed.live_volumes(name);
+            return Data::Own(volumes.into_iter().map(|volume| &volume.id).collect());
+        }
+        if record.way() == Way::Forward {
+            let snapshots = members
+                .iter()
+                .filter_map(|member| observed.snapshot(member.snapshot));
+            return Data::Point(snapshots.collect());
+        }
+        // A recovery that is only withdrawn leaves this etcd cluster lost.
+        if record.is_only_withdrawn() {
+            return Data::Old(Vec::new());
+        }
+        let old = members.iter().flat_map(|member| member.old);
+        Data::Old(old.filter(|id| observed.volume(id).is_some()).collect())
+    }
+
+    /// The volumes of the etcd clusters that start on volumes of their own, and of which no
+    /// conclusive snapshot was read.
+    fn volumes_of_unknown_version(self) -> Vec<&'a VolumeId> {
+        let mut unknown = Vec::new();
+        for Specified { name, store, .. } in self.specified() {
+            let (Data::Old(volumes) | Data::Own(volumes)) = self.data(name) else {
+                continue;
+            };
+            let is_known = self
+                .newest_reading(&volumes)
+                .is_some_and(|reading| reading.is_conclusive(store));
+            if !is_known {
+                unknown.extend(volumes);
+            }
+        }
+        unknown
+    }
+
+    /// The version of etcd on these volumes, if etcd-manager would not keep data of that version.
+    fn unfit_version_on(
+        self,
+        volumes: &[&VolumeId],
+        etcd_cluster: &Specified<'_>,
+    ) -> Option<&'a str> {
+        let reading = self.newest_reading(volumes)?;
+        let is_unfit = if reading.is_conclusive(etcd_cluster.store) {
+            !upgrades_in_place(reading.version, etcd_cluster.version)
+        } else {
+            // An upgrade may have followed an older snapshot, so that one only shows a spec to be
+            // too old.
+            is_newer_minor(reading.version, etcd_cluster.version)
+        };
+        is_unfit.then_some(reading.version)
+    }
+
+    /// The newest snapshot of these volumes in which a version was read.
+    fn newest_reading(self, volumes: &[&VolumeId]) -> Option<Reading<'a>> {
+        self.readable_snapshots(volumes)
+            .into_iter()
+            .find_map(|snapshot| {
+                let version = self.version_in(snapshot)?;
+                Some(Reading { snapshot, version })
+            })
+    }
+
+    /// The snapshots of these volumes that can be read, the newest first: probes, and those of
+    /// recovery points.
+    fn readable_snapshots(self, volumes: &[&VolumeId]) -> Vec<&'a Snapshot> {
+        let is_of_a_point =
+            |snapshot: &&Snapshot| volumes.contains(&&snapshot.volume) && snapshot.ours().is_some();
+        let mut snapshots: Vec<&Snapshot> = self
+            .observed
+            .snapshots
+            .iter()
+            .filter(is_of_a_point)
+            .collect();
+        for volume in volumes {
+            snapshots.extend(self.probes_before_start(volume));
+        }
+        snapshots.retain(|snapshot| snapshot.unready().is_none());
+        snapshots.sort_by_key(|snapshot| Reverse(snapshot.started));
+        snapshots
+    }
+
+    /// The probes of a volume that were taken before the nodes started, for whatever reason.
+    fn probes_before_start(self, volume: &VolumeId) -> Vec<&'a Snapshot> {
+        let mut probes = self.probes(ProbeKind::BeforeStart).of(volume);
+        probes.extend(self.probes(ProbeKind::Version).of(volume));
+        probes
+    }
+
+    fn probes(self, kind: ProbeKind) -> Probes<'a> {
+        Probes::new(self.observed, self.record, kind)
+    }
+
+    fn versions_in(self, snapshots: &[&Snapshot]) -> impl Iterator<Item = &'a str> {
+        snapshots
+            .iter()
+            .filter_map(move |snapshot| self.version_in(snapshot))
+    }
+
+    fn version_in(self, snapshot: &Snapshot) -> Option<&'a str> {
+        self.observed
+            .found
+            .get(&snapshot.id)?
+            .etcd_version
+            .as_deref()
+    }
+}

@@ -1,0 +1,99 @@
+//! The cut-over of an undo: the members lose the new volumes, and get their old ones back.
+
+use std::collections::BTreeMap;
+
+use super::generations::Volumes;
+use super::retiring::{Retiree, write_first};
+use crate::model::ec2::ids::VolumeId;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::recovery::record::Milestone;
+use crate::model::restore_marks::parking::{TagChange, discovery, give_back};
+use crate::recover::action::{Action, Call, Due, call_all};
+use crate::text;
+
+impl<'a> Volumes<'a> {
+    /// A call like those that give the old volumes their tags back, to ask EC2 whether it would
+    /// allow them. Policies treat the members alike, so one is enough.
+    pub(crate) fn cut_back_calls_to_ask(self) -> Due<Vec<Call>> {
+        Ok(self
+            .give_backs()?
+            .into_iter()
+            .take(1)
+            .map(Call::Retag)
+            .collect())
+    }
+
+    /// Whether the members find what they found before the recovery, and nothing else.
+    pub(crate) fn is_cut_back(self) -> bool {
+        self.with_restored_data()
+            .iter()
+            .all(|volume| discovery(&volume.tags).is_empty())
+            && self
+                .old_volumes()
+                .iter()
+                .all(|old| !old.volume.is_retired())
+    }
+
+    /// Gives the members their old volumes back.
+    pub(crate) fn cut_back(self) -> Due {
+        // This comes first, so that no member ever finds volumes of both generations.
+        self.retire_all(
+            self.with_restored_data()
+                .into_iter()
+                .map(Retiree::without_replacement),
+        )?;
+        let changes = self.give_backs()?;
+        write_first(&changes)?;
+        call_all(changes.into_iter().map(Call::Retag))
+    }
+
+    /// What an undo retires: the new volumes, and after the cut-over all others that a member would
+    /// find except its old one. A member that has joined on a blank volume has the restored etcd's
+    /// data too.
+    fn with_restored_data(self) -> Vec<&'a Volume> {
+        let Self {
+            observed, record, ..
+        } = self;
+        let mut volumes: Vec<&Volume> = record
+            .new_volumes()
+            .filter_map(|id| observed.volume(id))
+            .collect();
+        if record.had_going_forward(Milestone::Cut) {
+            for name in record.intent.etcd.keys() {
+                volumes.extend(observed.live_volumes(name));
+            }
+        }
+        let each_once: BTreeMap<&VolumeId, &Volume> = volumes
+            .into_iter()
+            .map(|volume| (&volume.id, volume))
+            .collect();
+        each_once
+            .into_values()
+            .filter(|volume| !record.is_old_volume(&volume.id))
+            .collect()
+    }
+
+    /// What is left to do to give the retired old volumes their tags back.
+    fn give_backs(self) -> Due<Vec<TagChange>> {
+        let mut changes = Vec::new();
+        for old in self.old_volumes() {
+            let volume = old.volume;
+            if !volume.is_retired() {
+                continue;
+            }
+            let Some(mut change) = give_back(volume) else {
+                let id = &volume.id;
+                return Err(Action::stop(text![
+                    "the tags that were saved on {id} cannot be read. Write kops' tags by hand, \
+                     and remove ours"
+                ]));
+            };
+            if tags::has(&volume.tags, &change.write) {
+                change.write.clear();
+            }
+            changes.push(change);
+        }
+        Ok(changes)
+    }
+}

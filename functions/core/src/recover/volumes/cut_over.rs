@@ -1,0 +1,161 @@
+//! The cut-over: the members lose their old volumes, and get the new ones, stage by stage.
+
+use std::collections::BTreeMap;
+
+use super::generations::{MemberVolume, Volumes};
+use super::retiring::{Retiree, write_first};
+use crate::contract::advice::Shell;
+use crate::model::ec2::ids::VolumeId;
+use crate::model::kops::discovery::claimants;
+use crate::model::recovery::record::{FIRST_STAGE, RecordedMember};
+use crate::model::restore_marks::parking::discovery;
+use crate::recover::action::{Action, Call, Due};
+use crate::text;
+
+impl Volumes<'_> {
+    /// Calls like those of the cut-over, to ask EC2 whether it would allow them. Policies treat the
+    /// members alike, so one new volume and one old one are enough.
+    pub(crate) fn cut_over_calls_to_ask(self) -> Due<Vec<Call>> {
+        let blueprints = self.blueprints().map_err(Action::stop)?;
+        let mut calls = Vec::new();
+        if let Some(new) = self.new_volumes().first()
+            && let Some(blueprint) = blueprints.get(new.member.snapshot)
+        {
+            calls.push(Call::Retag(blueprint.tagging(new.volume)));
+        }
+        if let Some(old) = self.old_volumes().first() {
+            calls.push(Call::Retag(self.retirement(&replaced(old))?));
+        }
+        Ok(calls)
+    }
+
+    /// Whether the members of the first stage find their new volumes, and nobody finds an old one.
+    pub(crate) fn is_cut_over(self) -> bool {
+        let finds_only_its_new_volume = |member: &RecordedMember<'_>| {
+            let found = claimants(&self.observed.volumes, &member.lineage).map(|volume| &volume.id);
+            found.eq(member.new)
+        };
+        let members = self.record.members();
+        let mut first_stage = members.iter().filter(|member| member.stage == FIRST_STAGE);
+        first_stage.all(finds_only_its_new_volume)
+            && self
+                .old_volumes()
+                .iter()
+                .all(|old| discovery(&old.volume.tags).is_empty())
+    }
+
+    /// Retires all that a restored member would find except its new volume: the old volumes, and
+    /// blank ones that kops has made since.
+    pub(crate) fn retire_all_but_the_new(self) -> Due {
+        let Self {
+            observed, record, ..
+        } = self;
+        let mut retirees: BTreeMap<&VolumeId, Retiree<'_>> = BTreeMap::new();
+        for name in record.intent.etcd.keys() {
+            let members = record.members_of(name);
+            for live in observed.live(name) {
+                // The volume of a member that the restored etcd does not know names the first
+                // member's new volume.
+                let own = members
+                    .iter()
+                    .find(|member| member.lineage.member.as_str() == live.member);
+                let replaced_by = own.or(members.first()).and_then(|member| member.new);
+                retirees.insert(
+                    &live.volume.id,
+                    Retiree {
+                        volume: live.volume,
+                        replaced_by,
+                    },
+                );
+            }
+        }
+        // An old volume that has lost only some of its tags is not live any more, but not retired
+        // yet.
+        for old in self.old_volumes() {
+            retirees.insert(&old.volume.id, replaced(&old));
+        }
+        retirees.retain(|id, _| !record.is_new_volume(id));
+        self.retire_all(retirees.into_values())
+    }
+
+    /// Terraform gives retired volumes their tags back. No restored member may meet one that runs
+    /// on them.
+    pub(crate) fn keep_old_volumes_retired(self) -> Due {
+        let old_volumes = self.old_volumes();
+        // This comes first, or the node that replaces the terminated one would attach them again.
+        self.retire_all(old_volumes.iter().map(replaced))?;
+        for MemberVolume { member, volume } in &old_volumes {
+            if self.record.is_attached_since_the_cut(volume)
+                && let Some(node) = volume.attached_to.first()
+            {
+                let id = &volume.id;
+                let lineage = &member.lineage;
+                return Err(Action::stop(text![
+                    "{id}, the old volume of {lineage}, is attached to {node}. An etcd on it must \
+                     not meet the restored members. Terminate that instance at once: ",
+                    Shell::terminate([node]),
+                ]));
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives the members of a stage their new volumes.
+    pub(crate) fn tag_stage(self, stage: usize) -> Due {
+        let mut to_tag = Vec::new();
+        let mut superseded = Vec::new();
+        for new in self.new_volumes() {
+            let is_tagged = new.is_found_by_its_member() && new.volume.waits_for().is_none();
+            if new.member.stage != stage || is_tagged {
+                continue;
+            }
+            // If kops has made a blank volume for a waiting member, etcd-manager may have let the
+            // member join on that already. Then it keeps the blank one.
+            if stage > FIRST_STAGE && self.finds_another_volume(&new.member) {
+                superseded.push(Retiree::without_replacement(new.volume));
+            } else {
+                to_tag.push(new);
+            }
+        }
+        self.retire_all(superseded)?;
+        if to_tag.is_empty() {
+            return Ok(());
+        }
+
+        let blueprints = self.blueprints().map_err(Action::stop)?;
+        let mut taggings = Vec::new();
+        let mut labellings = Vec::new();
+        for MemberVolume { member, volume } in to_tag {
+            let Some(blueprint) = blueprints.get(member.snapshot) else {
+                continue;
+            };
+            taggings.push(blueprint.tagging(volume));
+            let labelling = blueprint.labelling(volume);
+            if !labelling.write.is_empty() || !labelling.take.is_empty() {
+                labellings.push(Call::Retag(labelling));
+            }
+        }
+        write_first(&taggings)?;
+        // The labels are tried before the recovery's marks are removed, because only the marks lead
+        // a later run here. A policy may refuse a label, and no program needs one.
+        Err(Action::Call {
+            asked: Vec::new(),
+            optional: labellings,
+            needed: taggings.into_iter().map(Call::Retag).collect(),
+        })
+    }
+
+    /// Whether the member would find a volume that is not its new one.
+    fn finds_another_volume(self, member: &RecordedMember<'_>) -> bool {
+        claimants(&self.observed.volumes, &member.lineage)
+            .any(|volume| member.new != Some(&volume.id))
+    }
+}
+
+/// An old volume, to be retired in favour of its member's new one.
+fn replaced<'a>(old: &MemberVolume<'a>) -> Retiree<'a> {
+    Retiree {
+        volume: old.volume,
+        replaced_by: old.member.new,
+    }
+}

@@ -1,0 +1,117 @@
+//! The old volumes of a recovery and its new ones, as EC2 lists them now.
+
+use jiff::Timestamp;
+
+use crate::contract::advice::{Text, join};
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::claims;
+use crate::model::recovery::record::{FIRST_STAGE, Milestone, Record, RecordedMember};
+use crate::recover::observed::{Observed, Settings};
+use crate::text;
+
+/// The volumes of one recovery.
+#[derive(Clone, Copy)]
+pub(crate) struct Volumes<'a> {
+    pub observed: &'a Observed,
+    pub record: &'a Record,
+    pub settings: &'a Settings,
+    pub now: Timestamp,
+}
+
+/// An old or a new volume, with its member.
+pub(crate) struct MemberVolume<'a> {
+    pub member: RecordedMember<'a>,
+    pub volume: &'a Volume,
+}
+
+impl MemberVolume<'_> {
+    /// Whether it has the tags by which its member finds it.
+    pub(super) fn is_found_by_its_member(&self) -> bool {
+        claims(&self.volume.tags, &self.member.lineage)
+    }
+}
+
+impl<'a> Volumes<'a> {
+    /// The new volumes, without those that have failed, are gone or were retired.
+    pub(super) fn new_volumes(self) -> Vec<MemberVolume<'a>> {
+        let mut volumes = Vec::new();
+        for member in self.record.members() {
+            if let Some(volume) = member.usable_new_volume(&self.observed.volumes) {
+                volumes.push(MemberVolume { member, volume });
+            }
+        }
+        volumes
+    }
+
+    /// The old volumes that still exist, retired or not.
+    pub(crate) fn old_volumes(self) -> Vec<MemberVolume<'a>> {
+        let mut volumes = Vec::new();
+        for member in self.record.members() {
+            for volume in member.old.iter().filter_map(|id| self.observed.volume(id)) {
+                volumes.push(MemberVolume {
+                    member: member.clone(),
+                    volume,
+                });
+            }
+        }
+        volumes
+    }
+
+    /// Whether the members still have their old volumes, and no node can have run restored data. An
+    /// undo then has no reason to stop a node, or to wait for one.
+    ///
+    /// No tag changes before a milestone `Cut`. Whoever writes that milestone looks at the record
+    /// again before she acts, and so does whoever begins an undo. So at least one of two operators
+    /// sees the other.
+    pub(crate) fn are_as_found(self) -> bool {
+        !self.record.had_either_way(Milestone::Cut) && !self.is_any_new_volume_live()
+    }
+
+    /// Whether an undo has to change a group. It need not if the recovery has neither stopped a
+    /// node nor given one a new volume.
+    pub(crate) fn does_undo_touch_nodes(self) -> bool {
+        self.record.has_come_to_the_nodes() || !self.are_as_found()
+    }
+
+    /// Whether a member would find one of the new volumes, or a control-plane node has one already.
+    fn is_any_new_volume_live(self) -> bool {
+        let is_on_a_node = |volume: &Volume| {
+            self.observed
+                .nodes
+                .iter()
+                .any(|node| volume.attached_to.contains(&node.id))
+        };
+        self.new_volumes()
+            .iter()
+            .any(|new| new.is_found_by_its_member() || is_on_a_node(new.volume))
+    }
+
+    /// Names a new volume that somebody else has tagged or attached before its time. It may have
+    /// other data by now, or have met a member that it must not meet.
+    pub(crate) fn tampering(self) -> Option<Text> {
+        for new in self.new_volumes() {
+            let permits_its_tags = if new.member.stage == FIRST_STAGE {
+                Milestone::Cut
+            } else {
+                Milestone::Quorum
+            };
+            if self.record.has(permits_its_tags) {
+                continue;
+            }
+            let id = &new.volume.id;
+            let what = if new.volume.is_attached() {
+                format!("attached {id} to {}", join(&new.volume.attached_to))
+            } else if new.is_found_by_its_member() {
+                format!("given {id} kops' tags")
+            } else {
+                continue;
+            };
+            let lineage = &new.member.lineage;
+            return Some(text![
+                "somebody else has {what}, the new volume of {lineage}. It cannot be trusted any \
+                 more: undo this recovery, and begin another"
+            ]);
+        }
+        None
+    }
+}

@@ -1,0 +1,172 @@
+//! Makes the new volumes, after the surviving members have got a snapshot.
+
+use std::collections::BTreeMap;
+
+use super::generations::Volumes;
+use crate::contract::advice::Text;
+use crate::model::ec2::ids::{EtcdCluster, SnapshotId, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::recovery::record::RestoredEtcdCluster;
+use crate::model::restoration::blueprint::Blueprint;
+use crate::model::restoration::overrides::Overrides;
+use crate::model::snapshot::Snapshot;
+use crate::recover::action::{Action, Call, Due, NewSnapshot, call_all, try_all};
+use crate::recover::restoration::{Restoration, RestoredMember};
+use crate::recover::survivors;
+use crate::text;
+
+impl Volumes<'_> {
+    /// Snapshots the members that have survived a loss. Their data are newer than the recovery
+    /// point.
+    pub(crate) fn snapshot_survivors(self) -> Due {
+        let Self {
+            observed,
+            record,
+            settings,
+            now,
+        } = self;
+        let mut due: Vec<Volume> = Vec::new();
+        for restored in record.intent.etcd.values() {
+            for id in restored.survivors.iter().flatten() {
+                if !self.has_survivor_snapshot(id) && !observed.not_snapshotted.contains(id) {
+                    due.extend(observed.volume(id).cloned());
+                }
+            }
+        }
+
+        let mut snapshots = Vec::new();
+        for new in survivors::snapshots(
+            &due,
+            &record.id,
+            &settings.restore.clusters,
+            &settings.backup,
+            now,
+        ) {
+            let mut tags = new.tags_without_labels();
+            tags.insert(record.survivor_key(), new.lineage.member.to_string());
+            snapshots.push(NewSnapshot {
+                description: new.description.to_string(),
+                volume: new.volume,
+                tags,
+            });
+        }
+        try_all(snapshots)
+    }
+
+    /// Whether this recovery has taken a snapshot of a surviving volume.
+    fn has_survivor_snapshot(self, volume: &VolumeId) -> bool {
+        self.observed
+            .snapshots
+            .iter()
+            .filter(|snapshot| snapshot.volume == *volume)
+            .filter_map(Snapshot::ours)
+            .any(|snapshot| snapshot.request == self.record.id.as_str())
+    }
+
+    /// Makes the volumes, names them in the record, and waits until they can be used.
+    pub(crate) fn make(self) -> Due {
+        let Self {
+            observed, record, ..
+        } = self;
+        if record.made.is_none() {
+            // Only EC2's responses say which volumes are ours. So a new run repeats the calls of
+            // one that has died, and the client tokens lead to the same volumes.
+            let mut calls = Vec::new();
+            for (snapshot, blueprint) in self.blueprints().map_err(Action::stop)? {
+                if !observed.created.contains_key(&snapshot) {
+                    calls.push(Call::Create(Box::new(blueprint.new)));
+                }
+            }
+            call_all(calls)?;
+
+            let made: Vec<&VolumeId> = record
+                .snapshots()
+                .filter_map(|snapshot| observed.created.get(snapshot))
+                .collect();
+            return Err(Action::record(record.volumes_tags(&made)));
+        }
+        for new in self.new_volumes() {
+            let Volume {
+                id, zone, state, ..
+            } = new.volume;
+            if *state == VolumeState::Creating {
+                return Err(Action::wait(text!["EC2 is making {id} in {zone}"]));
+            }
+        }
+        Ok(())
+    }
+
+    /// The new volumes, by their snapshots. The error says why one cannot be made.
+    pub(crate) fn blueprints(self) -> Result<BTreeMap<SnapshotId, Blueprint>, Text> {
+        let mut blueprints = BTreeMap::new();
+        for (name, restored) in &self.record.intent.etcd {
+            for mut blueprint in self.blueprints_of(name, restored)? {
+                hide_from_kops(&mut blueprint);
+                blueprints.insert(blueprint.new.snapshot.clone(), blueprint);
+            }
+        }
+        for member in self.record.members() {
+            if !blueprints.contains_key(member.snapshot) {
+                return Err(format!(
+                    "{} of {} is gone, or no longer counts",
+                    member.snapshot, member.lineage
+                )
+                .into());
+            }
+        }
+        Ok(blueprints)
+    }
+
+    fn blueprints_of(
+        self,
+        name: &EtcdCluster,
+        restored: &RestoredEtcdCluster,
+    ) -> Result<Vec<Blueprint>, Text> {
+        let Self {
+            observed,
+            record,
+            settings,
+            ..
+        } = self;
+        let restoration = Restoration {
+            id: &record.id,
+            etcd_cluster: &observed.id_of(name),
+            slot: Slot::at(restored.point),
+            volumes: &observed.volumes,
+            snapshots: &observed.snapshots,
+            encryption: observed.encryption.as_ref(),
+            settings: &settings.restore,
+        };
+        let mut members = Vec::new();
+        for (member, intent) in &restored.members {
+            members.push(RestoredMember {
+                member: member.clone(),
+                snapshot: intent.snapshot.clone(),
+                stage: intent.stage,
+                old: intent.old.clone(),
+            });
+        }
+        let overrides = Overrides {
+            size: restored.size,
+            initialization_rate: record.intent.rate,
+            ..Overrides::default()
+        };
+        restoration
+            .blueprints(&members, &overrides)
+            .map_err(|refusal| refusal.message)
+    }
+}
+
+/// Gives a new volume another `Name` than its member's, until the cut-over. Otherwise kops would
+/// take it for a lost one, and give it all tags, beside a surviving member and before its stage.
+/// Now kops makes a blank one, which does no harm.
+fn hide_from_kops(blueprint: &mut Blueprint) {
+    if let Some(name) = blueprint.new.tags.get_mut(tags::NAME) {
+        *name = format!("recovery of {name}")
+            .chars()
+            .take(tags::MOST_VALUE)
+            .collect();
+    }
+}

@@ -1,0 +1,243 @@
+//! From a request to a result: shows what a recovery would do, has it confirmed, and runs it.
+
+use std::io::{self, IsTerminal, Write};
+
+use etcd_backup_core::contract::advice::{Remedy, Text};
+use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::contract::{links, restore};
+use etcd_backup_core::recover::{self, Answer, Call, Outcome, Proposal, Proposed, Request, Way};
+use etcd_backup_core::text;
+
+use super::screen;
+use crate::aws::failure::{Failure, Meaning};
+use crate::aws::time;
+use crate::cli::output::{ask, print};
+use crate::cli::screen::{Screen, Tone};
+use crate::cli::session::Session;
+use crate::operations::Stopped;
+use crate::workflows::recover::{RENEW_CREDENTIALS, Recovery};
+
+/// What the flags say about beginning.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Consent {
+    /// `--dry-run`
+    OnlyShow,
+    /// `--yes`
+    Given,
+    MustAsk,
+}
+
+/// One run of the command.
+pub(super) struct Dialogue<'a> {
+    pub(super) recovery: Recovery<'a>,
+    pub(super) request: Request,
+    pub(super) session: &'a Session,
+}
+
+/// Why a recovery does not begin.
+enum NotBegun {
+    /// This is the result: a refusal, or the report of one that has ended.
+    Answered(Box<Answer>),
+    Failed(Stopped),
+}
+
+impl From<Answer> for NotBegun {
+    fn from(answer: Answer) -> Self {
+        Self::Answered(Box::new(answer))
+    }
+}
+
+impl Dialogue<'_> {
+    pub(super) async fn hold(mut self, consent: Consent) -> Result<Answer, Stopped> {
+        let confirmed = match self.get_confirmation(consent).await {
+            Ok(proposal) => proposal,
+            Err(NotBegun::Answered(answer)) => return Ok(*answer),
+            Err(NotBegun::Failed(stopped)) => return Err(stopped),
+        };
+        let session = self.session;
+        let advise = |advice: Text| {
+            session.spinner.clear();
+            // The recovery goes on if nobody reads this.
+            drop(print(
+                &mut io::stderr(),
+                &Screen::new(Tone::Attention, advice),
+                session,
+            ));
+        };
+        Ok(Box::pin(self.recovery.run(confirmed, &advise)).await)
+    }
+
+    /// The proposal that may be carried out now.
+    async fn get_confirmation(&mut self, consent: Consent) -> Result<Proposal, NotBegun> {
+        let shown = self.propose().await?;
+        if consent == Consent::OnlyShow {
+            return Err(shown.answer.into());
+        }
+        if consent == Consent::MustAsk && !io::stdin().is_terminal() {
+            let refusal = Refusal::new(
+                RefusalKind::NotConfirmed,
+                "nobody can confirm this without a terminal",
+            );
+            return Err(Answer {
+                outcome: Outcome::Refused,
+                refusals: vec![refusal],
+                ..shown.answer
+            }
+            .into());
+        }
+        // The recovery goes on if nobody reads this.
+        drop(self.show(&shown));
+        let confirmed = if consent == Consent::MustAsk {
+            self.ask_operator(&shown).await?
+        } else {
+            shown
+        };
+
+        let updates = confirmed
+            .asked
+            .iter()
+            .filter(|call| is_asked_by_an_update(call));
+        if let Err(failure) = self.recovery.ask(updates).await {
+            return Err(self.not_permitted(failure, Some(&confirmed)));
+        }
+        Ok(confirmed)
+    }
+
+    fn show(&self, proposal: &Proposal) -> io::Result<()> {
+        self.session.spinner.clear();
+        print(
+            &mut io::stderr(),
+            &screen::proposal(&proposal.answer, time::now()),
+            self.session,
+        )?;
+        writeln!(io::stderr())
+    }
+
+    async fn ask_operator(&mut self, shown: &Proposal) -> Result<Proposal, NotBegun> {
+        let typed = ask("To go on, type the cluster's name: ").await;
+        if !typed.eq_ignore_ascii_case(&shown.answer.cluster) {
+            return Err(self.refused(Refusal::new(
+                RefusalKind::NotConfirmed,
+                "that is not the cluster's name",
+            )));
+        }
+        // She may have thought for an hour, and somebody else may have begun.
+        let present = self.propose().await?;
+        if !present.record.restores_the_same(&shown.record) {
+            let why = text![
+                "the recovery point has changed since you were asked. To see the new one, ",
+                Remedy::again()
+            ];
+            return Err(self.refused(Refusal::new(RefusalKind::PlanChanged, why)));
+        }
+        Ok(present)
+    }
+
+    /// What can be confirmed. It changes nothing.
+    async fn propose(&mut self) -> Result<Proposal, NotBegun> {
+        let proposed = Box::pin(self.recovery.propose(&self.request)).await;
+        let observed = &self.recovery.observed;
+        let proposal = match proposed {
+            Ok(Proposed::Ready(proposal)) => *proposal,
+            Ok(Proposed::Ended(record)) => return Err(recover::repeated(observed, &record).into()),
+            Ok(Proposed::Refused(_)) if observed.etcd_clusters().is_empty() => {
+                return Err(self.no_such_cluster().await);
+            }
+            Ok(Proposed::Refused(refusals)) => {
+                return Err(recover::refused(&observed.cluster, self.way(), refusals).into());
+            }
+            Ok(Proposed::Read(_)) => unreachable!("a recovery reads what is asked for"),
+            Err(failure) => return Err(self.not_permitted(failure, None)),
+        };
+        let dry_runs = proposal
+            .asked
+            .iter()
+            .filter(|call| !is_asked_by_an_update(call));
+        if let Err(failure) = self.recovery.ask(dry_runs).await {
+            return Err(self.not_permitted(failure, Some(&proposal)));
+        }
+        Ok(proposal)
+    }
+
+    /// The refusal for a cluster of which nothing was found. A list knows the names that are alike.
+    async fn no_such_cluster(&self) -> NotBegun {
+        let event = restore::Event {
+            cluster: Some(self.recovery.observed.cluster.to_string()),
+            ..restore::Event::default()
+        };
+        let warnings = match self.session.list(event).await {
+            Ok(listed) => listed.answer.warnings,
+            Err(stopped) => return NotBegun::Failed(stopped),
+        };
+        let why = Text::join(warnings.into_iter().map(|warning| warning.message), ". ");
+        self.refused(Refusal::new(RefusalKind::NoSuchRecoveryPoint, why))
+    }
+
+    /// A call has failed before the first change. That is a refusal, unless the failure may pass.
+    fn not_permitted(&self, failure: Failure, proposal: Option<&Proposal>) -> NotBegun {
+        if failure.meaning == Meaning::Expired {
+            return NotBegun::Failed(Stopped::outside(text![
+                "nothing was changed: ",
+                RENEW_CREDENTIALS,
+                ". ",
+                failure.message
+            ]));
+        }
+        if failure.is_passing() {
+            return NotBegun::Failed(Stopped::outside(text![
+                "nothing was changed: ",
+                failure.message,
+                "; ",
+                Remedy::again()
+            ]));
+        }
+        let mut message = failure.message;
+        if failure.meaning == Meaning::Denied {
+            message.push(text![
+                ". A recovery needs the stack's managed policy, and guard rails must trust your \
+                 role (",
+                links::PERMISSIONS_OF_RECOVER,
+                ")"
+            ]);
+        }
+        message.push(text![". ", way_with_fewer_permissions(proposal)]);
+        self.refused(Refusal::new(RefusalKind::NotPermitted, message))
+    }
+
+    fn refused(&self, refusal: Refusal) -> NotBegun {
+        recover::refused(&self.recovery.observed.cluster, self.way(), vec![refusal]).into()
+    }
+
+    fn way(&self) -> Way {
+        if self.request.undo {
+            Way::Back
+        } else {
+            Way::Forward
+        }
+    }
+}
+
+/// Auto Scaling has no dry runs. It can only be asked by a real update that changes nothing, and
+/// that is not sent before the operator has confirmed.
+fn is_asked_by_an_update(call: &Call) -> bool {
+    matches!(call, Call::Resize { .. })
+}
+
+/// Names `plan` and `apply`. For a recovery that has not begun, it has their commands.
+fn way_with_fewer_permissions(proposal: Option<&Proposal>) -> Text {
+    match proposal {
+        Some(Proposal { record, answer, .. })
+            if answer.began.is_none() && answer.way == Way::Forward =>
+        {
+            text![
+                "With --invoke, `plan` and `apply` use the stack's permissions. ",
+                recover::by_hand(record)
+            ]
+        }
+        _ => text![
+            "`plan` and `apply` need less, and with --invoke only the stack's permissions (",
+            links::RESTORE,
+            ")"
+        ],
+    }
+}

@@ -1,0 +1,352 @@
+//! The loop of a confirmed recovery: look, decide, act.
+
+use std::time::Duration;
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::error::Refusal;
+use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_core::model::recovery::consistency::LAG;
+use etcd_backup_core::recover::{
+    self, Action, Answer, Call, CurrentPhase, Job, Next, Observed, Phase, Proposal, Settings, Stop,
+    Way,
+};
+use etcd_backup_core::text;
+use jiff::{SignedDuration, Timestamp};
+use tokio::time::sleep;
+
+use super::recovery::{FailedCall, Recovery};
+use super::streak::{LongWait, Streak};
+use crate::aws::failure::{Failure, Meaning};
+use crate::operations::sink::Progress;
+
+/// The pause between two looks while the recovery keeps the API down, and before a call is
+/// repeated.
+const SHORT_PAUSE: Duration = Duration::from_secs(1);
+/// The pause between two looks at other times.
+const LONG_PAUSE: Duration = Duration::from_secs(3);
+/// How long a call is repeated that fails for now, or has no effect.
+const REPEATED_FOR: SignedDuration = SignedDuration::from_mins(15);
+
+/// The beginning of the message about credentials that have expired.
+pub(crate) const RENEW_CREDENTIALS: &str =
+    "your AWS credentials have expired. Renew them, and run the same command";
+
+/// A function of the core that makes the next action.
+type Decide = fn(&Observed, &Job, &Settings, Timestamp) -> Next;
+
+/// Shows the operator advice while a run waits.
+type Advise<'a> = &'a dyn Fn(Text);
+
+/// Why a run did not get to its end.
+enum Interruption {
+    /// It waited in vain, or something is in its way.
+    GaveUp(Text),
+    /// It may not begin, and has changed nothing.
+    Refused(Vec<Refusal>),
+    /// It can make no call any more.
+    CredentialsExpired(Text),
+}
+
+impl From<Failure> for Interruption {
+    fn from(failure: Failure) -> Self {
+        if failure.meaning == Meaning::Expired {
+            return Self::CredentialsExpired(text![RENEW_CREDENTIALS, ". ", failure.message]);
+        }
+        Self::GaveUp(failure.message)
+    }
+}
+
+impl Interruption {
+    fn into_text(self) -> Text {
+        match self {
+            Self::GaveUp(why) | Self::CredentialsExpired(why) => why,
+            Self::Refused(refusals) => Text::join(
+                refusals.into_iter().map(|refusal| refusal.message),
+                ". Also, ",
+            ),
+        }
+    }
+}
+
+impl Recovery<'_> {
+    /// Does what the operator has confirmed, until it has ended or has to stop.
+    pub(crate) async fn run(&mut self, proposal: Proposal, advise: Advise<'_>) -> Answer {
+        let mut job = Job {
+            id: proposal.record.id,
+            way: proposal.answer.way,
+            since: self.ec2.now(),
+            current: None,
+        };
+        let mut answer = match self
+            .begin_and_drive(&proposal.begin, &mut job, advise)
+            .await
+        {
+            Ok(()) => self.ended(&job),
+            Err(Interruption::Refused(refusals)) => {
+                recover::refused(&self.observed.cluster, job.way, refusals)
+            }
+            Err(Interruption::CredentialsExpired(why)) => self.stopped(
+                &job,
+                Stop {
+                    why,
+                    nodes_stay_down: None,
+                },
+            ),
+            Err(Interruption::GaveUp(why)) => self.give_up(&job, why, advise).await,
+        };
+
+        let was_warned_of_status_checks = proposal
+            .answer
+            .warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::StatusChecksUnknown);
+        if !was_warned_of_status_checks {
+            answer
+                .warnings
+                .extend(self.observed.status_checks.warning());
+        }
+        answer.warnings.extend(self.given_up.iter().map(warning_of));
+        answer
+    }
+
+    async fn begin_and_drive(
+        &mut self,
+        begin: &[Call],
+        job: &mut Job,
+        advise: Advise<'_>,
+    ) -> Result<(), Interruption> {
+        for call in begin {
+            self.make_needed(std::slice::from_ref(call)).await?;
+        }
+        self.drive(recover::next, job, advise).await?;
+        // The core has had all probes deleted that EC2 lists. An old listing may lack some.
+        let left_over = self.probes.iter().cloned().collect();
+        self.delete_probes(left_over).await;
+        Ok(())
+    }
+
+    /// Lets the nodes run again if that is safe, and reports the stop.
+    async fn give_up(&mut self, job: &Job, why: Text, advise: Advise<'_>) -> Answer {
+        // The phase has not ended, so it is not shown as passed.
+        let mut giving_up = Job {
+            current: None,
+            ..job.clone()
+        };
+        let given_back = self
+            .drive(recover::after_giving_up, &mut giving_up, advise)
+            .await;
+        let nodes_stay_down = given_back.err().map(Interruption::into_text);
+        self.stopped(
+            job,
+            Stop {
+                why,
+                nodes_stay_down,
+            },
+        )
+    }
+
+    fn ended(&self, job: &Job) -> Answer {
+        match self
+            .observed
+            .records()
+            .iter()
+            .find(|record| record.id == job.id)
+        {
+            Some(record) => recover::ended(&self.observed, record),
+            None => self.stopped(
+                job,
+                Stop {
+                    why: "its record is gone".into(),
+                    nodes_stay_down: None,
+                },
+            ),
+        }
+    }
+
+    fn stopped(&self, job: &Job, stop: Stop) -> Answer {
+        recover::stopped(&self.observed, job, stop, &self.settings, self.ec2.now())
+    }
+
+    /// Does what `decide` says, until that is done or has to stop.
+    ///
+    /// The loop always ends. The core limits each wait, and this limits how long the same call is
+    /// repeated, whether it fails or has no effect.
+    async fn drive(
+        &mut self,
+        decide: Decide,
+        job: &mut Job,
+        advise: Advise<'_>,
+    ) -> Result<(), Interruption> {
+        let mut same_action = Streak::Empty;
+        let mut same_failure = Streak::Empty;
+        let mut long_wait = LongWait::new();
+        loop {
+            let Next { phase, action } = match self.look_and_decide(decide, job).await {
+                Ok(next) => next,
+                Err(failure) => {
+                    self.pause_or_fail(failure, &mut same_failure).await?;
+                    continue;
+                }
+            };
+            match action {
+                Action::Done => {
+                    self.leave_phase(job, self.ec2.now());
+                    return Ok(());
+                }
+                Action::Stop { why, probes } => {
+                    self.delete_probes(probes).await;
+                    return Err(Interruption::GaveUp(why));
+                }
+                Action::Refuse { refusals, probes } => {
+                    self.delete_probes(probes).await;
+                    return Err(Interruption::Refused(refusals));
+                }
+                Action::Read(_) | Action::Call { .. } | Action::Wait { .. } | Action::Adopt(_) => {}
+            }
+
+            self.enter_phase(job, phase);
+            if let Some(advice) = long_wait.advice(&action, self.ec2.now()) {
+                advise(advice);
+            }
+            if let Some(repeated_for) = same_action.again(action.clone(), self.ec2.now())
+                && !matches!(action, Action::Wait { .. })
+            {
+                sleep(SHORT_PAUSE).await;
+                // If the call has failed, its failure is the better reason to give up.
+                if repeated_for > REPEATED_FOR && same_failure.is_empty() {
+                    let why =
+                        "AWS accepts a change, and does not show it. Does something else undo it?";
+                    return Err(Interruption::GaveUp(why.into()));
+                }
+            }
+            match self.act(action, job, phase).await {
+                Ok(()) => same_failure = Streak::Empty,
+                Err(failure) => self.pause_or_fail(failure, &mut same_failure).await?,
+            }
+        }
+    }
+
+    /// Pauses before the next try, unless the failure has lasted too long.
+    ///
+    /// Every failure gets a second try. A second operator may have been faster, and then the next
+    /// look leads to another action. Or a request has expired on its way, while the laptop slept.
+    async fn pause_or_fail(
+        &self,
+        failure: Failure,
+        same_failure: &mut Streak<Meaning>,
+    ) -> Result<(), Failure> {
+        if let Some(has_lasted) = same_failure.again(failure.meaning, self.ec2.now()) {
+            let may_pass = failure.is_passing() && failure.meaning != Meaning::Expired;
+            if !may_pass || has_lasted > REPEATED_FOR {
+                return Err(failure);
+            }
+        }
+        self.sink.progress(Progress::Waiting(&failure.message));
+        sleep(SHORT_PAUSE).await;
+        Ok(())
+    }
+
+    async fn look_and_decide(&mut self, decide: Decide, job: &Job) -> Result<Next, Failure> {
+        let phase = job.phase().unwrap_or(Phase::Prepare);
+        self.look(phase).await?;
+
+        // The core would ask for a second snapshot if it did not see the one that was just taken.
+        let listed = &self.observed.snapshots;
+        self.unlisted.retain(|id, taken| {
+            let is_listed = listed.iter().any(|snapshot| snapshot.id == *id);
+            !is_listed && taken.elapsed() < LAG.unsigned_abs()
+        });
+        if let Some(snapshot) = self.unlisted.keys().next() {
+            let action = Action::Wait {
+                why: text!["EC2 does not list {snapshot} yet"],
+                help: None,
+            };
+            return Ok(Next { phase, action });
+        }
+        Ok(decide(&self.observed, job, &self.settings, self.ec2.now()))
+    }
+
+    /// Carries out an action after which the loop goes on.
+    async fn act(&mut self, action: Action, job: &mut Job, phase: Phase) -> Result<(), Failure> {
+        match action {
+            Action::Read(snapshots) => self.read(&snapshots).await?,
+            Action::Call {
+                asked,
+                optional,
+                needed,
+            } => {
+                self.ask(&asked).await?;
+                self.try_optional(&optional).await;
+                self.make_needed(&needed).await?;
+            }
+            Action::Wait { why, .. } => {
+                self.sink.progress(Progress::Waiting(&why));
+                sleep(pause_in(phase)).await;
+            }
+            Action::Adopt(other) => job.id = other,
+            Action::Stop { .. } | Action::Refuse { .. } | Action::Done => {}
+        }
+        Ok(())
+    }
+
+    /// If this is another phase than the run's present one: shows that one as passed, and this one
+    /// as begun.
+    fn enter_phase(&self, job: &mut Job, phase: Phase) {
+        if job.phase() == Some(phase) {
+            return;
+        }
+        let now = self.ec2.now();
+        self.leave_phase(job, now);
+        job.current = Some(CurrentPhase { phase, since: now });
+        self.sink.progress(Progress::Doing(title(phase, job.way)));
+    }
+
+    /// Shows the run's present phase as passed.
+    fn leave_phase(&self, job: &mut Job, now: Timestamp) {
+        if let Some(CurrentPhase { phase, since }) = job.current.take() {
+            let seconds = now.duration_since(since).as_secs().max(0);
+            self.sink
+                .progress(Progress::Passed(title(phase, job.way), seconds));
+        }
+    }
+}
+
+/// A run looks more often while the API is down only because it has not acted yet.
+fn pause_in(phase: Phase) -> Duration {
+    match phase {
+        Phase::Stop | Phase::GiveBack | Phase::CutOver => SHORT_PAUSE,
+        Phase::Prepare | Phase::Start | Phase::Join | Phase::CleanUp => LONG_PAUSE,
+    }
+}
+
+fn title(phase: Phase, way: Way) -> &'static str {
+    match (phase, way) {
+        (Phase::Prepare, Way::Forward) => "Make the new volumes",
+        (Phase::Prepare, Way::Back) => "Check the old volumes",
+        (Phase::Stop, _) => "Stop the control-plane nodes",
+        (Phase::GiveBack, _) => "Give the groups their sizes back",
+        (Phase::CutOver, _) => "Give the members their volumes",
+        (Phase::Start, _) => "Start new nodes, until etcd has a quorum",
+        (Phase::Join, _) => "Let the other members join",
+        (Phase::CleanUp, _) => "Delete the probes",
+    }
+}
+
+/// The warning about an optional call that was given up.
+fn warning_of(FailedCall { call, failure }: &FailedCall) -> Warning {
+    match call {
+        Call::Snapshot(new) => Warning::new(
+            WarningType::NotExamined,
+            format!("{} got no snapshot: {failure}", new.volume),
+        ),
+        Call::Delete(probe) => Warning::new(
+            WarningType::DeletionRefused,
+            format!("the probe {probe} is left: {failure}"),
+        ),
+        // The only other optional calls write labels.
+        _ => Warning::new(
+            WarningType::LabelsRefused,
+            format!("a new volume has other custom tags than the old one: {failure}"),
+        ),
+    }
+}

@@ -1,0 +1,271 @@
+//! Observes a cluster: everything once, and from then on what a recovery changes.
+
+use std::time::Duration;
+
+use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::status_checks::StatusChecks;
+use etcd_backup_core::model::ec2::tags;
+use etcd_backup_core::model::restore_marks::id::RestoreId;
+use etcd_backup_core::model::snapshot::Snapshot;
+use etcd_backup_core::recover::{
+    self, Group, Launch, Lifecycle, Observed, Phase, Proposed, Request,
+};
+use etcd_backup_etcd::{Depth, Unreadable};
+use futures::future::{join_all, try_join_all};
+use futures::{StreamExt, stream};
+use tokio::time::Instant;
+
+use super::recovery::Recovery;
+use super::stores::ReadStores;
+use crate::aws::autoscaling::LaunchSource;
+use crate::aws::failure::{Failure, Meaning};
+use crate::blocks::examined;
+use crate::operations::sink::Progress;
+
+/// The snapshots that are read at once. Each keeps up to 96 MiB of blocks.
+const READ_AT_ONCE: usize = 3;
+/// How long the reading of one may take. A log of 500 MB takes ten minutes at 7 Mbit/s.
+const READ_WITHIN: Duration = Duration::from_mins(15);
+/// How often the snapshots that a proposal could not read are read again. One block that fails ends
+/// a reading.
+const READ_AGAIN: u32 = 5;
+
+impl Recovery<'_> {
+    /// Looks at everything, and reads the snapshots that decide. It changes nothing, and never
+    /// answers with [`Proposed::Read`].
+    pub(crate) async fn propose(&mut self, request: &Request) -> Result<Proposed, Failure> {
+        self.sink.progress(Progress::LISTING);
+        self.observe_everything().await?;
+        let mut failed_readings = 0;
+        loop {
+            let id = RestoreId::new(self.ec2.now(), fastrand::u32(..));
+            let proposed = recover::propose(&self.observed, request, &self.settings, &id);
+            let Proposed::Read(snapshots) = proposed else {
+                return Ok(proposed);
+            };
+            self.sink
+                .progress(Progress::Doing("Reading a recovery point"));
+            if let Err(failure) = self.read(&snapshots).await {
+                if !failure.is_passing() || failed_readings == READ_AGAIN {
+                    return Err(failure);
+                }
+                // The core asks again for those that are still unread.
+                failed_readings += 1;
+            }
+        }
+    }
+
+    /// Lists everything, in two rounds of calls. What was read in snapshots stays known.
+    async fn observe_everything(&mut self) -> Result<(), Failure> {
+        let ec2 = &self.ec2;
+        let cluster = &self.observed.cluster;
+        // A recovery can do without these two.
+        let encryption = async { Ok(ec2.default_encryption().await.ok()) };
+        let status_checks = async { Ok(ec2.status_checks().await) };
+        let (snapshots, volumes, groups, nodes, instances, encryption, status_checks) = tokio::try_join!(
+            Box::pin(ec2.snapshots_of_cluster(cluster)),
+            Box::pin(ec2.volumes_of_cluster(cluster)),
+            Box::pin(self.auto_scaling.groups(cluster)),
+            Box::pin(ec2.nodes(cluster)),
+            Box::pin(ec2.instances_of(cluster)),
+            Box::pin(encryption),
+            Box::pin(status_checks),
+        )?;
+        let (groups, launch_sources): (Vec<Group>, Vec<_>) = groups.into_iter().unzip();
+        let found = std::mem::take(&mut self.observed.found);
+        self.observed = Observed {
+            volumes,
+            snapshots,
+            encryption,
+            groups,
+            nodes,
+            instances,
+            status_checks,
+            found,
+            ..Observed::of(cluster.clone())
+        };
+        self.observe_what_those_name(&launch_sources).await
+    }
+
+    /// The second round: volumes that have lost their tags, what the groups would launch, and the
+    /// stores. `launch_sources` are in the order of the observed groups.
+    async fn observe_what_those_name(
+        &mut self,
+        launch_sources: &[Option<LaunchSource>],
+    ) -> Result<(), Failure> {
+        let observed = &self.observed;
+        let mut unlisted = observed.named_volumes();
+        unlisted.retain(|id| !observed.volumes.iter().any(|volume| volume.id == *id));
+        let launches = observed
+            .groups
+            .iter()
+            .zip(launch_sources)
+            .filter(|(group, _)| group.is_control_plane(&observed.cluster))
+            .map(async |(group, source)| {
+                Ok((group.name.clone(), self.launch(source.as_ref()).await?))
+            });
+        let (untagged, launches, stores) = tokio::try_join!(
+            Box::pin(self.ec2.volumes_by_id(&unlisted)),
+            try_join_all(launches),
+            Box::pin(self.read_stores()),
+        )?;
+        self.observed.volumes.extend(untagged);
+        self.observed.launches = launches.into_iter().collect();
+        self.observed.stores = stores;
+        Ok(())
+    }
+
+    /// Lists what may have changed, in one round of calls.
+    pub(super) async fn look(&mut self, phase: Phase) -> Result<(), Failure> {
+        let ec2 = &self.ec2;
+        let cluster = &self.observed.cluster;
+        let (snapshots, volumes, groups, nodes, stores, status_checks) = tokio::try_join!(
+            Box::pin(ec2.snapshots_of_recoveries(cluster)),
+            Box::pin(ec2.volumes_of_cluster(cluster)),
+            Box::pin(self.auto_scaling.groups(cluster)),
+            Box::pin(ec2.nodes(cluster)),
+            Box::pin(self.stores_if_they_matter(phase)),
+            Box::pin(async { Ok(self.status_checks_if_they_matter(phase).await) }),
+        )?;
+        let groups = groups
+            .into_iter()
+            .map(|(group, _launch_source)| self.with_failed_launch(group));
+        self.observed.groups = join_all(groups).await;
+        self.observed.volumes = volumes;
+        self.observed.nodes = nodes;
+        self.observed.stores.extend(stores);
+        match status_checks {
+            // What was impaired a moment ago still counts.
+            Some(StatusChecks {
+                unknown: Some(why), ..
+            }) => self.observed.status_checks.unknown = Some(why),
+            Some(status_checks) => self.observed.status_checks = status_checks,
+            None => {}
+        }
+        self.merge_snapshots(snapshots);
+        Ok(())
+    }
+
+    /// The stores matter until the nodes start.
+    async fn stores_if_they_matter(&self, phase: Phase) -> Result<ReadStores, Failure> {
+        if phase > Phase::CutOver {
+            return Ok(ReadStores::new());
+        }
+        self.read_stores().await
+    }
+
+    async fn read_stores(&self) -> Result<ReadStores, Failure> {
+        let Some(stores) = &self.stores else {
+            return Ok(ReadStores::new());
+        };
+        stores
+            .read_all(&self.observed.cluster, self.observed.etcd_clusters())
+            .await
+    }
+
+    /// The status checks matter until the nodes are stopped.
+    async fn status_checks_if_they_matter(&self, phase: Phase) -> Option<StatusChecks> {
+        // Checks that hang would slow down every look. So they are not tried again once the API is
+        // down.
+        let were_read = self.observed.status_checks.unknown.is_none();
+        if phase == Phase::Prepare || (phase == Phase::Stop && were_read) {
+            return Some(self.ec2.status_checks().await);
+        }
+        None
+    }
+
+    /// Adds its last failed launch to a group of the control plane that lacks an instance.
+    async fn with_failed_launch(&self, mut group: Group) -> Group {
+        let staying = group
+            .members
+            .iter()
+            .filter(|member| member.lifecycle == Lifecycle::Staying)
+            .count();
+        if staying < group.size.desired as usize && group.is_control_plane(&self.observed.cluster) {
+            // It only explains a wait, so it may be missing.
+            group.failure = self
+                .auto_scaling
+                .failure(&group.name)
+                .await
+                .unwrap_or_default();
+        }
+        group
+    }
+
+    /// Takes over a listing that has only the probes and the snapshots with records. The other
+    /// known snapshots stay.
+    fn merge_snapshots(&mut self, listed: Vec<Snapshot>) {
+        let known = &mut self.observed.snapshots;
+        // A probe that is not listed any more was deleted.
+        let is_probe = |snapshot: &Snapshot| {
+            snapshot.tags.contains_key(tags::PROBE) && snapshot.ours().is_none()
+        };
+        known.retain(|snapshot| !is_probe(snapshot));
+        for mut snapshot in listed {
+            if let Some(index) = known.iter().position(|before| before.id == snapshot.id) {
+                // A listing may be older than the one before. Nobody removes a tag of a record, so
+                // those that were seen stay.
+                for (key, value) in known.swap_remove(index).tags {
+                    if key.starts_with(tags::RECOVERY_PREFIX) {
+                        snapshot.tags.entry(key).or_insert(value);
+                    }
+                }
+            }
+            known.push(snapshot);
+        }
+    }
+
+    /// What a group would launch from this template or configuration.
+    async fn launch(&self, source: Option<&LaunchSource>) -> Result<Launch, Failure> {
+        match source {
+            Some(LaunchSource::Template { id, version }) => {
+                self.ec2.launch_of_template(id, version).await
+            }
+            Some(LaunchSource::Configuration(name)) => {
+                match self.auto_scaling.image_of(name).await? {
+                    Some(image) => self.ec2.launch_of_image(&image, None).await,
+                    None => Ok(Launch::TemplateGone),
+                }
+            }
+            None => Ok(Launch::TemplateGone),
+        }
+    }
+
+    /// Reads the etcd in each of these snapshots. If one fails, what was read in the others is
+    /// kept.
+    pub(super) async fn read(&mut self, snapshots: &[SnapshotId]) -> Result<(), Failure> {
+        let ebs = &self.ebs;
+        let concurrency = self.ec2.concurrency();
+        let read = |id: SnapshotId| async move {
+            let deadline = Instant::now() + READ_WITHIN;
+            let examined = examined(ebs, &id, Depth::Shallow, (concurrency, deadline)).await;
+            (id, examined)
+        };
+        let readings: Vec<_> = stream::iter(snapshots.iter().cloned())
+            .map(read)
+            .buffer_unordered(READ_AT_ONCE)
+            .collect()
+            .await;
+
+        let mut result = Ok(());
+        for (id, examined) in readings {
+            match examined {
+                Ok((findings, _)) => {
+                    self.observed.found.insert(id, findings);
+                }
+                Err(Unreadable { is_passing, why }) => {
+                    let meaning = if is_passing {
+                        Meaning::Unknown
+                    } else {
+                        Meaning::Refused
+                    };
+                    result = Err(Failure {
+                        meaning,
+                        message: format!("{id} cannot be read: {why}").into(),
+                    });
+                }
+            }
+        }
+        result
+    }
+}

@@ -1,0 +1,87 @@
+//! Reads the files that control etcd-manager.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
+use etcd_backup_core::model::store::contents::Control;
+use etcd_backup_core::recover::{Store, StoreSpec};
+use etcd_backup_etcd::etcd_manager::{ClusterSpec, Listing, MOST_BYTES, Template};
+use futures::future::try_join_all;
+
+use crate::aws::clients::SdkConfig;
+use crate::aws::failure::Failure;
+use crate::aws::s3::{Place, S3};
+
+/// The store of each etcd cluster, or why it cannot be read.
+pub(super) type ReadStores = BTreeMap<EtcdCluster, Result<Store, String>>;
+
+/// etcd-manager's stores.
+pub(super) struct Stores {
+    s3: S3,
+    template: Template,
+}
+
+impl Stores {
+    pub(super) async fn new(sdk: &SdkConfig, template: Template) -> Self {
+        let s3 = S3::for_bucket(sdk, template.bucket()).await;
+        Self { s3, template }
+    }
+
+    /// Reads those of these etcd clusters. It fails only if S3 may answer a moment later. A failure
+    /// that will last is a finding about that store.
+    pub(super) async fn read_all(
+        &self,
+        cluster: &Cluster,
+        names: BTreeSet<EtcdCluster>,
+    ) -> Result<ReadStores, Failure> {
+        let read = async |name: EtcdCluster| match self.read(cluster, &name).await {
+            Ok(store) => Ok((name, Ok(store))),
+            Err(failure) if failure.is_passing() => Err(failure),
+            Err(failure) => Ok((name, Err(failure.to_string()))),
+        };
+        let stores = try_join_all(names.into_iter().map(read)).await?;
+        Ok(stores.into_iter().collect())
+    }
+
+    async fn read(&self, cluster: &Cluster, name: &EtcdCluster) -> Result<Store, Failure> {
+        let place = self.template.of(cluster.as_str(), name.as_str());
+        let objects = self.s3.list(&place.bucket, &place.control()).await?;
+        let keys_and_sizes = objects
+            .iter()
+            .map(|object| (object.key.as_str(), object.bytes));
+        let Listing {
+            has_created,
+            commands,
+            ..
+        } = Listing::of(&place, keys_and_sizes);
+
+        let spec_file = Place {
+            bucket: place.bucket.clone(),
+            key: place.spec(),
+        };
+        let listed_spec = objects.iter().find(|object| object.key == spec_file.key);
+        let spec = match listed_spec {
+            Some(_) => self.s3.get(&spec_file, MOST_BYTES as u64).await?,
+            None => None,
+        };
+        Ok(Store {
+            place: place.to_string(),
+            control: Control {
+                has_created,
+                commands,
+            },
+            spec: parse_spec(spec.as_deref()),
+            spec_written: listed_spec.and_then(|object| object.written),
+            bucket: place.bucket,
+        })
+    }
+}
+
+fn parse_spec(file: Option<&[u8]>) -> Result<StoreSpec, String> {
+    let file = file.ok_or("`control/etcd-cluster-spec` is missing")?;
+    let spec = ClusterSpec::read(file).map_err(|why| why.to_string())?;
+    Ok(StoreSpec {
+        members: usize::try_from(spec.members).unwrap_or_default(),
+        etcd_version: spec.etcd_version,
+    })
+}
