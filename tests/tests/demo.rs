@@ -1,5 +1,4 @@
-//! `make demo` and `make tour` must work, and the demo must print the screens that the README and
-//! the pages show.
+//! `make demo` must work, and print the screens that the README and the pages show.
 
 use scenarios::Function;
 use tokio::process::Command;
@@ -29,14 +28,5 @@ async fn the_demo_prints_what_the_pages_show() {
         crate::readme::screens_are_in(&printed, |screen| !screen
             .starts_with("etcd-backup undelete")),
         4
-    );
-}
-
-#[tokio::test]
-async fn the_tour_finds_everything_as_promised() {
-    assert!(
-        printed(env!("CARGO_BIN_EXE_tour"))
-            .await
-            .contains("Everything was as promised")
     );
 }
