@@ -286,7 +286,7 @@ Rules:
         AssertDescription: "Export: give an EventBus too, on which verify announces sound recovery points, or off"
 
 Mappings:
-  # infra/stack/release.py writes the address of the release's documentation here.
+  # tools/stack/release.py writes the address of the release's documentation here.
   Release: {Docs: {Address: ""}}
   # Schedules are aligned to the day, like slots. An event older than a period belongs to a past slot, and Lambda keeps
   # no event for longer than six hours. A run of 15m that needed all its time is not repeated: its retry would begin

@@ -48,7 +48,7 @@ jobs:
             ~/.cargo/registry
             target
           # We set no restore-keys. Otherwise the files of older dependencies would stay in target for ever.
-          key: ${{ matrix.target }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'infra/audit', 'infra/**/requirements*.txt') }}
+          key: ${{ matrix.target }}-${{ hashFiles('Cargo.lock', 'Cargo.toml', 'rust-toolchain.toml', 'tools/audit', 'tools/**/requirements*.txt') }}
       - if: matrix.target == 'test-etcd'
         run: sudo apt-get update && sudo apt-get install --yes etcd-server etcd-client
       - if: matrix.target == 'test-kubernetes'

@@ -1,4 +1,4 @@
-//! Runs a script of `infra/browser`, which controls a browser.
+//! Runs a script of `tools/browser`, which controls a browser.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use crate::stack;
 
 /// The folder with the scripts and their dependencies.
 pub fn folder() -> PathBuf {
-    repository().join("infra/browser")
+    repository().join("tools/browser")
 }
 
 /// Runs a script to its end.

@@ -149,7 +149,7 @@ impl ControlPlane<'_> {
     }
 
     /// Adds a group whose name begins so. `more` are fields of `Group` in
-    /// `infra/local-aws/groups.py`.
+    /// `tools/local-aws/groups.py`.
     pub async fn add_group(&self, name: &str, roles: &[&str], mut more: Value) {
         let name = format!("{name}.{}", self.kops.name);
         let own = [
@@ -320,7 +320,7 @@ impl ControlPlane<'_> {
 }
 
 impl Account {
-    /// Adds a group with these fields of `Group` in `infra/local-aws/groups.py`.
+    /// Adds a group with these fields of `Group` in `tools/local-aws/groups.py`.
     pub async fn add_group(&self, group: &Value) {
         self.control.post("groups", group).await;
     }

@@ -47,7 +47,6 @@ pub mod local_aws;
 pub mod observed;
 pub mod raw;
 pub mod stack;
-pub mod stand_in;
 pub mod tags;
 pub mod terminal;
 pub mod terraform;

@@ -39,7 +39,7 @@ impl LocalAws {
 
     fn start() -> Self {
         let python = python();
-        let server = repository().join("infra/local-aws/server.py");
+        let server = repository().join("tools/local-aws/server.py");
         let mut process = Command::new(&python)
             .arg(&server)
             .args(["--port", "0", "--until-stdin-closes"])

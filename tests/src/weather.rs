@@ -1,5 +1,5 @@
 //! Bad weather: random problems with every call of the functions in an account, as defined in
-//! `infra/local-aws/weather.py`.
+//! `tools/local-aws/weather.py`.
 
 use std::time::Duration;
 

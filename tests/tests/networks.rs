@@ -98,7 +98,7 @@ async fn the_authority_of_a_companys_proxy_is_trusted_as_by_the_aws_cli() {
     let mut proxy = Command::new(scenarios::local_aws::python());
     proxy.arg(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../infra/local-aws/inspecting_proxy.py"
+        "/../tools/local-aws/inspecting_proxy.py"
     ));
     proxy
         .arg(account.url().rsplit(':').next().unwrap())

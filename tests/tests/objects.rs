@@ -397,7 +397,7 @@ async fn validated(shell: &Terminal) -> String {
     let mut validate = Command::new(scenarios::stack::python());
     validate.arg(concat!(
         env!("CARGO_MANIFEST_DIR"),
-        "/../infra/objects/validate.py"
+        "/../tools/objects/validate.py"
     ));
     let said = validate
         .args([shell.file("all.yaml"), shell.file("all.json")])

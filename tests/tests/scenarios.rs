@@ -26,7 +26,6 @@ mod saving;
 mod screens;
 mod sequences;
 mod stack;
-mod stand_in;
 mod terminal;
 mod trial;
 mod uncounted;

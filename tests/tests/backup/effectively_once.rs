@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use scenarios::stand_in::{Arrival, Fleet, StandIn};
 use scenarios::{Function, Kops, LocalAws};
 use serde_json::json;
+use stand_in::{Arrival, Fleet, StandIn};
 
 use super::{backup, backup_with, each, hours_ago, point, pruned, scheduled};
 

@@ -1,0 +1,28 @@
+"""The Terraform example deploys a release with parameters that its template has."""
+
+import re
+import unittest
+
+import hcl2
+from documents import read
+from samtranslator.yaml_helper import yaml_parse
+
+# A release's template has this parameter instead of paths on this machine (tools/stack/release.py).
+OF_RELEASES = {"ArtifactBucket"}
+
+
+class Terraform(unittest.TestCase):
+    def test_the_example_has_the_templates_parameters(self) -> None:
+        [example] = re.findall(r"^```hcl\n(.*?)^```$", read("docs/deploy.md"), re.DOTALL | re.MULTILINE)
+        [resource] = hcl2.loads(example)["resource"]
+        [(kind, named)] = resource.items()
+        [stack] = named.values()
+        self.assertEqual(kind.strip('"'), "aws_cloudformation_stack")
+        template = yaml_parse(read("template.yaml"))
+        self.assertLessEqual(stack["parameters"].keys(), template["Parameters"].keys() | OF_RELEASES)
+        self.assertGreaterEqual(stack["parameters"].keys(), OF_RELEASES)
+        self.assertIn("CAPABILITY_IAM", str(stack["capabilities"]))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,32 @@
+# The checks that compile nothing: of the documents, the Python sources, the template and the local AWS.
+
+.PHONY: check-without-cargo check-docs check-python check-links check-template
+
+check-without-cargo: local-aws check-docs check-python target/template.checked target/local-aws.checked
+
+# The check of the template reads neither what is installed or compiled, nor the tools in Rust, nor these files.
+NOT_READ := -name node_modules -o -name __pycache__ -o -path tools/programs -o -path tools/stand-in -o -path tools/make
+
+# `make test` repeats these checks only after a change of a file that they read.
+target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
+	$(shell find infra tools \( $(NOT_READ) \) -prune -o -type f -print) | stack-tools
+	@$(MAKE) check-template
+	@mkdir -p $(@D) && touch $@
+
+target/local-aws.checked: $(wildcard tools/local-aws/*.py) | local-aws
+	$(LOCAL_AWS_PYTHON) -m unittest discover --start-directory tools/local-aws
+	@mkdir -p $(@D) && touch $@
+
+check-docs: check-tools stack-tools ## Checks the documents' links, names and commands
+	@SAM_CLI_TELEMETRY=0 $(STACK_PYTHON) -m unittest discover --start-directory tools/docs
+
+check-python: stack-tools ## Lints the Python sources, and checks their types
+	@$(STACK)/bin/ruff check --no-cache tools
+	@$(STACK)/bin/mypy --cache-dir $(TARGET)/mypy --disallow-untyped-defs --ignore-missing-imports --no-site-packages \
+		--disable-error-code import-untyped --follow-imports silent $$($(STACK)/bin/ruff check --show-files tools | grep '\.py$$')
+
+check-links: check-tools stack-tools ## Checks the links to other sites (needs the internet)
+	@cd tools/docs && $(STACK_PYTHON) -m unittest elsewhere
+
+check-template: check-tools stack-tools $(INSTALLED)/checkov/.ready ## SAM, cfn-lint, checkov, parliament, and a local deploy
+	@tools/stack/check $(STACK) $(INSTALLED)/checkov

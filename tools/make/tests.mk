@@ -1,0 +1,52 @@
+# The steps of `make test`, and the tests that need more than the local AWS or more time.
+
+.PHONY: build-tests scenarios unit-tests test-etcd test-kubernetes test-console dashboard soak
+
+# Most scenarios wait, for a function or for the local AWS.
+TEST_THREADS := 8
+
+# The tests that take longest: a function that dies at each of its calls, a million objects, days of notifications, and
+# the search through raft's elections. Of the random inputs, `make test` tries a quarter, and of the random sequences only
+# those that once broke a promise, and a few more. Those of `verify` need a machine that does little else, because its
+# deadlines decide what it reads.
+ELECTIONS := model::raft::tests::model
+LONG := dies_at in_any_weather among_a_million one_point_of_each_period verify_model $(ELECTIONS)
+
+# The same random inputs each time, so that a change fails only for what it does. `make quick` and `make soak` try others.
+test test-long: export PROPTEST_RNG_SEED = 1
+
+MOST_TESTS = $(LINTED) MODEL_CASES=6 PROPTEST_CASES=64 MAKEFLAGS= nice -n $(1) cargo test --workspace --locked $(2) -- $(LONG:%=--skip %)
+
+scenarios:
+	@RUST_TEST_THREADS=$(TEST_THREADS) $(call MOST_TESTS,0,--test scenarios)
+
+# They run while the scenarios wait, and print their results at the end. Of the tests' executables, only `scenarios` begins
+# with an s.
+unit-tests:
+	@$(call MOST_TESTS,19,--lib --test '[!s]*') > $(TARGET)/unit-tests.log 2>&1; ended=$$?; cat $(TARGET)/unit-tests.log; exit $$ended
+
+build-tests:
+	cargo fmt --all --check
+	@$(EC2_FIRST) $(LINTED) MAKEFLAGS= cargo test --workspace --locked --no-run
+
+# Needs Linux, e2fsprogs, and etcd or micromamba.
+test-etcd: check-tools local-aws $(ETCD) ## Recoveries with real etcds behind the volumes
+	$(LINTED) ETCD=$(ETCD) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds
+
+# Needs Linux, e2fsprogs, openssl and micromamba.
+test-kubernetes: check-tools local-aws $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm
+	$(LINTED) $(WITH_KUBERNETES) RUST_TEST_THREADS=6 cargo test --workspace --locked --test scenarios -- --ignored undelete:: --skip released::record
+
+# Its pictures are in target/console.
+test-console: dashboard ## A restore and its undo in the dashboard, in a browser
+	@$(TARGET)/debug/dashboard clicks $(TARGET)/console
+
+dashboard: check-tools local-aws browser build-dashboard
+
+# A soak reports the promises that backup, restore and verify break.
+# Each soak generates new sequences. SEED=7 repeats those of the soak with this seed.
+MINUTES := 10
+SEED = $(shell date +%s)
+
+soak: check-tools local-aws ## Random sequences with failures of AWS, for MINUTES=10
+	MODEL_MINUTES=$(MINUTES) MODEL_SEED=$(SEED) nice cargo test --workspace --locked --test scenarios -- --nocapture model::the_promises

@@ -1,0 +1,27 @@
+"""Checks what `etcd-backup objects get` wrote, with the tools of others, and prints the kind of each valid object:
+
+python tools/objects/validate.py objects.yaml objects.json
+"""
+
+import json
+import sys
+from pathlib import Path
+
+import yaml
+from kubernetes_validate.utils import latest_version, validate
+
+
+def main(as_yaml: Path, as_json: Path) -> None:
+    objects = list(yaml.safe_load_all(as_yaml.read_text()))
+    if objects != json.loads(as_json.read_text())["items"]:
+        raise SystemExit(f"{as_yaml} has other objects than {as_json}")
+    for one in objects:
+        group = one["apiVersion"].rpartition("/")[0]
+        # Only its cluster has the schema of a custom resource.
+        if "." not in group or group.endswith(".k8s.io"):
+            validate(one, latest_version(), strict=True)
+            print(one["kind"])
+
+
+if __name__ == "__main__":
+    main(*map(Path, sys.argv[1:]))

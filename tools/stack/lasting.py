@@ -1,0 +1,36 @@
+"""What CloudFormation cannot change in a resource without replacing it. Reads a plain template, and writes JSON:
+
+    python tools/stack/plain.py | python tools/stack/lasting.py > tests/released/0.3/lasting.json
+"""
+
+import json
+import sys
+from functools import cache
+from importlib.resources import files
+from typing import Any
+
+
+@cache
+def create_only(kind: str) -> frozenset[str]:
+    """The properties of a type that only its creation sets, by CloudFormation's own schema, which cfn-lint contains."""
+    schemas = files("cfnlint") / "data/schemas"
+    types = json.loads((schemas / "providers/us-east-1.json").read_text())
+    schema = json.loads((schemas / f"resources/{types[kind]}.json").read_text())
+    return frozenset(path.split("/")[2] for path in schema.get("createOnlyProperties", []))
+
+
+def lasting(template: dict[str, Any]) -> dict[str, dict[str, Any]]:
+    """The type and these properties of each resource."""
+    return {
+        name: {"Type": resource["Type"]}
+        | {
+            key: value
+            for key, value in resource.get("Properties", {}).items()
+            if key in create_only(resource["Type"])
+        }
+        for name, resource in template["Resources"].items()
+    }
+
+
+if __name__ == "__main__":
+    print(json.dumps(lasting(json.load(sys.stdin)), indent=2))

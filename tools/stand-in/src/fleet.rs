@@ -1,0 +1,128 @@
+//! The volumes and snapshots of many kops clusters.
+
+use jiff::{SignedDuration, Timestamp};
+use scenarios::tags::{self, Tags};
+use tokio::time::Instant;
+
+const MEMBERS: [&str; 3] = ["a", "b", "c"];
+
+/// A volume: gp3, 20 GiB, attached.
+#[derive(Clone, Debug)]
+pub struct Volume {
+    /// `vol-…`
+    pub id: String,
+    /// `eu-central-1a`
+    pub zone: String,
+    /// The master to which the volume is attached.
+    pub instance: String,
+    /// `k8s.example.com/main`
+    pub etcd_cluster: String,
+    /// The tags that kops writes.
+    pub tags: Tags,
+}
+
+/// A snapshot of one of the fleet's volumes.
+#[derive(Clone, Debug)]
+pub struct Snapshot {
+    /// `snap-…`
+    pub id: String,
+    /// The volume's id.
+    pub volume: String,
+    /// Until then it is pending. `None` for a snapshot of the past.
+    pub complete: Option<Instant>,
+    /// When the snapshot was started.
+    pub start_time: Timestamp,
+    /// The description from the request. Snapshots of the past have their own.
+    pub description: String,
+    /// The tags from the request. Snapshots of the past have their own.
+    pub tags: Tags,
+}
+
+/// The volumes and snapshots of the stand-in.
+#[derive(Clone, Debug, Default)]
+pub struct Fleet {
+    /// In the order in which EC2 lists them.
+    pub volumes: Vec<Volume>,
+    /// In the order in which EC2 lists them.
+    pub snapshots: Vec<Snapshot>,
+    begun: usize,
+}
+
+impl Fleet {
+    /// This many clusters, each with `main` and `events` of three members: six volumes.
+    pub fn of_clusters(count: usize) -> Self {
+        let mut fleet = Self::default();
+        let members = MEMBERS.map(str::to_owned);
+        for number in 0..count {
+            let cluster = format!("k8s-{number:03}.example.com");
+            for etcd in ["main", "events"] {
+                for member in MEMBERS {
+                    fleet.volumes.push(Volume {
+                        id: format!("vol-0{:016x}", fleet.volumes.len() + 1),
+                        zone: format!("eu-central-1{member}"),
+                        instance: format!("i-0{number:015x}{member}"),
+                        etcd_cluster: format!("{cluster}/{etcd}"),
+                        tags: tags::kops(&cluster, etcd, member, &members),
+                    });
+                }
+            }
+        }
+        fleet
+    }
+
+    /// Adds a completed snapshot of every volume for each of the hours before this slot (RFC 3339).
+    pub fn with_hours_before(mut self, slot: &str, hours: u32) -> Self {
+        let slot: Timestamp = slot.parse().expect("a slot is a time in RFC 3339");
+        for hour in 1..=hours {
+            let slot = slot - SignedDuration::from_hours(hour.into());
+            for volume in self.volumes.clone() {
+                let Volume { id, zone, .. } = &volume;
+                let described = format!(
+                    "id={id} type=gp3 size=20 iops=3000 throughput=125 zone={zone} encrypted=false"
+                );
+                let tags = tags::snapshot(&volume.tags, &slot.to_string(), &described);
+                let description = tags::description(&tags, "of-the-past");
+                self.add(&volume, description, tags).start_time =
+                    slot + SignedDuration::from_secs(2);
+            }
+        }
+        self
+    }
+
+    pub(super) fn volume(&self, id: &str) -> Option<&Volume> {
+        self.volumes.iter().find(|volume| volume.id == id)
+    }
+
+    /// Deletes a snapshot. Returns whether it existed.
+    pub(super) fn forget(&mut self, id: &str) -> bool {
+        self.place(id).map(|at| self.snapshots.remove(at)).is_some()
+    }
+
+    /// A snapshot's place in the list, which is in the order of ids.
+    pub(super) fn place(&self, id: &str) -> Option<usize> {
+        self.snapshots
+            .binary_search_by(|snapshot| snapshot.id.as_str().cmp(id))
+            .ok()
+    }
+
+    /// Adds a completed snapshot that was started now.
+    pub(super) fn add(
+        &mut self,
+        volume: &Volume,
+        description: String,
+        tags: Tags,
+    ) -> &mut Snapshot {
+        self.begun += 1;
+        let (id, volume) = (format!("snap-0{:016x}", self.begun), volume.id.clone());
+        let start_time = Timestamp::now();
+        self.snapshots.push(Snapshot {
+            id,
+            volume,
+            complete: None,
+            start_time,
+            description,
+            tags,
+        });
+        self.snapshots.last_mut().expect("just pushed")
+    }
+}
