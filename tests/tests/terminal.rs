@@ -2,7 +2,7 @@
 //! stack.
 
 use scenarios::terminal::{Deployed, Terminal, save};
-use scenarios::{Function, Kops, LocalAws, events};
+use scenarios::{Account, Function, Kops, LocalAws, events};
 use serde_json::{Value, json};
 
 const CLUSTER: &str = "k8s.example.com";
@@ -106,6 +106,64 @@ async fn a_plan_can_be_saved_by_any_shell_or_editor() {
     }
 }
 
+/// Each row has the arguments, the exit code, and a part of what the program must say. The order
+/// matters: a later row reads the file that an earlier one must not have written.
+fn wrong_arguments() -> Vec<(&'static str, i32, &'static str)> {
+    vec![
+        (
+            "plan --cluster K8s.example.com --etcd-cluster main",
+            1,
+            "plan --cluster k8s.example.com",
+        ),
+        (
+            "list --cluster k8s.exampel.com",
+            1,
+            "k8s.exampel.com has no recovery points",
+        ),
+        (
+            "backup --dry-run --cluster k8s.exampel.com",
+            1,
+            "no etcd volumes of a cluster k8s.exampel.com",
+        ),
+        (
+            "backup --clusters other.example.com --cluster k8s.example.com",
+            2,
+            "is not one of CLUSTERS",
+        ),
+        ("backup --retention forever", 2, "RETENTION: "),
+        ("backup --prune", 2, "add --invoke"),
+        (
+            "backup --event scheduled.json --dry-run",
+            2,
+            "the file has the field `account`",
+        ),
+        (
+            "backup --invoke --retention keep-last=1",
+            2,
+            "--retention: ",
+        ),
+        (
+            "list --save no/such/folder.json",
+            2,
+            "no/such/folder.json: ",
+        ),
+        ("bakcup", 2, "'backup'"),
+        ("list --limit few", 2, "--limit"),
+        ("apply nothing.json", 2, "nothing.json: No such file"),
+        (
+            "plan --cluster no.example.com --etcd-cluster main --save failed.json",
+            1,
+            "no.example.com",
+        ),
+        ("apply failed.json", 2, "failed.json: No such file"),
+        (
+            "apply latin.json",
+            2,
+            "latin.json: is neither UTF-8 nor UTF-16",
+        ),
+    ]
+}
+
 #[tokio::test]
 async fn what_is_missing_or_wrong_is_named() {
     let account = LocalAws::account();
@@ -130,119 +188,48 @@ async fn what_is_missing_or_wrong_is_named() {
     save(&shell.file("config"), profile, |text| {
         text.as_bytes().to_vec()
     });
-    let mut wrong = Vec::new();
-    for (shell, arguments, code, says) in [
-        (
-            &shell.clone().env("AWS_CONFIG_FILE", "config"),
-            "list --profile console",
-            1,
-            "aws login",
-        ),
+    let with_profile = shell.clone().env("AWS_CONFIG_FILE", "config");
+    let no_region = shell.clone().without("AWS_REGION");
+    let mut cases = vec![
+        (&with_profile, "list --profile console", 1, "aws login"),
         (&no_credentials, "list", 1, "No AWS credentials were found"),
-        (
-            &shell.clone().without("AWS_REGION"),
-            "list",
-            1,
-            "No region is known",
-        ),
+        (&no_region, "list", 1, "No region is known"),
         (&no_credentials, "list --profile nobody", 1, "nobody"),
-        (
-            &shell,
-            "plan --cluster K8s.example.com --etcd-cluster main",
-            1,
-            "plan --cluster k8s.example.com",
-        ),
-        (
-            &shell,
-            "list --cluster k8s.exampel.com",
-            1,
-            "k8s.exampel.com has no recovery points",
-        ),
-        (
-            &shell,
-            "backup --dry-run --cluster k8s.exampel.com",
-            1,
-            "no etcd volumes of a cluster k8s.exampel.com",
-        ),
-        (
-            &shell,
-            "backup --clusters other.example.com --cluster k8s.example.com",
-            2,
-            "is not one of CLUSTERS",
-        ),
-        (&shell, "backup --retention forever", 2, "RETENTION: "),
-        (&shell, "backup --prune", 2, "add --invoke"),
-        (
-            &shell,
-            "backup --event scheduled.json --dry-run",
-            2,
-            "the file has the field `account`",
-        ),
-        (
-            &shell,
-            "backup --invoke --retention keep-last=1",
-            2,
-            "--retention: ",
-        ),
-        (
-            &shell,
-            "list --save no/such/folder.json",
-            2,
-            "no/such/folder.json: ",
-        ),
-        (&shell, "bakcup", 2, "'backup'"),
-        (&shell, "list --limit few", 2, "--limit"),
-        (
-            &shell,
-            "apply nothing.json",
-            2,
-            "nothing.json: No such file",
-        ),
-        (
-            &shell,
-            "plan --cluster no.example.com --etcd-cluster main --save failed.json",
-            1,
-            "no.example.com",
-        ),
-        (&shell, "apply failed.json", 2, "failed.json: No such file"),
-        (
-            &shell,
-            "apply latin.json",
-            2,
-            "latin.json: is neither UTF-8 nor UTF-16",
-        ),
-    ] {
+    ];
+    for (arguments, code, says) in wrong_arguments() {
+        cases.push((&shell, arguments, code, says));
+    }
+    let mut wrong = Vec::new();
+    for (shell, arguments, code, says) in cases {
         let ran = shell.run(arguments).await;
         assert_eq!(
             (ran.code, ran.out.as_str()),
             (code, ""),
             "{arguments}: {ran:?}"
         );
-        wrong
-            .extend((!ran.words().contains(says)).then(|| format!("{arguments}: {}", ran.words())));
+        if !ran.words().contains(says) {
+            wrong.push(format!("{arguments}: {}", ran.words()));
+        }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
     assert!(account.writes().await.is_empty());
 }
 
-#[tokio::test]
-async fn a_deployed_function_gives_the_same_answer_and_its_settings_apply() {
-    let account = LocalAws::account();
-    let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
-    cluster.past_point("main", POINT).await;
+/// Serves the functions of a stack whose retention keeps only the newest point.
+async fn deploy_keeping_one_point(account: &Account) -> Deployed {
     let plan = Function::plan()
         .in_stack("plan")
-        .account(&account)
+        .account(account)
         .start()
         .await;
     let restore = Function::named("restore")
         .in_stack("restore")
-        .account(&account)
+        .account(account)
         .start()
         .await;
     let backup = Function::named("backup")
         .in_stack("backup")
-        .account(&account)
+        .account(account)
         .env("RETENTION", "keep-last=1");
     let functions = [
         ("etcd-volume-backup-plan", plan),
@@ -250,14 +237,22 @@ async fn a_deployed_function_gives_the_same_answer_and_its_settings_apply() {
         ("etcd-volume-backup-backup", backup.start().await),
         (
             "etcd-volume-backup-verify",
-            Function::named("verify").account(&account).start().await,
+            Function::named("verify").account(account).start().await,
         ),
     ];
-    let deployed = Deployed::serve(
+    Deployed::serve(
         functions,
         json!({"RETENTION": "keep-last=1", "PRUNE": "on"}),
     )
-    .await;
+    .await
+}
+
+#[tokio::test]
+async fn a_deployed_function_gives_the_same_answer_and_its_settings_apply() {
+    let account = LocalAws::account();
+    let cluster = Kops::cluster(CLUSTER).etcd(["main"]).create(&account).await;
+    cluster.past_point("main", POINT).await;
+    let deployed = deploy_keeping_one_point(&account).await;
     let shell = Terminal::of(&account).env("AWS_ENDPOINT_URL_LAMBDA", &deployed.url);
 
     let without_age = |mut listed: Value| {

@@ -95,25 +95,21 @@ async fn what_masters_prepare_is_left_out_and_what_they_make_later_changes_nothi
                 && !attacker.delete(&one.id).await
         );
     }
-    let listed = restore(&account)
-        .await
-        .invoke(json!({"mode": "list", "limit": 50}))
-        .await
-        .unwrap();
+    let before = listed_members(&account).await;
     attacker
         .snapshot(&own, "etcd-volume-backup request=later", &copied)
         .await
         .unwrap();
-    let again = restore(&account)
+    assert_eq!(listed_members(&account).await, before);
+}
+
+/// The members of each recovery point that `restore` lists.
+async fn listed_members(account: &Account) -> Vec<Value> {
+    let listed = restore(account)
         .await
         .invoke(json!({"mode": "list", "limit": 50}))
         .await
         .unwrap();
-    let points = |listed: &Value| {
-        let points = listed["recovery_points"].as_array().unwrap().iter();
-        points
-            .map(|point| point["members"].clone())
-            .collect::<Vec<_>>()
-    };
-    assert_eq!(points(&again), points(&listed));
+    let points = listed["recovery_points"].as_array().unwrap().iter();
+    points.map(|point| point["members"].clone()).collect()
 }

@@ -41,23 +41,7 @@ pub(crate) fn asked(call: &Call, tags_of: impl Fn(&str) -> Tags) -> Vec<Request>
             &of("SnapshotId"),
             &Tags::new(),
         )],
-        "CreateVolume" => {
-            let volume = on(VOLUME, "ec2:CreateVolume", &Tags::new(), &named);
-            let parent = call
-                .param("SnapshotId")
-                .map(|id| format!("arn:aws:ec2:eu-central-1::snapshot/{id}"));
-            vec![
-                parent.map_or(volume.clone(), |parent| {
-                    with(volume, "ec2:ParentSnapshot", &parent)
-                }),
-                volume_of(ACCOUNT, &of("SnapshotId")),
-                with(
-                    on(VOLUME, "ec2:CreateTags", &Tags::new(), &named),
-                    "ec2:CreateAction",
-                    "CreateVolume",
-                ),
-            ]
-        }
+        "CreateVolume" => creating_volume(call, &of("SnapshotId")),
         tagging @ ("CreateTags" | "DeleteTags") => {
             let is_snapshot = call
                 .param("ResourceId.1")
@@ -127,6 +111,26 @@ pub(crate) fn asked(call: &Call, tags_of: impl Fn(&str) -> Tags) -> Vec<Request>
             )]
         }
     }
+}
+
+/// The permissions that AWS checks for `CreateVolume` of a snapshot that has these tags.
+fn creating_volume(call: &Call, snapshot_tags: &Tags) -> Vec<Request> {
+    let named = call.tags();
+    let volume = on(VOLUME, "ec2:CreateVolume", &Tags::new(), &named);
+    let parent = call
+        .param("SnapshotId")
+        .map(|id| format!("arn:aws:ec2:eu-central-1::snapshot/{id}"));
+    vec![
+        parent.map_or(volume.clone(), |parent| {
+            with(volume, "ec2:ParentSnapshot", &parent)
+        }),
+        volume_of(ACCOUNT, snapshot_tags),
+        with(
+            on(VOLUME, "ec2:CreateTags", &Tags::new(), &named),
+            "ec2:CreateAction",
+            "CreateVolume",
+        ),
+    ]
 }
 
 /// A request to resize a group that has these tags.

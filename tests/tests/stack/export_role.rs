@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use scenarios::bucket::Bucket;
 use scenarios::contract::warns;
 use scenarios::stack::Request;
 use scenarios::tags::Tags;
@@ -98,6 +99,43 @@ async fn verifys_word_starts_an_export_and_nobody_elses() {
     );
 }
 
+/// Writes the cluster's spec under this key, and a backup of etcd-manager that is no gzip file.
+async fn put_spec_and_unsound_backup(bucket: &Bucket, spec: &str) {
+    let own = format!("{MAIN}/2026-11-23T01:45:00Z-000001");
+    for (key, bytes) in [
+        (
+            spec.to_owned(),
+            "{\"memberCount\": 1, \"etcdVersion\": \"3.5.30\"}",
+        ),
+        (format!("{own}/etcd.backup.gz"), "no gzip"),
+        (
+            format!("{own}/_etcd_backup.meta"),
+            "{\"etcdVersion\": \"3.5.16\"}",
+        ),
+    ] {
+        bucket.put(&key, bytes).await;
+    }
+}
+
+/// Checks that the scenario has reached the calls that `export` seldom makes. `spec` is the key of
+/// the cluster's spec.
+fn assert_rare_calls_were_made(questions: &[Request], spec: &str) {
+    for (action, what) in [
+        ("s3:PutObject", "/_command.json"),
+        // Whether the plan was marked as applied after all.
+        ("s3:GetObject", "/etcd-volume-backup-applied/"),
+        // Whether there is a spec.
+        ("s3:ListBucket", spec),
+        ("s3:AbortMultipartUpload", "/etcd.backup.gz"),
+    ] {
+        let is_it = |one: &Request| one.action == action && format!("{one:?}").contains(what);
+        assert!(
+            questions.iter().any(is_it),
+            "nothing asks for {action} of {what}"
+        );
+    }
+}
+
 #[tokio::test]
 async fn every_call_of_exports_lists_commands_and_looks_is_allowed_and_no_other_action_is() {
     let account = LocalAws::account();
@@ -118,20 +156,7 @@ async fn every_call_of_exports_lists_commands_and_looks_is_allowed_and_no_other_
     }
     let bucket = account.bucket("state-store").await;
     let spec = format!("{MAIN}/control/etcd-cluster-spec");
-    let own = format!("{MAIN}/2026-11-23T01:45:00Z-000001");
-    for (key, bytes) in [
-        (
-            spec.clone(),
-            "{\"memberCount\": 1, \"etcdVersion\": \"3.5.30\"}",
-        ),
-        (format!("{own}/etcd.backup.gz"), "no gzip"),
-        (
-            format!("{own}/_etcd_backup.meta"),
-            "{\"etcdVersion\": \"3.5.16\"}",
-        ),
-    ] {
-        bucket.put(&key, bytes).await;
-    }
+    put_spec_and_unsound_backup(&bucket, &spec).await;
     account.forget_calls().await;
     let export = Function::named("export")
         .account(&account)
@@ -196,20 +221,7 @@ async fn every_call_of_exports_lists_commands_and_looks_is_allowed_and_no_other_
     let questions: Vec<_> = calls
         .flat_map(|call| asked(&call, |id| tags[id].clone()))
         .collect();
-    for (action, what) in [
-        ("s3:PutObject", "/_command.json"),
-        // Whether the plan was marked as applied after all.
-        ("s3:GetObject", "/etcd-volume-backup-applied/"),
-        // Whether there is a spec.
-        ("s3:ListBucket", spec.as_str()),
-        ("s3:AbortMultipartUpload", "/etcd.backup.gz"),
-    ] {
-        let is_it = |one: &Request| one.action == action && format!("{one:?}").contains(what);
-        assert!(
-            questions.iter().any(is_it),
-            "nothing asks for {action} of {what}"
-        );
-    }
+    assert_rare_calls_were_made(&questions, &spec);
     for clusters in ["*", CLUSTER] {
         let stack = with_store(
             json!({"Clusters": clusters, "KmsKeyArns": KEY, "StoreKmsKeyArn": STORE_KEY}),

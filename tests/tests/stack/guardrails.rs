@@ -31,27 +31,31 @@ fn created(tags: &Tags, by: &str) -> Request {
     )
 }
 
-/// Each attack: its name, the attacker, the only statement that refuses it, and the request.
-fn attacks() -> Vec<(&'static str, Role, &'static str, Request)> {
-    let (none, kops) = (Tags::new(), tags::of([("KubernetesCluster", CLUSTER)]));
-    let (volume, ours) = (of_volume(CLUSTER), of_snapshot(CLUSTER));
-    let mark = |key: &str| tags::of([(key, "x")]);
-    let (point, retired, restore) = (
-        mark("etcd-backup/recovery-point"),
-        mark("etcd-backup/retired-at"),
-        mark("etcd-backup/restore"),
-    );
+/// An attack: its name, the attacker, the only statement that refuses it, and the request.
+type Attack = (&'static str, Role, &'static str, Request);
+
+fn attacks() -> Vec<Attack> {
+    let mut attacks = attacks_of_masters();
+    attacks.extend(attacks_of_masters_that_tag_anything());
+    attacks.extend(attacks_of_an_administrator());
+    attacks
+}
+
+fn mark(key: &str) -> Tags {
+    tags::of([(key, "x")])
+}
+
+fn attacks_of_masters() -> Vec<Attack> {
+    let none = Tags::new();
+    let kops = tags::of([("KubernetesCluster", CLUSTER)]);
+    let volume = of_volume(CLUSTER);
+    let ours = of_snapshot(CLUSTER);
+    let point = mark("etcd-backup/recovery-point");
+    let retired = mark("etcd-backup/retired-at");
+    let restore = mark("etcd-backup/restore");
     let snapshot = |action: &str, named: &Tags| on(SNAPSHOT, action, &ours, named);
     let untagged = |named: &Tags| on(VOLUME, "ec2:DeleteTags", &and(&kops, &restore), named);
-    let of_rule = on(
-        RULE,
-        "rbin:DeleteRule",
-        &tags::of([("etcd-backup/guardrail", "recycle-bin")]),
-        &none,
-    );
-    let public = on("*", "ec2:DisableSnapshotBlockPublicAccess", &none, &none);
-    let (csi, legacy) = (|| masters(CLUSTER), || masters_that_tag_anything(CLUSTER));
-    let admin = || Role::named("administrator", everything());
+    let csi = || masters(CLUSTER);
     vec![
         (
             "deletes a snapshot",
@@ -114,6 +118,16 @@ fn attacks() -> Vec<(&'static str, Role, &'static str, Request)> {
             "RemoveAllTags",
             untagged(&none),
         ),
+    ]
+}
+
+fn attacks_of_masters_that_tag_anything() -> Vec<Attack> {
+    let none = Tags::new();
+    let kops = tags::of([("KubernetesCluster", CLUSTER)]);
+    let ours = of_snapshot(CLUSTER);
+    let snapshot = |action: &str, named: &Tags| on(SNAPSHOT, action, &ours, named);
+    let legacy = || masters_that_tag_anything(CLUSTER);
+    vec![
         (
             "makes a snapshot the cluster's",
             legacy(),
@@ -132,6 +146,22 @@ fn attacks() -> Vec<(&'static str, Role, &'static str, Request)> {
             "TouchSnapshots",
             snapshot("ec2:CreateTags", &mark("Name")),
         ),
+    ]
+}
+
+fn attacks_of_an_administrator() -> Vec<Attack> {
+    let none = Tags::new();
+    let ours = of_snapshot(CLUSTER);
+    let snapshot = |action: &str, named: &Tags| on(SNAPSHOT, action, &ours, named);
+    let of_rule = on(
+        RULE,
+        "rbin:DeleteRule",
+        &tags::of([("etcd-backup/guardrail", "recycle-bin")]),
+        &none,
+    );
+    let public = on("*", "ec2:DisableSnapshotBlockPublicAccess", &none, &none);
+    let admin = || Role::named("administrator", everything());
+    vec![
         (
             "deletes a snapshot",
             admin(),

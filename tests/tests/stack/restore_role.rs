@@ -102,119 +102,130 @@ async fn every_call_of_an_apply_a_withdrawal_and_an_undo_is_allowed_and_no_other
 
 #[test]
 fn it_makes_marked_volumes_of_snapshots_and_tags_only_volumes_of_the_clusters() {
-    let (none, strange, volume) = (
-        Tags::new(),
-        tags::of([("Name", "a database")]),
-        of_volume(CLUSTER),
-    );
-    let retired = tags::of([("etcd-backup/retired-at", "2026-11-23T02:15:00Z")]);
+    let role = Stack::with(&json!({"Clusters": CLUSTER})).role("RestoreRole");
+    role.answers(&requests_to_make_volumes());
+    role.answers(&requests_to_change_tags());
+}
+
+/// Each row says whether the role may do it, what it is, and the request.
+fn requests_to_make_volumes() -> Vec<(bool, &'static str, Request)> {
+    let none = Tags::new();
+    let volume = of_volume(CLUSTER);
     let mark = tags::of([("etcd-backup/restore", "20261123T021500.041Z-1a2b3c4d")]);
     let marked = |cluster: &str| and(&mark, &tags::of([("KubernetesCluster", cluster)]));
     let labelled = |key: &str| and(&marked(CLUSTER), &tags::of([(key, "1")]));
     let blank = |named: &Tags| on(VOLUME, "ec2:CreateVolume", &none, named);
     let made = |named: &Tags| with(blank(named), "ec2:ParentSnapshot", SNAPSHOT);
+    vec![
+        (
+            true,
+            "a marked volume of a snapshot",
+            made(&marked(CLUSTER)),
+        ),
+        (false, "a blank volume", blank(&marked(CLUSTER))),
+        (false, "an unmarked volume", made(&volume)),
+        (false, "a volume for another cluster", made(&marked(OTHER))),
+        (
+            false,
+            "one that etcd-manager could find at once",
+            made(&and(&volume, &marked(CLUSTER))),
+        ),
+        (
+            true,
+            "one with a label that a policy asks for",
+            made(&labelled("CostCenter")),
+        ),
+        (
+            false,
+            "one by whose label kops' programs may find it",
+            made(&labelled("k8s.io/role/master")),
+        ),
+        (
+            false,
+            "one that looks retired",
+            made(&labelled("etcd-backup/retired-at")),
+        ),
+        (true, "one of no cluster, to look at", made(&mark)),
+    ]
+}
+
+/// Each row says whether the role may do it, what it is, and the request.
+fn requests_to_change_tags() -> Vec<(bool, &'static str, Request)> {
+    let none = Tags::new();
+    let strange = tags::of([("Name", "a database")]);
+    let volume = of_volume(CLUSTER);
+    let retired = tags::of([("etcd-backup/retired-at", "2026-11-23T02:15:00Z")]);
     let tagged = |volume: &Tags, named: &Tags| on(VOLUME, "ec2:CreateTags", volume, named);
     let untagged = |volume: &Tags, named: &Tags| on(VOLUME, "ec2:DeleteTags", volume, named);
-    Stack::with(&json!({"Clusters": CLUSTER}))
-        .role("RestoreRole")
-        .answers(&[
-            (
-                true,
-                "a marked volume of a snapshot",
-                made(&marked(CLUSTER)),
-            ),
-            (false, "a blank volume", blank(&marked(CLUSTER))),
-            (false, "an unmarked volume", made(&volume)),
-            (false, "a volume for another cluster", made(&marked(OTHER))),
-            (
-                false,
-                "one that etcd-manager could find at once",
-                made(&and(&volume, &marked(CLUSTER))),
-            ),
-            (
-                true,
-                "one with a label that a policy asks for",
-                made(&labelled("CostCenter")),
-            ),
-            (
-                false,
-                "one by whose label kops' programs may find it",
-                made(&labelled("k8s.io/role/master")),
-            ),
-            (
-                false,
-                "one that looks retired",
-                made(&labelled("etcd-backup/retired-at")),
-            ),
-            (true, "one of no cluster, to look at", made(&mark)),
-            (true, "a kops volume is parked", tagged(&volume, &retired)),
-            (true, "and loses its tags", untagged(&volume, &volume)),
-            (
-                true,
-                "a retired one is given back",
-                tagged(&retired, &volume),
-            ),
-            (
-                false,
-                "another cluster's volume is parked",
-                tagged(&of_volume(OTHER), &retired),
-            ),
-            (
-                false,
-                "and loses its tags",
-                untagged(&of_volume(OTHER), &of_volume(OTHER)),
-            ),
-            (
-                false,
-                "even where it bears our mark",
-                untagged(&and(&retired, &of_volume(OTHER)), &of_volume(OTHER)),
-            ),
-            (
-                true,
-                "one that is given back",
-                untagged(&and(&retired, &volume), &retired),
-            ),
-            (
-                false,
-                "another cluster's volume is made ours",
-                tagged(&of_volume(OTHER), &volume),
-            ),
-            (
-                false,
-                "our volume is made another cluster's",
-                tagged(&volume, &of_volume(OTHER)),
-            ),
-            (
-                false,
-                "so is a retired one",
-                tagged(&retired, &of_volume(OTHER)),
-            ),
-            (
-                false,
-                "a stranger's volume is made kops'",
-                tagged(&strange, &volume),
-            ),
-            (
-                false,
-                "a stranger's volume loses tags",
-                untagged(&strange, &strange),
-            ),
-            (
-                false,
-                "a stranger's is marked as retired, to be tagged next",
-                tagged(&strange, &retired),
-            ),
-            (
-                false,
-                "tags in a call of another kind",
-                with(tagged(&none, &volume), "ec2:CreateAction", "RunInstances"),
-            ),
-            (
-                false,
-                "a snapshot is tagged",
-                on(SNAPSHOT, "ec2:CreateTags", &volume, &volume),
-            ),
-        ]);
+    vec![
+        (true, "a kops volume is parked", tagged(&volume, &retired)),
+        (true, "and loses its tags", untagged(&volume, &volume)),
+        (
+            true,
+            "a retired one is given back",
+            tagged(&retired, &volume),
+        ),
+        (
+            false,
+            "another cluster's volume is parked",
+            tagged(&of_volume(OTHER), &retired),
+        ),
+        (
+            false,
+            "and loses its tags",
+            untagged(&of_volume(OTHER), &of_volume(OTHER)),
+        ),
+        (
+            false,
+            "even where it bears our mark",
+            untagged(&and(&retired, &of_volume(OTHER)), &of_volume(OTHER)),
+        ),
+        (
+            true,
+            "one that is given back",
+            untagged(&and(&retired, &volume), &retired),
+        ),
+        (
+            false,
+            "another cluster's volume is made ours",
+            tagged(&of_volume(OTHER), &volume),
+        ),
+        (
+            false,
+            "our volume is made another cluster's",
+            tagged(&volume, &of_volume(OTHER)),
+        ),
+        (
+            false,
+            "so is a retired one",
+            tagged(&retired, &of_volume(OTHER)),
+        ),
+        (
+            false,
+            "a stranger's volume is made kops'",
+            tagged(&strange, &volume),
+        ),
+        (
+            false,
+            "a stranger's volume loses tags",
+            untagged(&strange, &strange),
+        ),
+        (
+            false,
+            "a stranger's is marked as retired, to be tagged next",
+            tagged(&strange, &retired),
+        ),
+        (
+            false,
+            "tags in a call of another kind",
+            with(tagged(&none, &volume), "ec2:CreateAction", "RunInstances"),
+        ),
+        (
+            false,
+            "a snapshot is tagged",
+            on(SNAPSHOT, "ec2:CreateTags", &volume, &volume),
+        ),
+    ]
 }
 
 #[test]
