@@ -26,7 +26,8 @@ impl Recover {
 }
 
 impl Shell {
-    /// `kops VERB cluster`. Without the name, kops would take the cluster of kubectl's current context.
+    /// `kops VERB cluster`. Without the name, kops would take the cluster of kubectl's current
+    /// context.
     #[must_use]
     pub fn kops(verb: &str, cluster: &Cluster, flags: &[&str]) -> Self {
         Self::new(
@@ -37,11 +38,10 @@ impl Shell {
 
     /// `aws ec2 terminate-instances` of these instances.
     pub fn terminate<'i>(instances: impl IntoIterator<Item = &'i InstanceId>) -> Self {
-        let call = ["ec2", "terminate-instances", "--instance-ids"];
-        Self::new(
-            Tool::Aws,
-            call.into_iter()
-                .chain(instances.into_iter().map(InstanceId::as_str)),
-        )
+        let mut arguments = vec!["ec2", "terminate-instances", "--instance-ids"];
+        for instance in instances {
+            arguments.push(instance.as_str());
+        }
+        Self::new(Tool::Aws, arguments)
     }
 }

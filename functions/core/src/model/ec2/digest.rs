@@ -3,6 +3,9 @@
 
 use sha2::{Digest as _, Sha256};
 
+/// No UTF-8 text contains this byte.
+const TERMINATOR: u8 = 0xff;
+
 /// A digest under construction.
 pub(crate) struct Digest(Sha256);
 
@@ -22,11 +25,12 @@ impl Digest {
         self.bytes(text.to_string().as_bytes());
     }
 
-    /// Ends a text or a list. No text contains this byte, so `ab`, `c` differs from `a`, `bc`.
+    /// Ends a text or a list, so that `ab`, `c` differs from `a`, `bc`.
     pub(crate) fn end(&mut self) {
-        self.0.update([0xff]);
+        self.0.update([TERMINATOR]);
     }
 
+    /// The first half of the SHA-256, in hex.
     pub(crate) fn finish(self) -> String {
         let digest = self.0.finalize();
         let half: [u8; 16] = std::array::from_fn(|n| digest[n]);

@@ -107,11 +107,11 @@ fn is_resource_id(value: &str, prefix: &str) -> bool {
         .is_some_and(|rest| !rest.is_empty() && rest.chars().all(allowed))
 }
 
+/// Whether it has the length and the characters of a DNS name. `_` is allowed too.
 fn is_dns_like(value: &str) -> bool {
-    (1..=253).contains(&value.len())
-        && value
-            .chars()
-            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'))
+    const LONGEST: usize = 253;
+    let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
+    (1..=LONGEST).contains(&value.len()) && value.chars().all(allowed)
 }
 
 /// One etcd cluster of one kops cluster. Its members are snapshotted at one moment, and judged and

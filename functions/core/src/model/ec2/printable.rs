@@ -22,7 +22,9 @@ const CUT: &str = "...";
 #[derive(Debug, Clone, Copy)]
 pub struct Printable<'a> {
     text: &'a str,
+    /// The most characters that are shown.
     most: usize,
+    /// Whether a message puts it in backquotes.
     is_quoted: bool,
 }
 
@@ -92,16 +94,12 @@ impl Printable<'_> {
 
 impl fmt::Display for Printable<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let is_cut = self.text.chars().nth(self.most).is_some();
-        let most = if is_cut {
-            self.most - CUT.len()
-        } else {
-            self.most
-        };
-        for character in self.text.chars().take(most) {
+        let is_too_long = self.text.chars().nth(self.most).is_some();
+        let ending = if is_too_long { CUT } else { "" };
+        for character in self.text.chars().take(self.most - ending.len()) {
             write!(f, "{}", self.plain(character))?;
         }
-        f.write_str(if is_cut { CUT } else { "" })
+        f.write_str(ending)
     }
 }
 
@@ -136,7 +134,8 @@ mod tests {
 
     #[test]
     fn what_is_too_long_ends_in_dots() {
-        let (fits, long) = ("x".repeat(64), "x".repeat(65));
+        let fits = "x".repeat(64);
+        let long = "x".repeat(65);
         assert_eq!(value(&fits).to_string(), fits);
         assert_eq!(value(&long).to_string(), format!("{}...", "x".repeat(61)));
     }

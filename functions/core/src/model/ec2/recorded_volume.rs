@@ -5,8 +5,8 @@ use std::fmt;
 
 use super::ids::{VolumeId, Zone};
 
-/// The value of [`crate::model::ec2::tags::VOLUME`]: the volume's settings at the time of the snapshot.
-/// EC2 does not store them in a snapshot, and `CreateVolume` would default to gp2.
+/// The value of [`crate::model::ec2::tags::VOLUME`]: the volume's settings at the time of the
+/// snapshot. EC2 does not store them in a snapshot, and `CreateVolume` would default to gp2.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RecordedVolume {
     /// The volume that was snapshotted.
@@ -38,19 +38,14 @@ impl RecordedVolume {
             .split_whitespace()
             .filter_map(|word| word.split_once('='))
             .collect();
-        let number = |key| {
-            words
-                .get(key)
-                .map(|text| text.parse::<u32>())
-                .transpose()
-                .ok()
-        };
+        // A word may be absent. But one that is there and is no number makes the tag unreadable.
+        let optional_number = |key| words.get(key).map(|text| text.parse::<u32>()).transpose();
         Some(Self {
             id: VolumeId::parse(words.get("id")?).ok()?,
             volume_type: (*words.get("type")?).to_owned(),
-            size_gib: number("size")??,
-            iops: number("iops")?,
-            throughput: number("throughput")?,
+            size_gib: words.get("size")?.parse().ok()?,
+            iops: optional_number("iops").ok()?,
+            throughput: optional_number("throughput").ok()?,
             zone: Zone::parse(words.get("zone")?).ok()?,
             encrypted: words.get("encrypted") == Some(&"true"),
             kms_key: words.get("kms").map(|&key| key.to_owned()),

@@ -11,7 +11,10 @@ const MOST_KEY: usize = 128;
 /// Neither a key nor a value may contain a comma.
 pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
     let mut tags = Tags::new();
-    for tag in text.split(',').filter(|_| !text.is_empty()) {
+    if text.is_empty() {
+        return Ok(tags);
+    }
+    for tag in text.split(',') {
         let invalid = |why| InvalidTag {
             tag: tag.to_owned(),
             why,
@@ -28,6 +31,7 @@ pub fn parse(text: &str) -> Result<Tags, InvalidTag> {
     Ok(tags)
 }
 
+/// Says why this tag cannot be required, in words that follow the tag.
 fn check(key: &str, value: &str) -> Result<(), &'static str> {
     // Counts UTF-16 units, so that the text fits however EC2 counts.
     let length = |text: &str| text.encode_utf16().count();
@@ -97,10 +101,8 @@ mod tests {
 
     #[test]
     fn a_tag_that_cannot_be_required_is_refused_with_the_reason() {
-        let (long_key, long_value) = (
-            format!("{}=x", "k".repeat(129)),
-            format!("x={}", "v".repeat(257)),
-        );
+        let long_key = format!("{}=x", "k".repeat(129));
+        let long_value = format!("x={}", "v".repeat(257));
         for (text, why) in [
             ("CostCenter", "has no `=`"),
             ("a=1,", "has no `=`"),

@@ -17,6 +17,10 @@ pub enum ClusterSet {
 }
 
 impl ClusterSet {
+    fn only(cluster: Cluster) -> Self {
+        Self::Named([cluster].into())
+    }
+
     /// Whether the function looks after a cluster.
     #[must_use]
     pub fn contains(&self, cluster: &Cluster) -> bool {
@@ -31,16 +35,16 @@ impl ClusterSet {
     pub fn named(&self, name: &str) -> Result<Cluster, Text> {
         let cluster = Cluster::parse(name)
             .map_err(|error| about(field!(restore.cluster), error.to_string()))?;
-        match self {
-            Self::Named(names) if !names.contains(&cluster) => {
-                let names: Vec<&str> = names.iter().map(Cluster::as_str).collect();
-                Err(about(
-                    field!(restore.cluster),
-                    format!("`{cluster}` is not one of CLUSTERS ({})", names.join(", ")),
-                ))
-            }
-            Self::All | Self::Named(_) => Ok(cluster),
+        if let Self::Named(names) = self
+            && !names.contains(&cluster)
+        {
+            let problem = format!(
+                "`{cluster}` is not one of CLUSTERS ({})",
+                comma_separated(names)
+            );
+            return Err(about(field!(restore.cluster), problem));
         }
+        Ok(cluster)
     }
 
     /// The scope of an event that may name a cluster and an etcd cluster. An error as for
@@ -50,16 +54,17 @@ impl ClusterSet {
         cluster: Option<&str>,
         etcd_cluster: Option<&str>,
     ) -> Result<Scope, Text> {
-        let cluster = cluster.map(|name| self.named(name)).transpose()?;
-        let etcd_cluster = etcd_cluster.map(|name| {
-            EtcdCluster::parse(name)
-                .map_err(|error| about(field!(restore.etcd_cluster), error.to_string()))
-        });
-        let clusters =
-            cluster.map_or_else(|| self.clone(), |cluster| Self::Named([cluster].into()));
+        let clusters = match cluster {
+            Some(name) => Self::only(self.named(name)?),
+            None => self.clone(),
+        };
+        let etcd_cluster = etcd_cluster
+            .map(EtcdCluster::parse)
+            .transpose()
+            .map_err(|error| about(field!(restore.etcd_cluster), error.to_string()))?;
         Ok(Scope {
             clusters,
-            etcd_cluster: etcd_cluster.transpose()?,
+            etcd_cluster,
         })
     }
 }
@@ -76,7 +81,7 @@ pub struct Scope {
 impl From<&EtcdClusterId> for Scope {
     fn from(etcd_cluster: &EtcdClusterId) -> Self {
         Self {
-            clusters: ClusterSet::Named([etcd_cluster.cluster.clone()].into()),
+            clusters: ClusterSet::only(etcd_cluster.cluster.clone()),
             etcd_cluster: Some(etcd_cluster.name.clone()),
         }
     }
@@ -85,20 +90,13 @@ impl From<&EtcdClusterId> for Scope {
 /// `main of k8s.example.com`, `k8s.example.com`, or `main`.
 impl fmt::Display for Scope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let clusters = match &self.clusters {
-            ClusterSet::All => None,
-            ClusterSet::Named(names) => Some(
-                names
-                    .iter()
-                    .map(Cluster::as_str)
-                    .collect::<Vec<_>>()
-                    .join(", "),
-            ),
-        };
-        match (&self.etcd_cluster, clusters) {
-            (Some(name), Some(clusters)) => write!(f, "{name} of {clusters}"),
-            (Some(name), None) => write!(f, "{name}"),
-            (None, clusters) => f.write_str(clusters.as_deref().unwrap_or("every cluster")),
+        match (&self.etcd_cluster, &self.clusters) {
+            (Some(name), ClusterSet::Named(clusters)) => {
+                write!(f, "{name} of {}", comma_separated(clusters))
+            }
+            (Some(name), ClusterSet::All) => write!(f, "{name}"),
+            (None, ClusterSet::Named(clusters)) => f.write_str(&comma_separated(clusters)),
+            (None, ClusterSet::All) => f.write_str("every cluster"),
         }
     }
 }
@@ -115,22 +113,25 @@ impl Scope {
     /// etcd cluster that is named alone need not be in every cluster.
     #[must_use]
     pub fn missing(&self, found: &BTreeSet<&EtcdClusterId>) -> Vec<Self> {
-        match (&self.clusters, &self.etcd_cluster) {
-            (_, Some(_)) if found.is_empty() => vec![self.clone()],
-            (ClusterSet::All, None) | (_, Some(_)) => Vec::new(),
-            (ClusterSet::Named(names), None) => {
-                let missing = names
+        let mut missing = Vec::new();
+        if self.etcd_cluster.is_some() {
+            if found.is_empty() {
+                missing.push(self.clone());
+            }
+        } else if let ClusterSet::Named(clusters) = &self.clusters {
+            for cluster in clusters {
+                if !found
                     .iter()
-                    .filter(|name| !found.iter().any(|one| one.cluster == **name));
-                let only = |name: &Cluster| ClusterSet::Named([name.clone()].into());
-                missing
-                    .map(|name| Self {
-                        clusters: only(name),
+                    .any(|etcd_cluster| etcd_cluster.cluster == *cluster)
+                {
+                    missing.push(Self {
+                        clusters: ClusterSet::only(cluster.clone()),
                         etcd_cluster: None,
-                    })
-                    .collect()
+                    });
+                }
             }
         }
+        missing
     }
 
     /// Whether an etcd cluster is within the scope.
@@ -142,4 +143,9 @@ impl Scope {
                 .as_ref()
                 .is_none_or(|name| *name == etcd_cluster.name)
     }
+}
+
+fn comma_separated(clusters: &BTreeSet<Cluster>) -> String {
+    let names: Vec<&str> = clusters.iter().map(Cluster::as_str).collect();
+    names.join(", ")
 }

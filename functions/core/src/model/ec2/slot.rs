@@ -5,6 +5,7 @@ use std::fmt;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Serialize, Serializer};
 
+/// A day, in seconds.
 const DAY: i64 = 24 * 60 * 60;
 /// By how much Lambda's clock may be ahead of EC2's.
 pub(crate) const CLOCKS_DIFFER: SignedDuration = SignedDuration::from_secs(5);
@@ -87,8 +88,11 @@ impl Period {
     pub fn slot(self, scheduled: Timestamp) -> Slot {
         // The epoch is a midnight, and UTC has no leap seconds here. So whole periods since the
         // epoch are also whole periods of a day.
-        let cut = scheduled.as_second().div_euclid(self.seconds) * self.seconds;
-        Timestamp::from_second(cut).map_or(Slot::at(scheduled), Slot)
+        let start = scheduled.as_second().div_euclid(self.seconds) * self.seconds;
+        match Timestamp::from_second(start) {
+            Ok(start) => Slot(start),
+            Err(_) => Slot::at(scheduled),
+        }
     }
 }
 

@@ -62,8 +62,8 @@ pub const TRIGGER: &str = "etcd-backup/trigger";
 pub const KEEP: &str = "etcd-backup/keep";
 /// On a snapshot: what `verify` found.
 pub const VERIFIED: &str = "etcd-backup/verified";
-/// On a snapshot: the prefix of a recovery's [record](crate::model::recovery::stored). Its id
-/// follows.
+/// On a snapshot: the prefix of a recovery's [record](crate::model::recovery::stored). Its
+/// id follows.
 pub const RECOVERY_PREFIX: &str = "etcd-backup/recovery/";
 /// On a snapshot that only shows whether a member runs: the recovery's id.
 pub const PROBE: &str = "etcd-backup/probe";
@@ -110,6 +110,7 @@ pub fn gives_rights(key: &str) -> bool {
     key == alike(CLUSTER) || is_kubernetes(&key)
 }
 
+/// Whether the key is in one of Kubernetes' own domains.
 fn is_kubernetes(key: &str) -> bool {
     key.split_once('/').is_some_and(|(domain, _)| {
         domain == "k8s.io" || domain == "kubernetes.io" || domain.ends_with(".k8s.io")
@@ -178,37 +179,45 @@ pub fn is(tags: &Tags, key: &str, value: &str) -> bool {
 
 /// Cuts a text into the values of numbered tags, `<prefix>1` and so on.
 pub(crate) fn cut(text: &str, prefix: &str) -> Tags {
-    let mut values = vec![String::new()];
+    let mut values = Vec::new();
+    let mut value = String::new();
     let mut units = 0;
     for character in text.chars() {
         // Counts UTF-16 units, so that the text fits however EC2 counts.
         if units + character.len_utf16() > MOST_VALUE {
-            values.push(String::new());
+            values.push(std::mem::take(&mut value));
             units = 0;
         }
         units += character.len_utf16();
-        if let Some(last) = values.last_mut() {
-            last.push(character);
-        }
+        value.push(character);
     }
-    (1..)
-        .zip(values)
-        .map(|(n, value)| (format!("{prefix}{n}"), value))
-        .collect()
+    values.push(value);
+    numbered(values, prefix)
+}
+
+/// The tags `<prefix>1`, `<prefix>2` and so on, with these values.
+pub(crate) fn numbered(values: impl IntoIterator<Item = String>, prefix: &str) -> Tags {
+    let mut tags = Tags::new();
+    for (index, value) in values.into_iter().enumerate() {
+        tags.insert(format!("{prefix}{}", index + 1), value);
+    }
+    tags
 }
 
 /// The text that was cut into the values of numbered tags, `<prefix>1` and so on. `None` if one is
 /// missing, or if a number cannot be read.
 pub(crate) fn joined(tags: &Tags, prefix: &str) -> Option<String> {
-    let numbered = tags
-        .iter()
-        .filter_map(|(key, value)| Some((key.strip_prefix(prefix)?, value)));
-    let numbered: BTreeMap<usize, &str> = numbered
-        .map(|(n, value)| Some((n.parse().ok()?, value.as_str())))
-        .collect::<Option<_>>()?;
-    (1..=numbered.len())
-        .map(|n| numbered.get(&n).copied())
-        .collect()
+    let mut values: BTreeMap<usize, &str> = BTreeMap::new();
+    for (key, value) in tags {
+        if let Some(number) = key.strip_prefix(prefix) {
+            values.insert(number.parse().ok()?, value);
+        }
+    }
+    let mut text = String::new();
+    for number in 1..=values.len() {
+        text.push_str(values.get(&number)?);
+    }
+    Some(text)
 }
 
 /// Whether the tags contain all of these, with the same values.
@@ -285,11 +294,8 @@ impl Membership {
 
 impl fmt::Display for Membership {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/", self.member)?;
-        for (n, member) in self.members.iter().enumerate() {
-            write!(f, "{}{member}", if n == 0 { "" } else { "," })?;
-        }
-        Ok(())
+        let members: Vec<&str> = self.members.iter().map(Member::as_str).collect();
+        write!(f, "{}/{}", self.member, members.join(","))
     }
 }
 

@@ -102,17 +102,30 @@ impl Volume {
     /// accepts them only for provisioned types. Values that do not apply are left out.
     #[must_use]
     pub fn recorded(&self) -> RecordedVolume {
+        let iops = if takes_iops(&self.volume_type) {
+            self.iops
+        } else {
+            None
+        };
+        let throughput = if takes_throughput(&self.volume_type) {
+            self.throughput
+        } else {
+            None
+        };
+        let kms_key = if self.encrypted {
+            self.kms_key.clone()
+        } else {
+            None
+        };
         RecordedVolume {
             id: self.id.clone(),
             volume_type: self.volume_type.clone(),
             size_gib: self.size_gib,
-            iops: self.iops.filter(|_| takes_iops(&self.volume_type)),
-            throughput: self
-                .throughput
-                .filter(|_| takes_throughput(&self.volume_type)),
+            iops,
+            throughput,
             zone: self.zone.clone(),
             encrypted: self.encrypted,
-            kms_key: self.kms_key.clone().filter(|_| self.encrypted),
+            kms_key,
             made_blank: self.snapshot.is_none(),
         }
     }
@@ -153,15 +166,19 @@ pub(crate) fn iops_range(volume_type: &str, size_gib: u32) -> RangeInclusive<u32
 
 /// The MiB/s that EC2 accepts for a gp3 volume: at most a quarter of its IOPS.
 pub(crate) fn throughput_range(iops: u32) -> RangeInclusive<u32> {
-    125..=(iops / 4).clamp(125, 2000)
+    const LEAST: u32 = 125;
+    const MOST: u32 = 2000;
+    LEAST..=(iops / 4).clamp(LEAST, MOST)
 }
 
 /// Why a volume failed, as far as that is known.
 pub(crate) fn failed(volume: &Volume) -> String {
-    let key = volume.kms_key.as_ref().map_or(String::new(), |key| {
-        format!(
-            " (maybe the KMS key {key} is disabled, or the function's role or EC2 may not use it)"
-        )
-    });
-    format!("its volume {} is `{}`{key}", volume.id, volume.state)
+    let state = format!("its volume {} is `{}`", volume.id, volume.state);
+    match &volume.kms_key {
+        Some(key) => format!(
+            "{state} (maybe the KMS key {key} is disabled, or the function's role or EC2 may not \
+             use it)"
+        ),
+        None => state,
+    }
 }

@@ -36,11 +36,10 @@ impl EtcdClusterId {
     /// The event of `plan` or `restore` that is about this etcd cluster.
     #[must_use]
     pub fn event(&self, mode: Mode) -> Event {
-        let (cluster, etcd_cluster) = (Some(self.cluster.to_string()), Some(self.name.to_string()));
         Event {
             mode: Some(mode),
-            cluster,
-            etcd_cluster,
+            cluster: Some(self.cluster.to_string()),
+            etcd_cluster: Some(self.name.to_string()),
             ..Event::default()
         }
     }

@@ -1,6 +1,7 @@
 //! What to do about a recovery point that cannot be restored as it is.
 
 use crate::contract::advice::{Remedy, Text};
+use crate::contract::links;
 use crate::contract::restore::{Event, Mode};
 use crate::contract::verify;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
@@ -9,17 +10,15 @@ use crate::model::raft::Agreement;
 use crate::model::raft::set::Contradiction;
 use crate::text;
 
-/// The end of a message. `replace`: the operator allows that live volumes are retired.
+/// What the operator can do about members that contradict each other, as the end of a message.
+/// `replace`: the operator allows that live volumes are retired.
 pub(crate) fn ways_out(
     etcd_cluster: &EtcdClusterId,
     slot: Slot,
     contradiction: &Contradiction,
     replace: bool,
 ) -> Text {
-    let Contradiction {
-        agreement: Agreement { best, quorum },
-        ..
-    } = contradiction;
+    let Agreement { best, quorum } = &contradiction.agreement;
     let plan = |members: &[Member]| Event {
         recovery_point: Some(slot.to_string()),
         members: Some(members.iter().map(ToString::to_string).collect()),
@@ -27,11 +26,11 @@ pub(crate) fn ways_out(
     };
     let mut ways = vec![Text::from("Take another point")];
     if !quorum.is_empty() {
-        let event = Event {
-            others: Some("empty".to_owned()),
-            replace: replace.then_some(true),
-            ..plan(quorum)
-        };
+        let mut event = plan(quorum);
+        event.others = Some("empty".to_owned());
+        if replace {
+            event.replace = Some(true);
+        }
         ways.push(text![
             "Or, to restore the members that agree and replace the others afterwards, ",
             Remedy::send(event),
@@ -43,14 +42,16 @@ pub(crate) fn ways_out(
             ..plan(std::slice::from_ref(best))
         };
         ways.push(text![
-            "Or make an etcd from {best}'s snapshot alone \
-             (docs/restore.md#make-an-etcd-from-one-member). For its volume, ",
+            "Or make an etcd from {best}'s snapshot alone (",
+            links::MAKE_AN_ETCD_FROM_ONE_MEMBER,
+            "). For its volume, ",
             Remedy::send(event),
         ]);
     }
     Text::join(ways, ". ")
 }
 
+/// The event that makes `verify` read this recovery point.
 pub(crate) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::Event {
     verify::Event {
         cluster: Some(etcd_cluster.cluster.to_string()),

@@ -58,45 +58,76 @@ pub(crate) fn ailment(
     member: &Member,
     volume: &VolumeId,
 ) -> Option<Ailment> {
-    let is_read = |one: &&OurSnapshot| {
-        one.lineage.member == *member && one.volume.id == *volume && one.verdict().is_some()
-    };
-    let mut read = points
+    let mut readings = points
         .iter()
-        .filter_map(|point| Some((point, point.snapshots.iter().find(is_read)?)));
-    let (later_point, later) = read.next()?;
-    if later.was_full() {
+        .filter_map(|point| Reading::find(point, member, volume));
+    let later = readings.next()?;
+    if later.snapshot.was_full() {
         return Some(Ailment::Full {
-            size_gib: later.volume.size_gib,
+            size_gib: later.snapshot.volume.size_gib,
         });
     }
-    // A blank volume is corrupt too, until its member has joined.
-    let (earlier_point, earlier) = read.find(|(_, snapshot)| snapshot.position().is_some())?;
-    if later.verdict() == Some(Verdict::Corrupt) {
+
+    // A blank volume is corrupt too, until its member has joined. So it must have had an etcd.
+    let earlier = readings.find(|reading| reading.snapshot.position().is_some())?;
+    if later.snapshot.verdict() == Some(Verdict::Corrupt) {
         return Some(Ailment::Damaged {
-            point: later_point.slot,
+            point: later.point.slot,
         });
     }
-    if later.position()?.last != earlier.position()?.last {
-        return None;
+
+    let stood_still = later.snapshot.position()?.last == earlier.snapshot.position()?.last;
+    if stood_still && another_log_grew(earlier, later) {
+        return Some(Ailment::Stalled {
+            from: earlier.point.slot,
+            to: later.point.slot,
+        });
     }
-    let has_grown = |other_later: &OurSnapshot| {
-        let other_earlier = earlier_point
-            .snapshots
-            .iter()
-            .find(|one| one.volume.id == other_later.volume.id)?;
-        let is_within = earlier.started.duration_since(other_earlier.started) <= TOGETHER
-            && other_later.started.duration_since(later.started) <= TOGETHER;
-        Some(is_within && other_later.position()?.last > other_earlier.position()?.last)
-    };
-    let others_grew = later_point
-        .snapshots
-        .iter()
-        .any(|other| has_grown(other) == Some(true));
-    others_grew.then_some(Ailment::Stalled {
-        from: earlier_point.slot,
-        to: later_point.slot,
-    })
+    None
+}
+
+/// A snapshot that `verify` has read, and its recovery point.
+#[derive(Clone, Copy)]
+struct Reading<'a> {
+    point: &'a RecoveryPoint,
+    snapshot: &'a OurSnapshot,
+}
+
+impl<'a> Reading<'a> {
+    /// The point's snapshot of this member's volume, if it has a verdict.
+    fn find(point: &'a RecoveryPoint, member: &Member, volume: &VolumeId) -> Option<Self> {
+        let snapshot = point.snapshots.iter().find(|snapshot| {
+            snapshot.lineage.member == *member
+                && snapshot.volume.id == *volume
+                && snapshot.verdict().is_some()
+        })?;
+        Some(Self { point, snapshot })
+    }
+}
+
+/// Whether the log on any volume grew in the time between a member's two snapshots.
+fn another_log_grew(earlier: Reading<'_>, later: Reading<'_>) -> bool {
+    for other_later in &later.point.snapshots {
+        let is_of_same_volume =
+            |snapshot: &&OurSnapshot| snapshot.volume.id == other_later.volume.id;
+        let Some(other_earlier) = earlier.point.snapshots.iter().find(is_of_same_volume) else {
+            continue;
+        };
+        let is_covered = earlier
+            .snapshot
+            .started
+            .duration_since(other_earlier.started)
+            <= TOGETHER
+            && other_later.started.duration_since(later.snapshot.started) <= TOGETHER;
+        if is_covered
+            && let Some(after) = other_later.position()
+            && let Some(before) = other_earlier.position()
+            && after.last > before.last
+        {
+            return true;
+        }
+    }
+    false
 }
 
 #[cfg(test)]
@@ -177,10 +208,8 @@ mod tests {
                 Some(Ailment::Full { size_gib: 20 }),
             ),
         ] {
-            let (member, volume) = (
-                Member::parse("b").unwrap(),
-                VolumeId::parse("vol-b").unwrap(),
-            );
+            let member = Member::parse("b").unwrap();
+            let volume = VolumeId::parse("vol-b").unwrap();
             assert_eq!(ailment(&points, &member, &volume), expected, "{what}");
         }
     }

@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::recovery_point::RecoveryPoint;
 use crate::contract::advice::{Shell, Text, Tool};
+use crate::contract::links;
 use crate::contract::recover::Recover;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, InstanceId, Member, VolumeId};
 use crate::model::ec2::tags::{self, Membership};
@@ -21,8 +22,7 @@ use crate::text;
 
 const NOTHING: &str = "restore nothing, because the members that still have their volumes are a \
                        quorum, with newer data than any snapshot";
-const LOOK: &str = "First check that these are healthy: `etcdctl endpoint health --cluster` \
-                    (docs/restore.md#etcdctl-on-a-master). If all members are, no data is lost";
+
 /// etcd rejects a new member as long as it has no connection to one of the others
 /// (`server/etcdserver/server.go`, `mayAddMember`). etcd-manager always sets
 /// `ETCD_STRICT_RECONFIG_CHECK`, which asks for that (`pkg/etcd/etcdprocess.go`), and replaces no
@@ -40,7 +40,7 @@ const JOINS: &str = "Wait two minutes: from v3.0.20260531 on (kops 1.35.2), etcd
                      spec, run `etcdctl member list`, and `etcdctl member remove <id>` for it: \
                      etcd-manager adds it again";
 const JOIN_IN_TURN: &str = "Wait: etcd-manager lets them join one after the other";
-const LEGACY: &str = "With legacy etcd, see docs/restore.md#one-of-three-members-is-lost";
+
 const RESTORE: &str = "restore the whole etcd cluster, because too few members for a quorum still \
                        have their volumes. Until then, run neither `kops update cluster` nor \
                        `kops reconcile cluster`: they would make blank ones";
@@ -54,7 +54,7 @@ pub struct Lost {
     /// These members.
     pub members: BTreeSet<Member>,
     /// How many members the etcd cluster has, with these.
-    of: usize,
+    cluster_size: usize,
     /// What stands in the way of their blank volumes.
     leftovers: Leftovers,
 }
@@ -62,12 +62,46 @@ pub struct Lost {
 /// What is left of members that are to be replaced.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct Leftovers {
-    /// Their useless volumes that still have kops' tags, each with the keys of those. kops finds a
-    /// volume by its tags in any state, and then makes no blank one (`EBSVolume.Find`).
-    volumes: Vec<(VolumeId, Vec<String>)>,
+    /// Their useless volumes that still have kops' tags. kops finds a volume by its tags in any
+    /// state, and then makes no blank one (`EBSVolume.Find`).
+    volumes: Vec<TaggedVolume>,
     /// Their nodes. Once etcd-manager has mounted a volume, it looks for no other
     /// (`pkg/volumes/mounter.go`).
     nodes: BTreeSet<InstanceId>,
+}
+
+/// A volume that kops still finds.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct TaggedVolume {
+    id: VolumeId,
+    /// The keys of the tags by which kops finds it.
+    keys: Vec<String>,
+}
+
+impl TaggedVolume {
+    fn of(volume: &Volume) -> Self {
+        let keys = volume.tags.keys().filter(|key| tags::is_discovery(key));
+        Self {
+            id: volume.id.clone(),
+            keys: keys.cloned().collect(),
+        }
+    }
+
+    /// The command that removes these tags.
+    fn untag(&self) -> Shell {
+        let keys: Value = self.keys.iter().map(|key| json!({"Key": key})).collect();
+        Shell::new(
+            Tool::Aws,
+            [
+                "ec2",
+                "delete-tags",
+                "--resources",
+                self.id.as_str(),
+                "--tags",
+                &keys.to_string(),
+            ],
+        )
+    }
 }
 
 impl Leftovers {
@@ -81,62 +115,45 @@ impl Leftovers {
     ) -> Self {
         let mut leftovers = Self::default();
         let mut have_a_usable_volume = BTreeSet::new();
-        let of_cluster = volumes
-            .iter()
-            .filter(|one| tags::is(&one.tags, tags::CLUSTER, etcd_cluster.cluster.as_str()));
-        for volume in of_cluster.filter(|volume| !volume.is_leaving()) {
+        for volume in volumes {
+            let is_of_cluster =
+                tags::is(&volume.tags, tags::CLUSTER, etcd_cluster.cluster.as_str());
+            if !is_of_cluster || volume.is_leaving() {
+                continue;
+            }
             for (name, value) in tags::etcd_tags(&volume.tags) {
-                let is_of_member =
-                    Membership::parse(value).is_ok_and(|its| members.contains(&its.member));
-                let is_own = name == etcd_cluster.name.as_str();
-                if is_of_member {
+                let is_of_lost_member = Membership::parse(value)
+                    .is_ok_and(|membership| members.contains(&membership.member));
+                let is_of_etcd_cluster = name == etcd_cluster.name.as_str();
+                if is_of_lost_member {
                     // If the member's volume is gone, its node is known by the volumes of its other
                     // etcd clusters.
                     leftovers.nodes.extend(volume.attached_to.iter().cloned());
                 }
-                if is_own && is_of_member && is_useless(volume) {
-                    let keys = volume
-                        .tags
-                        .keys()
-                        .filter(|key| tags::is_discovery(key))
-                        .cloned()
-                        .collect();
-                    leftovers.volumes.push((volume.id.clone(), keys));
-                } else if is_own {
+                if is_of_etcd_cluster && is_of_lost_member && is_useless(volume) {
+                    leftovers.volumes.push(TaggedVolume::of(volume));
+                } else if is_of_etcd_cluster {
                     have_a_usable_volume.extend(&volume.attached_to);
                 }
             }
         }
+        // A node that has a usable volume of this etcd cluster need not be terminated.
         leftovers
             .nodes
             .retain(|node| !have_a_usable_volume.contains(node));
         leftovers
     }
 
+    /// The step that takes kops' tags from the old volumes. `None` if there are no such volumes.
     fn untag(&self) -> Option<Text> {
-        let command = |(volume, keys): &(VolumeId, Vec<String>)| {
-            let keys: Value = keys.iter().map(|key| json!({"Key": key})).collect();
-            Shell::new(
-                Tool::Aws,
-                [
-                    "ec2",
-                    "delete-tags",
-                    "--resources",
-                    volume.as_str(),
-                    "--tags",
-                    &keys.to_string(),
-                ],
-            )
-        };
-        (!self.volumes.is_empty()).then(|| {
-            text![
-                UNTAG,
-                ": ",
-                Text::join(self.volumes.iter().map(command), ", ")
-            ]
-        })
+        if self.volumes.is_empty() {
+            return None;
+        }
+        let commands = self.volumes.iter().map(TaggedVolume::untag);
+        Some(text![UNTAG, ": ", Text::join(commands, ", ")])
     }
 
+    /// The step that replaces the nodes, with the command if they are known.
     fn terminate(&self) -> Text {
         if self.nodes.is_empty() {
             START.into()
@@ -159,9 +176,12 @@ impl Lost {
             .filter(|member| !has_data(member))
             .cloned()
             .collect();
-        (!lost.is_empty()).then_some(Self {
+        if lost.is_empty() {
+            return None;
+        }
+        Some(Self {
             members: lost,
-            of: all.len(),
+            cluster_size: all.len(),
             leftovers: Leftovers::default(),
         })
     }
@@ -179,7 +199,7 @@ impl Lost {
     /// restored.
     #[must_use]
     pub fn leaves_quorum(&self) -> bool {
-        self.of - self.members.len() >= quorum(self.of)
+        self.cluster_size - self.members.len() >= quorum(self.cluster_size)
     }
 
     /// What to do, in order. The first step goes on a sentence. `cluster` is `None` if the advice
@@ -187,23 +207,24 @@ impl Lost {
     #[must_use]
     pub fn steps(&self, cluster: Option<&Cluster>) -> Vec<Text> {
         if self.leaves_quorum() {
-            [
-                vec![NOTHING.into(), LOOK.into()],
-                join_empty(self.members.len(), &self.leftovers, cluster),
-            ]
-            .concat()
-        } else {
-            let recover = cluster.map(Recover::of).unwrap_or_default();
-            let by_hand = "The way by hand is in docs/restore.md#the-steps";
-            vec![
-                RESTORE.into(),
-                by_hand.into(),
-                text![
-                    "To see what a recovery would do, and to confirm it, ",
-                    recover
-                ],
-            ]
+            let check_health = text![
+                "First check that these are healthy: `etcdctl endpoint health --cluster` (",
+                links::ETCDCTL_ON_A_MASTER,
+                "). If all members are, no data is lost",
+            ];
+            let mut steps = vec![NOTHING.into(), check_health];
+            steps.extend(join_empty(self.members.len(), &self.leftovers, cluster));
+            return steps;
         }
+        let recover = cluster.map(Recover::of).unwrap_or_default();
+        vec![
+            RESTORE.into(),
+            text!["The way by hand is in ", links::STEPS_OF_A_RESTORE],
+            text![
+                "To see what a recovery would do, and to confirm it, ",
+                recover
+            ],
+        ]
     }
 
     /// The steps in one paragraph.
@@ -219,9 +240,10 @@ pub(crate) fn join_empty(
     leftovers: &Leftovers,
     cluster: Option<&Cluster>,
 ) -> Vec<Text> {
-    let update = cluster.map(|cluster| Shell::kops("update", cluster, &["--yes"]).into());
-    let update: Text =
-        update.unwrap_or_else(|| "`kops update cluster --name <cluster> --yes`".into());
+    let update: Text = match cluster {
+        Some(cluster) => Shell::kops("update", cluster, &["--yes"]).into(),
+        None => "`kops update cluster --name <cluster> --yes`".into(),
+    };
     let blank = text![
         "When no other etcd cluster of this cluster waits for a restore, make blank volumes: ",
         update
@@ -230,9 +252,17 @@ pub(crate) fn join_empty(
     if members > 1 {
         steps.push(REMOVE_ALL.into());
     }
-    steps.extend(leftovers.untag());
+    if let Some(untag) = leftovers.untag() {
+        steps.push(untag);
+    }
+    steps.push(blank);
+    steps.push(leftovers.terminate());
     let wait = if members > 1 { JOIN_IN_TURN } else { JOINS };
-    steps.extend([blank, leftovers.terminate(), wait.into(), LEGACY.into()]);
+    steps.push(wait.into());
+    steps.push(text![
+        "With legacy etcd, see ",
+        links::ONE_OF_THREE_MEMBERS_IS_LOST
+    ]);
     steps
 }
 
@@ -241,22 +271,35 @@ pub(crate) fn join_empty(
 /// the loss. `points` are sorted newest first.
 pub(crate) fn with_data(points: &[RecoveryPoint]) -> Option<&RecoveryPoint> {
     let newest = points.iter().find(|point| point.counts())?;
-    let mut lately = points
-        .iter()
-        .take_while(|point| newest.slot.since(point.slot) < READ_WITHIN);
-    let has_etcds =
-        |point: &&RecoveryPoint| point.chosen().values().all(|one| one.position().is_some());
-    lately
-        .find(|point| point.counts() && has_etcds(point))
-        .or(Some(newest))
+    for point in points {
+        if newest.slot.since(point.slot) >= READ_WITHIN {
+            break;
+        }
+        if point.counts() && has_etcd_on_each_volume(point) {
+            return Some(point);
+        }
+    }
+    Some(newest)
+}
+
+fn has_etcd_on_each_volume(point: &RecoveryPoint) -> bool {
+    point
+        .chosen()
+        .values()
+        .all(|snapshot| snapshot.position().is_some())
 }
 
 /// Whether a member's volume can have its data. `before`: the member's snapshot in the point
 /// [`with_data`].
 pub(crate) fn has_data(volume: &Volume, before: Option<&OurSnapshot>) -> bool {
-    let replaces =
-        |before: &OurSnapshot| before.volume.id != volume.id && is_blank(volume, before.started);
-    !volume.is_leaving() && volume.state != VolumeState::Error && !before.is_some_and(replaces)
+    if volume.is_leaving() || volume.state == VolumeState::Error {
+        return false;
+    }
+    let Some(before) = before else {
+        return true;
+    };
+    let is_blank_replacement = before.volume.id != volume.id && is_blank(volume, before.started);
+    !is_blank_replacement
 }
 
 /// Whether the volume was made blank after this moment. kops does that when it finds no volume for
@@ -277,6 +320,7 @@ mod tests {
         Lost::among(&all[..of], |member| !all[..members].contains(member)).expect("some are lost")
     }
 
+    const LEGACY: &str = "With legacy etcd, see docs/restore.md#one-of-three-members-is-lost";
     const ALONE: &str =
         "from v3.0.20260531 on (kops 1.35.2), etcd-manager lets one member join by itself";
     const REMOVE_ONE: &str = "If it has not joined, because etcd-manager is older, or because \

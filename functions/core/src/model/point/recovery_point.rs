@@ -48,44 +48,58 @@ pub enum Flaw {
 /// Groups snapshots into recovery points, newest first.
 #[must_use]
 pub fn group(snapshots: Vec<OurSnapshot>) -> BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> {
-    let mut slots: BTreeMap<EtcdClusterId, BTreeMap<Slot, Vec<OurSnapshot>>> = BTreeMap::new();
+    let mut by_etcd_cluster: BTreeMap<EtcdClusterId, BTreeMap<Slot, Vec<OurSnapshot>>> =
+        BTreeMap::new();
     for snapshot in snapshots {
-        let slots = slots
+        let by_slot = by_etcd_cluster
             .entry(snapshot.lineage.etcd_cluster.clone())
             .or_default();
-        slots.entry(snapshot.slot).or_default().push(snapshot);
+        by_slot.entry(snapshot.slot).or_default().push(snapshot);
     }
-    let newest_first = |slots: BTreeMap<Slot, Vec<OurSnapshot>>| {
-        let points = slots
-            .into_iter()
-            .map(|(slot, snapshots)| RecoveryPoint::new(slot, snapshots));
-        let mut points: Vec<RecoveryPoint> = points.collect();
-        mark_shrunk(&mut points);
-        points.reverse();
-        points
-    };
-    slots
+    by_etcd_cluster
         .into_iter()
-        .map(|(etcd_cluster, slots)| (etcd_cluster, newest_first(slots)))
+        .map(|(etcd_cluster, by_slot)| (etcd_cluster, points_newest_first(by_slot)))
         .collect()
+}
+
+/// The recovery points of one etcd cluster.
+fn points_newest_first(by_slot: BTreeMap<Slot, Vec<OurSnapshot>>) -> Vec<RecoveryPoint> {
+    let mut points: Vec<RecoveryPoint> = by_slot
+        .into_iter()
+        .map(|(slot, snapshots)| RecoveryPoint::new(slot, snapshots))
+        .collect();
+    mark_shrunk(&mut points);
+    points.reverse();
+    points
+}
+
+/// How many members a complete point without a flaw had.
+#[derive(Clone, Copy)]
+struct MemberCount {
+    slot: Slot,
+    members: usize,
 }
 
 /// Marks points that have fewer members than a complete point of the seven days before. The points
 /// must be sorted oldest first. The smaller membership becomes the expected one after seven days,
 /// or when an event accepts it.
 fn mark_shrunk(points: &mut [RecoveryPoint]) {
-    let mut most: Option<(Slot, usize)> = None;
+    let mut last_sound: Option<MemberCount> = None;
     for point in points {
         let members = point.expected().len();
-        let accepts = point
+        let has_fewer = last_sound.is_some_and(|before| {
+            members < before.members && point.slot.since(before.slot) < SHRUNK_FOR
+        });
+        let is_accepted = point
             .snapshots
             .iter()
             .any(|snapshot| snapshot.accepts_members);
-        point.shrunk = most
-            .is_some_and(|(slot, most)| members < most && point.slot.since(slot) < SHRUNK_FOR)
-            && !accepts;
+        point.shrunk = has_fewer && !is_accepted;
         if !point.shrunk && point.state() == PointState::Complete && point.flaw().is_none() {
-            most = Some((point.slot, members));
+            last_sound = Some(MemberCount {
+                slot: point.slot,
+                members,
+            });
         }
     }
 }
@@ -114,24 +128,23 @@ impl RecoveryPoint {
     /// The state of the point.
     #[must_use]
     pub fn state(&self) -> PointState {
-        let has = |member: &Member, state| {
-            self.snapshots
-                .iter()
-                .any(|snapshot| snapshot.lineage.member == *member && snapshot.state == state)
-        };
-        let expected = self.expected();
-        if expected
-            .iter()
-            .all(|member| has(member, SnapshotState::Completed))
-        {
-            PointState::Complete
-        } else if expected.iter().all(|member| {
-            has(member, SnapshotState::Completed) || has(member, SnapshotState::Pending)
-        }) {
-            PointState::Pending
-        } else {
-            PointState::Partial
+        let mut state = PointState::Complete;
+        for member in self.expected() {
+            if self.has_snapshot(member, SnapshotState::Completed) {
+                continue;
+            }
+            if !self.has_snapshot(member, SnapshotState::Pending) {
+                return PointState::Partial;
+            }
+            state = PointState::Pending;
         }
+        state
+    }
+
+    fn has_snapshot(&self, member: &Member, state: SnapshotState) -> bool {
+        self.snapshots
+            .iter()
+            .any(|snapshot| snapshot.lineage.member == *member && snapshot.state == state)
     }
 
     /// Whether a person or a backup by hand pinned it, by a tag on any of its snapshots.
@@ -151,7 +164,10 @@ impl RecoveryPoint {
             .map(|snapshot| snapshot.verdict())
             .collect();
         let worst = verdicts.iter().flatten().max().copied()?;
-        (worst > Verdict::Ok || verdicts.iter().all(Option::is_some)).then_some(worst)
+        if worst == Verdict::Ok && verdicts.contains(&None) {
+            return None;
+        }
+        Some(worst)
     }
 
     /// Whether `verify` found one of its members corrupt.
@@ -174,38 +190,34 @@ impl RecoveryPoint {
     /// The members whose data are whole, but whose etcd etcd-manager would not start.
     #[must_use]
     pub fn unstartable(&self) -> Vec<&Member> {
-        let cannot_start = |snapshot: &OurSnapshot| {
-            snapshot
-                .position()
-                .is_some_and(|position| !position.can_start)
-        };
-        self.chosen()
-            .into_iter()
-            .filter(|(_, snapshot)| cannot_start(snapshot))
-            .map(|(member, _)| member)
-            .collect()
+        let mut members = Vec::new();
+        for (member, snapshot) in self.chosen() {
+            if let Some(position) = snapshot.position()
+                && !position.can_start
+            {
+                members.push(member);
+            }
+        }
+        members
     }
 
     /// The members that are known to start, and that agree with each other. Empty if they are no
     /// quorum.
     #[must_use]
     pub fn sound_quorum(&self) -> Vec<Member> {
-        let mut sound = Vec::new();
+        let mut startable = BTreeMap::new();
         for (member, snapshot) in self.chosen() {
-            if let Some(position) = snapshot.position().filter(|position| position.can_start) {
-                sound.push((member, position));
+            if let Some(position) = snapshot.position()
+                && position.can_start
+            {
+                startable.insert(member, position);
             }
         }
-        match Set::of(
-            self.expected().len(),
-            sound
-                .iter()
-                .map(|(member, position)| (*member, Ok(position.clone()))),
-        ) {
-            Set::Ordered(_) => sound
-                .into_iter()
-                .map(|(member, _)| member.clone())
-                .collect(),
+        let positions = startable
+            .iter()
+            .map(|(member, position)| (*member, Ok(position.clone())));
+        match Set::of(self.expected().len(), positions) {
+            Set::Ordered(_) => startable.into_keys().cloned().collect(),
             Set::Contradicts(contradiction) => contradiction.agreement.quorum,
             Set::Unknown { .. } => Vec::new(),
         }
@@ -234,24 +246,28 @@ impl RecoveryPoint {
         if let Some(member) = self.contested().into_iter().next() {
             return Some(Flaw::Contested(member.clone()));
         }
-        self.shrunk.then_some(Flaw::Shrunk)
+        if self.shrunk {
+            return Some(Flaw::Shrunk);
+        }
+        None
     }
 
     /// The members that have good snapshots of several volumes.
     #[must_use]
     pub fn contested(&self) -> BTreeSet<&Member> {
-        let mut volumes: BTreeMap<&Member, &VolumeId> = BTreeMap::new();
-        let good = self
-            .snapshots
-            .iter()
-            .filter(|snapshot| snapshot.state.is_good());
-        good.filter_map(|snapshot| {
-            let first = *volumes
-                .entry(&snapshot.lineage.member)
-                .or_insert(&snapshot.volume.id);
-            (*first != snapshot.volume.id).then_some(&snapshot.lineage.member)
-        })
-        .collect()
+        let mut first_volumes: BTreeMap<&Member, &VolumeId> = BTreeMap::new();
+        let mut contested = BTreeSet::new();
+        for snapshot in &self.snapshots {
+            if !snapshot.state.is_good() {
+                continue;
+            }
+            let member = &snapshot.lineage.member;
+            let first_volume = *first_volumes.entry(member).or_insert(&snapshot.volume.id);
+            if *first_volume != snapshot.volume.id {
+                contested.insert(member);
+            }
+        }
+        contested
     }
 
     /// The set that a restore would use: one completed snapshot for each member, chosen so that
@@ -268,7 +284,8 @@ impl RecoveryPoint {
         self.closest(SnapshotState::is_good)
     }
 
-    /// Concurrent deliveries can leave several snapshots of a member.
+    /// One snapshot for each member, among those whose state counts. Concurrent deliveries can
+    /// leave several snapshots of a member: then it takes those that are closest together.
     fn closest(&self, counts: impl Fn(SnapshotState) -> bool) -> BTreeMap<&Member, &OurSnapshot> {
         let mut counted: Vec<&OurSnapshot> = self
             .snapshots
@@ -290,33 +307,44 @@ impl RecoveryPoint {
     }
 }
 
-/// The start of the shortest time span that contains every member. The snapshots must be sorted by
-/// their start.
+/// The index at which the shortest time span begins that contains every member. The snapshots must
+/// be sorted by their start.
 fn shortest_span(sorted: &[&OurSnapshot]) -> usize {
     let members: BTreeSet<&Member> = sorted
         .iter()
         .map(|snapshot| &snapshot.lineage.member)
         .collect();
-    let mut within: BTreeMap<&Member, usize> = BTreeMap::new();
+    // A window slides over the snapshots. This counts each member's snapshots in it.
+    let mut in_window: BTreeMap<&Member, usize> = BTreeMap::new();
     let mut first = 0;
-    let mut shortest: Option<(SignedDuration, Timestamp)> = None;
+    let mut shortest: Option<Span> = None;
     for last in sorted {
-        *within.entry(&last.lineage.member).or_default() += 1;
-        // The first snapshot can be dropped while the span has another one of the same member.
-        while let Some(more) = within
-            .get_mut(&sorted[first].lineage.member)
-            .filter(|count| **count > 1)
+        *in_window.entry(&last.lineage.member).or_default() += 1;
+        // The first snapshot can be dropped while the window has another one of the same member.
+        while let Some(count) = in_window.get_mut(&sorted[first].lineage.member)
+            && *count > 1
         {
-            *more -= 1;
+            *count -= 1;
             first += 1;
         }
         let begins = sorted[first].started;
-        let span = last.started.duration_since(begins);
-        if within.len() == members.len() && shortest.is_none_or(|(shortest, _)| span < shortest) {
-            shortest = Some((span, begins));
+        let length = last.started.duration_since(begins);
+        let has_every_member = in_window.len() == members.len();
+        if has_every_member && shortest.is_none_or(|shortest| length < shortest.length) {
+            shortest = Some(Span { begins, length });
         }
     }
-    sorted.partition_point(|snapshot| shortest.is_some_and(|(_, begins)| snapshot.started < begins))
+    match shortest {
+        Some(span) => sorted.partition_point(|snapshot| snapshot.started < span.begins),
+        None => 0,
+    }
+}
+
+/// The time from the start of one snapshot to that of a later one.
+#[derive(Clone, Copy)]
+struct Span {
+    begins: Timestamp,
+    length: SignedDuration,
 }
 
 /// The position of a member's snapshot, or why it is not known.
@@ -337,7 +365,9 @@ pub(crate) fn millis(skew: SignedDuration) -> i64 {
 
 /// The time between the first and the last start; `None` if there are no snapshots.
 pub fn skew(started: impl Iterator<Item = Timestamp> + Clone) -> Option<SignedDuration> {
-    Some(started.clone().max()?.duration_since(started.min()?))
+    let first = started.clone().min()?;
+    let last = started.max()?;
+    Some(last.duration_since(first))
 }
 
 #[cfg(test)]

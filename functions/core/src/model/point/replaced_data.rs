@@ -19,6 +19,7 @@ use jiff::SignedDuration;
 
 use super::recovery_point::RecoveryPoint;
 use crate::contract::advice::{Remedy, Text};
+use crate::contract::links;
 use crate::contract::notification::DataReplaced;
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
@@ -37,19 +38,40 @@ pub(crate) const KEPT_FOR: SignedDuration = SignedDuration::from_hours(30 * 24);
 pub(crate) struct Contents<'a> {
     /// The point.
     pub slot: Slot,
-    members: BTreeMap<&'a Member, (&'a OurSnapshot, Position)>,
+    members: BTreeMap<&'a Member, MemberContents<'a>>,
+}
+
+/// A member's snapshot, and what `verify` found in it.
+#[derive(Debug)]
+struct MemberContents<'a> {
+    snapshot: &'a OurSnapshot,
+    position: Position,
+}
+
+impl MemberContents<'_> {
+    /// Whether this is a later snapshot of the same volume, or of a blank one. On a volume that was
+    /// made from a snapshot, somebody wanted other data.
+    fn is_comparable_with(&self, before: &Self) -> bool {
+        let volume = &self.snapshot.volume;
+        let is_not_restored = volume.id == before.snapshot.volume.id || volume.made_blank;
+        is_not_restored && before.snapshot.started < self.snapshot.started
+    }
 }
 
 impl<'a> Contents<'a> {
     /// `None` if the point does not count, or if fewer members than a quorum have a known position.
     /// Then it says nothing about the whole etcd cluster.
     pub(crate) fn of(point: &'a RecoveryPoint) -> Option<Self> {
-        let known = |(member, snapshot): (&'a Member, &'a OurSnapshot)| {
-            Some((member, (snapshot, snapshot.position()?)))
-        };
-        let members: BTreeMap<_, _> = point.chosen().into_iter().filter_map(known).collect();
-        let is_known = members.len() >= quorum(point.expected().len()) && point.counts();
-        is_known.then_some(Self {
+        let mut members = BTreeMap::new();
+        for (member, snapshot) in point.chosen() {
+            if let Some(position) = snapshot.position() {
+                members.insert(member, MemberContents { snapshot, position });
+            }
+        }
+        if members.len() < quorum(point.expected().len()) || !point.counts() {
+            return None;
+        }
+        Some(Self {
             slot: point.slot,
             members,
         })
@@ -60,39 +82,44 @@ impl<'a> Contents<'a> {
     /// compared with itself, so skew does not matter: the revision on one volume never falls while
     /// its etcd runs. A single member that was emptied and joined again is no loss.
     pub(crate) fn replaced(&self, before: &Self) -> bool {
-        let pairs = self
-            .members
-            .iter()
-            .filter_map(|(member, now)| Some((before.members.get(member)?, now)));
-        let not_restored = pairs.filter(|((old, _), (new, _))| {
-            (old.volume.id == new.volume.id || new.volume.made_blank) && old.started < new.started
-        });
-        let is_other: Vec<bool> = not_restored
-            .map(|((_, old), (_, new))| is_other(old, new))
-            .collect();
-        is_other.iter().filter(|other| **other).count() * 2 > is_other.len()
+        let mut compared = 0_usize;
+        let mut with_other_data = 0;
+        for (member, new) in &self.members {
+            let Some(old) = before.members.get(member) else {
+                continue;
+            };
+            if !new.is_comparable_with(old) {
+                continue;
+            }
+            compared += 1;
+            if has_other_data(&old.position, &new.position) {
+                with_other_data += 1;
+            }
+        }
+        with_other_data * 2 > compared
     }
 
     /// The member whose database goes furthest.
     fn furthest(&self) -> Option<&Position> {
         self.members
             .values()
-            .map(|(_, position)| position)
+            .map(|member| &member.position)
             .max_by_key(|position| position.revision)
     }
 }
 
-/// What is not known differs from nothing.
-fn is_other(old: &Position, new: &Position) -> bool {
-    let has_other_id = old
-        .cluster
-        .zip(new.cluster)
-        .is_some_and(|(old, new)| old != new);
-    has_other_id
-        || old
-            .revision
-            .zip(new.revision)
-            .is_some_and(|(old, new)| new < old)
+/// Whether a member has another etcd cluster's id than before, or a lower revision. Unknown values
+/// are not compared.
+fn has_other_data(old: &Position, new: &Position) -> bool {
+    if let (Some(old_id), Some(new_id)) = (old.cluster, new.cluster)
+        && old_id != new_id
+    {
+        return true;
+    }
+    match (old.revision, new.revision) {
+        (Some(old_revision), Some(new_revision)) => new_revision < old_revision,
+        _ => false,
+    }
 }
 
 /// The data of an etcd cluster were replaced between two points.
@@ -111,17 +138,19 @@ pub struct Replacement {
 #[must_use]
 pub fn replacements(points: &[RecoveryPoint]) -> Vec<Replacement> {
     let contents: Vec<Contents<'_>> = points.iter().rev().filter_map(Contents::of).collect();
-    let pairs = contents
-        .iter()
-        .zip(contents.iter().skip(1))
-        .filter(|(before, after)| after.replaced(before));
-    pairs
-        .map(|(before, after)| Replacement {
-            before: before.slot,
-            after: after.slot,
-            what: what(before, after),
-        })
-        .collect()
+    let mut replacements = Vec::new();
+    for pair in contents.windows(2) {
+        if let [before, after] = pair
+            && after.replaced(before)
+        {
+            replacements.push(Replacement {
+                before: before.slot,
+                after: after.slot,
+                what: differences(before, after),
+            });
+        }
+    }
+    replacements
 }
 
 /// The warning about a point's [recent replacement](recent).
@@ -136,38 +165,45 @@ pub(crate) fn warning(
 /// The replacement, if a point's data replaced others less than thirty days before. It ends when a
 /// restore has made new volumes. The points must be sorted newest first.
 pub(crate) fn recent(points: &[RecoveryPoint], point: &RecoveryPoint) -> Option<Replacement> {
-    let is_before =
-        |one: &&Replacement| one.after <= point.slot && point.slot.since(one.after) < KEPT_FOR;
-    let replacements = replacements(points);
-    let last = replacements.iter().rfind(is_before)?;
-    let first = points.iter().find(|one| one.slot == last.after)?;
-    let volumes = |point: &RecoveryPoint| -> BTreeSet<VolumeId> {
-        point
-            .chosen()
-            .values()
-            .map(|snapshot| snapshot.volume.id.clone())
-            .collect()
-    };
-    (!volumes(first).is_disjoint(&volumes(point))).then(|| last.clone())
+    let replacement = replacements(points).into_iter().rfind(|replacement| {
+        replacement.after <= point.slot && point.slot.since(replacement.after) < KEPT_FOR
+    })?;
+    let first_after = points
+        .iter()
+        .find(|candidate| candidate.slot == replacement.after)?;
+    let has_only_new_volumes = volumes(first_after).is_disjoint(&volumes(point));
+    if has_only_new_volumes {
+        return None;
+    }
+    Some(replacement)
 }
 
-fn what(before: &Contents<'_>, after: &Contents<'_>) -> String {
-    let (old, new) = (before.furthest(), after.furthest());
-    let id = |position: Option<&Position>| position?.cluster.map(|id| format!("{id:x}"));
-    let revision =
-        |position: Option<&Position>| position?.revision.map(|revision| revision.to_string());
-    let both = [
-        ("cluster id", id(old), id(new)),
-        ("revision", revision(old), revision(new)),
-    ];
-    let changed = both
-        .into_iter()
-        .filter_map(|(name, old, new)| Some((name, old?, new?)))
-        .filter(|(_, old, new)| old != new);
-    changed
-        .map(|(name, old, new)| format!("{name} {new} instead of {old}"))
-        .collect::<Vec<_>>()
-        .join(", ")
+/// The volumes of the set that a restore would use.
+fn volumes(point: &RecoveryPoint) -> BTreeSet<&VolumeId> {
+    point
+        .chosen()
+        .into_values()
+        .map(|snapshot| &snapshot.volume.id)
+        .collect()
+}
+
+/// How the furthest members of two points differ, e.g. `revision 4 instead of 9000`.
+fn differences(before: &Contents<'_>, after: &Contents<'_>) -> String {
+    let (Some(old), Some(new)) = (before.furthest(), after.furthest()) else {
+        return String::new();
+    };
+    let mut differences = Vec::new();
+    if let (Some(old), Some(new)) = (old.cluster, new.cluster)
+        && old != new
+    {
+        differences.push(format!("cluster id {new:x} instead of {old:x}"));
+    }
+    if let (Some(old), Some(new)) = (old.revision, new.revision)
+        && old != new
+    {
+        differences.push(format!("revision {new} instead of {old}"));
+    }
+    differences.join(", ")
 }
 
 impl Replacement {
@@ -187,8 +223,9 @@ impl Replacement {
             "{etcd_cluster} has other data since some time between {before} and {after}, although \
              no restore made new volumes: {what}. If you made the cluster anew, or wanted \
              etcd-manager to restore a backup, there is nothing to do. Otherwise data are lost: \
-             follow docs/restore.md#etcd-is-empty-or-has-old-data. To plan the restore of the \
-             last recovery point before, which stays for 30 days, ",
+             follow ",
+            links::ETCD_IS_EMPTY_OR_HAS_OLD_DATA,
+            ". To plan the restore of the last recovery point before, which stays for 30 days, ",
             Remedy::send(plan),
         ]
     }

@@ -24,24 +24,26 @@ pub struct Agreement {
 /// Finds the members that agree, among members that contradict each other. `expected` is the number
 /// of members of the etcd cluster.
 pub(crate) fn agreement(expected: usize, members: &BTreeMap<Member, Position>) -> Agreement {
-    let with = |one: &Position| members.values().filter(|other| agree(one, other)).count();
-    let sound = members
+    let best = members
         .iter()
-        .filter(|(_, position)| agree(position, position));
-    let best = sound.max_by_key(|(member, position)| {
-        (
-            with(position),
-            position.revision,
-            position.last,
-            Reverse(*member),
-        )
-    });
-    let quorum = best
-        .map(|(_, best)| that_can_start(expected, members, best))
-        .unwrap_or_default();
-    Agreement {
-        best: best.map(|(member, _)| member.clone()),
-        quorum,
+        .filter(|(_, position)| can_start_alone(position))
+        .max_by_key(|(member, position)| {
+            let agreeing = members
+                .values()
+                .filter(|other| agree(position, other))
+                .count();
+            // Among equals, the first name wins.
+            (agreeing, position.revision, position.last, Reverse(*member))
+        });
+    match best {
+        Some((member, position)) => Agreement {
+            best: Some(member.clone()),
+            quorum: that_can_start(expected, members, position),
+        },
+        None => Agreement {
+            best: None,
+            quorum: Vec::new(),
+        },
     }
 }
 
@@ -66,11 +68,11 @@ fn that_can_start(
 
 /// Whether two members can belong to one etcd cluster with one history, and each has in its log
 /// what it has applied.
-fn agree(one: &Position, other: &Position) -> bool {
-    let sound = [one, other].into_iter().all(can_start_alone);
-    let of_one_cluster = one
-        .cluster
-        .zip(other.cluster)
-        .is_none_or(|(one, other)| one == other);
-    sound && of_one_cluster && can_be_of_one_history(one, other)
+fn agree(first: &Position, second: &Position) -> bool {
+    if let (Some(first_id), Some(second_id)) = (first.cluster, second.cluster)
+        && first_id != second_id
+    {
+        return false;
+    }
+    can_start_alone(first) && can_start_alone(second) && can_be_of_one_history(first, second)
 }

@@ -7,15 +7,13 @@ use crate::model::ec2::ids::Member;
 
 /// One sentence for each contradiction. Unknown values are not compared.
 pub(super) fn contradictions(members: &BTreeMap<Member, Position>) -> Vec<String> {
-    let alone = |(member, position): (&Member, &Position)| {
-        Some(format!("{member}{}", contradicts_itself(position)?))
-    };
-    let mut found: Vec<String> = members.iter().filter_map(alone).collect();
-    found.extend(different(
-        members,
-        "have different cluster ids",
-        |position| position.cluster,
-    ));
+    let mut found = Vec::new();
+    for (member, position) in members {
+        if let Some(contradiction) = contradicts_itself(position) {
+            found.push(format!("{member}{contradiction}"));
+        }
+    }
+    found.extend(different_cluster_ids(members));
     found.extend(same_member(members));
     found.extend(membership(members));
     // Revisions of different etcd clusters cannot be compared.
@@ -38,12 +36,13 @@ fn contradicts_itself(position: &Position) -> Option<String> {
     }
     // This happens if the member crashed between the two writes. It could then be elected in the
     // term of its own last entry, which had another leader.
-    (last.term > *term).then(|| {
-        format!(
+    if last.term > *term {
+        return Some(format!(
             "'s log ends in term {}, but the member is still in term {term}",
             last.term
-        )
-    })
+        ));
+    }
+    None
 }
 
 /// Whether a member can start without the others. A follower's database can be ahead of its log,
@@ -53,25 +52,30 @@ pub(super) fn can_start_alone(position: &Position) -> bool {
     position.committed() <= position.last.index && contradicts_itself(position).is_none()
 }
 
-/// Compares ids that should be equal. They are printed in hexadecimal digits, as etcd prints them.
-fn different(
-    members: &BTreeMap<Member, Position>,
-    what: &str,
-    id: impl Fn(&Position) -> Option<u64>,
-) -> Option<String> {
-    let ids: BTreeSet<u64> = members.values().filter_map(&id).collect();
-    let said =
-        |(member, position): (&Member, &Position)| Some(format!("{member} {:x}", id(position)?));
-    let said = members
-        .iter()
-        .filter_map(said)
-        .collect::<Vec<_>>()
-        .join(", ");
-    (ids.len() > 1).then(|| {
-        format!("the members {what}: {said}. Was one of them created anew, on a blank volume?")
-    })
+/// Compares the ids of the etcd cluster. They are printed in hexadecimal digits, as etcd prints
+/// them.
+fn different_cluster_ids(members: &BTreeMap<Member, Position>) -> Option<String> {
+    let ids: BTreeSet<u64> = members
+        .values()
+        .filter_map(|position| position.cluster)
+        .collect();
+    if ids.len() <= 1 {
+        return None;
+    }
+    let mut listed = Vec::new();
+    for (member, position) in members {
+        if let Some(id) = position.cluster {
+            listed.push(format!("{member} {id:x}"));
+        }
+    }
+    Some(format!(
+        "the members have different cluster ids: {}. Was one of them created anew, on a blank \
+         volume?",
+        listed.join(", ")
+    ))
 }
 
+/// One sentence for each member id that several members have.
 fn same_member(members: &BTreeMap<Member, Position>) -> Vec<String> {
     let mut by_id: BTreeMap<u64, Vec<&str>> = BTreeMap::new();
     for (member, position) in members {
@@ -79,15 +83,16 @@ fn same_member(members: &BTreeMap<Member, Position>) -> Vec<String> {
             by_id.entry(id).or_default().push(member.as_str());
         }
     }
-    let twice = by_id.into_iter().filter(|(_, members)| members.len() > 1);
-    twice
-        .map(|(id, members)| {
-            format!(
+    let mut found = Vec::new();
+    for (id, names) in by_id {
+        if names.len() > 1 {
+            found.push(format!(
                 "{} have the same member id {id:x}: they hold one member's data",
-                members.join(" and ")
-            )
-        })
-        .collect()
+                names.join(" and ")
+            ));
+        }
+    }
+    found
 }
 
 /// Compares the lists of voters in the databases with each other, and with the members that are
@@ -96,69 +101,93 @@ fn membership(members: &BTreeMap<Member, Position>) -> Option<String> {
     let mut voters = members
         .iter()
         .filter_map(|(member, position)| Some((member, position.voters?)));
-    let (first, of_first) = voters.next()?;
-    if let Some((other, of_other)) = voters.find(|(_, voters)| *voters != of_first) {
+    let (first, first_voters) = voters.next()?;
+    if let Some((other, other_voters)) = voters.find(|(_, voters)| *voters != first_voters) {
         return Some(format!(
             "{first} and {other} list different voting members ({} and {} of them). Was the \
              membership being changed?",
-            of_first.count, of_other.count
+            first_voters.count, other_voters.count
         ));
     }
-    if members.len() > of_first.count {
+    if members.len() > first_voters.count {
         return Some(format!(
             "there are {} members, but their databases list only {} voting members",
             members.len(),
-            of_first.count
+            first_voters.count
         ));
     }
     let ids: Vec<u64> = members
         .values()
         .filter_map(|position| position.member)
         .collect();
-    let all_are_known = ids.len() == members.len() && ids.len() == of_first.count;
-    let differ = all_are_known && Voters::of(ids) != of_first;
-    differ.then(|| "the members are not the voting members that their databases list".to_owned())
+    let all_are_known = ids.len() == members.len() && ids.len() == first_voters.count;
+    if all_are_known && Voters::of(ids) != first_voters {
+        return Some("the members are not the voting members that their databases list".to_owned());
+    }
+    None
 }
 
 /// Finds databases that cannot be two states of one history. It compares neighbours in the order of
 /// their indexes; that is enough, because the rule is additive.
 fn revisions(members: &BTreeMap<Member, Position>) -> Vec<String> {
-    let known = |(member, position)| Some((applied(position)?, member));
-    let mut known: Vec<((u64, i64), &Member)> = members.iter().filter_map(known).collect();
-    known.sort();
-    let differ = |pair: &[((u64, i64), &Member)]| {
-        let [(behind, one), (ahead, other)] = pair else {
-            return None;
-        };
-        let ((index, revision), (further, greater)) = (behind, ahead);
-        (!is_possible(*behind, *ahead)).then(|| {
-            format!(
-                "the databases of {one} and {other} are not from one history: {one} has revision \
-                 {revision} at index {index}, {other} has revision {greater} at index {further}, \
-                 but an entry raises the revision by at most one"
-            )
-        })
-    };
-    known.windows(2).filter_map(differ).collect()
+    let mut databases = Vec::new();
+    for (member, position) in members {
+        if let Some(applied) = Applied::of(position) {
+            databases.push((applied, member));
+        }
+    }
+    databases.sort();
+
+    let mut found = Vec::new();
+    for pair in databases.windows(2) {
+        if let [(behind, first), (ahead, second)] = pair
+            && !behind.can_lead_to(*ahead)
+        {
+            found.push(format!(
+                "the databases of {first} and {second} are not from one history: {first} has \
+                 revision {} at index {}, {second} has revision {} at index {}, but an entry \
+                 raises the revision by at most one",
+                behind.revision, behind.index, ahead.revision, ahead.index
+            ));
+        }
+    }
+    found
 }
 
 /// Whether the databases of two members can be two states of one history. Unknown values are not
 /// compared.
-pub(super) fn can_be_of_one_history(one: &Position, other: &Position) -> bool {
-    applied(one)
-        .zip(applied(other))
-        .is_none_or(|(one, other)| is_possible(one.min(other), one.max(other)))
+pub(super) fn can_be_of_one_history(first: &Position, second: &Position) -> bool {
+    let (Some(first), Some(second)) = (Applied::of(first), Applied::of(second)) else {
+        return true;
+    };
+    let behind = first.min(second);
+    let ahead = first.max(second);
+    behind.can_lead_to(ahead)
 }
 
-/// The index up to which a database has applied the log, and its revision.
-fn applied(position: &Position) -> Option<(u64, i64)> {
-    Some((position.index?, position.revision?))
+/// How far a database has applied the log. It is ordered by the index first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Applied {
+    index: u64,
+    revision: i64,
 }
 
-/// An entry raises the revision by at most one. So a database that has applied more entries has at
-/// least the other one's revision, and at most as many more revisions as it has more entries
-/// (etcd-io/etcd#13766, #14211).
-fn is_possible((index, revision): (u64, i64), (further, greater): (u64, i64)) -> bool {
-    let (entries, revisions) = (further - index, i128::from(greater) - i128::from(revision));
-    (0..=i128::from(entries)).contains(&revisions)
+impl Applied {
+    fn of(position: &Position) -> Option<Self> {
+        Some(Self {
+            index: position.index?,
+            revision: position.revision?,
+        })
+    }
+
+    /// Whether more entries could turn this database into `ahead`, whose index must not be lower.
+    ///
+    /// An entry raises the revision by at most one. So a database that has applied more entries has
+    /// at least the other one's revision, and at most as many more revisions as it has more entries
+    /// (etcd-io/etcd#13766, #14211).
+    fn can_lead_to(self, ahead: Self) -> bool {
+        let entries = i128::from(ahead.index - self.index);
+        let revisions = i128::from(ahead.revision) - i128::from(self.revision);
+        (0..=entries).contains(&revisions)
+    }
 }

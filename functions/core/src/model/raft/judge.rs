@@ -76,32 +76,32 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
         .find_map(|position| position.voters)
         .map_or(expected, |voters| voters.count);
     let quorum = quorum(voters);
-    let mut all: Vec<(&Member, &Position)> = members.iter().collect();
-    all.sort_by_key(|(member, position)| (Reverse(position.last), *member));
-    let Some(longest) = all.first().copied().filter(|_| all.len() >= quorum) else {
+    let mut all: Vec<Peer<'_>> = members
+        .iter()
+        .map(|(member, position)| Peer { member, position })
+        .collect();
+    all.sort_by_key(|peer| (Reverse(peer.position.last), peer.member));
+    if all.len() < quorum {
         return Judgement::TooFew {
             members: members.len(),
             quorum,
         };
-    };
+    }
+    // A quorum has at least one member.
+    let longest = all[0];
     if let Some(unsure) = not_held(longest, &all) {
-        let longest = longest.0;
+        let longest = longest.member;
         return Judgement::Contradicts(vec![format!(
             "{unsure}, though {longest} has the longest log. So no order of starting the members \
              is safe"
         )]);
     }
-    let names = |members: &[(&Member, &Position)]| {
-        members
-            .iter()
-            .map(|(member, _)| (*member).clone())
-            .collect()
-    };
-    let (able, unable): (Vec<_>, Vec<_>) = all
-        .iter()
-        .copied()
-        .partition(|(_, position)| position.can_start);
-    if let Some((unable_member, _)) = unable.first()
+    let (able, unable): (Vec<Peer<'_>>, Vec<Peer<'_>>) =
+        all.iter().partition(|peer| peer.position.can_start);
+    if let Some(Peer {
+        member: unable_member,
+        ..
+    }) = unable.first()
         && able.len() >= quorum
     {
         let (first, rest) = able.split_at(quorum);
@@ -117,11 +117,11 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
     }
     let could_lead = |position: &Position| {
         all.iter()
-            .filter(|(_, other)| other.last <= position.last)
+            .filter(|other| other.position.last <= position.last)
             .count()
             >= quorum
     };
-    let mut leaders = all.iter().filter(|(_, position)| could_lead(position));
+    let mut leaders = all.iter().filter(|peer| could_lead(peer.position));
     let unsafe_leader = leaders
         .find_map(|leader| not_held(*leader, &all).or_else(|| of_older_term(*leader, longest)));
     Judgement::Ordered(match unsafe_leader {
@@ -141,18 +141,29 @@ pub fn judge(expected: usize, members: &BTreeMap<Member, Position>) -> Judgement
     })
 }
 
+/// A member of the set, with its position.
+#[derive(Clone, Copy)]
+struct Peer<'a> {
+    member: &'a Member,
+    position: &'a Position,
+}
+
+fn names(peers: &[Peer<'_>]) -> Vec<Member> {
+    peers.iter().map(|peer| peer.member.clone()).collect()
+}
+
 /// Entries that some other member knows to be committed, and that this leader may lack.
-fn not_held(
-    (leader, of_leader): (&Member, &Position),
-    all: &[(&Member, &Position)],
-) -> Option<String> {
-    let lacks = |(_, other): &&(&Member, &Position)| !surely_holds(of_leader, other);
-    let (other, of_other) = all
+fn not_held(leader: Peer<'_>, all: &[Peer<'_>]) -> Option<String> {
+    let Peer {
+        member: other,
+        position: other_position,
+    } = all
         .iter()
-        .filter(lacks)
-        .max_by_key(|(_, other)| other.committed())?;
-    let last = of_leader.last;
-    let committed = of_other.committed();
+        .filter(|other| !surely_holds(leader.position, other.position))
+        .max_by_key(|other| other.position.committed())?;
+    let last = leader.position.last;
+    let leader = leader.member;
+    let committed = other_position.committed();
     Some(if last.index < committed {
         format!(
             "{leader} could become the leader with a log that ends at {}, but {other} knows \
@@ -164,24 +175,24 @@ fn not_held(
             "{leader} could become the leader with a log that ends in term {}, but {other}, whose \
              log ends in term {}, knows {committed} to be committed in term {} or before",
             last.term,
-            of_other.last.term,
-            of_other.committed_by()
+            other_position.last.term,
+            other_position.committed_by()
         )
     })
 }
 
 /// Entries of the longest log that a leader of an older term would write a second time.
-fn of_older_term(
-    (leader, of_leader): (&Member, &Position),
-    (longest, of_longest): (&Member, &Position),
-) -> Option<String> {
-    let (term, last) = (of_leader.last.term, of_longest.last.term);
-    (term < last).then(|| {
-        format!(
-            "{leader} could become the leader with a log that ends in term {term}, but {longest} \
-             already has entries of term {last}"
-        )
-    })
+fn of_older_term(leader: Peer<'_>, longest: Peer<'_>) -> Option<String> {
+    let term = leader.position.last.term;
+    let newest_term = longest.position.last.term;
+    if term >= newest_term {
+        return None;
+    }
+    Some(format!(
+        "{} could become the leader with a log that ends in term {term}, but {} already has \
+         entries of term {newest_term}",
+        leader.member, longest.member
+    ))
 }
 
 fn surely_holds(leader: &Position, other: &Position) -> bool {
@@ -191,14 +202,16 @@ fn surely_holds(leader: &Position, other: &Position) -> bool {
     committed == 0 || (leader.last.index >= committed && of_one_history)
 }
 
-fn why_any(all: &[(&Member, &Position)]) -> String {
+/// Says why the order does not matter.
+fn why_any(all: &[Peer<'_>]) -> String {
     let furthest = all
         .iter()
-        .max_by_key(|(member, position)| (position.committed(), Reverse(*member)));
-    furthest.map_or(String::new(), |(member, position)| {
-        format!(
-            "every possible leader has the {} entries that {member} knows to be committed",
-            position.committed()
-        )
-    })
+        .max_by_key(|peer| (peer.position.committed(), Reverse(peer.member)));
+    let Some(Peer { member, position }) = furthest else {
+        return String::new();
+    };
+    format!(
+        "every possible leader has the {} entries that {member} knows to be committed",
+        position.committed()
+    )
 }

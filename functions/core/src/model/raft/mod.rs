@@ -19,6 +19,5 @@ mod tests;
 pub mod verdict;
 
 pub use agree::Agreement;
-pub(crate) use agree::agreement;
 pub use judge::{Judgement, Order, judge, quorum};
 pub use position::{InvalidPosition, LogEnd, Position, Voters};

@@ -76,11 +76,13 @@ pub struct InvalidPosition;
 impl Voters {
     /// Makes it from these ids, in any order.
     pub fn of(ids: impl IntoIterator<Item = u64>) -> Self {
+        const FNV_OFFSET_BASIS: u32 = 0x811c_9dc5;
+        const FNV_PRIME: u32 = 0x0100_0193;
         let ids: BTreeSet<u64> = ids.into_iter().collect();
-        let bytes = ids.iter().flat_map(|id| id.to_be_bytes());
-        let digest = bytes.fold(0x811c_9dc5_u32, |hash, byte| {
-            (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)
-        });
+        let mut digest = FNV_OFFSET_BASIS;
+        for byte in ids.iter().flat_map(|id| id.to_be_bytes()) {
+            digest = (digest ^ u32::from(byte)).wrapping_mul(FNV_PRIME);
+        }
         Self {
             count: ids.len(),
             digest,

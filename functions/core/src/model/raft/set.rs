@@ -1,14 +1,16 @@
 //! A set is the members' snapshots that a restore would use together. This module says whether they
 //! can start, and in which order.
 //!
-//! [`crate::model::raft`] judges known positions. This module adds what the operator is told if a position
-//! is unknown, and the form of the result in answers.
+//! [`crate::model::raft`] judges known positions. This module adds what the operator is told if a
+//! position is unknown, and the form of the result in answers.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
+use super::agree::{Agreement, agreement};
+use super::judge::{Judgement, Order, judge};
+use super::position::Position;
 use super::verdict::Verdict;
-use super::{Agreement, Judgement, Order, Position, agreement, judge};
 use crate::contract::point::{SetOrder, SetReport};
 use crate::model::ec2::ids::{Member, SnapshotId};
 
@@ -48,9 +50,10 @@ impl fmt::Display for Contradiction {
             let names: Vec<&str> = quorum.iter().map(Member::as_str).collect();
             write!(f, "; {} agree with each other", names.join(" and "))?;
         }
-        best.as_ref().map_or(Ok(()), |best| {
-            write!(f, "; the best single member is {best}")
-        })
+        if let Some(best) = best {
+            write!(f, "; the best single member is {best}")?;
+        }
+        Ok(())
     }
 }
 
@@ -81,7 +84,10 @@ impl Set {
     ) -> Self {
         let members: BTreeMap<&Member, Result<Position, PositionUnknown>> =
             members.into_iter().collect();
-        if let (1, 1, Some(only)) = (expected, members.len(), members.keys().next()) {
+        if expected == 1
+            && members.len() == 1
+            && let Some(only) = members.keys().next()
+        {
             let why = format!("{only} is the only member");
             return Self::Ordered(Order {
                 stages: vec![vec![(*only).clone()]],
@@ -90,10 +96,13 @@ impl Set {
             });
         }
         let mut known = BTreeMap::new();
-        let (mut unknown, mut unread) = (Vec::new(), false);
+        let mut unknown = Vec::new();
+        let mut unread = false;
         for (member, position) in members {
             match position {
-                Ok(position) => drop(known.insert(member.clone(), position)),
+                Ok(position) => {
+                    known.insert(member.clone(), position);
+                }
                 Err(why) => {
                     unread |= matches!(why, PositionUnknown::Unread(_));
                     unknown.push(format!("{member} {why}"));

@@ -1,9 +1,11 @@
 //! Tells the operator what was found in a snapshot that is restored although it is not `ok`.
 
+use crate::contract::links;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{Lineage, SnapshotId};
 use crate::model::ec2::printable;
 use crate::model::raft::verdict::{Verdict, Verified};
+use crate::text;
 
 /// `None` if the snapshot was found `ok`.
 pub(crate) fn warning(
@@ -19,27 +21,26 @@ pub(crate) fn warning(
         .as_ref()
         .is_some_and(|position| !position.can_start);
     let message = if cannot_start {
-        format!(
-            "etcd-manager cannot start member {} of {} from {snapshot}, because its file `state` \
-             or its keys are empty or damaged. If the other members are a quorum, they start \
-             first, and you replace this one afterwards. Otherwise repair these files on its new \
-             node (docs/restore.md#etcd-manager-does-not-start-etcd)",
-            lineage.member, lineage.etcd_cluster.name
-        )
+        let member = &lineage.member;
+        let etcd_cluster = &lineage.etcd_cluster.name;
+        text![
+            "etcd-manager cannot start member {member} of {etcd_cluster} from {snapshot}, because \
+             its file `state` or its keys are empty or damaged. If the other members are a \
+             quorum, they start first, and you replace this one afterwards. Otherwise repair \
+             these files on its new node (",
+            links::ETCD_MANAGER_DOES_NOT_START_ETCD,
+            ")"
+        ]
     } else {
-        was_found(snapshot, found)
+        was_found(snapshot, found).into()
     };
     Some(lineage.warning(WarningType::SnapshotNotOk, message))
 }
 
 /// `snap-… was found corrupt: both meta pages are bad`.
-pub(crate) fn was_found(
-    snapshot: &SnapshotId,
-    Verified {
-        verdict, reason, ..
-    }: &Verified,
-) -> String {
-    match reason {
+pub(crate) fn was_found(snapshot: &SnapshotId, found: &Verified) -> String {
+    let verdict = found.verdict;
+    match &found.reason {
         Some(reason) => format!(
             "{snapshot} was found {verdict}: {}",
             printable::sentence(reason)

@@ -11,8 +11,9 @@ use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::listed::Snapshot;
 use super::marks::{Description, Marks, Named, Unmarked, digest};
-use super::{OurSnapshot, Snapshot};
+use super::ours::OurSnapshot;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::{CLOCKS_DIFFER, Slot};
@@ -114,10 +115,10 @@ impl Doubtful {
     #[must_use]
     pub fn warning(&self) -> Warning {
         let kind = WarningType::SnapshotDoubtful;
-        self.etcd_cluster.as_ref().map_or_else(
-            || Warning::new(kind, self.to_string()),
-            |etcd_cluster| etcd_cluster.warning(kind, self.to_string()),
-        )
+        match &self.etcd_cluster {
+            Some(etcd_cluster) => etcd_cluster.warning(kind, self.to_string()),
+            None => Warning::new(kind, self.to_string()),
+        }
     }
 }
 
@@ -149,31 +150,26 @@ pub fn provenance(snapshot: &Snapshot) -> Provenance {
         .filter(|key| tags::gives_rights(key))
         .cloned()
         .collect();
-    let (doubt, only_kops_tags) = match read_ours(snapshot, made.as_ref()) {
+    let mut only_kops_tags = None;
+    let doubt = match read_ours(snapshot, made.as_ref()) {
         Ok(ours) if kops_tags.is_empty() => return Provenance::Ours(Box::new(ours)),
         // Its migration may have written the marks already, but not yet removed kops' tags. Or EC2
         // still shows the old marks.
         _ if is_former && (made.is_none() || !kops_tags.is_empty()) => {
             let has = |key: &&str| snapshot.tags.contains_key(*key);
             let is_named = made.is_some() || [tags::CLUSTER, tags::RECOVERY_POINT].iter().all(has);
-            (
-                if is_named {
-                    Doubt::Former
-                } else {
-                    Doubt::FormerChanged
-                },
-                None,
-            )
-        }
-        Ok(_) => (Doubt::KopsTag, Some(Arc::new(kops_tags))),
-        Err(doubt) => (
-            if kops_tags.is_empty() {
-                doubt
+            if is_named {
+                Doubt::Former
             } else {
-                Doubt::KopsTag
-            },
-            None,
-        ),
+                Doubt::FormerChanged
+            }
+        }
+        Ok(_) => {
+            only_kops_tags = Some(Arc::new(kops_tags));
+            Doubt::KopsTag
+        }
+        Err(doubt) if kops_tags.is_empty() => doubt,
+        Err(_) => Doubt::KopsTag,
     };
     Provenance::Doubtful(Doubtful {
         snapshot: snapshot.id.clone(),

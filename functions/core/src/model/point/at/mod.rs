@@ -16,15 +16,18 @@ pub fn newest_at<'a>(
     points: impl IntoIterator<Item = &'a ListedPoint>,
     time: Timestamp,
 ) -> Option<&'a ListedPoint> {
-    let is_before = |point: &&ListedPoint| {
-        point.recovery_point == time
-            || (point.recovery_point < time && point.taken.is_none_or(|taken| taken <= time))
-    };
     points
         .into_iter()
-        .filter(is_before)
-        .filter(|point| is_usable(point))
+        .filter(|point| has_nothing_after(point, time) && is_usable(point))
         .max_by_key(|point| point.recovery_point)
+}
+
+/// Whether this is the slot of exactly that time, or an earlier one that was taken by then.
+fn has_nothing_after(point: &ListedPoint, time: Timestamp) -> bool {
+    if point.recovery_point == time {
+        return true;
+    }
+    point.recovery_point < time && point.taken.is_none_or(|taken| taken <= time)
 }
 
 /// Whether it is complete, has no flaw, and is not known to be corrupt.

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use jiff::ToSpan;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::friendly::SpanParser;
+use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 
 /// Why a text names no single moment.
@@ -44,85 +45,102 @@ pub fn read_time(
     now: Timestamp,
     zone: Option<&TimeZone>,
 ) -> Result<Timestamp, NotATime> {
-    let text = text
-        .split_whitespace()
-        .collect::<Vec<_>>()
-        .join(" ")
-        .to_ascii_uppercase();
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let text = words.join(" ").to_ascii_uppercase();
     if text == "NOW" {
         return Ok(now);
     }
     if text.ends_with(" AGO") {
-        let span = SpanParser::new()
-            .parse_span(text.to_ascii_lowercase())
-            .map_err(|_| NotATime::Unknown)?;
-        let then = now
-            .to_zoned(zone.cloned().unwrap_or(TimeZone::UTC))
-            .checked_add(span);
-        return then
-            .map(|then| then.timestamp())
-            .map_err(|_| NotATime::Unknown);
+        return time_ago(&text, now, zone).ok_or(NotATime::Unknown);
     }
-    let first_word = text.split(' ').next().unwrap_or_default();
-    let numbers: Vec<&str> = first_word.split(['/', '.', '-']).collect();
-    // `19.00` is how many write a time.
-    if (1..=2).contains(&numbers[0].len()) && (numbers.len() > 2 || first_word.contains('/')) {
+    if begins_with_day_or_month(&text) {
         return Err(NotATime::DayOrMonth);
     }
-    let (text, own_zone) = without_zone(&text);
-    let zone = own_zone.as_ref().or(zone).ok_or(NotATime::NoZone)?;
+
+    let (text, typed_zone) = without_zone(&text);
+    let zone = typed_zone.as_ref().or(zone).ok_or(NotATime::NoZone)?;
     let today = now.to_zoned(zone.clone()).date();
     if let Some(time) = time_of_day(text) {
-        // A day on which the clocks skip that time does not count.
-        let days = today.series(-1.day()).take(3);
-        return days
-            .flat_map(|day| moments(day.to_datetime(time), zone))
-            .filter(|it| *it <= now)
-            .max()
-            .ok_or(NotATime::Unknown);
+        return last_occurrence(time, today, now, zone).ok_or(NotATime::Unknown);
     }
-    let (day, time) = text.split_once(' ').unwrap_or((text, ""));
-    let day = match day {
-        "TODAY" => Some(today),
-        "YESTERDAY" => today.yesterday().ok(),
-        day => Date::strptime("%Y-%m-%d", day.replace('/', "-")).ok(),
-    };
-    if day.is_some() && time.is_empty() {
-        return Err(NotATime::WholeDay);
-    }
-    let on_day = day
-        .zip(time_of_day(time))
-        .map(|(day, time)| day.to_datetime(time));
-    // jiff would also read a time with an offset or a zone that it then ignores.
-    let is_civil = !text.contains(['+', '[']) && text.matches('-').count() == 2;
-    let civil = on_day.or_else(|| text.parse::<DateTime>().ok().filter(|_| is_civil));
-    match moments(civil.ok_or(NotATime::Unknown)?, zone)[..] {
+    match moments(date_and_time(text, today)?, zone)[..] {
         [only] => Ok(only),
         [first, second] => Err(NotATime::Twice(first, second)),
         _ => Err(NotATime::Skipped),
     }
 }
 
+/// Reads `2H AGO`.
+fn time_ago(text: &str, now: Timestamp, zone: Option<&TimeZone>) -> Option<Timestamp> {
+    // jiff reads a span with `ago` as a negative one.
+    let span = SpanParser::new()
+        .parse_span(text.to_ascii_lowercase())
+        .ok()?;
+    let zone = zone.cloned().unwrap_or(TimeZone::UTC);
+    let then = now.to_zoned(zone).checked_add(span).ok()?;
+    Some(then.timestamp())
+}
+
+/// Whether the text begins with a date such as `12/11` or `12.11.2026`, which has no year first.
+fn begins_with_day_or_month(text: &str) -> bool {
+    let first_word = text.split(' ').next().unwrap_or_default();
+    let numbers: Vec<&str> = first_word.split(['/', '.', '-']).collect();
+    // Two numbers are a date only with a slash: `19.00` is how many write a time.
+    let is_date = numbers.len() > 2 || first_word.contains('/');
+    is_date && (1..=2).contains(&numbers[0].len())
+}
+
+/// The last moment up to now at which the clocks showed this time of day.
+fn last_occurrence(time: Time, today: Date, now: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+    // Today the time may be still to come, and yesterday the clocks may have skipped it.
+    const DAYS_SEARCHED: usize = 3;
+    let days = today.series(-1.day()).take(DAYS_SEARCHED);
+    days.flat_map(|day| moments(day.to_datetime(time), zone))
+        .filter(|moment| *moment <= now)
+        .max()
+}
+
+/// Reads a day and a time without a zone: `YESTERDAY 14:00`, `2026-12-25 19:00`, or ISO 8601.
+fn date_and_time(text: &str, today: Date) -> Result<DateTime, NotATime> {
+    let (day, time) = text.split_once(' ').unwrap_or((text, ""));
+    let day = match day {
+        "TODAY" => Some(today),
+        "YESTERDAY" => today.yesterday().ok(),
+        day => Date::strptime("%Y-%m-%d", day.replace('/', "-")).ok(),
+    };
+    if let Some(day) = day {
+        if time.is_empty() {
+            return Err(NotATime::WholeDay);
+        }
+        if let Some(time) = time_of_day(time) {
+            return Ok(day.to_datetime(time));
+        }
+    }
+    // jiff would also read a time with an offset or a zone that it then ignores.
+    let is_civil = !text.contains(['+', '[']) && text.matches('-').count() == 2;
+    if !is_civil {
+        return Err(NotATime::Unknown);
+    }
+    text.parse().map_err(|_| NotATime::Unknown)
+}
+
 /// The text without the `Z`, `UTC` or offset at its end, and the zone which that names.
 fn without_zone(text: &str) -> (&str, Option<TimeZone>) {
-    if let Some(rest) = ["Z", "UTC", "GMT"]
-        .iter()
-        .find_map(|utc| text.strip_suffix(utc))
-    {
-        return (rest.trim_end(), Some(TimeZone::UTC));
+    for utc in ["Z", "UTC", "GMT"] {
+        if let Some(rest) = text.strip_suffix(utc) {
+            return (rest.trim_end(), Some(TimeZone::UTC));
+        }
     }
-    let after_time = text
-        .rfind(['+', '-'])
-        .map(|at| text.split_at(at))
-        .filter(|(before, _)| before.contains(':'));
-    let zone = |offset| {
-        jiff::fmt::temporal::DateTimeParser::new()
-            .parse_time_zone(offset)
-            .ok()
-    };
-    after_time
-        .and_then(|(before, offset)| Some((before.trim_end(), Some(zone(offset)?))))
-        .unwrap_or((text, None))
+    if let Some(sign) = text.rfind(['+', '-']) {
+        let (rest, offset) = text.split_at(sign);
+        // An offset follows a time of day. Any other `-` belongs to the date.
+        if rest.contains(':')
+            && let Ok(zone) = DateTimeParser::new().parse_time_zone(offset)
+        {
+            return (rest.trim_end(), Some(zone));
+        }
+    }
+    (text, None)
 }
 
 /// `9:05`, `19:00` or `19:00:30`.

@@ -21,7 +21,7 @@ impl Within {
     /// Reads `1y2m3d4h`: at least one number with its unit, each unit at most once.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let mut within = Self::default();
-        let mut seen = String::new();
+        let mut given_units = String::new();
         let mut rest = text;
         while !rest.is_empty() {
             let end = rest.find(|c: char| !c.is_ascii_digit())?;
@@ -34,14 +34,17 @@ impl Within {
                 'h' => &mut within.hours,
                 _ => return None,
             };
-            if seen.contains(unit) {
+            if given_units.contains(unit) {
                 return None;
             }
-            seen.push(unit);
+            given_units.push(unit);
             *part = number;
             rest = &rest[end + 1..];
         }
-        (!seen.is_empty()).then_some(within)
+        if given_units.is_empty() {
+            return None;
+        }
+        Some(within)
     }
 
     /// Whether the span is empty, which switches the rule off.
@@ -58,15 +61,19 @@ impl Within {
 
     fn checked_before(self, newest: Timestamp) -> Option<Timestamp> {
         let newest = newest.to_zoned(TimeZone::UTC).datetime();
-        let months = i64::from(newest.year()) * 12 + i64::from(newest.month())
-            - 1
-            - (i64::from(self.years) * 12 + i64::from(self.months));
-        let year = i16::try_from(months.div_euclid(12)).ok()?;
-        let month = i8::try_from(months.rem_euclid(12) + 1).ok()?;
-        let first = Date::new(year, month, 1).ok()?.to_datetime(newest.time());
+
+        // Goes back by years and months to the first day of a month, which always exists.
+        let newest_month = i64::from(newest.year()) * 12 + i64::from(newest.month()) - 1;
+        let months_back = i64::from(self.years) * 12 + i64::from(self.months);
+        let months_since_year_0 = newest_month - months_back;
+        let year = i16::try_from(months_since_year_0.div_euclid(12)).ok()?;
+        let month = i8::try_from(months_since_year_0.rem_euclid(12) + 1).ok()?;
+        let first_of_month = Date::new(year, month, 1).ok()?.to_datetime(newest.time());
+
+        // Counts the days from there, so that a day which the month lacks runs into the next one.
         let days = i64::from(newest.day()) - 1 - i64::from(self.days);
         let shift = SignedDuration::from_hours(days * 24 - i64::from(self.hours));
-        let moment = first.checked_add(shift).ok()?;
+        let moment = first_of_month.checked_add(shift).ok()?;
         Some(moment.to_zoned(TimeZone::UTC).ok()?.timestamp())
     }
 }
@@ -83,21 +90,54 @@ pub(super) enum Unit {
     Year,
 }
 
+/// One particular moment, hour, day, week, month or year.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Bucket {
+    Moment {
+        second: i64,
+    },
+    Hour {
+        date: Date,
+        hour: i8,
+    },
+    Day(Date),
+    /// A week of ISO 8601, with the year that it belongs to.
+    Week {
+        year: i16,
+        week: i8,
+    },
+    Month {
+        year: i16,
+        month: i8,
+    },
+    Year(i16),
+}
+
 impl Unit {
     /// A value that is equal for two moments if, and only if, they are in the same unit.
-    pub(super) fn bucket(self, time: Timestamp) -> (i64, i8, i8, i8) {
-        let time = time.to_zoned(TimeZone::UTC);
-        let year = i64::from(time.year());
+    pub(super) fn bucket(self, time: Timestamp) -> Bucket {
+        let utc = time.to_zoned(TimeZone::UTC);
         match self {
-            Self::Moment => (time.timestamp().as_second(), 0, 0, 0),
-            Self::Hour => (year, time.month(), time.day(), time.hour()),
-            Self::Day => (year, time.month(), time.day(), 0),
+            Self::Moment => Bucket::Moment {
+                second: time.as_second(),
+            },
+            Self::Hour => Bucket::Hour {
+                date: utc.date(),
+                hour: utc.hour(),
+            },
+            Self::Day => Bucket::Day(utc.date()),
             Self::Week => {
-                let week = time.date().iso_week_date();
-                (i64::from(week.year()), week.week(), 0, 0)
+                let week = utc.date().iso_week_date();
+                Bucket::Week {
+                    year: week.year(),
+                    week: week.week(),
+                }
             }
-            Self::Month => (year, time.month(), 0, 0),
-            Self::Year => (year, 0, 0, 0),
+            Self::Month => Bucket::Month {
+                year: utc.year(),
+                month: utc.month(),
+            },
+            Self::Year => Bucket::Year(utc.year()),
         }
     }
 }

@@ -21,10 +21,10 @@ pub struct Judgement {
 
 /// Judges complete points, which must be sorted newest first.
 ///
-/// If some points were found corrupt or have a [flaw](crate::model::point::recovery_point::Flaw), there
-/// are three judgements. The first one is over the sound points alone: the others take no place
-/// from them, are not the newest point, and neither limit a window nor date a replacement. Only
-/// this one uses what `verify` found. The second one is as if nobody had noticed anything. The
+/// If some points were found corrupt or have a [flaw](crate::model::point::recovery_point::Flaw),
+/// there are three judgements. The first one is over the sound points alone: the others take no
+/// place from them, are not the newest point, and neither limit a window nor date a replacement.
+/// Only this one uses what `verify` found. The second one is as if nobody had noticed anything. The
 /// third one is over the points without a flaw, as if nobody had read a snapshot; a flaw shows
 /// without reading. A point stays if any judgement keeps it. So no finding causes an earlier
 /// deletion, even if there are flaws as well.
@@ -33,9 +33,9 @@ pub fn judge(complete: &[&RecoveryPoint], policy: &Policy) -> Vec<Judgement> {
     let judged = judge_with_verdicts(complete, policy);
     judged
         .into_iter()
-        .map(|one| Judgement {
-            slot: one.point.slot,
-            reasons: one.reasons,
+        .map(|judged| Judgement {
+            slot: judged.point.slot,
+            reasons: judged.reasons,
         })
         .collect()
 }
@@ -59,74 +59,117 @@ enum Replaceable<'a> {
 }
 
 impl Replaceable<'_> {
-    /// Why the last point before the replacement and the first one after it are kept.
-    fn reasons(self) -> (KeepReason, KeepReason) {
+    /// Why the last point before the replacement is kept.
+    fn reason_before(self) -> KeepReason {
         match self {
-            Self::Volume(_) => (KeepReason::VolumeReplaced, KeepReason::ReplacementVolume),
-            Self::Data => (KeepReason::DataReplaced, KeepReason::ReplacementData),
+            Self::Volume(_) => KeepReason::VolumeReplaced,
+            Self::Data => KeepReason::DataReplaced,
+        }
+    }
+
+    /// Why the first point after the replacement is kept.
+    fn reason_after(self) -> KeepReason {
+        match self {
+            Self::Volume(_) => KeepReason::ReplacementVolume,
+            Self::Data => KeepReason::ReplacementData,
         }
     }
 }
 
+/// Whether a judgement uses what `verify` found in the points.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Findings {
+    Used,
+    Ignored,
+}
+
 impl<'a> Judged<'a> {
+    /// A point that has no reason to be kept yet.
+    fn new(point: &'a RecoveryPoint, findings: Findings) -> Self {
+        let volumes = point
+            .chosen()
+            .into_iter()
+            .map(|(member, snapshot)| (member, &snapshot.volume.id))
+            .collect();
+        let data = match findings {
+            Findings::Used => Contents::of(point),
+            Findings::Ignored => None,
+        };
+        Self {
+            point,
+            volumes,
+            data,
+            reasons: BTreeSet::new(),
+        }
+    }
+
     /// What the point has of the things that can be replaced, as far as it is known.
-    fn has(&self) -> Vec<Replaceable<'a>> {
-        let volumes = self
-            .volumes
-            .keys()
-            .map(|member| Replaceable::Volume(member));
-        volumes
-            .chain(self.data.as_ref().map(|_| Replaceable::Data))
-            .collect()
+    fn replaceables(&self) -> Vec<Replaceable<'a>> {
+        let mut replaceables = Vec::with_capacity(self.volumes.len() + 1);
+        for member in self.volumes.keys() {
+            replaceables.push(Replaceable::Volume(member));
+        }
+        if self.data.is_some() {
+            replaceables.push(Replaceable::Data);
+        }
+        replaceables
     }
 
     /// Whether `what` was replaced since `before`. Both points have it.
     fn replaced(&self, what: Replaceable<'_>, before: &Self) -> bool {
         match what {
             Replaceable::Volume(member) => self.volumes.get(member) != before.volumes.get(member),
-            Replaceable::Data => self
-                .data
-                .as_ref()
-                .zip(before.data.as_ref())
-                .is_some_and(|(now, old)| now.replaced(old)),
+            Replaceable::Data => match (&self.data, &before.data) {
+                (Some(new), Some(old)) => new.replaced(old),
+                _ => false,
+            },
         }
     }
 }
 
+/// Makes the three judgements that [`judge`] describes, and joins their reasons.
 fn judge_with_verdicts<'a>(complete: &[&'a RecoveryPoint], policy: &Policy) -> Vec<Judged<'a>> {
-    let mut judged = judge_alike(complete, policy, false);
+    let mut judged = judge_alike(complete, policy, Findings::Ignored);
     let sound: Vec<&RecoveryPoint> = complete
         .iter()
         .copied()
         .filter(|point| point.counts())
         .collect();
-    let is_read = sound
+    let is_any_read = sound
         .iter()
         .flat_map(|point| &point.snapshots)
         .any(|snapshot| snapshot.verified.is_some());
-    if sound.len() == complete.len() && !is_read {
+    if sound.len() == complete.len() && !is_any_read {
+        // The other two judgements would be the same.
         return judged;
     }
-    let unread: Vec<&RecoveryPoint> = complete
+    let flawless: Vec<&RecoveryPoint> = complete
         .iter()
         .copied()
         .filter(|point| point.flaw().is_none())
         .collect();
-    merge(&mut judged, judge_alike(&unread, policy, false));
-    merge(&mut judged, judge_alike(&sound, policy, true));
-    for one in judged.iter_mut().filter(|one| !one.point.counts()) {
-        one.reasons = as_flawed(&one.reasons);
+    merge(
+        &mut judged,
+        judge_alike(&flawless, policy, Findings::Ignored),
+    );
+    merge(&mut judged, judge_alike(&sound, policy, Findings::Used));
+    for candidate in judged
+        .iter_mut()
+        .filter(|candidate| !candidate.point.counts())
+    {
+        candidate.reasons = as_flawed(&candidate.reasons);
     }
     judged
 }
 
 /// Adds the reasons of a judgement that covers only some of the points. Both lists are sorted
 /// newest first.
-fn merge(judged: &mut [Judged<'_>], of_some: Vec<Judged<'_>>) {
-    let mut all = judged.iter_mut();
-    for some in of_some {
-        if let Some(one) = all.find(|one| one.point.slot == some.point.slot) {
-            one.reasons.extend(some.reasons);
+fn merge(judged: &mut [Judged<'_>], subset: Vec<Judged<'_>>) {
+    // Both have the same order, so each search goes on where the last one ended.
+    let mut remaining = judged.iter_mut();
+    for other in subset {
+        if let Some(same) = remaining.find(|candidate| candidate.point.slot == other.point.slot) {
+            same.reasons.extend(other.reasons);
         }
     }
 }
@@ -134,46 +177,46 @@ fn merge(judged: &mut [Judged<'_>], of_some: Vec<Judged<'_>>) {
 /// The reasons of a point that does not count. They become one reason, except for a pin, because
 /// the point takes no place in the policy and is not the newest.
 fn as_flawed(reasons: &BTreeSet<KeepReason>) -> BTreeSet<KeepReason> {
-    let own = |reason: &KeepReason| {
-        if *reason == KeepReason::Pinned {
-            *reason
-        } else {
-            KeepReason::WouldStayIfSound
-        }
-    };
-    reasons.iter().map(own).collect()
+    reasons
+        .iter()
+        .map(|reason| match reason {
+            KeepReason::Pinned => KeepReason::Pinned,
+            _ => KeepReason::WouldStayIfSound,
+        })
+        .collect()
 }
 
 /// Judges complete points by the same rules, whether they are sound or not. They must be sorted
-/// newest first. `is_read`: what `verify` found in them counts.
+/// newest first.
 fn judge_alike<'a>(
     complete: &[&'a RecoveryPoint],
     policy: &Policy,
-    is_read: bool,
+    findings: Findings,
 ) -> Vec<Judged<'a>> {
-    let unjudged = |point: &&'a RecoveryPoint| Judged {
-        point,
-        volumes: point
-            .chosen()
-            .into_iter()
-            .map(|(member, snapshot)| (member, &snapshot.volume.id))
-            .collect(),
-        data: is_read.then(|| Contents::of(point)).flatten(),
-        reasons: BTreeSet::new(),
-    };
-    let mut judged: Vec<Judged<'a>> = complete.iter().map(unjudged).collect();
+    let mut judged: Vec<Judged<'a>> = complete
+        .iter()
+        .map(|point| Judged::new(point, findings))
+        .collect();
     apply_counts(&mut judged, policy);
     apply_within(&mut judged, policy);
     if let Some(newest) = judged.first_mut() {
         newest.reasons.insert(KeepReason::NewestComplete);
     }
-    if is_read && let Some(verified) = judged.iter_mut().find(|one| one.point.is_verified()) {
+    if findings == Findings::Used
+        && let Some(verified) = judged
+            .iter_mut()
+            .find(|candidate| candidate.point.is_verified())
+    {
         verified.reasons.insert(KeepReason::NewestVerified);
     }
-    for one in judged.iter_mut().filter(|one| one.point.is_pinned()) {
-        one.reasons.insert(KeepReason::Pinned);
+    for candidate in judged
+        .iter_mut()
+        .filter(|candidate| candidate.point.is_pinned())
+    {
+        candidate.reasons.insert(KeepReason::Pinned);
     }
     keep_last_of_replaced(&mut judged);
+    // This comes last, because it looks at which points the other rules keep.
     keep_first_of_replacement(&mut judged);
     judged
 }
@@ -183,47 +226,51 @@ fn judge_alike<'a>(
 fn apply_counts(judged: &mut [Judged<'_>], policy: &Policy) {
     let oldest = judged.len().saturating_sub(1);
     for ((reason, unit), mut count) in COUNTED.into_iter().zip(policy.counts) {
-        let mut last = None;
-        for (n, one) in judged.iter_mut().enumerate() {
-            let bucket = unit.bucket(one.point.slot.time());
-            if count > 0 && (last != Some(bucket) || n == oldest) {
-                one.reasons.insert(reason);
-                last = Some(bucket);
+        let mut last_kept = None;
+        for (index, candidate) in judged.iter_mut().enumerate() {
+            let bucket = unit.bucket(candidate.point.slot.time());
+            let is_newest_of_unit = last_kept != Some(bucket);
+            if count > 0 && (is_newest_of_unit || index == oldest) {
+                candidate.reasons.insert(reason);
+                last_kept = Some(bucket);
                 count -= 1;
             }
         }
     }
 }
 
+/// restic's `keep-within`: keeps every point within the span before the newest one.
 fn apply_within(judged: &mut [Judged<'_>], policy: &Policy) {
-    let Some(newest) = judged.first().map(|one| one.point.slot) else {
+    let Some(newest) = judged.first().map(|candidate| candidate.point.slot) else {
         return;
     };
     if policy.within.is_zero() {
         return;
     }
     let cutoff = policy.within.before(newest.time());
-    for one in judged
+    for candidate in judged
         .iter_mut()
-        .filter(|one| one.point.slot.time() > cutoff)
+        .filter(|candidate| candidate.point.slot.time() > cutoff)
     {
-        one.reasons.insert(KeepReason::KeepWithin);
+        candidate.reasons.insert(KeepReason::KeepWithin);
     }
 }
 
 /// Keeps the last point before a replacement for thirty days.
 fn keep_last_of_replaced(judged: &mut [Judged<'_>]) {
-    let Some(newest) = judged.first().map(|one| one.point.slot) else {
+    let Some(newest) = judged.first().map(|candidate| candidate.point.slot) else {
         return;
     };
-    let mut last = BTreeMap::new();
-    for n in (0..judged.len()).rev() {
-        for what in judged[n].has() {
-            if let Some(before) = last.insert(what, n)
-                && judged[n].replaced(what, &judged[before])
-                && newest.since(judged[n].point.slot) < KEPT_FOR
-            {
-                judged[before].reasons.insert(what.reasons().0);
+    // The index of the previous point that has each thing. The loop begins with the oldest point.
+    let mut previous = BTreeMap::new();
+    for index in (0..judged.len()).rev() {
+        for what in judged[index].replaceables() {
+            let Some(before) = previous.insert(what, index) else {
+                continue;
+            };
+            let is_recent = newest.since(judged[index].point.slot) < KEPT_FOR;
+            if is_recent && judged[index].replaced(what, &judged[before]) {
+                judged[before].reasons.insert(what.reason_before());
             }
         }
     }
@@ -235,19 +282,21 @@ fn keep_last_of_replaced(judged: &mut [Judged<'_>]) {
 /// points are judged oldest first, and each is compared with the last one that stays, because the
 /// next run will see no other.
 fn keep_first_of_replacement(judged: &mut [Judged<'_>]) {
-    let mut last = BTreeMap::new();
-    for n in (0..judged.len()).rev() {
-        let has = judged[n].has();
-        for what in &has {
-            if last
-                .get(what)
-                .is_some_and(|before: &usize| judged[n].replaced(*what, &judged[*before]))
+    let mut last_kept: BTreeMap<Replaceable<'_>, usize> = BTreeMap::new();
+    for index in (0..judged.len()).rev() {
+        let replaceables = judged[index].replaceables();
+        for &what in &replaceables {
+            if let Some(&before) = last_kept.get(&what)
+                && judged[index].replaced(what, &judged[before])
             {
-                judged[n].reasons.insert(what.reasons().1);
+                judged[index].reasons.insert(what.reason_after());
             }
         }
-        if !judged[n].reasons.is_empty() {
-            last.extend(has.into_iter().map(|what| (what, n)));
+        let is_kept = !judged[index].reasons.is_empty();
+        if is_kept {
+            for what in replaceables {
+                last_kept.insert(what, index);
+            }
         }
     }
 }

@@ -47,14 +47,14 @@ impl Policy {
     /// Reads `keep-last=3,keep-hourly=24,keep-within=7d`.
     pub fn parse(text: &str) -> Result<Self, InvalidPolicy> {
         let mut policy = Self::default();
-        let mut seen = Vec::new();
+        let mut given_words = Vec::new();
         for rule in text.split(',').map(str::trim) {
             let unknown = || InvalidPolicy::UnknownRule(rule.to_owned());
             let (word, value) = rule.split_once('=').ok_or_else(unknown)?;
-            if seen.contains(&word) {
+            if given_words.contains(&word) {
                 return Err(InvalidPolicy::Twice(word.to_owned()));
             }
-            seen.push(word);
+            given_words.push(word);
             if word == KeepReason::KeepWithin.name() {
                 policy.within =
                     Within::parse(value).ok_or_else(|| InvalidPolicy::BadSpan(rule.to_owned()))?;
@@ -84,10 +84,10 @@ fn words() -> String {
 
 /// A whole number that consists of digits only: `parse` would accept a `+` too.
 fn parse_whole(text: &str) -> Option<u32> {
-    text.bytes()
-        .all(|byte| byte.is_ascii_digit())
-        .then(|| text.parse().ok())
-        .flatten()
+    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    text.parse().ok()
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use proptest::prelude::*;
 
-use super::super::{Agreement, Judgement, Position, agreement, judge};
+use super::super::agree::agreement;
+use super::super::{Agreement, Judgement, Position, judge};
 use super::{set, stands};
 
 /// A member of an etcd cluster of three. Its database has this index and this revision.

@@ -33,7 +33,7 @@ fn sound_members_do_not_contradict_each_other() {
 #[test]
 fn members_of_different_etcd_clusters_contradict() {
     let told = why(but(|position, nth| {
-        position.cluster = [Some(0xc1), None, Some(0xc2)][nth]
+        position.cluster = [Some(0xc1), None, Some(0xc2)][nth];
     }));
     let said = "the members have different cluster ids: a c1, c c2. Was one of them created anew, \
                 on a blank volume?";
@@ -43,7 +43,7 @@ fn members_of_different_etcd_clusters_contradict() {
 #[test]
 fn the_data_of_one_member_twice_contradicts() {
     let told = why(but(|position, nth| {
-        position.member = Some([0xa1, 0xa1, 0xa3][nth])
+        position.member = Some([0xa1, 0xa1, 0xa3][nth]);
     }));
     assert_eq!(
         told[0],
@@ -66,22 +66,26 @@ fn a_membership_on_which_the_databases_differ_contradicts() {
         ]
     );
     let told = why(but(|position, _| {
-        position.voters = Some(Voters::of([0xa1, 0xa2]))
+        position.voters = Some(Voters::of([0xa1, 0xa2]));
     }));
     assert_eq!(
         told,
         ["there are 3 members, but their databases list only 2 voting members"]
     );
     let told = why(but(|position, _| {
-        position.voters = Some(Voters::of([0xa1, 0xa2, 0xa4]))
+        position.voters = Some(Voters::of([0xa1, 0xa2, 0xa4]));
     }));
     assert_eq!(
         told,
         ["the members are not the voting members that their databases list"]
     );
     let unknown = but(|position, nth| {
-        position.voters = position.voters.filter(|_| nth == 1);
-        position.member = position.member.filter(|_| nth > 0);
+        if nth != 1 {
+            position.voters = None;
+        }
+        if nth == 0 {
+            position.member = None;
+        }
     });
     assert_eq!(why(unknown), Vec::<String>::new());
 }

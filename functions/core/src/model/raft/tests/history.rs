@@ -119,7 +119,7 @@ impl Cluster {
         match event {
             Event::Append(_) if self.disks[leader].log.len() < LONGEST => self.append(leader),
             Event::Replicate(_, follower, up_to) if leader != follower => {
-                self.replicate(leader, follower, up_to)
+                self.replicate(leader, follower, up_to);
             }
             Event::Commit(_) => self.commit(leader),
             _ => {}

@@ -116,11 +116,11 @@ impl Search<'_> {
                 .count()
                 >= self.quorum()
         };
+        let may_elect = state.elections > 0;
         let candidates = up
             .iter()
             .copied()
-            .filter(|_| state.elections > 0)
-            .filter(wins);
+            .filter(|member| may_elect && wins(member));
         let elected = candidates.map(|candidate| {
             let mut state = state.clone();
             // The terms of members that do not run yet are unknown.

@@ -9,7 +9,7 @@ pub use tag::{begun, begun_at, is_begun};
 
 use jiff::Timestamp;
 
-use super::Position;
+use super::position::Position;
 use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
 
@@ -61,13 +61,13 @@ impl Verified {
     pub fn because(mut self, reason: &str) -> Self {
         let words: Vec<&str> = reason
             .split(|c: char| c.is_whitespace() || c.is_control())
-            .collect();
-        let line = words
-            .into_iter()
             .filter(|word| !word.is_empty())
-            .collect::<Vec<_>>()
-            .join(" ");
-        self.reason = Some(printable::sentence(&line).to_string()).filter(|line| !line.is_empty());
+            .collect();
+        self.reason = if words.is_empty() {
+            None
+        } else {
+            Some(printable::sentence(&words.join(" ")).to_string())
+        };
         self
     }
 

@@ -20,14 +20,14 @@
 //! An operator may write the tag by hand, and a newer version may add words. So unknown words are
 //! ignored.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
 
 use jiff::Timestamp;
 
 use super::Verified;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::MOST_VALUE;
-use crate::model::raft::Position;
+use crate::model::raft::position::Position;
 
 /// The first word of the tag while a snapshot is read.
 const BEGUN: &str = "begun";
@@ -39,6 +39,9 @@ const YES: &str = "yes";
 /// The word that says that etcd-manager would start no etcd.
 const STARTS: &str = "starts";
 const NO: &str = "no";
+
+/// What stands between the words and the free text.
+const REASON: &str = " reason=";
 
 /// The tag's value while a snapshot without a verdict is read. It is not a verdict, so it does not
 /// count as one. If it is still there later, the reading ended without a result.
@@ -124,34 +127,41 @@ fn position<'a>(word: impl Fn(&str) -> Option<&'a str>) -> Option<Position> {
 /// Finds the beginning of the free text. Everything after it belongs to the text, even words like
 /// `at=…`.
 fn split_reason(value: &str) -> (&str, Option<&str>) {
-    const REASON: &str = " reason=";
-    value.find(REASON).map_or((value, None), |at| {
-        (&value[..at], Some(&value[at + REASON.len()..]))
-    })
+    match value.split_once(REASON) {
+        Some((words, reason)) => (words, Some(reason)),
+        None => (value, None),
+    }
 }
 
-/// A position's words, in their order.
-fn words(position: &Position) -> [(&'static str, Option<String>); 10] {
-    let text = |number: Option<u64>| number.map(|number| number.to_string());
-    let id = |id: Option<u64>| id.map(|id| format!("{id:x}"));
-    [
-        (
-            "revision",
-            position.revision.map(|revision| revision.to_string()),
-        ),
-        ("index", text(position.index)),
-        ("term", text(Some(position.term))),
-        ("last", Some(position.last.to_string())),
-        ("commit", text(Some(position.commit))),
-        (
-            "commit-term",
-            text(Some(position.commit_term).filter(|term| *term != position.term)),
-        ),
-        ("cluster", id(position.cluster)),
-        ("member", id(position.member)),
-        ("voters", position.voters.map(|voters| voters.to_string())),
-        (STARTS, (!position.can_start).then(|| NO.to_owned())),
-    ]
+/// Writes a position's words, in their order. Each has a space before it.
+fn write_position(text: &mut String, position: &Position) -> fmt::Result {
+    if let Some(revision) = position.revision {
+        write!(text, " revision={revision}")?;
+    }
+    if let Some(index) = position.index {
+        write!(text, " index={index}")?;
+    }
+    write!(
+        text,
+        " term={} last={} commit={}",
+        position.term, position.last, position.commit
+    )?;
+    if position.commit_term != position.term {
+        write!(text, " commit-term={}", position.commit_term)?;
+    }
+    if let Some(cluster) = position.cluster {
+        write!(text, " cluster={cluster:x}")?;
+    }
+    if let Some(member) = position.member {
+        write!(text, " member={member:x}")?;
+    }
+    if let Some(voters) = position.voters {
+        write!(text, " voters={voters}")?;
+    }
+    if !position.can_start {
+        write!(text, " {STARTS}={NO}")?;
+    }
+    Ok(())
 }
 
 /// At most [`MOST_VALUE`] characters; the end of the reason is cut off. All other words are far
@@ -159,25 +169,24 @@ fn words(position: &Position) -> [(&'static str, Option<String>); 10] {
 impl fmt::Display for Verified {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut text = self.verdict.name().to_owned();
-        let head = [
-            ("at", self.at.map(|at| at.to_string())),
-            (FULL, self.full.then(|| YES.to_owned())),
-        ];
-        for (key, value) in head.into_iter().chain(self.position.iter().flat_map(words)) {
-            if let Some(value) = value {
-                text = format!("{text} {key}={value}");
-            }
+        if let Some(at) = self.at {
+            write!(text, " at={at}")?;
+        }
+        if self.full {
+            write!(text, " {FULL}={YES}")?;
+        }
+        if let Some(position) = &self.position {
+            write_position(&mut text, position)?;
         }
         if let Some(reason) = &self.reason {
-            let whole: String = format!("{text} reason={reason}")
-                .chars()
-                .take(MOST_VALUE)
-                .collect();
+            let room = MOST_VALUE.saturating_sub(text.chars().count() + REASON.len());
+            let beginning: String = reason.chars().take(room).collect();
+            let beginning = beginning.trim_end();
             // There may be no room for even a letter of it.
-            let has_room =
-                whole.trim_end().chars().count() > text.chars().count() + " reason=".len();
-            text = if has_room { whole } else { text };
+            if !beginning.is_empty() {
+                write!(text, "{REASON}{beginning}")?;
+            }
         }
-        f.write_str(text.trim_end())
+        f.write_str(&text)
     }
 }

@@ -261,7 +261,8 @@ proptest! {
         prop_assert!(value.chars().count() <= MOST_VALUE);
         let read = Verified::parse(&value).expect("a verdict");
         prop_assert_eq!(&read.to_string(), &value);
-        let (whole, cut) = (verified.reason.clone().unwrap_or_default(), read.reason.clone().unwrap_or_default());
+        let whole = verified.reason.clone().unwrap_or_default();
+        let cut = read.reason.clone().unwrap_or_default();
         prop_assert!(whole.starts_with(&cut), "{:?} of {:?}", cut, whole);
         // If there is no room for a letter of the reason, there is none at all.
         prop_assert!(whole == cut || value.chars().count() + " reason= ".len() >= MOST_VALUE);

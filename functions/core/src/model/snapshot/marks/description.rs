@@ -31,11 +31,14 @@ impl Description {
 
     /// Reads the description of a snapshot. `None` if this tool did not write it. Version 0.1 wrote
     /// only the request into it, and nobody can change a description. So its
-    /// [migration](crate::backup::migration) wrote the rest into a tag.
+    /// migration wrote the rest into a tag.
     #[must_use]
     pub fn of(description: &str, tags: &Tags) -> Option<Self> {
-        let migrated = || Self::parse(&format!("{description} {}", tags.get(tags::MIGRATED)?));
-        Self::parse(description).or_else(migrated)
+        if let Some(complete) = Self::parse(description) {
+            return Some(complete);
+        }
+        let rest = tags.get(tags::MIGRATED)?;
+        Self::parse(&format!("{description} {rest}"))
     }
 
     /// The request, if version 0.1 wrote this description.
@@ -72,11 +75,10 @@ impl Description {
         let (request, etcd_cluster) = request
             .strip_prefix("request=")?
             .split_once(" etcd-cluster=")?;
-        let [request, etcd_cluster, marks] = [request, etcd_cluster, marks].map(str::to_owned);
         Some(Self {
-            request,
-            etcd_cluster,
-            marks,
+            request: request.to_owned(),
+            etcd_cluster: etcd_cluster.to_owned(),
+            marks: marks.to_owned(),
             accepts_members,
         })
     }

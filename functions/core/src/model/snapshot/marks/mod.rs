@@ -48,30 +48,43 @@ const MARK_KEYS: [&str; 6] = [
 impl Marks {
     /// Reads a snapshot's tags. The error names the missing or unreadable tag.
     pub fn read(tags: &Tags) -> Result<Self, Unmarked> {
-        let word = |key: &'static str| tags.get(key).map(String::as_str).ok_or(Unmarked(key));
-        let membership = Membership::parse(word(tags::SNAPSHOT_MEMBER)?)
-            .map_err(|_| Unmarked(tags::SNAPSHOT_MEMBER))?;
-        let etcd_cluster = EtcdClusterId {
-            cluster: Cluster::parse(word(tags::SNAPSHOT_CLUSTER)?)
-                .map_err(|_| Unmarked(tags::SNAPSHOT_CLUSTER))?,
-            name: EtcdCluster::parse(word(tags::SNAPSHOT_ETCD_CLUSTER)?)
-                .map_err(|_| Unmarked(tags::SNAPSHOT_ETCD_CLUSTER))?,
-        };
+        let membership = read_mark(tags, tags::SNAPSHOT_MEMBER, |value| {
+            Membership::parse(value).ok()
+        })?;
+        let cluster = read_mark(tags, tags::SNAPSHOT_CLUSTER, |value| {
+            Cluster::parse(value).ok()
+        })?;
+        let name = read_mark(tags, tags::SNAPSHOT_ETCD_CLUSTER, |value| {
+            EtcdCluster::parse(value).ok()
+        })?;
+        let slot = read_mark(tags, tags::RECOVERY_POINT, Slot::parse)?;
+        let volume = read_mark(tags, tags::VOLUME, RecordedVolume::parse)?;
+        let by_hand = read_mark(tags, tags::TRIGGER, |value| match value {
+            "manual" => Some(true),
+            "schedule" => Some(false),
+            _ => None,
+        })?;
         Ok(Self {
             lineage: Lineage {
-                etcd_cluster,
+                etcd_cluster: EtcdClusterId { cluster, name },
                 member: membership.member,
             },
             members: membership.members,
-            slot: Slot::parse(word(tags::RECOVERY_POINT)?).ok_or(Unmarked(tags::RECOVERY_POINT))?,
-            volume: RecordedVolume::parse(word(tags::VOLUME)?).ok_or(Unmarked(tags::VOLUME))?,
-            by_hand: match word(tags::TRIGGER)? {
-                "manual" => true,
-                "schedule" => false,
-                _ => return Err(Unmarked(tags::TRIGGER)),
-            },
+            slot,
+            volume,
+            by_hand,
         })
     }
+}
+
+/// Parses the value of the tag with this key.
+fn read_mark<T>(
+    tags: &Tags,
+    key: &'static str,
+    parse: impl FnOnce(&str) -> Option<T>,
+) -> Result<T, Unmarked> {
+    let value = tags.get(key).ok_or(Unmarked(key))?;
+    parse(value).ok_or(Unmarked(key))
 }
 
 /// The tag that is missing or unreadable.

@@ -17,16 +17,19 @@ impl<'a> Named<'a> {
     /// `None` if there are several etcd tags.
     pub(crate) fn by(tags: &'a Tags) -> Option<Self> {
         let word = |key| tags.get(key).map(String::as_str);
-        if let member @ Some(_) = word(tags::SNAPSHOT_MEMBER) {
+        if let Some(member) = word(tags::SNAPSHOT_MEMBER) {
             return Some(Self {
                 cluster: word(tags::SNAPSHOT_CLUSTER),
                 etcd_cluster: word(tags::SNAPSHOT_ETCD_CLUSTER),
-                member,
+                member: Some(member),
             });
         }
         let mut etcd_tags = tags::etcd_tags(tags);
         let (etcd_cluster, member) = etcd_tags.next().unzip();
-        etcd_tags.next().is_none().then(|| Self {
+        if etcd_tags.next().is_some() {
+            return None;
+        }
+        Some(Self {
             cluster: word(tags::CLUSTER),
             etcd_cluster,
             member,

@@ -14,34 +14,35 @@ const ESCAPED: &AsciiSet = &CONTROLS.add(b' ').add(b'%').add(b';').add(b'=');
 #[must_use]
 pub fn pack(originals: &Tags) -> Tags {
     let escaped = |text| utf8_percent_encode(text, ESCAPED);
-    let each = originals
+    let pairs: Vec<String> = originals
         .iter()
-        .map(|(key, value)| format!("{}={}", escaped(key), escaped(value)));
-    let whole = each.collect::<Vec<_>>().join(";");
+        .map(|(key, value)| format!("{}={}", escaped(key), escaped(value)))
+        .collect();
+    let whole = pairs.join(";");
     // The text is ASCII, so bytes and characters are the same, however EC2 counts.
     let values = whole
         .as_bytes()
         .chunks(tags::MOST_VALUE)
         .map(|value| String::from_utf8_lossy(value).into_owned());
-    (1..)
-        .zip(values)
-        .map(|(n, value)| (format!("{}{n}", tags::ORIGINALS_PREFIX), value))
-        .collect()
+    tags::numbered(values, tags::ORIGINALS_PREFIX)
 }
 
 /// The tags that the volume had. `None` if the packed text cannot be read.
 #[must_use]
 pub fn unpack(snapshot: &Tags) -> Option<Tags> {
     let whole = tags::joined(snapshot, tags::ORIGINALS_PREFIX)?;
-    let plain = |text| Some(percent_decode_str(text).decode_utf8().ok()?.into_owned());
-    let each = whole
-        .split(';')
-        .filter(|each| !each.is_empty())
-        .map(|each| {
-            let (key, value) = each.split_once('=')?;
-            Some((plain(key)?, plain(value)?))
-        });
-    each.collect()
+    let mut originals = Tags::new();
+    for pair in whole.split(';').filter(|pair| !pair.is_empty()) {
+        let (key, value) = pair.split_once('=')?;
+        originals.insert(unescaped(key)?, unescaped(value)?);
+    }
+    Some(originals)
+}
+
+/// `None` if the escaped bytes are not UTF-8.
+fn unescaped(text: &str) -> Option<String> {
+    let decoded = percent_decode_str(text).decode_utf8().ok()?;
+    Some(decoded.into_owned())
 }
 
 #[cfg(test)]

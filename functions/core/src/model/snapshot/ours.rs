@@ -1,0 +1,79 @@
+//! A snapshot that this tool took, with what its tags say.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use jiff::Timestamp;
+
+use super::listed::SnapshotState;
+use crate::model::ec2::ids::{Lineage, Member, SnapshotId};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::slot::Slot;
+use crate::model::raft::Position;
+use crate::model::raft::verdict::{Verdict, Verified};
+
+/// A snapshot that is ours, see [`crate::model::snapshot::provenance`]. Values that several
+/// snapshots share are behind an [`Arc`], see [`crate::model::inventory::own_and_doubtful`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct OurSnapshot {
+    /// Its id.
+    pub id: SnapshotId,
+    /// The member that it is a snapshot of.
+    pub lineage: Arc<Lineage>,
+    /// The etcd cluster's members at the time.
+    pub members: Arc<BTreeSet<Member>>,
+    /// Its recovery point's time.
+    pub slot: Slot,
+    /// The volume and its settings at the time.
+    pub volume: Arc<RecordedVolume>,
+    /// Its state.
+    pub state: SnapshotState,
+    /// EC2's reason for the failure.
+    pub state_message: Option<String>,
+    /// The moment that it captured.
+    pub started: Timestamp,
+    /// Whether this snapshot pins its recovery point.
+    pub pinned: bool,
+    /// The value of the tag that `verify` wrote, see [`crate::model::raft::verdict::Verified`].
+    pub verified: Option<String>,
+    /// The invocation that took it.
+    pub request: String,
+    /// Whether the event of that run said that the etcd cluster has fewer members on purpose.
+    pub accepts_members: bool,
+}
+
+impl OurSnapshot {
+    /// How `verify` judged it. `None` if there is no verdict yet, or one that does not
+    /// [count](Verified::counts).
+    #[must_use]
+    pub fn verdict(&self) -> Option<Verdict> {
+        let found = self.found()?;
+        if found.counts() {
+            Some(found.verdict)
+        } else {
+            None
+        }
+    }
+
+    /// The member's position, if `verify` found a restorable etcd in it.
+    #[must_use]
+    pub fn position(&self) -> Option<Position> {
+        let found = self.found()?;
+        if found.verdict.is_restorable() {
+            found.position
+        } else {
+            None
+        }
+    }
+
+    /// Whether `verify` found its volume full.
+    #[must_use]
+    pub fn was_full(&self) -> bool {
+        self.found().is_some_and(|found| found.full)
+    }
+
+    /// Reads the tag that `verify` wrote.
+    fn found(&self) -> Option<Verified> {
+        Verified::parse(self.verified.as_deref()?)
+    }
+}
