@@ -22,11 +22,11 @@ pub(crate) fn judge(store: &Store, own: u64, problems: &mut Problems) {
             problems.degraded(format!("{what}; etcd up to 3.5 starts"));
         }
     }
-    let raft = store
-        .conf_state
-        .as_ref()
-        .and_then(|raft| raft.as_ref().ok());
-    judge_members(store, raft.filter(|raft| raft.names(own)), problems);
+    let raft = match &store.conf_state {
+        Some(Ok(raft)) if raft.names(own) => Some(raft),
+        _ => None,
+    };
+    judge_members(store, raft, problems);
 }
 
 /// etcd reads the alarms when it starts, and then refuses requests as before (`v3alarm`,
@@ -57,29 +57,38 @@ fn judge_alarm(alarm: Alarm, own: u64, problems: &mut Problems) {
 /// counts. `etcdutl snapshot restore` makes a new list of its own, and leaves raft's list as it
 /// was. If raft's list does not contain the member itself, it says nothing, and `raft` is `None`.
 fn judge_members(store: &Store, raft: Option<&ConfState>, problems: &mut Problems) {
-    let ids = |wanted: &dyn Fn(&EtcdMember) -> bool| {
-        let ids: Vec<String> = store
-            .members
-            .iter()
-            .filter(|one| wanted(one))
-            .map(|one| format!("{:x}", one.id))
-            .collect();
-        (!ids.is_empty()).then(|| ids.join(", "))
+    let is_removed = |member: &EtcdMember| {
+        store.removed.contains(&member.id) || raft.is_some_and(|raft| !raft.names(member.id))
     };
-    let is_gone = |id: u64| store.removed.contains(&id) || raft.is_some_and(|raft| !raft.names(id));
-    if let Some(removed) = ids(&|one| is_gone(one.id)) {
+    if let Some(removed) = member_ids(store, is_removed) {
         problems.degraded(format!(
             "these removed members are still listed: {removed}. etcd 3.6 would count them again. \
              First start an etcd 3.5 with it, at least 3.5.26 (etcd-io/etcd#20967)"
         ));
     }
-    let has_a_vote = |id: u64| raft.is_some_and(|raft| raft.voters().contains(&id));
-    if let Some(learners) = ids(&|one| one.is_learner && has_a_vote(one.id)) {
+    let is_voting_learner = |member: &EtcdMember| {
+        member.is_learner && raft.is_some_and(|raft| raft.voters().contains(&member.id))
+    };
+    if let Some(learners) = member_ids(store, is_voting_learner) {
         problems.degraded(format!(
             "these voting members are listed as learners: {learners}. etcd 3.6 would take away \
              their votes. First start an etcd 3.5 with it, at least 3.5.20 (etcd-io/etcd#19557)"
         ));
     }
+}
+
+/// The ids of the wanted members, for a message. `None` if there are none.
+fn member_ids(store: &Store, is_wanted: impl Fn(&EtcdMember) -> bool) -> Option<String> {
+    let mut ids = Vec::new();
+    for member in &store.members {
+        if is_wanted(member) {
+            ids.push(format!("{:x}", member.id));
+        }
+    }
+    if ids.is_empty() {
+        return None;
+    }
+    Some(ids.join(", "))
 }
 
 #[cfg(test)]

@@ -37,8 +37,11 @@ impl Database {
     #[must_use]
     pub fn sole(blocks: Arc<dyn Blocks>) -> Option<Self> {
         let files = mount(blocks).ok()?;
-        let [data_dir]: [String; 1] = data_dir::find(files.as_ref()).ok()?.try_into().ok()?;
-        Self::open(files.as_ref(), &data_dir).ok()
+        let data_dirs = data_dir::find(files.as_ref()).ok()?;
+        let [data_dir] = data_dirs.as_slice() else {
+            return None;
+        };
+        Self::open(files.as_ref(), data_dir).ok()
     }
 
     /// Its length in bytes.
@@ -59,7 +62,8 @@ impl Database {
         mut take: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut piece = vec![0; index(CHUNK.min(self.bytes))?];
-        let (mut at, mut hinted) = (0, 0);
+        let mut at = 0;
+        let mut hinted = 0;
         while at < self.bytes {
             while hinted < self.bytes.min(at + AHEAD) {
                 let until = self.bytes.min(hinted + HINTED);

@@ -106,39 +106,52 @@ impl Form {
     /// Recognises a file by its first [`BEGINNING`] bytes, or by all if it has fewer.
     #[must_use]
     pub fn of(beginning: &[u8]) -> Self {
-        let has = |(at, signature, _): &(usize, &[u8], Self)| {
-            beginning.get(*at..at + signature.len()) == Some(signature)
-        };
-        let soon = |text: &[u8]| {
-            beginning
-                .windows(text.len())
-                .take(256)
-                .any(|part| part.eq_ignore_ascii_case(text))
-        };
-        // An archive can have a database where a second meta would stand.
-        if let Some((.., form)) = SIGNATURES.into_iter().find(has) {
-            return form;
+        // This comes first, because an archive can have a database where a second meta would stand.
+        for (offset, signature, form) in SIGNATURES {
+            if has_at(beginning, offset, signature) {
+                return form;
+            }
         }
-        match (announced_bytes(beginning), beginning) {
-            (Some(Ok(bytes)), _) => Self::Database(bytes),
-            (Some(Err(fault)), _) => Self::Damaged(fault.to_string()),
-            (None, []) => Self::Other(Other::Empty),
+        match announced_bytes(beginning) {
+            Some(Ok(bytes)) => Self::Database(bytes),
+            Some(Err(fault)) => Self::Damaged(fault.to_string()),
+            None => Self::guess(beginning),
+        }
+    }
+
+    /// Recognises a file that is no database and has none of the signatures, by weaker signs.
+    fn guess(beginning: &[u8]) -> Self {
+        const EXT4_MAGIC_AT: usize = 0x438;
+        const EXT4_MAGIC: &[u8] = b"\x53\xef";
+        match beginning {
+            [] => Self::Other(Other::Empty),
             // A text can begin like this too.
-            (None, [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..]) if !beginning.is_ascii() => {
+            [0x78, 0x01 | 0x5e | 0x9c | 0xda, ..] if !beginning.is_ascii() => {
                 Self::Packed(Packing::Zlib)
             }
             // `pzstd` begins with a frame that readers skip.
-            (None, [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..]) => Self::Packed(Packing::Zstd),
-            (None, [0x08, ..]) if soon(br#"{"Root":"#) => Self::Other(Other::V2),
-            (None, [b'<', ..]) if soon(b"<Error>") || soon(b"<html") => {
+            [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Self::Packed(Packing::Zstd),
+            [0x08, ..] if has_early(beginning, br#"{"Root":"#) => Self::Other(Other::V2),
+            [b'<', ..] if has_early(beginning, b"<Error>") || has_early(beginning, b"<html") => {
                 Self::Other(Other::ErrorPage)
             }
-            (None, _) if beginning.get(0x438..0x43a) == Some(b"\x53\xef") => {
-                Self::Other(Other::Volume)
-            }
-            (None, _) => Self::Other(Other::Unknown),
+            _ if has_at(beginning, EXT4_MAGIC_AT, EXT4_MAGIC) => Self::Other(Other::Volume),
+            _ => Self::Other(Other::Unknown),
         }
     }
+}
+
+fn has_at(bytes: &[u8], offset: usize, signature: &[u8]) -> bool {
+    bytes.get(offset..offset + signature.len()) == Some(signature)
+}
+
+/// Whether this text begins within the first bytes, in small or capital letters.
+fn has_early(bytes: &[u8], text: &[u8]) -> bool {
+    const SEARCHED: usize = 256;
+    bytes
+        .windows(text.len())
+        .take(SEARCHED)
+        .any(|part| part.eq_ignore_ascii_case(text))
 }
 
 impl fmt::Display for Other {

@@ -9,6 +9,7 @@ use proptest::prelude::*;
 use crate::bbolt::Db;
 use crate::bbolt::testing::{DbFile, PAGE, value};
 use crate::database::check_db;
+use crate::examined::Depth;
 use crate::fault::Fault;
 use crate::files::{File, InMemory};
 use crate::wal::testing::{self, Log};
@@ -87,7 +88,13 @@ fn replay(bytes: &[u8], index: u64) -> Result<wal::Replay, Fault> {
     let segments = testing::segments(&[(name, Vec::new())]);
     let open =
         |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(Counted::new(bytes.to_vec()))) };
-    wal::replay(&segments, Position { index, term: 1 }, true, 1 << 30, open)
+    wal::replay(
+        &segments,
+        Position { index, term: 1 },
+        Depth::Deep,
+        1 << 30,
+        open,
+    )
 }
 
 fn log() -> Vec<u8> {
@@ -114,22 +121,22 @@ fn no_fault_quotes_what_the_cluster_keeps_in_its_db() {
     let with = |db: DbFile, name: &&str| db.with_bucket(name, secrets());
     let sound = names.iter().fold(DbFile::etcd(), with).bytes();
     let root = 2 * PAGE;
-    let mut told = Vec::new();
+    let mut faults = Vec::new();
     // Changes each number in the root's page, so that a name or a value covers the bytes beside it.
     for at in (root + 16..root + 16 + 10 * 16).step_by(4) {
         for number in (0..200_u32).chain([u32::MAX]) {
             let mut bytes = sound.clone();
             bytes[at..at + 4].copy_from_slice(&number.to_le_bytes());
-            told.extend(
+            faults.extend(
                 check_db(&Counted::new(bytes))
                     .err()
                     .map(|fault| fault.to_string()),
             );
         }
     }
-    assert!(told.len() > 500, "{}", told.len());
-    told.retain(|fault| fault.contains("unter"));
-    assert_eq!(told, Vec::<String>::new());
+    assert!(faults.len() > 500, "{}", faults.len());
+    faults.retain(|fault| fault.contains("unter"));
+    assert_eq!(faults, Vec::<String>::new());
 }
 
 proptest! {

@@ -16,38 +16,37 @@ use crate::wal::{self, Position, Replay, Segment};
 /// The most `.snap` files that are tried, and the most databases from a leader. etcd keeps five.
 const MOST_SNAPS: usize = 16;
 
-/// The directories of the `.snap` files and of the segments.
-fn directories(path: &str) -> (String, String) {
-    (format!("{path}/member/snap"), format!("{path}/member/wal"))
+/// The directory of the database and the `.snap` files.
+fn snap_directory(data_dir: &str) -> String {
+    format!("{data_dir}/member/snap")
+}
+
+/// The directory of the segments.
+fn wal_directory(data_dir: &str) -> String {
+    format!("{data_dir}/member/wal")
 }
 
 /// Hints at everything that is read first: the newest `.snap`, and the WAL from the index in its
 /// name. Errors are reported when the files are read.
 pub(crate) fn hint(files: &dyn Files, path: &str, depth: Depth) {
-    let (snap, wal) = directories(path);
+    let snap = snap_directory(path);
+    let wal = wal_directory(path);
     let entries = files.list(&snap).unwrap_or_default();
-    let names = snap::names(&entries);
-    if let Some(Ok(newest)) = names
-        .first()
-        .map(|name| files.open(&format!("{snap}/{name}")))
+    let newest_snap = snap::names(&entries).first().copied();
+    if let Some(name) = newest_snap
+        && let Ok(file) = files.open(&format!("{snap}/{name}"))
     {
-        snap::hint(newest.as_ref());
+        snap::hint(file.as_ref());
     }
     let segments = wal::segments(&files.list(&wal).unwrap_or_default());
     let open = |name: &str| files.open(&format!("{wal}/{name}"));
     // Without a `.snap`, the search for the newest snapshot record begins at the end of the log.
-    let index = names
-        .first()
-        .map_or(u64::MAX, |name| snap::index_named(name));
-    wal::hint(
-        &segments,
-        Position {
-            index,
-            ..Position::default()
-        },
-        depth == Depth::Deep,
-        open,
-    );
+    let index = newest_snap.map_or(u64::MAX, snap::index_named);
+    let start = Position {
+        index,
+        ..Position::default()
+    };
+    wal::hint(&segments, start, depth, open);
 }
 
 /// A member's WAL, and the other files beside its database.
@@ -58,7 +57,7 @@ pub(crate) struct Log<'f> {
     /// The files in the directory of the database.
     entries: Vec<Entry>,
     segments: Vec<Segment>,
-    deep: bool,
+    depth: Depth,
     /// The size of the volume in bytes.
     volume: u64,
 }
@@ -71,7 +70,8 @@ impl<'f> Log<'f> {
         depth: Depth,
         volume: u64,
     ) -> Result<Self, Fault> {
-        let (snap, wal) = directories(path);
+        let snap = snap_directory(path);
+        let wal = wal_directory(path);
         let in_wal = files.list(&wal)?;
         let unknown = in_wal
             .iter()
@@ -82,14 +82,15 @@ impl<'f> Log<'f> {
                 unknown.name
             )));
         }
-        let (entries, segments) = (files.list(&snap)?, wal::segments(&in_wal));
+        let entries = files.list(&snap)?;
+        let segments = wal::segments(&in_wal);
         Ok(Self {
             files,
             snap,
             wal,
             entries,
             segments,
-            deep: depth == Depth::Deep,
+            depth,
             volume,
         })
     }
@@ -100,7 +101,7 @@ impl<'f> Log<'f> {
 
     fn replay(&self, start: Position) -> Result<Replay, Fault> {
         let open = |name: &str| self.files.open(&format!("{}/{name}", self.wal));
-        let replay = wal::replay(&self.segments, start, self.deep, self.volume, open);
+        let replay = wal::replay(&self.segments, start, self.depth, self.volume, open);
         replay.map_err(|fault| fault.within(&format!("/{}", self.wal)))
     }
 
@@ -137,12 +138,13 @@ impl<'f> Log<'f> {
     /// Reads the log from its newest snapshot record that is committed. `known` is the part that
     /// was already read.
     pub(crate) fn read_from_record(&self, known: Option<&Replay>) -> Result<Replay, Fault> {
-        let newest = known
-            .and_then(Replay::newest_snapshot)
-            .map_or_else(|| self.newest_record(), Ok)?;
-        match known.filter(|known| known.start == newest) {
-            Some(known) => Ok(known.clone()),
-            None => self.replay(newest),
+        let newest = match known.and_then(Replay::newest_snapshot) {
+            Some(newest) => newest,
+            None => self.newest_record()?,
+        };
+        match known {
+            Some(known) if known.start == newest => Ok(known.clone()),
+            _ => self.replay(newest),
         }
     }
 
@@ -155,16 +157,7 @@ impl<'f> Log<'f> {
     /// Reads a database that the leader sent, by its name.
     fn sent_db(&self, name: &str) -> Result<Store, Fault> {
         let path = format!("{}/{name}", self.snap);
-        let read = self
-            .files
-            .open(&path)
-            .and_then(|file| store::read(&Db::open(file.as_ref())?));
-        // Of a database of an unknown version, nothing else was read.
-        let read = read.and_then(|store| match store.unknown_version {
-            Some(version) => Err(Fault::Unsupported(version)),
-            None => Ok(store),
-        });
-        read.map_err(|fault| fault.within(&format!("/{path}")))
+        read_store(self.files, &path).map_err(|fault| fault.within(&format!("/{path}")))
     }
 
     /// Whether there is a database that the leader sent with the snapshot, and that has to replace
@@ -173,12 +166,10 @@ impl<'f> Log<'f> {
     pub(crate) fn has_sent_db(&self, start: u64) -> Result<bool, Fault> {
         let name = snap::db_name(start);
         match self.sent_db(&name) {
-            Ok(sent) if sent.consistent_index < start => {
-                let (snap, index) = (&self.snap, sent.consistent_index);
-                Err(broken(format!(
-                    "/{snap}/{name}: at index {index}, before its snapshot"
-                )))
-            }
+            Ok(sent) if sent.consistent_index < start => Err(broken(format!(
+                "/{}/{name}: at index {}, before its snapshot",
+                self.snap, sent.consistent_index
+            ))),
             Ok(_) => Ok(true),
             Err(Fault::Missing(_)) => Ok(false),
             Err(fault) => Err(fault),
@@ -213,5 +204,16 @@ impl<'f> Log<'f> {
             }
         }
         Ok(None)
+    }
+}
+
+/// The facts in the database at this path, if the rules know its version.
+fn read_store(files: &dyn Files, path: &str) -> Result<Store, Fault> {
+    let file = files.open(path)?;
+    let store = store::read(&Db::open(file.as_ref())?)?;
+    // Of a database of an unknown version, nothing else was read.
+    match store.unknown_version {
+        Some(version) => Err(Fault::Unsupported(version)),
+        None => Ok(store),
     }
 }

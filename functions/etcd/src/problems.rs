@@ -36,17 +36,9 @@ impl Problems {
 
     /// Adds the problems of another list that this one does not have.
     pub(crate) fn join(&mut self, other: Self) {
-        for (own, others) in [
-            (&mut self.corrupt, other.corrupt),
-            (&mut self.unsupported, other.unsupported),
-            (&mut self.degraded, other.degraded),
-        ] {
-            let new: Vec<String> = others
-                .into_iter()
-                .filter(|reason| !own.contains(reason))
-                .collect();
-            own.extend(new);
-        }
+        add_new(&mut self.corrupt, other.corrupt);
+        add_new(&mut self.unsupported, other.unsupported);
+        add_new(&mut self.degraded, other.degraded);
     }
 
     /// Adds problems that would, or could, keep only one version of etcd from starting.
@@ -63,10 +55,7 @@ impl Problems {
                 reasons.join("; ")
             ));
         }
-        self.join(Self {
-            degraded,
-            ..Self::default()
-        });
+        add_new(&mut self.degraded, degraded);
     }
 
     /// Returns what was read. If it could not be read, the reason becomes a problem. Only a failure
@@ -77,7 +66,7 @@ impl Problems {
             Err(Fault::Unreadable(failure)) => return Err(failure),
             Err(Fault::Unsupported(what)) => self.unsupported.push(what),
             Err(fault @ (Fault::Broken(_) | Fault::Missing(_))) => {
-                self.corrupt.push(fault.to_string())
+                self.corrupt.push(fault.to_string());
             }
         }
         Ok(None)
@@ -101,4 +90,10 @@ impl Problems {
         }
         (Verdict::Ok, None)
     }
+}
+
+/// Adds the reasons that the list does not have yet.
+fn add_new(known: &mut Vec<String>, mut reasons: Vec<String>) {
+    reasons.retain(|reason| !known.contains(reason));
+    known.append(&mut reasons);
 }

@@ -75,21 +75,35 @@ pub(crate) fn head(bytes: &[u8]) -> Option<(u64, Head, usize)> {
         length += more;
         Some(number)
     };
-    let head = match tag & 7 {
-        0 => Head::Number(number()?),
-        1 => Head::Fixed(8),
-        2 => Head::Bytes(number()?),
-        5 => Head::Fixed(4),
+    let head = match tag & WIRE_TYPE_MASK {
+        WIRE_VARINT => Head::Number(number()?),
+        WIRE_64_BITS => Head::Fixed(8),
+        WIRE_BYTES => Head::Bytes(number()?),
+        WIRE_32_BITS => Head::Fixed(4),
         _ => return None,
     };
+    let id = tag >> WIRE_TYPE_BITS;
     // Zeros would be field 0. No message has it, and generated readers refuse it too.
-    (tag >> 3 != 0).then_some((tag >> 3, head, length))
+    if id == 0 {
+        return None;
+    }
+    Some((id, head, length))
 }
+
+/// A field's tag is its number, followed by this many bits that say how its value is encoded.
+const WIRE_TYPE_BITS: u32 = 3;
+const WIRE_TYPE_MASK: u64 = (1 << WIRE_TYPE_BITS) - 1;
+const WIRE_VARINT: u64 = 0;
+const WIRE_64_BITS: u64 = 1;
+const WIRE_BYTES: u64 = 2;
+const WIRE_32_BITS: u64 = 5;
+/// In bytes. Each has seven bits of the number.
+const LONGEST_VARINT: usize = 10;
 
 /// A number, and its length in bytes.
 fn varint(bytes: &[u8]) -> Option<(u64, usize)> {
     let mut number = 0;
-    for (at, byte) in bytes.iter().take(10).enumerate() {
+    for (at, byte) in bytes.iter().take(LONGEST_VARINT).enumerate() {
         // Bits beyond the 64th are dropped, as in Go's generated readers.
         number |= u64::from(byte & 0x7f)
             .checked_shl(7 * u32::try_from(at).ok()?)

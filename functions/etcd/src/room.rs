@@ -67,16 +67,14 @@ mod tests {
         };
         assert_eq!(compare(enough, SEGMENT + GROWTH), None);
         let said = |free| compare(free, SEGMENT + GROWTH).expect("too little");
-        let (bytes, inodes) = (
-            said(Free {
-                bytes: 63_300_000,
-                ..enough
-            }),
-            said(Free {
-                inodes: 2,
-                ..enough
-            }),
-        );
+        let bytes = said(Free {
+            bytes: 63_300_000,
+            ..enough
+        });
+        let inodes = said(Free {
+            inodes: 2,
+            ..enough
+        });
         assert!(
             bytes.starts_with("the volume is full: 63 MB free, etcd needs 81 to start. "),
             "{bytes}"

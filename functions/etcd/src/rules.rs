@@ -3,7 +3,14 @@
 
 use crate::problems::Problems;
 use crate::store::Store;
-use crate::wal::Replay;
+use crate::wal::{Gap, Replay};
+
+/// Whether etcd would find a database that the leader sent with the snapshot.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum SentDb {
+    Present,
+    Absent,
+}
 
 /// Whether the database is behind the snapshot, so that etcd looks for the one that the leader
 /// sent.
@@ -33,26 +40,45 @@ pub(crate) fn needs_sent_db(store: Option<&Store>, replay: &Replay) -> bool {
 pub(crate) fn judge(
     store: Option<&Store>,
     replay: &Replay,
-    has_sent_db: bool,
+    sent_db: SentDb,
     problems: &mut Problems,
 ) {
-    let (start, last, commit) = (replay.start.index, replay.last.index, replay.state.commit);
-    match replay.gap {
-        Some((0, to)) if start == 0 => {
-            problems.corrupt(format!(
-                "there is no snapshot, and the WAL's first entry is {to} instead of 1"
-            ));
-        }
-        Some((from, to)) if from == start => {
-            problems.corrupt(format!(
-                "the newest snapshot ends at {from}, but the next entry of the WAL is {to}"
-            ));
-        }
-        Some((from, to)) => {
-            problems.corrupt(format!("the WAL has a gap: entry {to} follows {from}"))
-        }
-        None => {}
+    judge_log(replay, problems);
+    let Some(store) = store else { return };
+    judge_db_against_log(store, replay, problems);
+
+    // Rule 2.
+    let index = store.consistent_index;
+    let start = replay.start.index;
+    if index >= start {
+        return;
     }
+    match sent_db {
+        SentDb::Present => problems.degraded(format!(
+            "the db is at index {index}; etcd would start from the database that the leader sent, \
+             at index {start}"
+        )),
+        SentDb::Absent => problems.corrupt(format!(
+            "the db has applied entries only up to {index}, but the newest snapshot is at index \
+             {start}"
+        )),
+    }
+}
+
+/// Checks that the log is whole: rules 3 and 4.
+fn judge_log(replay: &Replay, problems: &mut Problems) {
+    let start = replay.start.index;
+    if let Some(Gap { from, to }) = replay.gap {
+        problems.corrupt(if from == 0 && start == 0 {
+            format!("there is no snapshot, and the WAL's first entry is {to} instead of 1")
+        } else if from == start {
+            format!("the newest snapshot ends at {from}, but the next entry of the WAL is {to}")
+        } else {
+            format!("the WAL has a gap: entry {to} follows {from}")
+        });
+    }
+    let last = replay.last.index;
+    let commit = replay.state.commit;
     if last < commit {
         problems.corrupt(format!(
             "the WAL ends at entry {last}, but entries up to {commit} are committed"
@@ -64,8 +90,12 @@ pub(crate) fn judge(
     if replay.identity.is_none() {
         problems.corrupt("the WAL does not name its member and etcd cluster");
     }
-    let Some(store) = store else { return };
+}
+
+/// Checks that the database is not ahead of the log: rule 1.
+fn judge_db_against_log(store: &Store, replay: &Replay, problems: &mut Problems) {
     let index = store.consistent_index;
+    let last = replay.last.index;
     if index > last {
         let ahead = format!("the db is at index {index}, but the WAL ends at {last}");
         if replay.is_open && store.members.len() > 1 {
@@ -76,21 +106,11 @@ pub(crate) fn judge(
             problems.corrupt(ahead);
         }
     }
-    let (term, of_log) = (store.term.unwrap_or_default(), replay.state.term);
-    if of_log > 0 && term > of_log {
+    let db_term = store.term.unwrap_or_default();
+    let log_term = replay.state.term;
+    if log_term > 0 && db_term > log_term {
         problems.degraded(format!(
-            "the db has reached term {term}, but the WAL only term {of_log}"
-        ));
-    }
-    if index < start && has_sent_db {
-        problems.degraded(format!(
-            "the db is at index {index}; etcd would start from the database that the leader sent, \
-             at index {start}"
-        ));
-    } else if index < start {
-        problems.corrupt(format!(
-            "the db has applied entries only up to {index}, but the newest snapshot is at index \
-             {start}"
+            "the db has reached term {db_term}, but the WAL only term {log_term}"
         ));
     }
 }

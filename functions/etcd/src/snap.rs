@@ -23,6 +23,14 @@ const WINDOW: u64 = 16 << 20;
 /// How many bytes are hinted at before the file is read. Few files are longer.
 const HINT: u64 = 256 << 10;
 
+/// The fields of `snappb.Snapshot`.
+const CRC: u64 = 1;
+const DATA: u64 = 2;
+/// The field of `raftpb.Snapshot` that has the metadata, and the fields of those.
+const METADATA: u64 = 2;
+const INDEX: u64 = 2;
+const TERM: u64 = 3;
+
 /// The names of a directory's `.snap` files, newest first, in the order of etcd's `snapNames`.
 pub(crate) fn names(entries: &[Entry]) -> Vec<&str> {
     newest_first(entries, is_snap)
@@ -46,13 +54,13 @@ fn is_snap(name: &str) -> bool {
 
 /// The index in the name of a `.snap` file, `<term>-<index>.snap`, or 0 if the name has none.
 pub(crate) fn index_named(name: &str) -> u64 {
-    let index = name
-        .strip_suffix(".snap")
-        .and_then(|stem| stem.split_once('-'))
-        .map(|(_, index)| index);
-    index
-        .and_then(|index| u64::from_str_radix(index, 16).ok())
-        .unwrap_or_default()
+    let Some(stem) = name.strip_suffix(".snap") else {
+        return 0;
+    };
+    let Some((_term, index)) = stem.split_once('-') else {
+        return 0;
+    };
+    u64::from_str_radix(index, 16).unwrap_or_default()
 }
 
 /// Hints at a file before it is read.
@@ -86,12 +94,13 @@ pub(crate) fn read(file: &dyn File) -> Result<Position, Fault> {
             file.size()
         )));
     }
-    let (mut crc, mut data) = (0, 0..0);
+    let mut crc = 0;
+    let mut data = 0..0;
     for field in fields(file, &(0..file.size()))? {
         match field {
-            (1, Part::Number(number)) => crc = number,
-            (2, Part::Bytes(range)) => data = range,
-            (1 | 2, _) => return Err(broken("no snapshot")),
+            (CRC, Part::Number(number)) => crc = number,
+            (DATA, Part::Bytes(range)) => data = range,
+            (CRC | DATA, _) => return Err(broken("no snapshot")),
             _ => {}
         }
     }
@@ -108,15 +117,17 @@ pub(crate) fn read(file: &dyn File) -> Result<Position, Fault> {
 fn position(file: &dyn File, message: &Range<u64>) -> Result<Position, Fault> {
     let mut position = Position::default();
     for field in fields(file, message)? {
-        let (2, metadata) = field else { continue };
+        let (METADATA, metadata) = field else {
+            continue;
+        };
         let Part::Bytes(metadata) = metadata else {
             return Err(broken("no raft snapshot"));
         };
         for field in fields(file, &metadata)? {
             match field {
-                (2, Part::Number(number)) => position.index = number,
-                (3, Part::Number(number)) => position.term = number,
-                (2 | 3, _) => return Err(broken("no raft snapshot")),
+                (INDEX, Part::Number(number)) => position.index = number,
+                (TERM, Part::Number(number)) => position.term = number,
+                (INDEX | TERM, _) => return Err(broken("no raft snapshot")),
                 _ => {}
             }
         }
@@ -133,7 +144,8 @@ enum Part {
 
 /// The fields of a message in this range of the file, with their numbers.
 fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, Fault> {
-    let (mut parts, mut at) = (Vec::new(), message.start);
+    let mut parts = Vec::new();
+    let mut at = message.start;
     while at < message.end {
         let mut bytes = [0; protobuf::LONGEST_HEAD];
         let length = index((message.end - at).min(bytes.len() as u64))?;
@@ -141,16 +153,21 @@ fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, Fau
         let malformed = || broken(format!("at byte {at}: no protobuf"));
         let (id, head, length) = protobuf::head(&bytes[..length]).ok_or_else(malformed)?;
         let from = at + length as u64;
-        let (part, to) = match head {
-            Head::Number(number) => (Some(Part::Number(number)), Some(from)),
-            Head::Bytes(length) => {
-                let to = from.checked_add(length);
-                (to.map(|to| Part::Bytes(from..to)), to)
-            }
-            Head::Fixed(length) => (None, from.checked_add(length as u64)),
+        let following = match head {
+            Head::Number(_) => 0,
+            Head::Bytes(length) => length,
+            Head::Fixed(length) => length as u64,
         };
-        at = to.filter(|to| *to <= message.end).ok_or_else(malformed)?;
-        parts.extend(part.map(|part| (id, part)));
+        let to = match from.checked_add(following) {
+            Some(to) if to <= message.end => to,
+            _ => return Err(malformed()),
+        };
+        match head {
+            Head::Number(number) => parts.push((id, Part::Number(number))),
+            Head::Bytes(_) => parts.push((id, Part::Bytes(from..to))),
+            Head::Fixed(_) => {}
+        }
+        at = to;
         if parts.len() > MOST_FIELDS {
             return Err(Fault::Unsupported(format!(
                 "more than {MOST_FIELDS} fields in a message"
@@ -162,7 +179,9 @@ fn fields(file: &dyn File, message: &Range<u64>) -> Result<Vec<(u64, Part)>, Fau
 
 /// The CRC32C of these bytes.
 fn checksum(file: &dyn File, bytes: &Range<u64>) -> Result<u32, Fault> {
-    let (mut crc, mut at, mut hinted) = (0, bytes.start, bytes.start);
+    let mut crc = 0;
+    let mut at = bytes.start;
+    let mut hinted = bytes.start;
     let mut chunk = vec![0; index(CHUNK.min(bytes.end - bytes.start))?];
     while at < bytes.end {
         if hinted < bytes.end && at + WINDOW / 2 >= hinted {

@@ -8,7 +8,7 @@ use crate::blocks::Unreadable;
 use crate::fault::{Fault, broken};
 use crate::log::Log;
 use crate::problems::Problems;
-use crate::rules;
+use crate::rules::{self, SentDb};
 use crate::store::Store;
 use crate::version::{V3_5, V3_6, V3_7, V3_8};
 use crate::wal::Replay;
@@ -22,41 +22,56 @@ pub(crate) fn judge(
 ) -> Result<Option<Replay>, Unreadable> {
     // In the first seconds of a cluster's life there is no version. Then the `.snap` files show how
     // etcd starts.
-    let told = store.and_then(|store| store.version);
-    let version = told.unwrap_or(if log.has_snaps() { V3_5 } else { V3_8 });
-    let (mut of_snap, mut of_record) = (Problems::default(), Problems::default());
-    let (mut from_snap, mut from_record) = (None, None);
+    let db_version = store.and_then(|store| store.version);
+    let version = db_version.unwrap_or(if log.has_snaps() { V3_5 } else { V3_8 });
+
+    // Up to 3.6, etcd starts from a `.snap` file. A 3.7 cluster can still be downgraded.
+    let mut from_snap = Attempt::default();
     if version < V3_8 {
-        let read = log.read_from_snap(&mut of_snap);
-        from_snap = start(log, store, read, &mut of_snap)?;
+        let read = log.read_from_snap(&mut from_snap.problems);
+        from_snap.replay = check_rules(log, store, read, &mut from_snap.problems)?;
     }
+    // Since 3.7, it starts from a record in the log. A member of a 3.6 cluster may run 3.7 already.
+    let mut from_record = Attempt::default();
     if version >= V3_6 {
-        let mut read = log.read_from_record(from_snap.as_ref());
-        if told.is_some() {
+        let mut read = log.read_from_record(from_snap.replay.as_ref());
+        if db_version.is_some() {
             read = read.and_then(without_v2_requests);
         }
-        from_record = start(log, store, read, &mut of_record)?;
+        from_record.replay = check_rules(log, store, read, &mut from_record.problems)?;
     }
+
     if version >= V3_7 {
-        problems.join(of_record);
-        problems.join_weakened("after a downgrade etcd 3.6", of_snap);
-        return Ok(from_record.or(from_snap));
+        problems.join(from_record.problems);
+        problems.join_weakened("after a downgrade etcd 3.6", from_snap.problems);
+        return Ok(from_record.replay.or(from_snap.replay));
     }
-    match (of_snap.is_corrupt(), of_record.is_corrupt()) {
-        (true, false) if version == V3_6 => problems.join_weakened("etcd 3.6", of_snap),
-        (false, true) => {
-            problems.join(of_snap);
-            problems.join_weakened("etcd 3.7", of_record);
-            return Ok(from_snap);
-        }
-        _ => problems.join(of_snap),
+    // If one of the two versions would start, the other one's problems only make it `degraded`.
+    let snap_fails = from_snap.problems.is_corrupt();
+    let record_fails = from_record.problems.is_corrupt();
+    if record_fails && !snap_fails {
+        problems.join(from_snap.problems);
+        problems.join_weakened("etcd 3.7", from_record.problems);
+        return Ok(from_snap.replay);
     }
-    problems.join(of_record);
-    Ok(from_snap.or(from_record))
+    if snap_fails && !record_fails && version == V3_6 {
+        problems.join_weakened("etcd 3.6", from_snap.problems);
+    } else {
+        problems.join(from_snap.problems);
+    }
+    problems.join(from_record.problems);
+    Ok(from_snap.replay.or(from_record.replay))
+}
+
+/// What etcd would find if it started from one position.
+#[derive(Default)]
+struct Attempt {
+    replay: Option<Replay>,
+    problems: Problems,
 }
 
 /// Checks the rules for one start position.
-fn start(
+fn check_rules(
     log: &Log<'_>,
     store: Option<&Store>,
     read: Result<Replay, Fault>,
@@ -65,15 +80,17 @@ fn start(
     let Some(replay) = problems.note(read)? else {
         return Ok(None);
     };
-    let mut has_sent_db = false;
+    let mut sent_db = SentDb::Absent;
     if rules::needs_sent_db(store, &replay) {
         let found = log.has_sent_db(replay.start.index);
         // Data that this crate does not understand may be sound, so nothing is known about the
         // etcd.
-        let may_be = matches!(found, Err(Fault::Unsupported(_)));
-        has_sent_db = problems.note(found)?.unwrap_or(may_be);
+        if matches!(found, Ok(true) | Err(Fault::Unsupported(_))) {
+            sent_db = SentDb::Present;
+        }
+        problems.note(found)?;
     }
-    rules::judge(store, &replay, has_sent_db, problems);
+    rules::judge(store, &replay, sent_db, problems);
     Ok(Some(replay))
 }
 

@@ -54,14 +54,16 @@ pub(crate) enum Alarm {
 /// Reads these facts. It only reads the pages that lead to them.
 pub(crate) fn read(db: &Db<'_>) -> Result<Store, Fault> {
     let etcd_version = text(db, "cluster", "clusterVersion")?;
-    let of_db = text(db, "meta", "storageVersion")?;
+    let storage_version = text(db, "meta", "storageVersion")?;
     let mut store = Store {
         etcd_version: etcd_version.as_deref().map(shorter),
         ..Store::default()
     };
-    for (whose, version) in [("cluster", etcd_version.as_ref()), ("db", of_db.as_ref())] {
-        match version.map(|version| Version::known(version)).transpose() {
-            Ok(known) => store.version = store.version.or(known),
+    for (whose, version) in [("cluster", &etcd_version), ("db", &storage_version)] {
+        let Some(version) = version else { continue };
+        match Version::known(version) {
+            // The cluster's version comes first, so it counts if there are both.
+            Ok(known) => store.version = store.version.or(Some(known)),
             Err(unknown) => {
                 store.unknown_version = Some(format!("the {whose} has {unknown}"));
                 return Ok(store);
@@ -70,22 +72,18 @@ pub(crate) fn read(db: &Db<'_>) -> Result<Store, Fault> {
     }
     let keys = bucket(db, "key")?;
     let meta = bucket(db, "meta")?;
-    let number = |key| {
-        db.get(&meta, key)?
-            .map(|value| number(key, &value))
-            .transpose()
+    let last_revision = match db.last_key(&keys)? {
+        Some(key) => revision(&key)?,
+        None => 0,
     };
-    store.revision = db
-        .last_key(&keys)?
-        .map_or(Ok(0), |key| revision(&key))?
-        .max(compacted(db, &meta)?);
-    store.consistent_index = number("consistent_index")?.unwrap_or_default();
+    store.revision = last_revision.max(compacted(db, &meta)?);
+    store.consistent_index = meta_number(db, &meta, "consistent_index")?.unwrap_or_default();
     store.members = membership::members(db)?;
     store.removed = membership::removed(db)?;
     store.alarms = alarms(db)?;
     // Before 3.5, a database has these values only from a newer etcd, and they are outdated.
     if store.version.is_some_and(|version| version >= V3_5) {
-        store.term = number("term")?;
+        store.term = meta_number(db, &meta, "term")?;
         store.conf_state = db
             .get(&meta, "confState")?
             .map(|value| membership::conf_state(&value));
@@ -153,14 +151,14 @@ fn shorter(version: &str) -> String {
 fn compacted(db: &Db<'_>, meta: &Bucket) -> Result<i64, Fault> {
     let mut greatest = 0;
     for key in ["scheduledCompactRev", "finishedCompactRev"] {
-        if let Some(value) = db.get(meta, key)? {
-            let revision = value
-                .first_chunk()
-                .filter(|_| value.len() >= SHORTEST_REVISION);
-            let revision =
-                revision.ok_or_else(|| broken(format!("`{key}` in `meta` is not a revision")))?;
-            greatest = greatest.max(i64::from_be_bytes(*revision));
-        }
+        let Some(value) = db.get(meta, key)? else {
+            continue;
+        };
+        let revision = match value.first_chunk() {
+            Some(main) if value.len() >= SHORTEST_REVISION => i64::from_be_bytes(*main),
+            _ => return Err(broken(format!("`{key}` in `meta` is not a revision"))),
+        };
+        greatest = greatest.max(revision);
     }
     Ok(greatest)
 }
@@ -168,8 +166,8 @@ fn compacted(db: &Db<'_>, meta: &Bucket) -> Result<i64, Fault> {
 /// The revision of a key in the bucket `key`. etcd reads revisions from 1 on (`restore`), and would
 /// not see any other.
 fn revision(key: &[u8]) -> Result<i64, Fault> {
-    let main =
-        main(key).ok_or_else(|| broken("the bucket `key` has a key that is not a revision"))?;
+    let main = main_revision(key)
+        .ok_or_else(|| broken("the bucket `key` has a key that is not a revision"))?;
     if main == 0 {
         return Err(broken(
             "the bucket `key` has an entry with revision 0, which etcd cannot read",
@@ -179,14 +177,25 @@ fn revision(key: &[u8]) -> Result<i64, Fault> {
 }
 
 /// The main number of a revision. All changes of one transaction have the same one.
-fn main(key: &[u8]) -> Option<i64> {
-    let sound = key.get(8) == Some(&b'_')
-        && matches!(
-            (key.len(), key.last()),
-            (SHORTEST_REVISION, _) | (18, Some(b't'))
-        );
-    let main = key.first_chunk().map(|main| i64::from_be_bytes(*main));
-    main.filter(|main| sound && *main >= 0)
+fn main_revision(key: &[u8]) -> Option<i64> {
+    let is_deletion = key.len() == SHORTEST_REVISION + 1 && key.ends_with(b"t");
+    if key.len() != SHORTEST_REVISION && !is_deletion {
+        return None;
+    }
+    let (main, rest) = key.split_first_chunk()?;
+    let main = i64::from_be_bytes(*main);
+    if main < 0 || !rest.starts_with(b"_") {
+        return None;
+    }
+    Some(main)
+}
+
+/// A number in the bucket `meta`, if it is there.
+fn meta_number(db: &Db<'_>, meta: &Bucket, key: &str) -> Result<Option<u64>, Fault> {
+    match db.get(meta, key)? {
+        Some(value) => number(key, &value).map(Some),
+        None => Ok(None),
+    }
 }
 
 /// Reads a number like `unsafeReadConsistentIndex`, which etcd calls when it starts. Bytes after
@@ -203,24 +212,34 @@ fn alarms(db: &Db<'_>) -> Result<Vec<Alarm>, Fault> {
     let Some(bucket) = db.bucket("alarm")? else {
         return Ok(Vec::new());
     };
-    let alarm = |(key, _): (Vec<u8>, Vec<u8>)| {
-        alarm(&key).map_err(|Malformed| broken("an invalid key in `alarm`"))
-    };
-    db.entries(&bucket)?.into_iter().map(alarm).collect()
+    let mut alarms = Vec::new();
+    for (key, _) in db.entries(&bucket)? {
+        alarms.push(alarm(&key).map_err(|Malformed| broken("an invalid key in `alarm`"))?);
+    }
+    Ok(alarms)
 }
 
+/// Reads an `etcdserverpb.AlarmMember`.
 fn alarm(key: &[u8]) -> Result<Alarm, Malformed> {
-    let (mut member, mut kind) = (0, 0);
+    // Its fields.
+    const MEMBER: u64 = 1;
+    const KIND: u64 = 2;
+    // The kinds.
+    const NO_SPACE: u64 = 1;
+    const CORRUPT: u64 = 2;
+
+    let mut member = 0;
+    let mut kind = 0;
     for field in fields(key) {
         match field? {
-            (1, value) => member = protobuf::number(value)?,
-            (2, value) => kind = protobuf::number(value)?,
+            (MEMBER, value) => member = protobuf::number(value)?,
+            (KIND, value) => kind = protobuf::number(value)?,
             _ => {}
         }
     }
     Ok(match kind {
-        1 => Alarm::NoSpace(member),
-        2 => Alarm::Corrupt(member),
+        NO_SPACE => Alarm::NoSpace(member),
+        CORRUPT => Alarm::Corrupt(member),
         _ => Alarm::Other(member),
     })
 }

@@ -22,20 +22,23 @@ pub(crate) struct Version {
 impl Version {
     /// Reads a version that the rules know. The error says what was found.
     pub(crate) fn known(text: &str) -> Result<Self, String> {
-        let mut parts = text.split('.').map(str::parse);
-        let version = match (parts.next(), parts.next()) {
-            (Some(Ok(major)), Some(Ok(minor))) => Some(Self { major, minor }),
-            _ => None,
-        };
-        let known = version.filter(|version| KNOWN.contains(version));
-        known.ok_or_else(|| {
-            format!(
+        match Self::parse(text) {
+            Some(version) if KNOWN.contains(&version) => Ok(version),
+            _ => Err(format!(
                 "{}: only versions {} to {} are supported",
                 shown(text),
                 KNOWN.start(),
                 KNOWN.end()
-            )
-        })
+            )),
+        }
+    }
+
+    /// Reads the first two numbers of `3.5.0`.
+    fn parse(text: &str) -> Option<Self> {
+        let mut parts = text.split('.');
+        let major = parts.next()?.parse().ok()?;
+        let minor = parts.next()?.parse().ok()?;
+        Some(Self { major, minor })
     }
 }
 

@@ -8,6 +8,7 @@
 use std::ops::Range;
 
 use super::level::Level;
+use super::meta::SMALLEST_PAGE;
 use super::node::{Content, Node};
 use super::{Bucket, DEEPEST, Db};
 use crate::fault::{Fault, broken, index};
@@ -37,7 +38,7 @@ const GAP: u64 = 64 << 10;
 impl Db<'_> {
     /// Visits every key of a bucket, and thereby reads each of its pages.
     pub(super) fn walk(&self, bucket: &Bucket, visit: Visit<'_>) -> Result<(), Fault> {
-        self.walk_once(bucket, &mut Seen::default(), visit)
+        self.walk_once(bucket, &mut VisitedPages::default(), visit)
     }
 
     /// Visits every key and value of a bucket, with the value's offset.
@@ -55,9 +56,9 @@ impl Db<'_> {
     /// Visits every key of every top-level bucket, by the bucket's name. A page that belongs to two
     /// trees, or twice to one, is broken; bbolt's own `Check` reports it too.
     pub(crate) fn every_key(&self, visit: VisitKey<'_>) -> Result<(), Fault> {
-        let mut seen = Seen::default();
+        let mut visited = VisitedPages::default();
         let mut buckets = Vec::new();
-        self.walk_once(&self.root(), &mut seen, &mut |name, content, _| {
+        self.walk_once(&self.root(), &mut visited, &mut |name, content, _| {
             if let Content::Bucket(bucket) = content {
                 buckets.push((bucket_name(name), bucket));
             }
@@ -69,20 +70,29 @@ impl Db<'_> {
             Ok(())
         })?;
         for (name, bucket) in buckets {
-            let walked = self.walk_once(&bucket, &mut seen, &mut |key, content, _| match content {
-                Content::Value(value) => visit(name, key, value),
-                Content::Bucket(_) => Err(Fault::Unsupported(
-                    "a bucket within a bucket: etcd has none".to_owned(),
-                )),
-            });
+            let walked = self.walk_once(
+                &bucket,
+                &mut visited,
+                &mut |key, content, _| match content {
+                    Content::Value(value) => visit(name, key, value),
+                    Content::Bucket(_) => Err(Fault::Unsupported(
+                        "a bucket within a bucket: etcd has none".to_owned(),
+                    )),
+                },
+            );
             walked.map_err(|fault| fault.within(&format!("bucket {name}")))?;
         }
         Ok(())
     }
 
-    fn walk_once(&self, bucket: &Bucket, seen: &mut Seen, visit: Visit<'_>) -> Result<(), Fault> {
+    fn walk_once(
+        &self,
+        bucket: &Bucket,
+        visited: &mut VisitedPages,
+        visit: Visit<'_>,
+    ) -> Result<(), Fault> {
         match bucket {
-            Bucket::Paged(root) => self.level(Level::root(*root), 0, 0, seen, visit),
+            Bucket::Paged(root) => self.level(Level::root(*root), 0, 0, visited, visit),
             Bucket::Inline(_) => leaf(&self.load(bucket)?, 0, visit),
         }
     }
@@ -94,7 +104,7 @@ impl Db<'_> {
         mut level: Level,
         depth: usize,
         held: usize,
-        seen: &mut Seen,
+        visited: &mut VisitedPages,
         visit: Visit<'_>,
     ) -> Result<(), Fault> {
         if depth > DEEPEST {
@@ -102,15 +112,17 @@ impl Db<'_> {
         }
         level.sort();
         let held = held + level.weight();
-        let (mut next, mut ahead) = (Level::default(), Ahead::default());
+        let mut next = Level::default();
+        let mut ahead = Ahead::default();
         for at in 0..level.len() {
             self.hint(&level, at, &mut ahead);
             let place = level.place(at);
-            seen.mark(place.page)?;
+            visited.mark(place.page)?;
             let node = self.page(place.page)?;
             // If pages could share their overflow, a small file could take hours.
-            (1..node.bytes() / self.meta.page_size)
-                .try_for_each(|overflow| seen.mark(place.page + overflow))?;
+            for overflow in 1..node.bytes() / self.meta.page_size {
+                visited.mark(place.page + overflow)?;
+            }
             let within = |fault: Fault| fault.within(&format!("page {}", place.page));
             if !place.has(&node) {
                 return Err(within(broken("keys that belong elsewhere in the tree")));
@@ -127,11 +139,11 @@ impl Db<'_> {
                 )));
             }
             if weight > ENOUGH {
-                self.level(std::mem::take(&mut next), depth + 1, held, seen, visit)?;
+                self.level(std::mem::take(&mut next), depth + 1, held, visited, visit)?;
             }
         }
         if next.len() > 0 {
-            self.level(next, depth + 1, held, seen, visit)
+            self.level(next, depth + 1, held, visited, visit)
         } else {
             Ok(())
         }
@@ -150,7 +162,8 @@ impl Db<'_> {
         if at < ahead.hinted && ahead.bytes > WINDOW / 2 {
             return;
         }
-        let (mut end, mut ranges) = (ahead.hinted.max(at), Vec::<Range<u64>>::new());
+        let mut end = ahead.hinted.max(at);
+        let mut ranges: Vec<Range<u64>> = Vec::new();
         while end < level.len() && level.page(end) < self.meta.high_water && ahead.bytes < WINDOW {
             let page = level.page(end) * size..(level.page(end) + 1) * size;
             match ranges.last_mut() {
@@ -175,14 +188,16 @@ struct Ahead {
     bytes: u64,
 }
 
+/// Visits the keys of a leaf that begins at this offset.
 fn leaf(leaf: &Node, offset: u64, visit: Visit<'_>) -> Result<(), Fault> {
-    (0..leaf.len()).try_for_each(|at| {
+    for at in 0..leaf.len() {
         visit(
             leaf.key(at),
             leaf.content(at)?,
             offset + leaf.value_offset(at),
-        )
-    })
+        )?;
+    }
+    Ok(())
 }
 
 /// A bucket's name that is safe to show: one of etcd's (`schema/bucket.go`). On a damaged page the
@@ -209,15 +224,16 @@ fn bucket_name(name: &[u8]) -> &'static str {
 
 /// The pages that were met so far, with one bit for each.
 #[derive(Default)]
-struct Seen(Vec<u64>);
+struct VisitedPages(Vec<u64>);
 
-impl Seen {
+impl VisitedPages {
     /// Pages beyond the last one also arrive here. They are refused when they are read.
     fn mark(&mut self, page: u64) -> Result<(), Fault> {
-        if page > super::LARGEST / 1024 {
+        if page > super::LARGEST / SMALLEST_PAGE {
             return Err(broken(format!("page {page}: beyond the size of any db")));
         }
-        let (word, bit) = (index(page / 64)?, 1 << (page % 64));
+        let word = index(page / 64)?;
+        let bit = 1 << (page % 64);
         if self.0.len() <= word {
             self.0.resize(word + 1, 0);
         }

@@ -59,7 +59,10 @@ impl Level {
             });
         }
         match below {
-            Some(below) => drop(self.bound(below)),
+            Some(below) => {
+                // No page begins at this bound. It only ends the range of the last child.
+                self.bound(below);
+            }
             None => self.last = self.pages.last().map(|page| page.bound),
         }
     }
@@ -95,7 +98,11 @@ impl Level {
 
     pub(super) fn place(&self, at: usize) -> Place<'_> {
         let Page { id, bound } = self.pages[at];
-        let below = (self.last != Some(bound)).then(|| self.slice(bound + 1));
+        let below = if self.last == Some(bound) {
+            None
+        } else {
+            Some(self.slice(bound + 1))
+        };
         Place {
             page: id,
             from: self.slice(bound),

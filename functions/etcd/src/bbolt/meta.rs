@@ -13,7 +13,8 @@ const MAGIC: u32 = 0xED0C_DAED;
 const VERSION: u32 = 2;
 /// The page sizes that operating systems have. bbolt itself looks for a second meta at 1 KiB to 16
 /// MiB (`getPageSize`).
-const PAGE_SIZES: std::ops::RangeInclusive<u64> = 1024..=65536;
+const PAGE_SIZES: std::ops::RangeInclusive<u64> = SMALLEST_PAGE..=65536;
+pub(super) const SMALLEST_PAGE: u64 = 1024;
 
 /// The page size on machines with x86 or ARM processors, on which etcd runs.
 const USUAL_PAGE_SIZE: u64 = 4096;
@@ -121,7 +122,9 @@ fn parse(bytes: &[u8; LENGTH]) -> Result<Meta, InvalidMeta> {
 
 /// FNV-64a.
 pub(super) fn fnv(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const PRIME: u64 = 0x0100_0000_01b3;
+    bytes.iter().fold(OFFSET_BASIS, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(PRIME)
     })
 }

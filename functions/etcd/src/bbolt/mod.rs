@@ -46,7 +46,8 @@ pub(crate) type Pair = (Vec<u8>, Vec<u8>);
 pub(crate) fn announced_bytes(beginning: &[u8]) -> Option<Result<u64, Fault>> {
     match meta::newest(&InMemory(beginning)) {
         Ok((meta, _)) => Some(Ok(meta.high_water.saturating_mul(meta.page_size))),
-        Err(fault) => meta::has_magic(beginning).then_some(Err(fault)),
+        Err(fault) if meta::has_magic(beginning) => Some(Err(fault)),
+        Err(_) => None,
     }
 }
 
@@ -62,9 +63,10 @@ impl<'a> Db<'a> {
         let (meta, weakness) = meta::newest(file)?;
         let needed = meta.high_water.checked_mul(meta.page_size);
         if needed.is_none_or(|needed| needed > file.size()) {
-            let (pages, size) = (meta.high_water, file.size());
             return Err(broken(format!(
-                "{size} bytes, shorter than its {pages} pages of {}",
+                "{} bytes, shorter than its {} pages of {}",
+                file.size(),
+                meta.high_water,
                 meta.page_size
             )));
         }
@@ -116,7 +118,8 @@ impl<'a> Db<'a> {
 
     /// All keys and values of a small bucket.
     pub(crate) fn entries(&self, bucket: &Bucket) -> Result<Vec<Pair>, Fault> {
-        let (mut entries, mut total) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut total = 0;
         self.walk(bucket, &mut |key, content, _| {
             let Content::Value(value) = content else {
                 return Ok(());
@@ -144,9 +147,10 @@ impl<'a> Db<'a> {
         take: impl Fn(Content<'_>) -> Result<T, Fault>,
     ) -> Result<Option<T>, Fault> {
         let leaf = self.descend(bucket, |branch| branch.child_for(key))?;
-        leaf.position(key)
-            .map(|at| take(leaf.content(at)?))
-            .transpose()
+        let Some(at) = leaf.position(key) else {
+            return Ok(None);
+        };
+        take(leaf.content(at)?).map(Some)
     }
 
     /// Walks from a bucket's root to a leaf. `choose` selects the child of each branch.

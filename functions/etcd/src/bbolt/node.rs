@@ -200,7 +200,10 @@ fn element(bytes: &[u8], is_leaf: bool, at: usize) -> Option<Element> {
     };
     let key = from.checked_add(position)?..from.checked_add(position)?.checked_add(key)?;
     let value = key.end..key.end.checked_add(value)?;
-    (value.end <= bytes.len()).then(|| Element {
+    if value.end > bytes.len() {
+        return None;
+    }
+    Some(Element {
         is_bucket: is_leaf && u32_at(element, 0) & IS_BUCKET != 0,
         child: u64_at(element, 8),
         key,

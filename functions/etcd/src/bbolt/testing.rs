@@ -62,7 +62,8 @@ impl Page {
                 .collect(),
         };
         let number = |n: usize| u32::try_from(n).expect("small").to_le_bytes();
-        let (mut heads, mut data) = (Vec::new(), Vec::new());
+        let mut heads = Vec::new();
+        let mut data = Vec::new();
         for (at, (flags, key, value)) in elements.iter().enumerate() {
             let position = number((elements.len() - at) * 16 + data.len());
             match self {

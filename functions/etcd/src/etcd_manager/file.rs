@@ -71,7 +71,7 @@ impl<W: Write> Writer<W> {
 
     /// Ends the file, and returns the inner writer.
     pub fn finish(mut self) -> io::Result<(DbDigest, W)> {
-        let sha256 = ended(self.hash);
+        let sha256 = finish_hash(self.hash);
         self.held.extend_from_slice(&sha256);
         self.gzip.write_all(&self.held)?;
         Ok((
@@ -84,7 +84,7 @@ impl<W: Write> Writer<W> {
     }
 }
 
-fn ended(hash: Context) -> [u8; HASH] {
+fn finish_hash(hash: Context) -> [u8; HASH] {
     let mut sha256 = [0; HASH];
     sha256.copy_from_slice(hash.finish().as_ref());
     sha256
@@ -121,14 +121,19 @@ pub enum ReadError<E> {
 }
 
 impl<E> ReadError<E> {
-    /// Reads flate2's errors. Every other kind of error comes from the source of the data.
-    fn of(error: io::Error, has_begun: bool) -> Self {
+    /// Reads an error of flate2 from before the end of the first gzip header.
+    fn before_header(error: io::Error) -> Self {
+        match Self::after_header(error) {
+            Self::Damaged(_) => Self::NotGzip,
+            other => other,
+        }
+    }
+
+    /// Reads a later error of flate2. Every other kind of error comes from the source of the data.
+    fn after_header(error: io::Error) -> Self {
         match error.kind() {
             io::ErrorKind::UnexpectedEof => Self::CutOff,
-            io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData if has_begun => {
-                Self::Damaged(error)
-            }
-            io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData => Self::NotGzip,
+            io::ErrorKind::InvalidInput | io::ErrorKind::InvalidData => Self::Damaged(error),
             _ => Self::Unread(error),
         }
     }
@@ -143,7 +148,8 @@ pub fn read<E>(
     mut take: impl FnMut(&[u8]) -> Result<(), E>,
 ) -> Result<DbDigest, ReadError<E>> {
     let mut gzip = MultiGzDecoder::new(from);
-    let (mut hash, mut length) = (Context::new(&SHA256), 0);
+    let mut hash = Context::new(&SHA256);
+    let mut length = 0;
     // The last bytes may be the SHA-256.
     let mut held = Vec::with_capacity(HASH + PIECE);
     let mut piece = vec![0; PIECE];
@@ -152,10 +158,11 @@ pub fn read<E>(
             Ok(got) => got,
             Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
             Err(error) => {
-                return Err(ReadError::of(
-                    error,
-                    gzip.header().is_some() || length > 0 || !held.is_empty(),
-                ));
+                let has_begun = gzip.header().is_some() || length > 0 || !held.is_empty();
+                if has_begun {
+                    return Err(ReadError::after_header(error));
+                }
+                return Err(ReadError::before_header(error));
             }
         };
         if got == 0 {
@@ -174,7 +181,7 @@ pub fn read<E>(
     if held.len() < HASH || length == 0 || length % SECTOR != 0 {
         return Err(ReadError::NoHash(length + held.len() as u64));
     }
-    let sha256 = ended(hash);
+    let sha256 = finish_hash(hash);
     if held != sha256 {
         return Err(ReadError::WrongHash);
     }

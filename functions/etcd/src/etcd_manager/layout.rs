@@ -101,13 +101,20 @@ pub struct BackupFolder {
     pub is_whole: bool,
 }
 
+/// The sizes of a folder's two files, in bytes. A missing file has 0.
+#[derive(Default)]
+struct FileSizes {
+    data: u64,
+    meta: u64,
+}
+
 impl Listing {
     /// Reads a listing of all keys of a store, each with its object's size. Keys that are not
     /// etcd-manager's are ignored.
     #[must_use]
     pub fn of<'k>(place: &Place, objects: impl IntoIterator<Item = (&'k str, u64)>) -> Self {
         let mut listing = Self::default();
-        let mut folders: BTreeMap<Name, (Option<u64>, bool)> = BTreeMap::new();
+        let mut folders: BTreeMap<Name, FileSizes> = BTreeMap::new();
         for (key, bytes) in objects {
             let Some(rest) = key.strip_prefix(&place.keys()) else {
                 continue;
@@ -125,17 +132,19 @@ impl Listing {
                 continue;
             };
             match file {
-                DATA => folders.entry(name).or_default().0 = Some(bytes),
-                META => folders.entry(name).or_default().1 = bytes > 0,
+                DATA => folders.entry(name).or_default().data = bytes,
+                META => folders.entry(name).or_default().meta = bytes,
                 _ => {}
             }
         }
-        let object = |(name, (bytes, has_meta)): (Name, (Option<u64>, bool))| BackupFolder {
-            name,
-            bytes: bytes.unwrap_or_default(),
-            is_whole: bytes > Some(0) && has_meta,
-        };
-        listing.backups = folders.into_iter().map(object).collect();
+        listing.backups = folders
+            .into_iter()
+            .map(|(name, sizes)| BackupFolder {
+                name,
+                bytes: sizes.data,
+                is_whole: sizes.data > 0 && sizes.meta > 0,
+            })
+            .collect();
         listing
     }
 }

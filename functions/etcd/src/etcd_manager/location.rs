@@ -29,10 +29,20 @@ pub struct Place {
 
 /// Why a template is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("{}; give {FORM}", if text.is_empty() { "is not set".to_owned() } else { format!("`{text}` {why}") })]
 pub struct InvalidLocation {
     text: String,
     why: &'static str,
+}
+
+impl fmt::Display for InvalidLocation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { text, why } = self;
+        if text.is_empty() {
+            write!(f, "is not set; give {FORM}")
+        } else {
+            write!(f, "`{text}` {why}; give {FORM}")
+        }
+    }
 }
 
 impl Template {
@@ -48,35 +58,11 @@ impl Template {
         let (bucket, prefix) = path
             .split_once('/')
             .ok_or_else(|| invalid("has no prefix"))?;
-        // The rules for a bucket's name are in the S3 user guide, "General purpose bucket naming
-        // rules".
-        let is_letter = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-".contains(c);
-        if !(3..=63).contains(&bucket.len()) || !bucket.chars().all(is_letter) {
+        if !is_bucket_name(bucket) {
             return Err(invalid("names no bucket"));
         }
         let prefix = prefix.trim_matches('/');
-        let Some((cluster, etcd_cluster)) = prefix.find(CLUSTER).zip(prefix.find(ETCD_CLUSTER))
-        else {
-            return Err(invalid(
-                "lacks a placeholder, so several etcd clusters would share a store",
-            ));
-        };
-        // Otherwise `a-b` and `c` would have the same store as `a` and `b-c`.
-        if !prefix[cluster.min(etcd_cluster)..cluster.max(etcd_cluster)].contains('/') {
-            return Err(invalid(
-                "has no `/` between its placeholders, so several etcd clusters could share a store",
-            ));
-        }
-        let rest = prefix.replace(CLUSTER, "").replace(ETCD_CLUSTER, "");
-        // etcd-manager reads the place of its store as a URL. So it would look elsewhere for `%41`
-        // or `?`, and for `.`, `..` and `//`.
-        let is_safe = |c: char| c.is_ascii_alphanumeric() || "/!-_.*'()".contains(c);
-        let is_folder = |folder: &str| !matches!(folder, "" | "." | "..");
-        if !rest.chars().all(is_safe) || !prefix.split('/').all(is_folder) {
-            return Err(invalid(
-                "has a prefix with folders or characters that etcd-manager cannot use",
-            ));
-        }
+        check_prefix(prefix).map_err(invalid)?;
         Ok(Self {
             bucket: bucket.to_owned(),
             prefix: prefix.to_owned(),
@@ -101,6 +87,36 @@ impl Template {
     pub fn bucket(&self) -> &str {
         &self.bucket
     }
+}
+
+/// The rules are in the S3 user guide, "General purpose bucket naming rules".
+fn is_bucket_name(name: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-".contains(c);
+    (3..=63).contains(&name.len()) && name.chars().all(is_allowed)
+}
+
+/// Checks that a prefix gives each etcd cluster a store of its own, which etcd-manager can use.
+fn check_prefix(prefix: &str) -> Result<(), &'static str> {
+    let (Some(cluster), Some(etcd_cluster)) = (prefix.find(CLUSTER), prefix.find(ETCD_CLUSTER))
+    else {
+        return Err("lacks a placeholder, so several etcd clusters would share a store");
+    };
+    // Without a `/`, `a-b` and `c` would have the same store as `a` and `b-c`.
+    let between = &prefix[cluster.min(etcd_cluster)..cluster.max(etcd_cluster)];
+    if !between.contains('/') {
+        return Err(
+            "has no `/` between its placeholders, so several etcd clusters could share a store",
+        );
+    }
+    // etcd-manager reads the place of its store as a URL. So it would look elsewhere for `%41`
+    // or `?`, and for `.`, `..` and `//`.
+    let without_placeholders = prefix.replace(CLUSTER, "").replace(ETCD_CLUSTER, "");
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || "/!-_.*'()".contains(c);
+    let is_folder = |folder: &str| !matches!(folder, "" | "." | "..");
+    if !without_placeholders.chars().all(is_safe) || !prefix.split('/').all(is_folder) {
+        return Err("has a prefix with folders or characters that etcd-manager cannot use");
+    }
+    Ok(())
 }
 
 impl fmt::Display for Place {

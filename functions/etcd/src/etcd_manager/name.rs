@@ -35,12 +35,8 @@ impl Name {
     #[must_use]
     pub fn of_snapshot(id: &str, started: Timestamp) -> Self {
         let digest = digest(&SHA256, id.as_bytes());
-        let number = digest
-            .as_ref()
-            .iter()
-            .take(4)
-            .fold(0_u32, |number, byte| number << 8 | u32::from(*byte))
-            % 1_000_000;
+        let hash = digest.as_ref();
+        let number = u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]) % 1_000_000;
         Self(format!("{OURS}{}-{number:0DIGITS$}", seconds(started)))
     }
 
@@ -81,31 +77,26 @@ impl Name {
 
 /// `2026-11-23T02:00:00Z-000001`.
 fn is_time_and_digits(text: &str) -> bool {
-    let parts = text
-        .split_at_checked(TIME)
-        .and_then(|(time, rest)| Some((time, rest.strip_prefix('-')?)));
-    parts.is_some_and(|(time, digits)| {
-        let are_digits = digits.len() == DIGITS && digits.bytes().all(|byte| byte.is_ascii_digit());
-        are_digits && time_of(time).is_some()
-    })
+    let Some((time, rest)) = text.split_at_checked(TIME) else {
+        return false;
+    };
+    let Some(digits) = rest.strip_prefix('-') else {
+        return false;
+    };
+    let are_digits = digits.len() == DIGITS && digits.bytes().all(|byte| byte.is_ascii_digit());
+    are_digits && time_of(time).is_some()
 }
 
 /// The time at the beginning of a name, as etcd-manager's cleanup reads it
 /// (`pkg/backupcontroller/parse.go`): the text before the first `Z-`, or else the whole name, in
 /// the format of Go's `time.RFC3339`. Go also accepts an hour of one digit, which nobody writes.
 fn time_of(name: &str) -> Option<Timestamp> {
-    let text = name.find("Z-").map_or(name, |at| &name[..=at]);
-    let (seconds, rest) = text.split_at_checked(SECONDS)?;
-    let has_form = |form: &[u8], text: &str| {
-        let is_it = |(form, byte): (&u8, u8)| {
-            if *form == b'0' {
-                byte.is_ascii_digit()
-            } else {
-                *form == byte
-            }
-        };
-        form.len() == text.len() && form.iter().zip(text.bytes()).all(is_it)
+    let text = match name.find("Z-") {
+        Some(at) => &name[..=at],
+        None => name,
     };
+    let (seconds, rest) = text.split_at_checked(SECONDS)?;
+    // A fraction of a second is skipped, but it must have a digit.
     let zone = match rest.strip_prefix(['.', ',']) {
         Some(fraction) if !fraction.starts_with(|c: char| c.is_ascii_digit()) => return None,
         Some(fraction) => fraction.trim_start_matches(|c: char| c.is_ascii_digit()),
@@ -114,9 +105,19 @@ fn time_of(name: &str) -> Option<Timestamp> {
     // jiff reads more than that: other forms of ISO 8601, and leap seconds.
     let is_time = has_form(b"0000-00-00T00:00:00", seconds) && !seconds.ends_with("60");
     let is_zone = zone == "Z" || has_form(b"+00:00", zone) || has_form(b"-00:00", zone);
-    (is_time && is_zone)
-        .then(|| format!("{seconds}{zone}").parse().ok())
-        .flatten()
+    if !is_time || !is_zone {
+        return None;
+    }
+    format!("{seconds}{zone}").parse().ok()
+}
+
+/// Whether the text is like the form, in which `0` stands for any digit.
+fn has_form(form: &[u8], text: &str) -> bool {
+    let matches = |(expected, byte): (&u8, u8)| match expected {
+        b'0' => byte.is_ascii_digit(),
+        _ => *expected == byte,
+    };
+    form.len() == text.len() && form.iter().zip(text.bytes()).all(matches)
 }
 
 impl fmt::Display for Name {

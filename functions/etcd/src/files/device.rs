@@ -19,15 +19,21 @@ use crate::fault::Fault;
 pub(super) struct Device {
     pub(super) blocks: Arc<dyn Blocks>,
     /// Only one step runs at a time, because the allowance and the failure belong to a step.
-    turn: Mutex<()>,
+    running_step: Mutex<()>,
     /// How many bytes may still be read.
     allowance: AtomicU64,
     /// The failure of the source. The reader's error type cannot contain it.
     failure: Mutex<Option<Unreadable>>,
-    /// A block that the reader sees with other contents, and its offset in bytes.
-    instead: Mutex<Option<(u64, Vec<u8>)>>,
+    instead: Mutex<Option<SubstituteBlock>>,
     /// Hints at the next part of the journal while it is read.
     pub(super) journal: OnceLock<ReadAhead>,
+}
+
+/// A block that the reader sees with other contents than the volume has.
+pub(super) struct SubstituteBlock {
+    /// Its place on the volume, in bytes.
+    pub(super) offset: u64,
+    pub(super) bytes: Vec<u8>,
 }
 
 /// The reader's error when the allowance is used up.
@@ -35,19 +41,31 @@ const EXHAUSTED: &str = "more reads than an honest file system needs";
 
 impl Device {
     pub(super) fn new(blocks: Arc<dyn Blocks>) -> Self {
-        let (turn, failure, instead) = (Mutex::new(()), Mutex::new(None), Mutex::new(None));
         Self {
-            instead,
             blocks,
-            turn,
+            running_step: Mutex::new(()),
             allowance: AtomicU64::new(0),
-            failure,
+            failure: Mutex::new(None),
+            instead: Mutex::new(None),
             journal: OnceLock::new(),
         }
     }
 
+    /// Reads from the source, unless this is exactly the substituted block.
+    fn read_or_substitute(&self, offset: u64, into: &mut [u8]) -> Result<(), Unreadable> {
+        let instead = self.instead.lock().unwrap_or_else(PoisonError::into_inner);
+        self.blocks.go_on()?;
+        match &*instead {
+            Some(block) if block.offset == offset && block.bytes.len() == into.len() => {
+                into.copy_from_slice(&block.bytes);
+                Ok(())
+            }
+            _ => self.blocks.read_at(offset, into),
+        }
+    }
+
     /// Replaces the contents of a block that the reader sees from now on.
-    pub(super) fn see_instead(&self, block: Option<(u64, Vec<u8>)>) {
+    pub(super) fn see_instead(&self, block: Option<SubstituteBlock>) {
         *self.instead.lock().unwrap_or_else(PoisonError::into_inner) = block;
     }
 
@@ -60,7 +78,10 @@ impl Device {
         allowance: u64,
         step: impl FnOnce() -> fs_ext4::Result<T>,
     ) -> Result<T, Fault> {
-        let _turn = self.turn.lock().unwrap_or_else(PoisonError::into_inner);
+        let _running = self
+            .running_step
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         self.allowance.store(allowance, Relaxed);
         let result = catch_unwind(AssertUnwindSafe(step));
         if let Some(failure) = self
@@ -100,18 +121,7 @@ impl BlockDevice for Device {
         if let Some(journal) = self.journal.get() {
             journal.passes(offset, self.blocks.as_ref());
         }
-        let instead = self.instead.lock().unwrap_or_else(PoisonError::into_inner);
-        let instead = instead
-            .as_ref()
-            .filter(|(at, bytes)| *at == offset && bytes.len() == buf.len());
-        let read = self.blocks.go_on().and_then(|()| match instead {
-            Some((_, bytes)) => {
-                buf.copy_from_slice(bytes);
-                Ok(())
-            }
-            None => self.blocks.read_at(offset, buf),
-        });
-        read.map_err(|failure| {
+        self.read_or_substitute(offset, buf).map_err(|failure| {
             *self.failure.lock().unwrap_or_else(PoisonError::into_inner) = Some(failure);
             Error::Corrupt("the source failed")
         })

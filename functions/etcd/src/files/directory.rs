@@ -4,8 +4,8 @@ use fs_ext4::dir::{DirBlockIter, DirEntry, DirEntryType, has_csum_tail};
 use fs_ext4::error::{Error, Result};
 use fs_ext4::inode::Inode;
 
-use super::Kind;
 use super::extents::{self, Geometry};
+use super::interface::Kind;
 
 /// The root directory's inode.
 pub(super) const ROOT: u32 = 2;

@@ -15,8 +15,9 @@ use super::device::Device;
 use super::directory::{self, Link, ROOT};
 use super::extents::{self, Geometry, Run};
 use super::in_memory::{InMemory, within};
+use super::interface::{Entry, File, Files, Free, Kind};
 use super::journal::{self, Journal};
-use super::{Entry, File, Files, Free, Kind, recognise};
+use super::recognise;
 use crate::blocks::Blocks;
 use crate::fault::{Fault, broken, index};
 
@@ -43,7 +44,9 @@ impl Ext4 {
         let mount = || Filesystem::mount_with_cache(device.clone(), 0);
         let mut mounted = device.guard(STEP_READS, mount)?;
         device.see_instead(None);
-        if let Some(journal) = journal.filter(|_| needs_recovery(&superblock)) {
+        if let Some(journal) = journal
+            && needs_recovery(&superblock)
+        {
             let _ = device.journal.set(journal.read_ahead());
             device.guard(REPLAY_READS, || journal.replay(&mounted))?;
             reload(&device, &mut mounted)?;
@@ -156,10 +159,9 @@ impl Files for Ext4 {
             .device
             .guard(STEP_READS, || extents::runs(&self.geometry(), ino, &inode))
             .map_err(place)?;
-        let (device, mounted) = (self.device.clone(), self.mounted.clone());
         Ok(Box::new(Mapped {
-            device,
-            mounted,
+            device: self.device.clone(),
+            mounted: self.mounted.clone(),
             path: format!("/{path}"),
             size: inode.size,
             runs,
@@ -172,11 +174,11 @@ impl Files for Ext4 {
     /// keeps for itself (`ext4_has_free_clusters`, `ext4_calculate_resv_clusters`).
     fn free(&self) -> Free {
         let superblock = &self.mounted.sb;
-        let total = |of: fn(&BlockGroupDescriptor) -> u32| {
+        let total = |count: fn(&BlockGroupDescriptor) -> u32| {
             self.mounted
                 .groups
                 .iter()
-                .map(|one| u64::from(of(one)))
+                .map(|group| u64::from(count(group)))
                 .sum()
         };
         let blocks: u64 = total(|group| group.free_blocks_count);
@@ -214,10 +216,16 @@ struct Mapped {
     runs: Vec<Run>,
 }
 
+/// Bytes of a file that are adjacent on the volume.
+struct Piece {
+    in_file: Range<u64>,
+    /// The place of the first one on the volume.
+    on_volume: u64,
+}
+
 impl Mapped {
-    /// The parts of this range of the file that are on the volume: their ranges in the file, and
-    /// their places on the volume.
-    fn pieces(&self, wanted: Range<u64>) -> impl Iterator<Item = (Range<u64>, u64)> {
+    /// The parts of this range of the file that are on the volume.
+    fn pieces(&self, wanted: Range<u64>) -> impl Iterator<Item = Piece> {
         let block = u64::from(self.mounted.sb.block_size());
         let first = self
             .runs
@@ -229,10 +237,10 @@ impl Mapped {
         within.filter(|run| !run.unwritten).map(move |run| {
             let from = wanted.start.max(run.logical.start * block);
             let to = wanted.end.min(run.logical.end * block);
-            (
-                from..to,
-                run.physical * block + (from - run.logical.start * block),
-            )
+            Piece {
+                in_file: from..to,
+                on_volume: run.physical * block + (from - run.logical.start * block),
+            }
         })
     }
 }
@@ -257,14 +265,14 @@ impl File for Mapped {
         // represent.
         self.device.blocks.go_on()?;
         into.fill(0);
-        for (piece, physical) in self.pieces(wanted) {
-            let into = &mut into[index(piece.start - offset)?..index(piece.end - offset)?];
+        for Piece { in_file, on_volume } in self.pieces(wanted) {
+            let into = &mut into[index(in_file.start - offset)?..index(in_file.end - offset)?];
             // The reader rounds a small read up to a block. The read goes through its device,
             // because the journal may have newer bytes.
             let allowance = (into.len() as u64).max(self.mounted.sb.block_size().into());
             let read = self
                 .device
-                .guard(allowance, || self.mounted.dev.read_at(physical, into));
+                .guard(allowance, || self.mounted.dev.read_at(on_volume, into));
             read.map_err(|fault| fault.within(&self.path))?;
         }
         Ok(())
@@ -273,7 +281,7 @@ impl File for Mapped {
     fn prefetch(&self, ranges: &[Range<u64>]) {
         let within = |range: &Range<u64>| range.start.min(self.size)..range.end.min(self.size);
         let on_volume =
-            |(piece, physical): (Range<u64>, u64)| physical..physical + (piece.end - piece.start);
+            |Piece { in_file, on_volume }| on_volume..on_volume + (in_file.end - in_file.start);
         let wanted: Vec<_> = ranges
             .iter()
             .flat_map(|range| self.pieces(within(range)).map(on_volume))

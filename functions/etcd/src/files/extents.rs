@@ -51,7 +51,7 @@ pub(super) fn runs(geometry: &Geometry<'_>, ino: u32, inode: &Inode) -> Result<V
     };
     walk.visit(&inode.block, root.depth)?;
     let mut nodes = 0;
-    while let Some((block, depth)) = walk.pending.pop() {
+    while let Some(PendingNode { block, depth }) = walk.pending.pop() {
         nodes += 1;
         if nodes > MOST_NODES {
             return Err(Error::Unsupported(
@@ -83,13 +83,20 @@ fn node(geometry: &Geometry<'_>, ino: u32, inode: &Inode, block: u64) -> Result<
     Ok(node)
 }
 
+/// A node of the tree that is still to be visited.
+#[derive(Debug, PartialEq, Eq)]
+struct PendingNode {
+    block: u64,
+    /// The depth that it must have.
+    depth: u16,
+}
+
 struct Walk {
     /// The number of blocks in the whole file system.
     blocks: u64,
     runs: Vec<Run>,
-    /// The nodes that are still to be visited, with the depth that each must have. The next one is
-    /// the last element.
-    pending: Vec<(u64, u16)>,
+    /// The next one is the last element.
+    pending: Vec<PendingNode>,
 }
 
 impl Walk {
@@ -117,7 +124,10 @@ impl Walk {
                     "a node past the end of the file system",
                 ));
             }
-            self.pending.push((child, depth - 1));
+            self.pending.push(PendingNode {
+                block: child,
+                depth: depth - 1,
+            });
         }
         Ok(())
     }
@@ -237,7 +247,10 @@ mod tests {
         };
         walk.visit(&node(1, &[child(7), child(8)]), 1)
             .expect("sound");
-        assert_eq!(walk.pending, [(8, 0), (7, 0)]);
+        assert_eq!(
+            walk.pending,
+            [8, 7].map(|block| PendingNode { block, depth: 0 })
+        );
         assert!(walk.visit(&node(1, &[child(1000)]), 1).is_err());
     }
 }

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::File;
+use super::interface::File;
 use crate::fault::{Fault, broken, index};
 
 /// The whole file, or its beginning.

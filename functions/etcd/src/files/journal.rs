@@ -14,7 +14,7 @@ use fs_ext4::inode::Inode;
 use fs_ext4::jbd2::{JBD2_MAGIC_NUMBER, JournalSuperblock};
 use fs_ext4::{Filesystem, Superblock};
 
-use super::device::Device;
+use super::device::{Device, SubstituteBlock};
 use super::directory::ROOT;
 use super::extents::{self, Geometry, Run};
 use super::read_ahead::ReadAhead;
@@ -53,13 +53,12 @@ pub(super) fn find(device: &Device, superblock: &Superblock) -> Result<Option<Jo
         blocks: superblock.blocks_count,
     };
     let runs = runs(&geometry, superblock, &groups, superblock.journal_inode)?;
-    let first = runs
-        .first()
-        .filter(|run| run.logical.start == 0 && !run.unwritten);
-    let head_at = first
-        .ok_or(Error::Corrupt("a journal without a beginning"))?
-        .physical
-        * u64::from(block_size);
+    let head_at = match runs.first() {
+        Some(run) if run.logical.start == 0 && !run.unwritten => {
+            run.physical * u64::from(block_size)
+        }
+        _ => return Err(Error::Corrupt("a journal without a beginning")),
+    };
     hint_at_root(&geometry, superblock, &groups, device);
     let mut head = vec![0; block_size as usize];
     device.read_at(head_at, &mut head)?;
@@ -71,14 +70,16 @@ pub(super) fn find(device: &Device, superblock: &Superblock) -> Result<Option<Jo
             what: "journal superblock",
         });
     }
-    let journal = Journal {
+    if superblock.is_clean() {
+        return Ok(None);
+    }
+    Ok(Some(Journal {
         superblock,
         head,
         head_at,
         runs,
         block_size: block_size.into(),
-    };
-    Ok((!journal.superblock.is_clean()).then_some(journal))
+    }))
 }
 
 /// The blocks that contain an inode's data, before the replay.
@@ -130,16 +131,18 @@ fn checksum(head: &[u8]) -> u32 {
 }
 
 impl Journal {
-    /// The place of its first block on the volume in bytes, and the contents that this block would
-    /// have if the journal were clean.
-    pub(super) fn as_if_clean(&self) -> (u64, Vec<u8>) {
+    /// Its first block, with the contents that it would have if the journal were clean.
+    pub(super) fn as_if_clean(&self) -> SubstituteBlock {
         let mut head = self.head.clone();
         head[START].fill(0);
         let checksum = checksum(&head);
         if self.superblock.uses_csum_v2_or_v3() {
             head[CHECKSUM].copy_from_slice(&checksum.to_be_bytes());
         }
-        (self.head_at, head)
+        SubstituteBlock {
+            offset: self.head_at,
+            bytes: head,
+        }
     }
 
     /// Hints for its replay. Only the replay shows how much of the journal is used, so they cover
@@ -159,10 +162,8 @@ impl Journal {
             move |run| run.logical.start < end
         });
         within.map(move |run| {
-            let (from, to) = (
-                blocks.start.max(run.logical.start),
-                blocks.end.min(run.logical.end),
-            );
+            let from = blocks.start.max(run.logical.start);
+            let to = blocks.end.min(run.logical.end);
             let first = run.physical + (from - run.logical.start);
             first * self.block_size..(first + to - from) * self.block_size
         })
@@ -179,7 +180,8 @@ impl Journal {
 
     /// Replays the journal over a file system that was mounted as if the journal were clean.
     pub(super) fn replay(&self, mounted: &Filesystem) -> Result<()> {
-        let (device, size) = (mounted.dev.as_ref(), mounted.sb.block_size());
+        let device = mounted.dev.as_ref();
+        let size = mounted.sb.block_size();
         let read = |block, into: &mut [u8]| self.read(device, block, into);
         let last = transactions::committed(&self.superblock, size, read)?;
         if last.len() as u64 * self.block_size > MOST_REPLAYED {

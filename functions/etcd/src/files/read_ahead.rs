@@ -7,6 +7,8 @@ use crate::blocks::Blocks;
 
 /// How many bytes one hint covers. Only the replay shows how much of the journal is used.
 const WINDOW: u64 = 4 << 20;
+/// How many windows are hinted at: the one that is read, and those after it.
+const WINDOWS_HINTED: usize = 3;
 
 /// The journal's bytes on the volume, in the order of the replay.
 pub(super) struct ReadAhead {
@@ -39,7 +41,7 @@ impl ReadAhead {
         else {
             return;
         };
-        let wanted = self.windows.len().min(at + 3);
+        let wanted = self.windows.len().min(at + WINDOWS_HINTED);
         let hinted = self.hinted.fetch_max(wanted, Relaxed);
         if hinted < wanted {
             blocks.prefetch(&self.windows[hinted..wanted]);

@@ -1,5 +1,7 @@
 //! Recognises an ext4 file system, and checks whether this crate can read it.
 
+use std::ops::Range;
+
 use fs_ext4::Superblock;
 use fs_ext4::features::{Compat, Incompat, RoCompat, check_mountable};
 
@@ -7,7 +9,13 @@ use crate::blocks::Blocks;
 use crate::fault::{Fault, broken};
 
 /// The beginning and the length of the superblock, in bytes.
-const SUPERBLOCK: (u64, usize) = (1024, 1024);
+const SUPERBLOCK_AT: u64 = 1024;
+const SUPERBLOCK_BYTES: usize = 1024;
+/// ext4's magic number, and its place in the superblock.
+const MAGIC: [u8; 2] = [0x53, 0xef];
+const MAGIC_AT: Range<usize> = 0x38..0x3a;
+/// The place of the checksum, which ends the superblock.
+const CHECKSUM_AT: Range<usize> = 0x3fc..0x400;
 
 /// The signatures of other formats, and their positions. kops only makes ext4, but people can make
 /// volumes by hand.
@@ -30,9 +38,9 @@ const MOST_GROUPS: u64 = 1 << 19;
 
 /// Reads the superblock, if it is an ext4 that this crate can read.
 pub(super) fn superblock(blocks: &dyn Blocks) -> Result<Superblock, Fault> {
-    let raw = bytes(blocks, SUPERBLOCK.0, SUPERBLOCK.1)?
+    let raw = bytes(blocks, SUPERBLOCK_AT, SUPERBLOCK_BYTES)?
         .ok_or_else(|| broken("too small for a file system"))?;
-    if raw[0x38..0x3a] != [0x53, 0xef] {
+    if raw[MAGIC_AT] != MAGIC {
         return Err(stranger(blocks)?);
     }
     checked(raw, blocks.size())
@@ -57,8 +65,8 @@ pub(super) fn checked(raw: Vec<u8>, volume: u64) -> Result<Superblock, Fault> {
 /// The kernel's checksum: a CRC32C that starts with all ones and has no final inversion. It covers
 /// everything except itself.
 fn checksum_matches(raw: &[u8]) -> bool {
-    let computed = !crc32c::crc32c(&raw[..0x3fc]);
-    raw[0x3fc..0x400] == computed.to_le_bytes()
+    let computed = !crc32c::crc32c(&raw[..CHECKSUM_AT.start]);
+    raw[CHECKSUM_AT] == computed.to_le_bytes()
 }
 
 fn supported(superblock: &Superblock) -> Result<(), Fault> {

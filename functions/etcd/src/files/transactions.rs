@@ -45,16 +45,20 @@ pub(super) fn committed(
     read: impl Fn(u64, &mut [u8]) -> Result<()>,
 ) -> Result<Replay> {
     check(superblock, block_size)?;
+    let seed = if superblock.uses_csum_v2_or_v3() {
+        Some(superblock.csum_seed())
+    } else {
+        None
+    };
     let mut walk = Walk {
         superblock,
-        seed: superblock
-            .uses_csum_v2_or_v3()
-            .then(|| superblock.csum_seed()),
+        seed,
         at: superblock.start.into(),
         replay: Replay::new(),
         open: Transaction::default(),
     };
-    let (mut block, mut sequence) = (vec![0; block_size as usize], superblock.sequence);
+    let mut block = vec![0; block_size as usize];
+    let mut sequence = superblock.sequence;
     // The pass goes around the log once.
     let mut left = u64::from(superblock.max_len - superblock.first);
     while left > 0 {
@@ -76,10 +80,9 @@ pub(super) fn committed(
                     walk.at = walk.after(walk.at);
                     if let Some(seed) = walk.seed {
                         read(walk.at, &mut block)?;
-                        walk.open.holds(
-                            tag.checksum == walk.checksum(seed, sequence, &block),
-                            "data block",
-                        );
+                        if tag.checksum != walk.checksum(seed, sequence, &block) {
+                            walk.open.broken = Some("data block");
+                        }
                     }
                     let logged = Logged {
                         at: walk.at,
@@ -133,14 +136,6 @@ struct Transaction {
     broken: Option<&'static str>,
 }
 
-impl Transaction {
-    fn holds(&mut self, holds: bool, what: &'static str) {
-        if !holds {
-            self.broken = Some(what);
-        }
-    }
-}
-
 struct Tag {
     block: u64,
     flags: u32,
@@ -184,7 +179,9 @@ impl Walk<'_> {
     /// The tags of a descriptor block. `None` if they are invalid, because the block was torn.
     fn descriptor(&mut self, block: &[u8]) -> Result<Option<Vec<Tag>>> {
         let torn = self.has_wrong_tail(block);
-        self.open.holds(!torn, "descriptor block");
+        if torn {
+            self.open.broken = Some("descriptor block");
+        }
         match self.tags(block) {
             None if torn => Ok(None),
             None => Err(Error::Corrupt("descriptor tag overruns block")),
@@ -193,7 +190,8 @@ impl Walk<'_> {
     }
 
     fn tags(&self, block: &[u8]) -> Option<Vec<Tag>> {
-        let (length, is_v3) = (self.superblock.tag_bytes(), self.superblock.uses_csum_v3());
+        let length = self.superblock.tag_bytes();
+        let is_v3 = self.superblock.uses_csum_v3();
         let mut rest = &block[HEADER..block.len() - self.tail()];
         let mut tags = Vec::new();
         while let Some((tag, others)) = rest.split_at_checked(length) {
@@ -217,16 +215,16 @@ impl Walk<'_> {
             if flags & TAG_LAST != 0 {
                 break;
             }
-            rest = others
-                .get(if flags & TAG_SAME_UUID == 0 { UUID } else { 0 }..)
-                .unwrap_or_default();
+            let uuid = if flags & TAG_SAME_UUID == 0 { UUID } else { 0 };
+            rest = others.get(uuid..).unwrap_or_default();
         }
-        (!tags.is_empty()).then_some(tags)
+        if tags.is_empty() { None } else { Some(tags) }
     }
 
     fn revoke(&mut self, block: &[u8]) -> Result<()> {
-        let sound = !self.has_wrong_tail(block);
-        self.open.holds(sound, "revoke block");
+        if self.has_wrong_tail(block) {
+            self.open.broken = Some("revoke block");
+        }
         let end = be32(block, 12) as usize;
         if end > block.len() - self.tail() {
             return Err(Error::Corrupt(

@@ -55,16 +55,17 @@ struct Member {
 
 /// Reads the bucket `members`.
 pub(super) fn members(db: &Db<'_>) -> Result<Vec<EtcdMember>, Fault> {
-    let member = |(id, value): (u64, Vec<u8>)| {
+    let mut members = Vec::new();
+    for (id, value) in by_id(db, "members")? {
         let member: Member = json(&value).map_err(|why| broken(format!("member {id:x}: {why}")))?;
-        Ok(EtcdMember {
+        members.push(EtcdMember {
             id: member.id,
             name: member.name,
             peer_urls: member.peer_urls.unwrap_or_default(),
             is_learner: member.is_learner,
-        })
-    };
-    by_id(db, "members")?.into_iter().map(member).collect()
+        });
+    }
+    Ok(members)
 }
 
 /// Reads the bucket `members_removed`.
@@ -81,12 +82,16 @@ fn by_id(db: &Db<'_>, name: &str) -> Result<Vec<(u64, Vec<u8>)>, Fault> {
     let Some(bucket) = db.bucket(name)? else {
         return Ok(Vec::new());
     };
-    let id = |key: &[u8]| u64::from_str_radix(std::str::from_utf8(key).ok()?, 16).ok();
-    let entry = |(key, value): (Vec<u8>, Vec<u8>)| {
-        Ok((
-            id(&key).ok_or_else(|| broken(format!("an invalid member id in `{name}`")))?,
-            value,
-        ))
-    };
-    db.entries(&bucket)?.into_iter().map(entry).collect()
+    let mut values = Vec::new();
+    for (key, value) in db.entries(&bucket)? {
+        let id =
+            member_id(&key).ok_or_else(|| broken(format!("an invalid member id in `{name}`")))?;
+        values.push((id, value));
+    }
+    Ok(values)
+}
+
+fn member_id(key: &[u8]) -> Option<u64> {
+    let digits = std::str::from_utf8(key).ok()?;
+    u64::from_str_radix(digits, 16).ok()
 }

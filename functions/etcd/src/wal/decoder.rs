@@ -55,16 +55,15 @@ pub(super) struct Decoder<'a> {
 impl<'a> Decoder<'a> {
     /// Reads a segment. `crc` is the checksum at the end of the previous one.
     pub(super) fn new(file: &'a dyn File, crc: u32, next: Option<&'a dyn File>) -> Self {
-        let (chunk, buffer) = (Vec::new(), Vec::new());
         Self {
             file,
             next,
             crc,
             at: 0,
             hinted: 0,
-            chunk,
+            chunk: Vec::new(),
             chunk_at: 0,
-            buffer,
+            buffer: Vec::new(),
         }
     }
 
@@ -85,9 +84,13 @@ impl<'a> Decoder<'a> {
 
     /// Does the same as `decodeRecord`. An error names the byte at which the frame begins.
     pub(super) fn next(&mut self) -> Result<Next<'_>, Fault> {
-        let (start, left) = (self.at, self.file.size() - self.at);
+        let start = self.at;
+        let left = self.file.size() - start;
+        if left == 0 {
+            return Ok(Next::End);
+        }
         if left < LENGTH {
-            return self.cut_short(left == 0);
+            return self.cut_short();
         }
         let mut length = [0; 8];
         self.read(start, &mut length)?;
@@ -95,8 +98,9 @@ impl<'a> Decoder<'a> {
         if length == 0 {
             return Ok(Next::End);
         }
-        let (record, padding) = (length & !(0xff << 56), padding(length));
-        let frame = record + padding;
+        // The field's highest byte is for the padding.
+        let record = length & !(0xff << 56);
+        let frame = record + padding(length);
         if frame > left - LENGTH {
             return self.past_the_end(record);
         }
@@ -105,7 +109,8 @@ impl<'a> Decoder<'a> {
                 format!("at byte {start}: a record of {record} bytes, more than this tool reads");
             return Err(Fault::Unsupported(what));
         }
-        let (record, frame) = (index(record)?, index(frame)?);
+        let record = index(record)?;
+        let frame = index(frame)?;
         let mut buffer = std::mem::take(&mut self.buffer);
         // It never shrinks: otherwise each longer frame would have to be filled with zeros first.
         if buffer.len() < frame {
@@ -142,13 +147,12 @@ impl<'a> Decoder<'a> {
         Err(broken(format!("at byte {start}: {why}")))
     }
 
-    /// Handles a file that ends here, or within a frame's length field.
-    fn cut_short(&self, at_a_frame: bool) -> Result<Next<'_>, Fault> {
-        match (at_a_frame, self.next.is_none()) {
-            (true, _) => Ok(Next::End),
-            (false, true) => Ok(Next::Torn),
-            (false, false) => Err(broken(format!("at byte {}: cut off", self.at))),
+    /// Handles a file that ends within a frame's length field.
+    fn cut_short(&self) -> Result<Next<'_>, Fault> {
+        if self.next.is_none() {
+            return Ok(Next::Torn);
         }
+        Err(broken(format!("at byte {}: cut off", self.at)))
     }
 
     /// Handles a file that ends within a record. This happens when the disk stops while a record
@@ -177,7 +181,9 @@ impl<'a> Decoder<'a> {
             self.file
                 .prefetch(std::slice::from_ref(&(self.hinted..until)));
             self.hinted = until;
-            if let Some(next) = self.next.filter(|_| until == size) {
+            if until == size
+                && let Some(next) = self.next
+            {
                 hint(next);
             }
         }

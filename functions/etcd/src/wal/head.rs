@@ -22,10 +22,10 @@ pub(super) fn metadata(segment: &dyn File) -> Result<Vec<u8>, Fault> {
     // This is not the last segment, so a torn record in it is damage.
     let mut decoder = Decoder::new(&head, 0, Some(&head));
     let crc = match decoder.next()? {
-        Next::Record(record) if record.kind == CRC => Some(record.crc),
-        _ => None,
+        Next::Record(record) if record.kind == CRC => record.crc,
+        _ => return Err(broken("it does not begin like a WAL segment")),
     };
-    decoder.set_crc(crc.ok_or_else(|| broken("it does not begin like a WAL segment"))?);
+    decoder.set_crc(crc);
     match decoder.next()? {
         Next::Record(record) if record.kind == METADATA => Ok(record.data.to_vec()),
         _ => Err(broken("it does not begin like a WAL segment")),

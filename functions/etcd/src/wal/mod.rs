@@ -14,4 +14,4 @@ pub(crate) mod testing;
 
 pub(crate) use names::{Segment, is_unknown, segments};
 pub(crate) use position::Position;
-pub(crate) use replay::{Replay, hint, newest_snapshot, replay};
+pub(crate) use replay::{Gap, Replay, hint, newest_snapshot, replay};

@@ -16,16 +16,20 @@ pub(crate) struct Segment {
 impl Segment {
     fn parse(name: &str) -> Option<Self> {
         let (sequence, index) = name.strip_suffix(".wal")?.split_once('-')?;
-        let is_hex = |digits: &str| {
-            digits.len() <= 16 && digits.bytes().all(|digit| digit.is_ascii_hexdigit())
-        };
-        let number = |digits: &str| is_hex(digits).then(|| u64::from_str_radix(digits, 16).ok())?;
         Some(Self {
-            sequence: number(sequence)?,
-            index: number(index)?,
+            sequence: hex_number(sequence)?,
+            index: hex_number(index)?,
             name: name.to_owned(),
         })
     }
+}
+
+/// Reads at most 16 hexadecimal digits, and nothing else: `from_str_radix` would accept a `+` too.
+fn hex_number(digits: &str) -> Option<u64> {
+    if digits.len() > 16 || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+        return None;
+    }
+    u64::from_str_radix(digits, 16).ok()
 }
 
 /// The segments of a directory, in order (`readWALNames`). Files with other names are no segments,
@@ -64,11 +68,10 @@ pub(super) fn from(segments: &[Segment], start: Position) -> Result<&[Segment], 
         .iter()
         .rposition(|segment| segment.index <= start.index);
     let Some(covering) = covering else {
-        let first = segments
-            .first()
-            .map_or("there is none".to_owned(), |first| {
-                format!("the first one is {}", first.name)
-            });
+        let first = match segments.first() {
+            Some(first) => format!("the first one is {}", first.name),
+            None => "there is none".to_owned(),
+        };
         return Err(broken(format!(
             "no WAL segment covers index {}: {first}",
             start.index
@@ -102,7 +105,8 @@ mod tests {
     #[test]
     fn names_that_are_none_are_passed_over() {
         let broken = format!("{THIRD}.broken");
-        let (longer, signed) = (format!("0{THIRD}"), THIRD.replacen('0', "+", 1));
+        let longer = format!("0{THIRD}");
+        let signed = THIRD.replacen('0', "+", 1);
         let names = ["0.tmp", SECOND, &broken, &longer, &signed, "x-y.wal", FIRST];
         assert_eq!(
             list(&names)

@@ -26,7 +26,7 @@ impl<'a> Record<'a> {
             match field? {
                 (1, value) => record.kind = protobuf::number(value)?,
                 (2, value) => {
-                    record.crc = u32::try_from(protobuf::number(value)?).map_err(|_| Malformed)?
+                    record.crc = u32::try_from(protobuf::number(value)?).map_err(|_| Malformed)?;
                 }
                 (3, value) => record.data = protobuf::bytes(value)?,
                 _ => {}
@@ -49,8 +49,15 @@ fn numbers<const N: usize>(message: &[u8], wanted: [u64; N]) -> Result<[u64; N],
 }
 
 /// The ids of the member and of the cluster that wrote the log.
-pub(super) fn identity(data: &[u8]) -> Result<(u64, u64), Malformed> {
-    numbers(data, [1, 2]).map(|[member, cluster]| (member, cluster))
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Identity {
+    pub(crate) member: u64,
+    pub(crate) cluster: u64,
+}
+
+/// The contents of a metadata record.
+pub(super) fn identity(data: &[u8]) -> Result<Identity, Malformed> {
+    numbers(data, [1, 2]).map(|[member, cluster]| Identity { member, cluster })
 }
 
 /// The position of an entry.

@@ -4,7 +4,8 @@ use super::decoder::{self, Decoder, Next};
 use super::head;
 use super::names::{self, Segment};
 use super::position::{HardState, Position};
-use super::record::{self, CRC, ENTRY, METADATA, Record, SNAPSHOT, STATE};
+use super::record::{self, CRC, ENTRY, Identity, METADATA, Record, SNAPSHOT, STATE};
+use crate::examined::Depth;
 use crate::fault::{Fault, broken};
 use crate::files::File;
 use crate::protobuf::Malformed;
@@ -15,7 +16,7 @@ pub(crate) struct Replay {
     /// The snapshot from which it was read. Its index is 0 if there is none.
     pub(crate) start: Position,
     /// The ids of the member and of the cluster.
-    pub(crate) identity: Option<(u64, u64)>,
+    pub(crate) identity: Option<Identity>,
     pub(crate) state: HardState,
     /// The last entry after the start, or the start itself. A torn entry at the end does not belong
     /// to the log.
@@ -23,9 +24,8 @@ pub(crate) struct Replay {
     /// Whether the log itself records the snapshot, with index and term. etcd only starts from a
     /// recorded snapshot (`LoadNewestAvailable`; if there is none, `ErrSnapshotNotFound`).
     pub(crate) has_start: bool,
-    /// The first gap: the index of an entry, and the index of the next one, which does not follow
-    /// it.
-    pub(crate) gap: Option<(u64, u64)>,
+    /// The first gap.
+    pub(crate) gap: Option<Gap>,
     /// The first entry after the start that is a request to etcd's v2 store.
     pub(crate) v2_request: Option<u64>,
     /// Whether etcd was writing to the last segment: it has records, and room for more.
@@ -37,6 +37,13 @@ pub(crate) struct Replay {
     snapshots: Vec<Position>,
 }
 
+/// The index of an entry, and the index of the next one, which does not follow it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Gap {
+    pub(crate) from: u64,
+    pub(crate) to: u64,
+}
+
 /// The most segments that are hinted at, in addition to the first one. etcd keeps five.
 const MOST_HINTED: usize = 16;
 /// The most snapshots that are remembered because the log records them before their commit. There
@@ -44,19 +51,22 @@ const MOST_HINTED: usize = 16;
 const MOST_PENDING: usize = 64;
 
 /// The segments to read: those that etcd would open to start from a snapshot, or all of them.
-fn chosen(segments: &[Segment], start: Position, all: bool) -> Result<&[Segment], Fault> {
+fn chosen(segments: &[Segment], start: Position, depth: Depth) -> Result<&[Segment], Fault> {
     let needed = names::from(segments, start)?;
-    Ok(if all { segments } else { needed })
+    Ok(match depth {
+        Depth::Shallow => needed,
+        Depth::Deep => segments,
+    })
 }
 
 /// Hints at the beginning of [`replay`], which reports the errors there.
 pub(crate) fn hint(
     segments: &[Segment],
     start: Position,
-    all: bool,
+    depth: Depth,
     open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
 ) {
-    let Ok(chosen) = chosen(segments, start, all) else {
+    let Ok(chosen) = chosen(segments, start, depth) else {
         return;
     };
     if let Ok(first) = open(&chosen[0].name) {
@@ -80,11 +90,11 @@ pub(crate) fn hint(
 pub(crate) fn replay(
     segments: &[Segment],
     start: Position,
-    all: bool,
+    depth: Depth,
     most: u64,
     open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
 ) -> Result<Replay, Fault> {
-    let read = chosen(segments, start, all)?;
+    let read = chosen(segments, start, depth)?;
     let mut replay = Replay {
         start,
         last: start,
@@ -103,7 +113,8 @@ pub(crate) fn replay(
         });
         taken.map_err(|fault| fault.within(&segment.name))?;
     }
-    let (mut crc, mut total) = (0, 0_u64);
+    let mut crc = 0;
+    let mut total = 0_u64;
     // Only two segments are open at a time, so that their extents do not take much memory.
     let mut next = read.first().map(|first| open(&first.name)).transpose()?;
     for (at, segment) in read.iter().enumerate() {
@@ -135,7 +146,8 @@ pub(crate) fn newest_snapshot(
     segments: &[Segment],
     open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
 ) -> Result<Position, Fault> {
-    let (mut commit, mut next) = (0, None);
+    let mut commit = 0;
+    let mut next = None;
     for segment in segments.iter().rev() {
         let file = open(&segment.name)?;
         let mut replay = Replay::default();
@@ -156,8 +168,8 @@ pub(crate) fn newest_snapshot(
 fn newest(snapshots: &[Position], commit: u64) -> Option<Position> {
     snapshots
         .iter()
-        .filter(|one| one.index <= commit)
-        .max_by_key(|one| one.index)
+        .filter(|snapshot| snapshot.index <= commit)
+        .max_by_key(|snapshot| snapshot.index)
         .copied()
 }
 
@@ -234,7 +246,8 @@ impl Replay {
     fn forget_older_snapshots(&mut self) {
         if self.snapshots.len() > 1 {
             let newest = newest(&self.snapshots, self.state.commit);
-            self.snapshots.retain(|one| one.index > self.state.commit);
+            self.snapshots
+                .retain(|snapshot| snapshot.index > self.state.commit);
             self.snapshots.extend(newest);
         }
     }
@@ -245,11 +258,21 @@ impl Replay {
             return;
         }
         if entry.index - 1 > self.last.index {
-            self.gap.get_or_insert((self.last.index, entry.index));
+            self.gap.get_or_insert(Gap {
+                from: self.last.index,
+                to: entry.index,
+            });
         }
         self.last = entry;
-        let before = self.v2_request.filter(|index| *index < entry.index);
-        self.v2_request = before.or_else(|| is_v2_request().then_some(entry.index));
+        // This entry replaces all from its index on, so only a request before it stays in the log.
+        let has_earlier_request = self.v2_request.is_some_and(|index| index < entry.index);
+        if !has_earlier_request {
+            self.v2_request = if is_v2_request() {
+                Some(entry.index)
+            } else {
+                None
+            };
+        }
     }
 }
 

@@ -45,9 +45,13 @@ impl ClusterSpec {
         })
     }
 
+    /// The form in which etcd-manager writes it: without 0 and empty texts.
     pub(super) fn written(&self) -> Written<'_> {
         Written {
-            member_count: (self.members != 0).then_some(self.members),
+            member_count: match self.members {
+                0 => None,
+                members => Some(members),
+            },
             etcd_version: &self.etcd_version,
         }
     }

@@ -3,7 +3,7 @@
 /// The largest file with such a message that is read, in bytes. They have some hundred bytes.
 pub const MOST_BYTES: usize = 64 << 10;
 /// The most characters that an error shows of an unknown field.
-const TOLD: usize = 64;
+const MOST_SHOWN: usize = 64;
 
 /// Why etcd-manager would refuse a file, or could not use it.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -39,7 +39,7 @@ pub enum Malformed {
 
 impl Malformed {
     pub(super) fn unknown(field: &str) -> Self {
-        let field: String = field.chars().take(TOLD).collect();
+        let field: String = field.chars().take(MOST_SHOWN).collect();
         Self::Unknown(field.escape_default().to_string())
     }
 }

@@ -48,21 +48,23 @@ impl Message {
         field: &'static str,
         in_snake_case: &str,
     ) -> Result<Field, Malformed> {
-        let is_it = |(name, _): &mut (String, Field)| name == field || name == in_snake_case;
-        let mut found = self.0.extract_if(.., is_it);
-        let (first, second) = (found.next(), found.next());
-        if second.is_some() {
-            Err(Malformed::Twice(field))
-        } else {
-            Ok(first.map_or(Field::Nothing, |(_, field)| field))
+        let is_wanted = |(name, _): &mut (String, Field)| name == field || name == in_snake_case;
+        let mut found = self.0.extract_if(.., is_wanted);
+        let Some((_, value)) = found.next() else {
+            return Ok(Field::Nothing);
+        };
+        if found.next().is_some() {
+            return Err(Malformed::Twice(field));
         }
+        Ok(value)
     }
 
     /// Checks that there are no unknown fields left.
     pub(super) fn end(self) -> Result<(), Malformed> {
-        self.0
-            .first()
-            .map_or(Ok(()), |(name, _)| Err(Malformed::unknown(name)))
+        match self.0.first() {
+            Some((name, _)) => Err(Malformed::unknown(name)),
+            None => Ok(()),
+        }
     }
 }
 
@@ -112,13 +114,13 @@ impl Field {
 
 impl<'de> Deserialize<'de> for Field {
     fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        from.deserialize_any(Reads)
+        from.deserialize_any(FieldVisitor)
     }
 }
 
-struct Reads;
+struct FieldVisitor;
 
-impl<'de> Visitor<'de> for Reads {
+impl<'de> Visitor<'de> for FieldVisitor {
     type Value = Field;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -144,10 +146,10 @@ impl<'de> Visitor<'de> for Reads {
     /// protojson accepts `1795686089.0` and `1e3` as whole numbers.
     fn visit_f64<E>(self, number: f64) -> Result<Field, E> {
         let is_whole = number.fract() == 0.0 && number.abs() < EXACT;
-        let digits = is_whole.then(|| format!("{number:.0}"));
-        Ok(digits
-            .and_then(|digits| digits.parse().ok())
-            .map_or(Field::Other, Field::Number))
+        if is_whole && let Ok(whole) = format!("{number:.0}").parse() {
+            return Ok(Field::Number(whole));
+        }
+        Ok(Field::Other)
     }
 
     fn visit_str<E>(self, text: &str) -> Result<Field, E> {

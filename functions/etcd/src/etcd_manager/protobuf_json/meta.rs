@@ -46,7 +46,10 @@ impl Meta {
     /// The bytes that etcd-manager would write.
     #[must_use]
     pub fn bytes(&self) -> Vec<u8> {
-        let timestamp = (self.timestamp != 0).then(|| self.timestamp.to_string());
+        let timestamp = match self.timestamp {
+            0 => None,
+            seconds => Some(seconds.to_string()),
+        };
         let cluster_spec = self.spec.as_ref().map(ClusterSpec::written);
         written(&WrittenMeta {
             etcd_version: &self.etcd_version,

@@ -4,7 +4,7 @@
 //! etcd-manager writes them with an indentation of two spaces and without a newline at the end. It
 //! leaves out empty values and 0, and writes 64-bit numbers as strings. Some of its builds write a
 //! second space after each colon, because protojson's output is not meant to be compared. So we
-//! write one of the two forms, and never compares files.
+//! write one of the two forms, and never compare files.
 
 mod cluster_spec;
 mod command;

@@ -51,7 +51,7 @@ fn directory(consistent_index: u64) -> Tree {
 }
 
 fn examined(tree: &Tree, depth: Depth) -> ExaminedVolume {
-    survey(tree, depth, 1 << 30).expect("readable")
+    examine_files(tree, depth, 1 << 30).expect("readable")
 }
 
 fn judged(tree: &Tree, depth: Depth) -> Findings {

@@ -1,6 +1,8 @@
 //! The facts about raft in the db: voters and term.
 
 use super::*;
+use crate::EtcdId;
+use crate::store::Store;
 use crate::version::Version;
 
 #[test]
@@ -31,13 +33,13 @@ fn the_voters_are_of_a_list_that_names_the_member() {
         ..Store::default()
     };
     assert_eq!(
-        super::voters(&store(false), 10),
+        directory::voters(&store(false), 10),
         Some(vec![10, 11, 12]),
         "what etcdutl restored keeps old voters"
     );
-    assert_eq!(super::voters(&store(true), 10), Some(vec![10, 11]));
+    assert_eq!(directory::voters(&store(true), 10), Some(vec![10, 11]));
     assert_eq!(
-        super::voters(&store(true), 12),
+        directory::voters(&store(true), 12),
         None,
         "it has no vote itself"
     );
@@ -45,9 +47,9 @@ fn the_voters_are_of_a_list_that_names_the_member() {
         version: Version::known(version).ok(),
         ..store(false)
     };
-    assert_eq!(super::voters(&of("3.6"), 7), Some(vec![7, 8]));
+    assert_eq!(directory::voters(&of("3.6"), 7), Some(vec![7, 8]));
     assert_eq!(
-        super::voters(&of("3.7"), 7),
+        directory::voters(&of("3.7"), 7),
         None,
         "since 3.7 raft's list is made of etcd's own"
     );

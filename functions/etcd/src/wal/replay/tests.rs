@@ -4,7 +4,7 @@ use super::super::testing::{self, Log};
 use super::*;
 use crate::files::InMemory;
 
-fn read(files: &[(&str, Vec<u8>)], index: u64, all: bool) -> Result<Replay, Fault> {
+fn read(files: &[(&str, Vec<u8>)], index: u64, depth: Depth) -> Result<Replay, Fault> {
     let segments = testing::segments(files);
     let open = |name: &str| -> Result<Box<dyn File>, Fault> {
         let found = files
@@ -19,7 +19,7 @@ fn read(files: &[(&str, Vec<u8>)], index: u64, all: bool) -> Result<Replay, Faul
             index,
             term: u64::from(index > 0),
         },
-        all,
+        depth,
         1 << 20,
         open,
     )
@@ -42,8 +42,14 @@ fn two() -> [(&'static str, Vec<u8>); 2] {
 
 #[test]
 fn a_log_is_read_over_its_segments() {
-    let replay = read(&two(), 0, false).expect("sound");
-    assert_eq!(replay.identity, Some((0xa, 0xc)));
+    let replay = read(&two(), 0, Depth::Shallow).expect("sound");
+    assert_eq!(
+        replay.identity,
+        Some(Identity {
+            member: 0xa,
+            cluster: 0xc
+        })
+    );
     assert_eq!(
         replay.state,
         HardState {
@@ -62,16 +68,19 @@ fn a_log_is_read_over_its_segments() {
 fn from_a_snapshot_only_what_covers_it_is_read() {
     let mut files = two();
     files[0].1[100] ^= 1;
-    assert!(read(&files, 0, false).is_err());
-    let replay = read(&files, 4, false).expect("the first segment is not needed");
+    assert!(read(&files, 0, Depth::Shallow).is_err());
+    let replay = read(&files, 4, Depth::Shallow).expect("the first segment is not needed");
     assert_eq!((replay.last.index, replay.has_start), (6, true));
-    assert!(read(&files, 4, true).is_err(), "all are read when asked");
+    assert!(
+        read(&files, 4, Depth::Deep).is_err(),
+        "all are read when asked"
+    );
 }
 
 #[test]
 fn of_segments_before_it_only_whose_they_are_is_read() {
     let [(_, mut first), second] = two();
-    let after = |first: Vec<u8>| read(&[(FIRST, first), second.clone()], 4, false);
+    let after = |first: Vec<u8>| read(&[(FIRST, first), second.clone()], 4, Depth::Shallow);
     first[20] ^= 1;
     assert!(
         after(first)
@@ -97,15 +106,21 @@ fn of_segments_before_it_only_whose_they_are_is_read() {
 
 #[test]
 fn a_snapshot_that_the_log_does_not_know_is_told() {
-    assert!(!read(&two(), 5, false).expect("sound").has_start);
+    assert!(!read(&two(), 5, Depth::Shallow).expect("sound").has_start);
     let segments = testing::segments(&two());
     let [_, second] = two();
     let open =
         |_: &str| -> Result<Box<dyn File>, Fault> { Ok(Box::new(InMemory(second.1.clone()))) };
     let of_term = |term| {
-        replay(&segments, Position { index: 4, term }, false, 1 << 20, open)
-            .expect("sound")
-            .has_start
+        replay(
+            &segments,
+            Position { index: 4, term },
+            Depth::Shallow,
+            1 << 20,
+            open,
+        )
+        .expect("sound")
+        .has_start
     };
     assert_eq!([1, 2].map(of_term), [true, false]);
 }
@@ -115,7 +130,7 @@ fn a_changed_first_segment_breaks_the_chain() {
     let [_, second] = two();
     let mut other = Log::new();
     other.entry(1, 1, b"another");
-    let fault = read(&[(FIRST, other.cut()), second], 0, false)
+    let fault = read(&[(FIRST, other.cut()), second], 0, Depth::Shallow)
         .expect_err("broken")
         .to_string();
     assert!(
@@ -125,15 +140,15 @@ fn a_changed_first_segment_breaks_the_chain() {
 }
 
 fn of(log: &Log, start: u64) -> Replay {
-    read(&[(FIRST, log.bytes())], start, false).expect("sound")
+    read(&[(FIRST, log.bytes())], start, Depth::Shallow).expect("sound")
 }
 
 #[test]
 fn an_entry_may_be_rewritten_but_not_skipped() {
     for (indexes, last, gap) in [
         (&[1, 2, 3, 2][..], 2, None),
-        (&[1, 2, 4], 4, Some((2, 4))),
-        (&[2, 3], 3, Some((0, 2))),
+        (&[1, 2, 4], 4, Some(Gap { from: 2, to: 4 })),
+        (&[2, 3], 3, Some(Gap { from: 0, to: 2 })),
     ] {
         let mut log = Log::new();
         log.entries(1, indexes.iter().copied());
@@ -158,7 +173,7 @@ fn the_last_entry_is_the_one_that_was_written_last() {
     let mut torn = log.bytes();
     torn.truncate(torn.len() - 1);
     assert_eq!(
-        read(&[(FIRST, torn)], 0, false)
+        read(&[(FIRST, torn)], 0, Depth::Shallow)
             .expect("etcd cuts it off")
             .last,
         last
@@ -195,6 +210,6 @@ fn another_members_record_and_more_bytes_than_the_volume_has_are_refused() {
     too_many.resize((1 << 20) + 1, 0);
     log.metadata(0xb, 0xc);
     for bytes in [log.bytes(), too_many] {
-        assert!(read(&[(FIRST, bytes)], 0, false).is_err());
+        assert!(read(&[(FIRST, bytes)], 0, Depth::Shallow).is_err());
     }
 }

@@ -1,0 +1,217 @@
+//! Reads one data directory and judges it: the database, the log, and the rules between them.
+
+use etcd_backup_core::contract::findings::{EtcdId, Findings};
+
+use crate::bbolt::Db;
+use crate::blocks::Unreadable;
+use crate::examined::{Depth, ExaminedVolume};
+use crate::fault::Fault;
+use crate::files::Files;
+use crate::log::{self, Log};
+use crate::problems::Problems;
+use crate::store::{self, Store};
+use crate::version::V3_7;
+use crate::wal::Replay;
+use crate::{after_start, start};
+
+/// The problems in one data directory, and as much of it as could be read.
+#[derive(Default)]
+pub(super) struct ExaminedDirectory {
+    pub(super) problems: Problems,
+    path: Option<String>,
+    /// The size of the database's file.
+    db_bytes: Option<u64>,
+    store: Option<Store>,
+    replay: Option<Replay>,
+}
+
+impl ExaminedDirectory {
+    /// Stands for a directory that is not there, or that these problems hide.
+    pub(super) fn not_found(problems: Problems) -> Self {
+        Self {
+            problems,
+            ..Self::default()
+        }
+    }
+
+    /// Reads and judges the directory at this path. Its log cannot be larger than `volume_bytes`.
+    pub(super) fn read(
+        files: &dyn Files,
+        path: &str,
+        depth: Depth,
+        volume_bytes: u64,
+    ) -> Result<Self, Unreadable> {
+        let mut directory = Self {
+            path: Some(path.to_owned()),
+            ..Self::default()
+        };
+        // The log is fetched while the database is read page by page.
+        log::hint(files, path, depth);
+        directory.read_db(files, &format!("{path}/member/snap/db"), depth)?;
+        if let Some(store) = &directory.store
+            && let Some(unknown) = &store.unknown_version
+        {
+            // The rules do not apply to an unknown version.
+            directory.problems.unsupported(unknown);
+            return Ok(directory);
+        }
+        if let Some(log) = directory
+            .problems
+            .note(Log::of(files, path, depth, volume_bytes))?
+        {
+            directory.judge(&log)?;
+        }
+        Ok(directory)
+    }
+
+    /// Reads the size of the database at this path, and the facts in it.
+    fn read_db(&mut self, files: &dyn Files, path: &str, depth: Depth) -> Result<(), Unreadable> {
+        let problems = &mut self.problems;
+        let within_db = |fault: Fault| fault.within(&format!("/{path}"));
+
+        let Some(file) = problems.note(files.open(path))? else {
+            return Ok(());
+        };
+        self.db_bytes = Some(file.size());
+
+        let Some(db) = problems.note(Db::open(file.as_ref()).map_err(within_db))? else {
+            return Ok(());
+        };
+        if let Some(weakness) = &db.weakness {
+            problems.degraded(format!(
+                "/{path}: {weakness}; the other meta page is used, which may be one transaction \
+                 older"
+            ));
+        }
+
+        let Some(store) = problems.note(store::read(&db).map_err(within_db))? else {
+            return Ok(());
+        };
+        if let Some(weakness) = unreadable_conf_state(&store) {
+            problems.degraded(format!("/{path}: {weakness}"));
+        }
+        if depth == Depth::Deep && store.unknown_version.is_none() {
+            problems.note(store::read_all(&db).map_err(within_db))?;
+        }
+        self.store = Some(store);
+        Ok(())
+    }
+
+    /// Reads the log, and judges whether etcd would start and then serve.
+    fn judge(&mut self, log: &Log<'_>) -> Result<(), Unreadable> {
+        self.replay = start::judge(log, self.store.as_ref(), &mut self.problems)?;
+        let Some(store) = &self.store else {
+            return Ok(());
+        };
+        if let Some(half_replaced) = self.problems.note(log.half_replaced_db(store))?.flatten() {
+            self.problems.corrupt(half_replaced);
+        }
+        if let Some(replay) = &self.replay
+            && let Some(identity) = replay.identity
+        {
+            after_start::judge(store, identity.member, &mut self.problems);
+        }
+        Ok(())
+    }
+
+    /// How far its data go: the last raft index in the log or in the database.
+    pub(super) fn last_index(&self) -> u64 {
+        let in_log = self.replay.as_ref().map_or(0, |replay| replay.last.index);
+        let in_db = self
+            .store
+            .as_ref()
+            .map_or(0, |store| store.consistent_index);
+        in_log.max(in_db)
+    }
+
+    /// The result for a volume on which this is the data directory that counts.
+    pub(super) fn into_volume(self) -> ExaminedVolume {
+        let (verdict, reason) = self.problems.verdict();
+        let replay = self.replay.as_ref();
+        let identity = replay.and_then(|replay| replay.identity);
+        let etcd_version = self
+            .store
+            .as_ref()
+            .and_then(|store| store.etcd_version.clone());
+        // Of a database of an unknown version, nothing else was read.
+        let store = self
+            .store
+            .as_ref()
+            .filter(|store| store.unknown_version.is_none());
+        let term = match replay {
+            Some(replay) => Some(replay.state.term),
+            // Without a readable WAL it is the term of the last entry in the database (since 3.5).
+            None => store.and_then(|store| store.term),
+        };
+        let voters = match (store, identity) {
+            (Some(store), Some(identity)) => voters(store, identity.member),
+            _ => None,
+        };
+        let found = Findings {
+            verdict,
+            reason,
+            etcd_version,
+            cluster_id: identity.map(|identity| EtcdId(identity.cluster)),
+            member_id: identity.map(|identity| EtcdId(identity.member)),
+            revision: store.map(|store| store.revision),
+            consistent_index: store.map(|store| store.consistent_index),
+            wal_last_index: replay.map(|replay| replay.last.index),
+            wal_last_term: replay.map(|replay| replay.last.term),
+            term,
+            commit: replay.map(|replay| replay.state.commit),
+            commit_term: replay.map(|replay| replay.state.commit_term),
+            db_bytes: self.db_bytes,
+            full: false,
+            unstartable: false,
+            voters: voters.map(|ids| ids.into_iter().map(EtcdId).collect()),
+        };
+        let members = store.map(|store| store.members.clone()).unwrap_or_default();
+        ExaminedVolume {
+            found,
+            members,
+            data_dir: self.path,
+        }
+    }
+}
+
+/// The members that have a vote, according to a list that contains this member.
+///
+/// `confState` (since 3.5) is raft's own list, and `etcdutl snapshot restore` leaves the old
+/// cluster's list in it. `members` is rebuilt by that command, but can contain members that were
+/// removed (etcd-io/etcd#20967). So `confState` counts if it contains this member. Since 3.7, etcd
+/// rebuilds it from `members` when it starts.
+pub(super) fn voters(store: &Store, member: u64) -> Option<Vec<u64>> {
+    if is_before_3_7(store)
+        && let Some(Ok(raft)) = &store.conf_state
+        && raft.voters().contains(&member)
+    {
+        return Some(raft.voters().to_vec());
+    }
+    let voters: Vec<u64> = store
+        .members
+        .iter()
+        .filter(|listed| !listed.is_learner)
+        .map(|listed| listed.id)
+        .collect();
+    if voters.contains(&member) {
+        Some(voters)
+    } else {
+        None
+    }
+}
+
+/// Says why `confState` cannot be read, if that matters. etcd up to 3.5 never reads it. etcd 3.6.0
+/// to 3.6.4 panics if it cannot read it (`UnsafeConfStateFromBackend`).
+fn unreadable_conf_state(store: &Store) -> Option<String> {
+    match &store.conf_state {
+        Some(Err(why)) if is_before_3_7(store) => Some(format!(
+            "confState in `meta`: {why}; etcd 3.6 before 3.6.5 would not accept it"
+        )),
+        _ => None,
+    }
+}
+
+/// A database without a version counts as an old one.
+fn is_before_3_7(store: &Store) -> bool {
+    store.version.is_none_or(|version| version < V3_7)
+}
