@@ -295,28 +295,28 @@ mod tests {
     fn only_a_write_that_was_cut_short_is_a_torn_end() {
         let changes: [(&str, bool, Change); 8] = [
             ("a sector of zeros", true, |log, start| {
-                sector(log, start)[..512].fill(0)
+                sector(log, start)[..512].fill(0);
             }),
             ("less than a sector of zeros", false, |log, start| {
-                sector(log, start)[..511].fill(0)
+                sector(log, start)[..511].fill(0);
             }),
             ("512 zeros over two sectors", false, |log, start| {
-                sector(log, start)[100..612].fill(0)
+                sector(log, start)[100..612].fill(0);
             }),
             ("the end of the file in the record", true, |log, _| {
-                log.truncate(log.len() - 1)
+                log.truncate(log.len() - 1);
             }),
             ("the end of the file in its length", true, |log, start| {
-                log.truncate(start + 3)
+                log.truncate(start + 3);
             }),
             ("longer than is read", true, |log, start| {
-                set_length(log, start, LONGEST + 8)
+                set_length(log, start, LONGEST + 8);
             }),
             ("longer than any", false, |log, start| {
-                set_length(log, start, SEGMENT + 8)
+                set_length(log, start, SEGMENT + 8);
             }),
             ("without bytes", false, |log, start| {
-                set_length(log, start, 1 << 63)
+                set_length(log, start, 1 << 63);
             }),
         ];
         for (what, is_torn, change) in changes {

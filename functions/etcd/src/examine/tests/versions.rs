@@ -179,10 +179,8 @@ fn a_request_to_the_v2_store_is_too_much_for_3_7() {
 #[test]
 fn what_is_not_known_is_never_corrupt() {
     let newer = |tree: &mut Tree| {
-        drop(
-            tree.0
-                .insert(DB.to_owned(), DbFile::etcd_of("3.9.0", 7, 99).bytes()),
-        )
+        tree.0
+            .insert(DB.to_owned(), DbFile::etcd_of("3.9.0", 7, 99).bytes());
     };
     expect(
         newer,
