@@ -76,7 +76,7 @@ impl Kubernetes {
              subjectAltName=IP:127.0.0.1 -keyout key -out cert",
         );
         let write = |name, text: String| {
-            fs::write(it.folder.join(name), text).expect("a file can be written")
+            fs::write(it.folder.join(name), text).expect("a file can be written");
         };
         write(
             "tokens",

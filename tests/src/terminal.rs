@@ -320,7 +320,7 @@ impl Deployed {
         tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
-                .expect("serving never fails")
+                .expect("serving never fails");
         });
         Self { url }
     }

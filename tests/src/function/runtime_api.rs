@@ -71,7 +71,7 @@ impl RuntimeApi {
         let server = tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
-                .expect("serving never fails")
+                .expect("serving never fails");
         });
         Self {
             address,

@@ -333,7 +333,7 @@ impl World<'_> {
             Trouble::TooSoon(choice) => {
                 create(choice)
                     .with("SnapshotCreationPerVolumeRateExceeded", 400)
-                    .await
+                    .await;
             }
             Trouble::Refused(choice) => create(choice).with("UnauthorizedOperation", 403).await,
             Trouble::AnswerLost(choice) => create(choice).losing_the_answer().await,
@@ -344,13 +344,13 @@ impl World<'_> {
                 self.account
                     .fail_next("DeleteSnapshot")
                     .with("InvalidSnapshot.InUse", 400)
-                    .await
+                    .await;
             }
             Trouble::DeleteAnswerLost => {
                 self.account
                     .fail_next("DeleteSnapshot")
                     .losing_the_answer()
-                    .await
+                    .await;
             }
             Trouble::Killed(_) => {}
             Trouble::ListingCut => {
@@ -358,7 +358,7 @@ impl World<'_> {
                     .fail_next("DescribeSnapshots")
                     .after(1)
                     .losing_the_answer()
-                    .await
+                    .await;
             }
         }
     }

@@ -119,13 +119,13 @@ impl World<'_> {
                 .any(|member| point.count(member, &["completed"]) > 1);
             match (would_be[&slot], fate) {
                 (Fate::Goes, Fate::Goes) if point.is_corrupt() => {
-                    self.tally.add("corrupt points gone", 1)
+                    self.tally.add("corrupt points gone", 1);
                 }
                 (Fate::Goes, Fate::Thins(VERIFIED)) => self.tally.add("kept as verified", 1),
                 (Fate::Goes, Fate::Thins(_)) => self.tally.add("kept in place of a corrupt one", 1),
                 (Fate::Goes, Fate::Stays(_)) => self.tally.add(BESIDE_CORRUPT, 1),
                 (Fate::Thins(_), Fate::Stays(_)) if surplus => {
-                    self.tally.add("surplus of a corrupt point kept", 1)
+                    self.tally.add("surplus of a corrupt point kept", 1);
                 }
                 _ if has_failed && newest_unread > Some(slot) && newest <= Some(slot) => {
                     self.tally.add(BESIDE_CORRUPT, 1);

@@ -62,7 +62,7 @@ async fn only(
 #[tokio::test]
 async fn the_copies_of_a_point_are_restored_in_its_order_also_in_another_region() {
     let point = async |cluster: &Kops<'_>| {
-        drop(cluster.past_point("main", POINT).that_needs_stages().await)
+        drop(cluster.past_point("main", POINT).that_needs_stages().await);
     };
     let account = only(point, |one, _| {
         let elsewhere = |value: &String| value.replace("zone=eu-central-1", "zone=us-east-1");

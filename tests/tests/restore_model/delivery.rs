@@ -310,7 +310,7 @@ impl World<'_> {
             Trouble::Throttled(call) => next(call).with("RequestLimitExceeded", 503).await,
             Trouble::AnswerLost(call) => next(call).losing_the_answer().await,
             Trouble::Claimed { call, .. } | Trouble::Attached { call, .. } => {
-                next(call).done_after(HANGS).await
+                next(call).done_after(HANGS).await;
             }
             Trouble::Slow | Trouble::Fails(_) => self.account.volumes_stay_creating().await,
             Trouble::Weather(weather) => self.account.weather(weather).await,

@@ -53,7 +53,7 @@ impl Between {
         let calls = stream::poll_fn(|context| self.calls.poll_recv(context));
         calls
             .for_each_concurrent(None, |(call, reply)| async move {
-                drop(reply.send(answer(call).await))
+                drop(reply.send(answer(call).await));
             })
             .await;
     }

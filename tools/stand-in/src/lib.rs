@@ -134,7 +134,7 @@ impl StandIn {
         let server = tokio::spawn(async move {
             axum::serve(listener, router)
                 .await
-                .expect("serving never fails")
+                .expect("serving never fails");
         });
         Self { url, ec2, server }
     }

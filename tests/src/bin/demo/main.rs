@@ -25,7 +25,7 @@ async fn main() -> ExitCode {
         eprintln!(
             "\nThe demo failed: {}",
             why.payload_as_str().unwrap_or("a panic")
-        )
+        );
     }));
     tokio::spawn(demo())
         .await

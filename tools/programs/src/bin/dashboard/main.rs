@@ -32,7 +32,7 @@ async fn main() -> ExitCode {
         eprintln!(
             "\nThe dashboard failed: {}",
             why.payload_as_str().unwrap_or("a panic")
-        )
+        );
     }));
     match run().await {
         Ok(()) => ExitCode::SUCCESS,

@@ -46,7 +46,7 @@ async fn main() -> ExitCode {
         eprintln!(
             "\nThe proof failed: {}",
             why.payload_as_str().unwrap_or("a panic")
-        )
+        );
     }));
     match Box::pin(prove()).await {
         Ok(()) => ExitCode::SUCCESS,
