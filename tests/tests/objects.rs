@@ -5,8 +5,8 @@ use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
 
 use etcd_backup_etcd::files::mount;
-use etcd_backup_etcd::objects::json::parse;
 use etcd_backup_etcd::{Blocks, Unreadable};
+use etcd_backup_kubernetes::json::parse;
 use scenarios::disk::{BLOCK, Written, file_of_objects, of_objects};
 use scenarios::terminal::Terminal;
 use scenarios::{Disk, Kops, LocalAws, database};

@@ -14,7 +14,7 @@
 //! - This crate uses no clock, no environment and no network.
 
 mod after_start;
-mod bbolt;
+pub mod bbolt;
 mod blocks;
 mod data_dir;
 mod database;
@@ -27,10 +27,9 @@ pub mod form;
 #[cfg(test)]
 mod hostile;
 mod log;
-pub mod objects;
 mod pki;
 mod problems;
-mod protobuf;
+pub mod protobuf;
 mod room;
 mod rules;
 mod snap;
@@ -48,3 +47,4 @@ pub use etcd_backup_core::contract::findings::{EtcdId, Findings};
 pub use etcd_backup_core::contract::point::Verdict;
 pub use examine::{examine, examine_data_dir, judge_volume, mount_and_examine};
 pub use examined::{Depth, EtcdMember, ExaminedVolume};
+pub use store::SHORTEST_REVISION;

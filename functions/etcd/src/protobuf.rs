@@ -2,8 +2,10 @@
 
 /// The value of a field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Value<'a> {
+pub enum Value<'a> {
+    /// A varint.
     Number(u64),
+    /// A text, bytes or a message.
     Bytes(&'a [u8]),
     /// A value of fixed width. etcd's messages have none, and skip such fields.
     Fixed(&'a [u8]),
@@ -11,15 +13,16 @@ pub(crate) enum Value<'a> {
 
 /// The message is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Malformed;
+pub struct Malformed;
 
 /// The fields of a message. After an error there are no more.
-pub(crate) struct Fields<'a> {
+pub struct Fields<'a> {
     rest: &'a [u8],
 }
 
 /// The fields of a message, with their numbers.
-pub(crate) fn fields(message: &[u8]) -> Fields<'_> {
+#[must_use]
+pub fn fields(message: &[u8]) -> Fields<'_> {
     Fields { rest: message }
 }
 
@@ -116,7 +119,7 @@ fn varint(bytes: &[u8]) -> Option<(u64, usize)> {
 }
 
 /// A field that must be a number.
-pub(crate) fn number(value: Value<'_>) -> Result<u64, Malformed> {
+pub fn number(value: Value<'_>) -> Result<u64, Malformed> {
     if let Value::Number(number) = value {
         Ok(number)
     } else {
@@ -125,7 +128,7 @@ pub(crate) fn number(value: Value<'_>) -> Result<u64, Malformed> {
 }
 
 /// A field that must be bytes.
-pub(crate) fn bytes(value: Value<'_>) -> Result<&[u8], Malformed> {
+pub fn bytes(value: Value<'_>) -> Result<&[u8], Malformed> {
     if let Value::Bytes(bytes) = value {
         Ok(bytes)
     } else {

@@ -14,7 +14,7 @@ pub(crate) use membership::ConfState;
 
 /// The length of a revision's key in bytes: main (8), `_`, sub (8). A deletion's key has an
 /// additional `t`.
-pub(crate) const SHORTEST_REVISION: usize = 17;
+pub const SHORTEST_REVISION: usize = 17;
 
 /// The facts in a database.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -42,7 +42,7 @@ impl Db<'_> {
     }
 
     /// Visits every key and value of a bucket, with the value's offset.
-    pub(crate) fn each(
+    pub fn each(
         &self,
         bucket: &Bucket,
         mut visit: impl FnMut(&[u8], &[u8], u64) -> Result<(), Fault>,

@@ -15,7 +15,7 @@ use meta::Meta;
 
 use crate::fault::{Fault, broken, index};
 use crate::files::{File, InMemory};
-pub(crate) use node::Bucket;
+pub use node::Bucket;
 use node::{Content, Node};
 
 /// The largest database that is read, in bytes. etcd itself suggests at most 8 GiB.
@@ -32,11 +32,11 @@ const LONGEST_VALUE: usize = 64 << 10;
 const MOST_OF_A_BUCKET: usize = 512 << 10;
 
 /// An open database.
-pub(crate) struct Db<'a> {
+pub struct Db<'a> {
     file: &'a dyn File,
     meta: Meta,
     /// What is wrong with the other meta.
-    pub(crate) weakness: Option<String>,
+    pub weakness: Option<String>,
 }
 
 /// A key and its value.
@@ -53,7 +53,7 @@ pub(crate) fn announced_bytes(beginning: &[u8]) -> Option<Result<u64, Fault>> {
 
 impl<'a> Db<'a> {
     /// Opens a database by its newest valid meta, as bbolt does (`db.meta`).
-    pub(crate) fn open(file: &'a dyn File) -> Result<Self, Fault> {
+    pub fn open(file: &'a dyn File) -> Result<Self, Fault> {
         if file.size() > LARGEST {
             return Err(Fault::Unsupported(format!(
                 "{} bytes, more than this tool reads",
@@ -84,12 +84,13 @@ impl<'a> Db<'a> {
 
     /// Whether somebody has committed a transaction since it was opened. Then its pages may have
     /// been used again.
-    pub(crate) fn has_changed(&self) -> bool {
+    #[must_use]
+    pub fn has_changed(&self) -> bool {
         !meta::newest(self.file).is_ok_and(|(now, _)| now == self.meta)
     }
 
     /// Finds a top-level bucket by its name.
-    pub(crate) fn bucket(&self, name: &str) -> Result<Option<Bucket>, Fault> {
+    pub fn bucket(&self, name: &str) -> Result<Option<Bucket>, Fault> {
         self.find(&self.root(), name.as_bytes(), |found| match found {
             Content::Bucket(bucket) => Ok(bucket),
             Content::Value(_) => Err(broken(format!("{name} is a value, not a bucket"))),

@@ -25,7 +25,7 @@ const LONGEST_KEY: usize = 32 << 10;
 
 /// A bucket, by the place of its root.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Bucket {
+pub enum Bucket {
     /// The number of a page.
     Paged(u64),
     /// The bucket is so small that it is stored in its parent's value.
@@ -34,12 +34,7 @@ pub(crate) enum Bucket {
 
 impl Bucket {
     /// Reads a value again, at the offset that a walk through this bucket has told.
-    pub(crate) fn read_at(
-        &self,
-        file: &dyn File,
-        offset: u64,
-        into: &mut [u8],
-    ) -> Result<(), Fault> {
+    pub fn read_at(&self, file: &dyn File, offset: u64, into: &mut [u8]) -> Result<(), Fault> {
         match self {
             Self::Paged(_) => file.read_at(offset, into),
             Self::Inline(page) => InMemory(page).read_at(offset, into),

@@ -184,25 +184,6 @@ impl DbFile {
         other
     }
 
-    /// The file with this page, of any length, as its bucket `key`.
-    pub(crate) fn with_keys(&self, keys: &Page) -> Vec<u8> {
-        let mut page = keys.bytes(3);
-        let overflow = (page.len() - 1) / PAGE;
-        page[12..16].copy_from_slice(&u32::try_from(overflow).expect("small").to_le_bytes());
-        let pages = [
-            vec![self.pages[0].clone()],
-            vec![Page::Leaf(Vec::new()); 1 + overflow],
-        ]
-        .concat();
-        let mut file = Self {
-            pages,
-            metas: self.metas,
-        }
-        .bytes();
-        file[3 * PAGE..3 * PAGE + page.len()].copy_from_slice(&page);
-        file
-    }
-
     pub(crate) fn bytes(&self) -> Vec<u8> {
         let mut file = Vec::new();
         for (id, (root, txid)) in self.metas.into_iter().enumerate() {

@@ -6,7 +6,7 @@ use super::interface::File;
 use crate::fault::{Fault, broken, index};
 
 /// The whole file, or its beginning.
-pub(crate) struct InMemory<B>(pub(crate) B);
+pub struct InMemory<B>(pub B);
 
 impl<B: AsRef<[u8]> + Send + Sync> File for InMemory<B> {
     fn size(&self) -> u64 {

@@ -19,7 +19,7 @@ mod transactions;
 use std::sync::Arc;
 
 use crate::blocks::Blocks;
-pub(crate) use in_memory::InMemory;
+pub use in_memory::InMemory;
 
 pub use crate::fault::Fault;
 pub use interface::{Entry, File, Files, Free, Kind};

@@ -9,7 +9,7 @@ use std::path::Path;
 use std::process::Command;
 
 use etcd_backup_etcd::files::{self, Fault};
-use etcd_backup_etcd::objects::{Form, Index, Wanted};
+use etcd_backup_kubernetes::{Form, Index, Wanted};
 use flate2::read::GzDecoder;
 use proptest::prelude::*;
 use proptest::sample;

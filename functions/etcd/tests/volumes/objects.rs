@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use etcd_backup_core::contract::objects::Named;
 use etcd_backup_etcd::files::{self, Fault, File};
-use etcd_backup_etcd::objects::{Form, Index, Wanted, diff};
 use etcd_backup_etcd::{Database, Depth, mount_and_examine};
+use etcd_backup_kubernetes::{Form, Index, Wanted, diff};
 use serde_json::{Map, Value, json};
 
 use crate::image::{Image, fixtures};

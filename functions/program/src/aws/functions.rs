@@ -10,7 +10,7 @@ use aws_sdk_lambda::config::Builder;
 use aws_sdk_lambda::error::SdkError;
 use aws_sdk_lambda::operation::invoke::InvokeError;
 use aws_sdk_lambda::primitives::Blob;
-use etcd_backup_etcd::objects::json::{DEEPEST, parse_within};
+use etcd_backup_kubernetes::json::{DEEPEST, parse_within};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

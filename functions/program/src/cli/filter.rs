@@ -7,7 +7,7 @@ use clap::Args;
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::objects::Event;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
-use etcd_backup_etcd::objects::Keys;
+use etcd_backup_kubernetes::Keys;
 use serde_json::Value;
 
 use super::flags::{When, Which, any_text, text, trimmed};

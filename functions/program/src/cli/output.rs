@@ -6,7 +6,7 @@ use std::io::{self, BufWriter, IsTerminal, Write};
 use std::path::Path;
 
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_etcd::objects::Object;
+use etcd_backup_kubernetes::Object;
 use serde_json::{Value, json};
 
 use super::arguments::Format;

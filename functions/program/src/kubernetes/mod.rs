@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use etcd_backup_etcd::objects::undelete::{
+use etcd_backup_kubernetes::undelete::{
     Address, Call, Collection, Permission, Question, Refused, Resource, Seen,
 };
-use etcd_backup_etcd::objects::{Kind, json};
+use etcd_backup_kubernetes::{Kind, json};
 use futures::{StreamExt, TryStreamExt, stream};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResource;
 use kube::api::{

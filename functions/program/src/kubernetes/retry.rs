@@ -5,7 +5,7 @@ use std::error::Error;
 use std::iter;
 use std::time::Duration;
 
-use etcd_backup_etcd::objects::undelete::Refused;
+use etcd_backup_kubernetes::undelete::Refused;
 use kube::client::AuthError;
 
 pub(super) const CONNECTING: Duration = Duration::from_secs(10);

@@ -11,7 +11,7 @@ use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::model::reading::WhichSnapshot;
 use etcd_backup_core::text;
-use etcd_backup_etcd::objects::undelete::{
+use etcd_backup_kubernetes::undelete::{
     End, Permission, Plan, Refused, Report, Run, Sameness, Seen, Survey, Terms, Turn,
 };
 use futures::{StreamExt, stream};

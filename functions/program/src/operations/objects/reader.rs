@@ -11,7 +11,7 @@ use etcd_backup_core::objects::{WhichPoint, backwards, doubts, not_found};
 use etcd_backup_core::text;
 use etcd_backup_etcd::Unreadable;
 use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::objects::{Index, NoIndex, Wanted};
+use etcd_backup_kubernetes::{Index, NoIndex, Wanted};
 use jiff::Timestamp;
 
 use super::input::Opened;

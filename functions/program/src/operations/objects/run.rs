@@ -9,7 +9,7 @@ use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{Request, steps_to_get};
 use etcd_backup_core::text;
-use etcd_backup_etcd::objects::{Contents, Form, Index, Object, Wanted, diff};
+use etcd_backup_kubernetes::{Contents, Form, Index, Object, Wanted, diff};
 
 use super::input::Opened;
 use super::reader::{Failed, Objects, Read, Reader};

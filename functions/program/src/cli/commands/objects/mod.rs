@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::objects::{Event, Mode, Source};
 use etcd_backup_core::model::ec2::scope::ClusterSet;
-use etcd_backup_etcd::objects::Keys;
+use etcd_backup_kubernetes::Keys;
 use serde::Deserialize;
 use serde_json::{Value, json};
 

@@ -10,8 +10,8 @@ use etcd_backup_core::contract::advice::{Remedy, about, fields, switch, valued};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::Event;
 use etcd_backup_core::text;
-use etcd_backup_etcd::objects::Release;
-use etcd_backup_etcd::objects::undelete::{Report, Terms};
+use etcd_backup_kubernetes::Release;
+use etcd_backup_kubernetes::undelete::{Report, Terms};
 use jiff::SignedDuration;
 use serde_json::json;
 

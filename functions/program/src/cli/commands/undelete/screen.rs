@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use etcd_backup_core::contract::objects::Named;
 use etcd_backup_core::model::ec2::printable;
-use etcd_backup_etcd::objects::undelete::{Explained, Plan, Report};
+use etcd_backup_kubernetes::undelete::{Explained, Plan, Report};
 use jiff::Timestamp;
 
 use crate::aws::time;

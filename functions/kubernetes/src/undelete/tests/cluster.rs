@@ -1,0 +1,275 @@
+//! A snapshot with some objects, and a cluster that takes every call. What a real one does is
+//! tested in the scenarios.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+
+use super::super::*;
+use crate::metadata::Metadata;
+use crate::testing::bytes;
+use crate::testing::{revision, value};
+use crate::{Index, Kind, Wanted};
+use etcd_backup_etcd::files::InMemory;
+
+/// The kinds that the cluster serves, by version.
+const SERVED: [(&str, &str); 6] = [
+    (
+        "v1",
+        "ConfigMap Namespace Node PersistentVolume PersistentVolumeClaim Pod ResourceQuota Secret \
+         ServiceAccount",
+    ),
+    ("apps/v1", "Deployment ReplicaSet StatefulSet"),
+    ("batch/v1", "Job"),
+    ("apiextensions.k8s.io/v1", "CustomResourceDefinition"),
+    (
+        "admissionregistration.k8s.io/v1",
+        "ValidatingWebhookConfiguration",
+    ),
+    ("example.com/v1", "Shop"),
+];
+const CLUSTER_WIDE: &str =
+    "CustomResourceDefinition Namespace Node PersistentVolume ValidatingWebhookConfiguration";
+
+/// The object `Secret login` of the namespace `a`, or `Secret b/login`, with these fields. That
+/// text is its id.
+pub(super) fn object(named: &str, mut rest: Value) -> Value {
+    let (kind, name) = named.split_once(' ').unwrap();
+    let (namespace, name) = name.split_once('/').unwrap_or(("a", name));
+    rest["apiVersion"] = SERVED
+        .iter()
+        .find(|(_, kinds)| kinds.split(' ').any(|it| it == kind))
+        .unwrap()
+        .0
+        .into();
+    rest["kind"] = kind.into();
+    (rest["metadata"]["name"], rest["metadata"]["uid"]) = (name.into(), named.into());
+    if CLUSTER_WIDE.split(' ').all(|wide| wide != kind) {
+        rest["metadata"]["namespace"] = namespace.into();
+    }
+    rest
+}
+
+pub(super) fn plain(named: &str) -> Value {
+    object(named, json!({"spec": {}}))
+}
+
+pub(super) fn owned(named: &str, by: &str) -> Value {
+    let owner = json!({"apiVersion": plain(by)["apiVersion"], "kind": plain(by)["kind"], "uid": by, "controller": true});
+    object(
+        named,
+        json!({"spec": {}, "metadata": {"ownerReferences": [owner]}}),
+    )
+}
+
+fn plural(kind: &str) -> String {
+    format!("{}s", kind.to_lowercase())
+}
+
+/// An object with the field `sealed` is stored encrypted by that provider.
+fn index(objects: &[Value], wanted: &Wanted) -> Index {
+    let element = |(object, at): (&Value, u64)| {
+        let (text, metadata) = (
+            |part: &Value| part.as_str().unwrap_or_default().to_owned(),
+            &object["metadata"],
+        );
+        let group = text(&object["apiVersion"])
+            .strip_suffix("/v1")
+            .filter(|it| ["example.com", "apiextensions.k8s.io"].contains(it))
+            .map(str::to_owned);
+        let parts = [
+            group.unwrap_or_default(),
+            plural(&text(&object["kind"])),
+            text(&metadata["namespace"]),
+            text(&metadata["name"]),
+        ];
+        let key = parts
+            .iter()
+            .filter(|part| !part.is_empty())
+            .fold("/registry".to_owned(), |key, part| format!("{key}/{part}"));
+        let stored = object["sealed"]
+            .as_str()
+            .map_or(object.to_string(), |by| format!("k8s:enc:{by}:v1:key:…"));
+        value(
+            &revision(at, 0),
+            &[bytes(1, key.as_bytes()), bytes(5, stored.as_bytes())].concat(),
+        )
+    };
+    let db = crate::testing::db(objects.iter().zip(2..).map(element));
+    Index::of(Box::new(InMemory(db)), wanted).unwrap()
+}
+
+#[derive(Default)]
+pub(super) struct Cluster {
+    /// By resource, namespace and name.
+    objects: BTreeMap<(String, Option<String>, String), Value>,
+    pub(super) overwrite: bool,
+    /// The names of the objects that it refuses to create.
+    pub(super) refused: Vec<&'static str>,
+    /// Each write, as `create Secret login`.
+    pub(super) writes: Vec<String>,
+}
+
+impl Cluster {
+    pub(super) fn with(objects: &[Value]) -> Self {
+        let mut cluster = Self::default();
+        for object in objects {
+            cluster.put(object.clone());
+        }
+        cluster
+    }
+
+    fn put(&mut self, object: Value) {
+        let (metadata, text) = (&object["metadata"], |part: &Value| {
+            part.as_str().map(str::to_owned)
+        });
+        let key = (
+            plural(object["kind"].as_str().unwrap()),
+            text(&metadata["namespace"]),
+            text(&metadata["name"]).unwrap(),
+        );
+        self.objects.insert(key, object);
+    }
+
+    fn get(&self, collection: &Collection, name: &str) -> Option<Value> {
+        self.objects
+            .get(&(
+                collection.resource.plural.clone(),
+                collection.namespace.clone(),
+                name.to_owned(),
+            ))
+            .cloned()
+    }
+
+    /// The names of the objects that have our mark.
+    pub(super) fn unfinished(&self) -> Vec<&str> {
+        self.objects
+            .iter()
+            .filter(|(_, it)| Metadata::of(it).begun().is_some())
+            .map(|((.., name), _)| name.as_str())
+            .collect()
+    }
+
+    pub(super) fn plan(&self, snapshot: &[Value], wanted: &Wanted) -> (Plan, Seen) {
+        let terms = Terms {
+            overwrite: self.overwrite,
+            other_cluster: true,
+            now: "2026-11-23T14:00:00Z".parse().unwrap(),
+        };
+        let mut survey = Survey::new(index(snapshot, wanted), terms).unwrap();
+        let mut seen = Seen::new(34, SERVED.map(|(version, _)| version.to_owned()));
+        loop {
+            let questions = survey.questions(&mut seen).unwrap();
+            if questions.is_empty() {
+                return (survey.plan(), seen);
+            }
+            for question in questions {
+                self.answer(question, &mut seen);
+            }
+        }
+    }
+
+    fn answer(&self, question: Question, seen: &mut Seen) {
+        match question {
+            Question::Resources(version) => {
+                let kinds = SERVED
+                    .iter()
+                    .filter(|(served, _)| *served == version)
+                    .flat_map(|(_, kinds)| kinds.split(' '));
+                let resource = |kind: &str| Resource {
+                    kind: Kind {
+                        api_version: version.clone(),
+                        kind: kind.into(),
+                    },
+                    plural: plural(kind),
+                    has_status: true,
+                };
+                seen.learn_resources(version.clone(), kinds.map(resource).collect());
+            }
+            Question::Metadata(collection, names) => {
+                let found: Vec<Value> = names
+                    .iter()
+                    .filter_map(|name| self.get(&collection, name))
+                    .collect();
+                seen.learn_metadata(collection, names, &found);
+            }
+            Question::Object(address) => {
+                seen.learn_object(
+                    address.clone(),
+                    self.get(&address.collection, &address.name),
+                );
+            }
+        }
+    }
+
+    pub(super) fn undelete(&mut self, snapshot: &[Value], wanted: &Wanted) -> Report {
+        let (plan, seen) = self.plan(snapshot, wanted);
+        let mut run = Run::new(plan, &seen);
+        loop {
+            let turns = run.turns();
+            if turns.is_empty() {
+                return run.report(None);
+            }
+            let courses: Vec<Course> = turns
+                .into_iter()
+                .map(|turn| run.course(turn).unwrap())
+                .collect();
+            for mut course in courses {
+                while let Some(call) = course.call() {
+                    course.hear(self.take(call));
+                }
+                run.note(course.into_end());
+            }
+        }
+    }
+
+    fn take(&mut self, call: Call) -> Result<Value, Refused> {
+        let refused = |code| Refused {
+            code,
+            message: "no".to_owned(),
+            fields: Vec::new(),
+        };
+        let (verb, object) = match call {
+            Call::Read(at) | Call::Poll(at) => {
+                return self
+                    .get(&at.collection, &at.name)
+                    .ok_or(refused(Refused::NOT_FOUND));
+            }
+            Call::Create(collection, manager, json) => {
+                let mut object: Value = serde_json::from_slice(&json).unwrap();
+                let name = object["metadata"]["name"].as_str().unwrap().to_owned();
+                if self.refused.contains(&&*name) || self.get(&collection, &name).is_some() {
+                    return Err(refused(Refused::CONFLICT));
+                }
+                object["metadata"]["uid"] = format!("new {name}").into();
+                object["metadata"]["managedFields"] = json!([{"manager": manager}]);
+                object["status"] =
+                    json!({"conditions": [{"type": "Established", "status": "True"}]});
+                ("create", object)
+            }
+            Call::Replace(_, _, json) => ("replace", serde_json::from_slice(&json).unwrap()),
+            Call::Patch(at, _, patch) | Call::PatchStatus(at, _, patch) => {
+                let mut object = self.get(&at.collection, &at.name).unwrap();
+                object["metadata"]
+                    .as_object_mut()
+                    .unwrap()
+                    .extend(patch["metadata"].as_object().unwrap().clone());
+                (
+                    if patch["metadata"]["managedFields"].is_null() {
+                        "patch"
+                    } else {
+                        "finish"
+                    },
+                    object,
+                )
+            }
+        };
+        self.writes.push(format!(
+            "{verb} {} {}",
+            object["kind"].as_str().unwrap(),
+            object["metadata"]["name"].as_str().unwrap()
+        ));
+        self.put(object.clone());
+        Ok(object)
+    }
+}
