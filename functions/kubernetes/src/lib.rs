@@ -1,41 +1,40 @@
-//! Kubernetes' objects in an etcd: what the API server had stored, without an API server.
+//! Kubernetes' objects in an etcd: what the API server had stored, without an API server. This
+//! crate uses no clock, no environment and no network.
 //!
-//! Sources:
-//! `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (the form of a value), `k8s.io/apiserver` `pkg/storage/value/encrypt` (encrypted ones), and etcd's `mvccpb`
-//! (the key, its revision and the value).
+//! Each folder stands only on those before it:
+//! - [`json`]: reads and changes JSON that users wrote.
+//! - `kinds`: which object it is, the table of what is special about a kind, and who made an
+//!   object.
+//! - `decoding`: from a key and a value of etcd to an object.
+//! - `selection`: which objects somebody asks for.
+//! - `manifest`: from a stored object to one that an API server takes.
+//! - `index`: where the selected objects stand in a database.
+//! - `queries`: lists, gets and compares the objects of an index.
+//! - [`undelete`]: brings them back.
+//!
+//! Sources: `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (the form of a value),
+//! `k8s.io/apiserver/pkg/storage/value/encrypt` (encrypted ones), and etcd's `mvccpb` (the key, its
+//! revision and the value).
 
-mod addresses;
-mod compare;
-mod decode;
-mod definition;
-mod encryption;
-mod get;
-mod head;
+mod decoding;
 mod index;
 pub mod json;
-mod keys;
+mod kinds;
 mod manifest;
-mod metadata;
-mod names;
-mod notes;
-mod object;
-mod origin;
-mod rules;
-mod selector;
+mod queries;
+mod selection;
 #[cfg(test)]
 mod testing;
 #[cfg(test)]
 mod tests;
 pub mod undelete;
-mod walk;
-mod wanted;
 
-pub use compare::{Contents, diff};
-pub use encryption::Keys;
-pub use get::{Form, Object};
-pub use head::Head;
+pub use decoding::encryption::Keys;
+pub use decoding::head::Head;
+pub use decoding::metadata::Release;
 pub use index::{Index, NoIndex};
-pub use metadata::Release;
-pub use object::{Identity, Kind};
-pub use selector::Selector;
-pub use wanted::Wanted;
+pub use kinds::identity::{Identity, Kind};
+pub use queries::diff::{Contents, diff};
+pub use queries::get::{Form, Object};
+pub use selection::selector::Selector;
+pub use selection::wanted::Wanted;

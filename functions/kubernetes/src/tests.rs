@@ -11,9 +11,9 @@ use etcd_backup_core::contract::objects::{Differences, Named};
 use flate2::read::GzDecoder;
 use serde_json::{Map, Value, json};
 
-use super::encryption::Sealed;
+use super::decoding::encryption::Sealed;
+use super::decoding::stored::{NoObject, Stored};
 use super::json::DEEPEST;
-use super::object::{NoObject, Stored};
 use super::*;
 use crate::testing::{Element, db, db_after, revision, value};
 use crate::testing::{bytes, number};

@@ -6,7 +6,7 @@ use std::fmt;
 use etcd_backup_core::model::ec2::printable;
 use serde_json::Value;
 
-use crate::Kind;
+use crate::kinds::identity::Kind;
 
 /// A kind in a version that the API server serves.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,7 +37,7 @@ pub struct Address {
     pub name: String,
 }
 
-/// What a [`Survey`](super::Survey) must know about the cluster.
+/// What a planner must know about the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Question {
     /// The resources of this version of a group, such as `apps/v1`.
@@ -55,14 +55,39 @@ pub enum Call {
     Read(Address),
     /// Reads it after a moment, because a controller has not done its part yet.
     Poll(Address),
-    /// Creates an object from this JSON, under this field manager.
-    Create(Collection, &'static str, Vec<u8>),
-    /// Replaces it.
-    Replace(Address, &'static str, Vec<u8>),
-    /// Sends a merge patch.
-    Patch(Address, &'static str, Value),
-    /// The same to its status.
-    PatchStatus(Address, &'static str, Value),
+    /// Creates an object.
+    Create {
+        /// Where.
+        collection: Collection,
+        /// The field manager.
+        manager: &'static str,
+        /// The object in JSON.
+        body: Vec<u8>,
+    },
+    /// Replaces an object.
+    Replace {
+        /// Which one.
+        address: Address,
+        /// The field manager.
+        manager: &'static str,
+        /// The object in JSON.
+        body: Vec<u8>,
+    },
+    /// Changes an object.
+    Patch(MergePatch),
+    /// Changes its subresource `status`.
+    PatchStatus(MergePatch),
+}
+
+/// A JSON merge patch for an object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MergePatch {
+    /// The object.
+    pub address: Address,
+    /// The field manager.
+    pub manager: &'static str,
+    /// The fields that change. `null` removes one.
+    pub changes: Value,
 }
 
 /// The API server's answer to a call that it has not carried out.
@@ -77,6 +102,12 @@ pub struct Refused {
 }
 
 impl Refused {
+    /// The request is malformed.
+    pub const BAD_REQUEST: u16 = 400;
+    /// The credentials are not accepted.
+    pub const UNAUTHORIZED: u16 = 401;
+    /// The caller lacks a permission, or an admission plugin has refused the object.
+    pub const FORBIDDEN: u16 = 403;
     /// There is no such object.
     pub const NOT_FOUND: u16 = 404;
     /// It exists already, or has changed since it was read.
@@ -110,15 +141,10 @@ impl Collection {
     /// The permission for this verb.
     #[must_use]
     pub fn permission(&self, verb: &'static str) -> Permission {
-        let Self {
-            resource: Resource { kind, plural, .. },
-            namespace,
-        } = self;
-        let (namespace, group) = (namespace.clone(), kind.group().to_owned());
         Permission {
-            namespace,
-            group,
-            resource: plural.clone(),
+            namespace: self.namespace.clone(),
+            group: self.resource.kind.group().to_owned(),
+            resource: self.resource.plural.clone(),
             subresource: None,
             verb,
         }
@@ -128,24 +154,16 @@ impl Collection {
 /// As `kubectl auth can-i` names it: `create deployments.apps in shop`.
 impl fmt::Display for Permission {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let group = if self.group.is_empty() {
-            String::new()
-        } else {
-            format!(".{}", self.group)
-        };
-        let subresource = self
-            .subresource
-            .map(|name| format!("/{name}"))
-            .unwrap_or_default();
-        let place = self
-            .namespace
-            .as_ref()
-            .map(|name| format!(" in {name}"))
-            .unwrap_or_default();
-        printable::sentence(&format!(
-            "{} {}{group}{subresource}{place}",
-            self.verb, self.resource
-        ))
-        .fmt(f)
+        let mut words = format!("{} {}", self.verb, self.resource);
+        if !self.group.is_empty() {
+            words.extend([".", &self.group]);
+        }
+        if let Some(subresource) = self.subresource {
+            words.extend(["/", subresource]);
+        }
+        if let Some(namespace) = &self.namespace {
+            words.extend([" in ", namespace]);
+        }
+        printable::sentence(&words).fmt(f)
     }
 }

@@ -1,31 +1,33 @@
 //! Decides how deleted objects come back through an API server. Nothing here makes a call.
 //!
-//! A [`Survey`] asks [`Question`]s about the cluster until it has a [`Plan`]. A [`Run`] of that
-//! plan gives out a [`Course`] for each object whose turn it is, and a course gives out [`Call`]s.
+//! 1. `planning`: a [`Planner`] compares the snapshot with the cluster. It asks [`Question`]s,
+//!    whose answers the caller puts into a [`ClusterState`], until it has a [`Plan`].
+//! 2. `execution`: a [`Scheduler`] says which objects of that plan are ready. Each gets a
+//!    [`Reconciler`], which gives out its [`Call`]s one by one.
+//! 3. A [`Report`] says what has become of each object.
+//!
 //! No state is kept outside the cluster: an object names our field manager until it is finished, so
-//! a later run goes on where an earlier one was killed.
+//! a later run goes on where an earlier one was killed. That is "our mark".
 
 mod api;
-mod body;
 mod catalog;
-mod course;
-mod judge;
-mod managers;
+mod cluster_state;
+mod comparison;
+mod execution;
+mod outcome;
 mod plan;
+mod planning;
 mod report;
-mod run;
-mod seen;
-mod status;
-mod survey;
-mod task;
 #[cfg(test)]
 mod tests;
 mod versions;
+mod write;
 
-pub use api::{Address, Call, Collection, Permission, Question, Refused, Resource};
-pub use course::{Course, End};
-pub use plan::{Plan, Sameness};
+pub use api::{Address, Call, Collection, MergePatch, Permission, Question, Refused, Resource};
+pub use cluster_state::ClusterState;
+pub use execution::reconciler::{ReconcileResult, Reconciler};
+pub use execution::scheduler::{ReadyObject, Scheduler};
+pub use plan::{ClusterMatch, Plan};
+pub use planning::options::Options;
+pub use planning::planner::Planner;
 pub use report::{Explained, Report};
-pub use run::{Run, Turn};
-pub use seen::Seen;
-pub use survey::{Survey, Terms};

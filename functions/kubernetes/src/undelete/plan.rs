@@ -3,150 +3,176 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::api::Permission;
-use super::catalog::{At, Catalog};
-use super::report::{Cautions, Fate, Report};
-use super::task::{Action, Task};
-use crate::Identity;
-use crate::rules::{Rule, Stage};
+use super::catalog::{Catalog, ObjectId};
+use super::outcome::{Cautions, ObjectOutcome};
+use super::report::Report;
+use super::write::PlannedWrite;
+use crate::kinds::identity::Identity;
+use crate::kinds::table::{Rule, Stage};
 
 /// The longest chain of owners that is put in order. Objects can own each other in a circle.
-const DEEPEST: usize = 16;
+const LONGEST_CHAIN: usize = 16;
 
-/// The result of a [`Survey`](super::Survey).
+/// What `undelete` would do with a snapshot.
 pub struct Plan {
-    pub(super) catalog: Catalog,
-    pub(super) tasks: BTreeMap<At, Task>,
+    pub(crate) catalog: Catalog,
+    pub(crate) writes: BTreeMap<ObjectId, PlannedWrite>,
     /// The objects for which no call is made.
-    pub(super) rest: BTreeMap<At, (Identity, Fate)>,
-    pub(super) cautions: Cautions,
+    pub(crate) unwritten: BTreeMap<ObjectId, ObjectOutcome>,
+    pub(crate) cautions: Cautions,
     /// Whether the snapshot is of this cluster.
-    pub sameness: Sameness,
+    pub cluster_match: ClusterMatch,
 }
 
 /// Whether a snapshot is of the cluster at hand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sameness {
+pub enum ClusterMatch {
     /// It is, or that does not matter.
     Same,
-    /// Its namespace `kube-system` has another id.
+    /// Its namespace `kube-system` has another uid.
     Other,
     /// It has no such namespace that can be read.
     Unknown,
 }
 
+/// When an object is created: by its stage, and within that after all that have a lower depth.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Wave {
+    stage: Stage,
+    depth: usize,
+}
+
 impl Plan {
-    pub(super) fn empty(catalog: Catalog) -> Self {
-        let (tasks, rest, cautions) = Default::default();
+    pub(crate) fn empty(catalog: Catalog) -> Self {
         Self {
             catalog,
-            tasks,
-            rest,
-            cautions,
-            sameness: Sameness::Same,
+            writes: BTreeMap::new(),
+            unwritten: BTreeMap::new(),
+            cautions: Cautions::default(),
+            cluster_match: ClusterMatch::Same,
         }
     }
 
     /// Whether the snapshot has anything that is asked for.
     #[must_use]
-    pub fn fits(&self) -> bool {
-        !self.catalog.asked.is_empty()
+    pub fn has_requested_objects(&self) -> bool {
+        !self.catalog.requested.is_empty()
     }
 
     /// How many objects are written.
     #[must_use]
-    pub fn writes(&self) -> usize {
-        self.tasks.len()
+    pub fn write_count(&self) -> usize {
+        self.writes.len()
     }
 
     /// Whether a search can end at this snapshot: it has something that the cluster lacks, from
     /// before its deletion began, and not only as an earlier run has left it.
     #[must_use]
-    pub fn is_worth_it(&self) -> bool {
-        let catalog = &self.catalog;
-        let is_whole = |at: At| {
-            catalog
-                .containers(at)
-                .chain([at])
-                .all(|one| !catalog[one].is_leaving)
-        };
-        let is_work = |(at, task): (&At, &Task)| match task.action {
-            Action::Finish | Action::FinishReplacing => {
-                !catalog[*at].is_unfinished && is_whole(*at)
+    pub fn has_something_missing(&self) -> bool {
+        for (&id, write) in &self.writes {
+            let counts = if write.action.only_finishes() {
+                !self.catalog[id].is_unfinished
+            } else {
+                self.catalog.requested.contains(&id)
+            };
+            if counts && self.is_from_before_deletion(id) {
+                return true;
             }
-            Action::Create | Action::TakeOver | Action::Replace => {
-                catalog.asked.contains(at) && is_whole(*at)
-            }
-        };
-        let fails =
-            |at: &At| matches!(self.rest.get(at), Some((_, Fate::Failed(_)))) && is_whole(*at);
-        self.tasks.iter().any(is_work) || catalog.asked.iter().any(fails)
+        }
+        // What cannot come back is missing too.
+        let mut requested = self.catalog.requested.iter();
+        requested.any(|id| self.has_failed(*id) && self.is_from_before_deletion(*id))
+    }
+
+    /// Whether the snapshot was taken before the deletion of the object or a container began.
+    fn is_from_before_deletion(&self, id: ObjectId) -> bool {
+        let mut with_containers = self.catalog.containers(id).chain([id]);
+        with_containers.all(|id| !self.catalog[id].is_leaving)
+    }
+
+    /// Whether it is known before the first call that the object cannot come back.
+    pub(crate) fn has_failed(&self, id: ObjectId) -> bool {
+        let unwritten = self.unwritten.get(&id);
+        unwritten.is_some_and(|object| object.outcome.obstacle().is_some())
     }
 
     /// What would become of each object if the API server took all.
     #[must_use]
     pub fn report(&self) -> Report {
-        let tasks = self
-            .tasks
-            .values()
-            .map(|task| (task.identity.clone(), task.action.fate()));
-        Report::of(tasks.chain(self.rest.values().cloned()), &self.cautions)
+        let mut outcomes = Vec::new();
+        for write in self.writes.values() {
+            outcomes.push(ObjectOutcome {
+                identity: write.identity.clone(),
+                outcome: write.action.outcome(),
+            });
+        }
+        outcomes.extend(self.unwritten.values().cloned());
+        Report::new(outcomes, &self.cautions)
     }
 
     /// The Secrets, roles, bindings and webhooks that are written. Somebody may have deleted them
     /// for a good reason.
     #[must_use]
     pub fn sensitive(&self) -> Vec<&Identity> {
-        let mut all: Vec<_> = self
-            .tasks
-            .values()
-            .map(|task| &task.identity)
-            .filter(|it| it.kind.is(Rule::Sensitive))
+        let written = self.writes.values().map(|write| &write.identity);
+        let mut sensitive: Vec<_> = written
+            .filter(|object| object.kind.is(Rule::Sensitive))
             .collect();
-        all.sort_by_key(|object| (object.kind.rank(), *object));
-        all
+        sensitive.sort_by_key(|object| (object.kind.rank(), *object));
+        sensitive
     }
 
     /// What the caller must be allowed to do.
     #[must_use]
     pub fn permissions(&self) -> BTreeSet<Permission> {
-        self.tasks.values().flat_map(Task::permissions).collect()
+        self.writes
+            .values()
+            .flat_map(PlannedWrite::permissions)
+            .collect()
     }
 
     /// The objects in the order in which they are created. Those of a wave are created at the same
     /// time.
-    ///
-    /// An owner comes after its dependents, so that it finds them. That moves nothing that others
-    /// cannot exist without. And it does not count for a webhook, which would then refuse its own
-    /// owner.
-    pub(super) fn waves(&self) -> Vec<Vec<At>> {
-        let stage = |task: &Task| task.identity.kind.stage();
-        let mut levels: BTreeMap<At, (Stage, usize)> = self
-            .tasks
-            .iter()
-            .map(|(at, task)| (*at, (stage(task), 0)))
-            .collect();
-        for _ in 0..DEEPEST {
-            for (at, task) in self
-                .tasks
-                .iter()
-                .filter(|(_, task)| stage(task) > Stage::Accounts)
-            {
-                let before = task
-                    .dependents
-                    .iter()
-                    .filter_map(|one| levels.get(one))
-                    .filter(|(it, _)| *it < Stage::Webhooks);
-                if let Some(after) = before.max().map(|(stage, depth)| (*stage, depth + 1)) {
-                    levels
-                        .entry(*at)
-                        .and_modify(|level| *level = after.max(*level));
-                }
-            }
+    pub(crate) fn waves(&self) -> Vec<Vec<ObjectId>> {
+        let mut wave_of = BTreeMap::new();
+        for (id, write) in &self.writes {
+            let stage = write.identity.kind.stage();
+            wave_of.insert(*id, Wave { stage, depth: 0 });
         }
-        let mut waves = BTreeMap::<_, Vec<At>>::new();
-        for (at, level) in levels {
-            waves.entry(level).or_default().push(at);
+        // Each round puts at least one more link of each chain of owners in order.
+        for _ in 0..LONGEST_CHAIN {
+            self.move_owners_behind_dependents(&mut wave_of);
+        }
+        let mut waves = BTreeMap::<Wave, Vec<ObjectId>>::new();
+        for (id, wave) in wave_of {
+            waves.entry(wave).or_default().push(id);
         }
         waves.into_values().collect()
+    }
+
+    /// An owner comes after its dependents, so that it finds them.
+    fn move_owners_behind_dependents(&self, wave_of: &mut BTreeMap<ObjectId, Wave>) {
+        for (id, write) in &self.writes {
+            // Others cannot exist without a definition, a namespace or an account, so these stay.
+            if write.identity.kind.stage() <= Stage::Accounts {
+                continue;
+            }
+            // A webhook does not count, because it would then refuse its own owner.
+            let last_dependent = write
+                .dependents
+                .iter()
+                .filter_map(|dependent| wave_of.get(dependent).copied())
+                .filter(|wave| wave.stage < Stage::Webhooks)
+                .max();
+            if let Some(last) = last_dependent
+                && let Some(own) = wave_of.get_mut(id)
+            {
+                let behind = Wave {
+                    depth: last.depth + 1,
+                    ..last
+                };
+                *own = behind.max(*own);
+            }
+        }
     }
 }

@@ -143,7 +143,7 @@ fn what_the_cluster_made_or_removed_by_itself_stays_away() {
         owned("Secret of-shop", "Shop shop"),
     ];
     let snapshot = [&stays[..], &gone].concat();
-    let report = |wanted| Cluster::with(&stays).plan(&snapshot, &wanted).0.report();
+    let report = |wanted| Cluster::with(&stays).plan(&snapshot, &wanted).report();
     assert_eq!(
         (
             names(&report(in_a()).created),
@@ -275,7 +275,6 @@ fn a_volume_that_is_about_to_be_deleted_is_named_while_it_can_be_saved() {
     .concat();
     let warnings = Cluster::with(&stays)
         .plan(&snapshot, &in_a())
-        .0
         .report()
         .warnings;
     assert!(
@@ -329,16 +328,19 @@ fn a_search_passes_over_a_snapshot_that_is_too_late() {
         [plain("Namespace a"), plain("Secret login")],
         [plain("Namespace a"), begun],
     );
-    let is_worth_it = |cluster: &[Value], snapshot: &[Value]| {
+    let has_something_missing = |cluster: &[Value], snapshot: &[Value]| {
         Cluster::with(cluster)
             .plan(snapshot, &in_a())
-            .0
-            .is_worth_it()
+            .has_something_missing()
     };
-    assert!(is_worth_it(&[], &whole) && is_worth_it(&half, &whole) && is_worth_it(&[], &half));
     assert!(
-        !is_worth_it(&whole, &whole)
-            && !is_worth_it(&half, &half)
-            && !is_worth_it(&[], &[leaving, plain("Secret login")])
+        has_something_missing(&[], &whole)
+            && has_something_missing(&half, &whole)
+            && has_something_missing(&[], &half)
+    );
+    assert!(
+        !has_something_missing(&whole, &whole)
+            && !has_something_missing(&half, &half)
+            && !has_something_missing(&[], &[leaving, plain("Secret login")])
     );
 }

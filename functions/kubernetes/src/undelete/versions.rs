@@ -2,13 +2,12 @@
 
 use serde_json::{Value, json};
 
-use crate::Kind;
-use crate::manifest::remove;
-use crate::origin::items;
-use crate::rules::Rule;
+use crate::json::{items, objects_mut, remove};
+use crate::kinds::identity::Kind;
+use crate::kinds::table::Rule;
 
 /// The group that serves this kind today.
-pub(super) fn group(kind: &Kind) -> &str {
+pub(crate) fn serving_group(kind: &Kind) -> &str {
     match (kind.group(), kind.built_in()) {
         ("extensions", "Ingress") => "networking.k8s.io",
         (group, _) => group,
@@ -16,17 +15,17 @@ pub(super) fn group(kind: &Kind) -> &str {
 }
 
 /// Whether a manifest of this kind is always in `v1`.
-pub(super) fn is_always_converted(kind: &Kind) -> bool {
+pub(crate) fn is_always_converted(kind: &Kind) -> bool {
     matches!(kind.built_in(), "APIService" | "CustomResourceDefinition")
 }
 
 /// Whether [`convert`] keeps all that an object of one of Kubernetes' own kinds says.
-pub(super) fn can_convert(kind: &Kind) -> bool {
+pub(crate) fn can_convert(kind: &Kind) -> bool {
     kind.is(Rule::Unchanged) || kind.built_in() == "Ingress" || is_always_converted(kind)
 }
 
 /// Converts a manifest, as the "Deprecated API Migration Guide" of Kubernetes says.
-pub(super) fn convert(manifest: &mut Value, to: &Kind) {
+pub(crate) fn convert(manifest: &mut Value, to: &Kind) {
     if manifest["apiVersion"] == *to.api_version {
         return;
     }
@@ -40,46 +39,38 @@ pub(super) fn convert(manifest: &mut Value, to: &Kind) {
                 remove(manifest, "/spec", &["selector"]);
             }
         }
-        "Ingress" => ingress(manifest),
+        "Ingress" => convert_ingress(manifest),
         _ => {}
     }
 }
 
-fn ingress(manifest: &mut Value) {
+/// From `v1beta1` to `v1`.
+fn convert_ingress(manifest: &mut Value) {
     let Some(Value::Object(spec)) = manifest.get_mut("spec") else {
         return;
     };
     if let Some(old) = spec.remove("backend") {
-        spec.insert("defaultBackend".to_owned(), backend(old));
+        spec.insert("defaultBackend".to_owned(), converted_backend(old));
     }
-    for rule in spec
-        .get_mut("rules")
-        .and_then(Value::as_array_mut)
-        .into_iter()
-        .flatten()
-    {
-        let paths = rule
-            .pointer_mut("/http/paths")
-            .and_then(Value::as_array_mut)
-            .into_iter()
-            .flatten();
-        for path in paths.filter_map(Value::as_object_mut) {
+    for rule in objects_mut(spec.get_mut("rules")) {
+        let paths = rule.get_mut("http").and_then(|http| http.get_mut("paths"));
+        for path in objects_mut(paths) {
             let old = path.remove("backend").unwrap_or_default();
-            path.insert("backend".to_owned(), backend(old));
+            path.insert("backend".to_owned(), converted_backend(old));
             path.entry("pathType")
                 .or_insert_with(|| "ImplementationSpecific".into());
         }
     }
 }
 
-fn backend(mut old: Value) -> Value {
+fn converted_backend(mut old: Value) -> Value {
     if old["resource"].is_object() {
         return json!({"resource": old["resource"].take()});
     }
-    let by = if old["servicePort"].is_string() {
-        "name"
+    let port = if old["servicePort"].is_string() {
+        json!({"name": old["servicePort"]})
     } else {
-        "number"
+        json!({"number": old["servicePort"]})
     };
-    json!({"service": {"name": old["serviceName"], "port": {by: old["servicePort"]}}})
+    json!({"service": {"name": old["serviceName"], "port": port}})
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use super::super::*;
-use crate::metadata::Metadata;
+use crate::decoding::metadata::Metadata;
 use crate::testing::bytes;
 use crate::testing::{revision, value};
 use crate::{Index, Kind, Wanted};
@@ -99,6 +99,10 @@ fn index(objects: &[Value], wanted: &Wanted) -> Index {
     Index::of(Box::new(InMemory(db)), wanted).unwrap()
 }
 
+fn unasked_state() -> ClusterState {
+    ClusterState::new(34, SERVED.map(|(version, _)| version.to_owned()))
+}
+
 #[derive(Default)]
 pub(super) struct Cluster {
     /// By resource, namespace and name.
@@ -145,31 +149,31 @@ impl Cluster {
     pub(super) fn unfinished(&self) -> Vec<&str> {
         self.objects
             .iter()
-            .filter(|(_, it)| Metadata::of(it).begun().is_some())
+            .filter(|(_, it)| Metadata::of(it).unfinished().is_some())
             .map(|((.., name), _)| name.as_str())
             .collect()
     }
 
-    pub(super) fn plan(&self, snapshot: &[Value], wanted: &Wanted) -> (Plan, Seen) {
-        let terms = Terms {
+    pub(super) fn plan(&self, snapshot: &[Value], wanted: &Wanted) -> Plan {
+        let options = Options {
             overwrite: self.overwrite,
             other_cluster: true,
             now: "2026-11-23T14:00:00Z".parse().unwrap(),
         };
-        let mut survey = Survey::new(index(snapshot, wanted), terms).unwrap();
-        let mut seen = Seen::new(34, SERVED.map(|(version, _)| version.to_owned()));
+        let mut planner = Planner::new(index(snapshot, wanted), options).unwrap();
+        let mut state = unasked_state();
         loop {
-            let questions = survey.questions(&mut seen).unwrap();
+            let questions = planner.advance(&mut state).unwrap();
             if questions.is_empty() {
-                return (survey.plan(), seen);
+                return planner.into_plan();
             }
             for question in questions {
-                self.answer(question, &mut seen);
+                self.answer(question, &mut state);
             }
         }
     }
 
-    fn answer(&self, question: Question, seen: &mut Seen) {
+    fn answer(&self, question: Question, state: &mut ClusterState) {
         match question {
             Question::Resources(version) => {
                 let kinds = SERVED
@@ -184,17 +188,17 @@ impl Cluster {
                     plural: plural(kind),
                     has_status: true,
                 };
-                seen.learn_resources(version.clone(), kinds.map(resource).collect());
+                state.learn_resources(version.clone(), kinds.map(resource).collect());
             }
             Question::Metadata(collection, names) => {
                 let found: Vec<Value> = names
                     .iter()
                     .filter_map(|name| self.get(&collection, name))
                     .collect();
-                seen.learn_metadata(collection, names, &found);
+                state.learn_metadata(collection, names, &found);
             }
             Question::Object(address) => {
-                seen.learn_object(
+                state.learn_object(
                     address.clone(),
                     self.get(&address.collection, &address.name),
                 );
@@ -203,22 +207,22 @@ impl Cluster {
     }
 
     pub(super) fn undelete(&mut self, snapshot: &[Value], wanted: &Wanted) -> Report {
-        let (plan, seen) = self.plan(snapshot, wanted);
-        let mut run = Run::new(plan, &seen);
+        let plan = self.plan(snapshot, wanted);
+        let mut scheduler = Scheduler::new(plan, &unasked_state());
         loop {
-            let turns = run.turns();
-            if turns.is_empty() {
-                return run.report(None);
+            let batch = scheduler.next_batch();
+            if batch.is_empty() {
+                return scheduler.into_report(None);
             }
-            let courses: Vec<Course> = turns
+            let reconcilers: Vec<Reconciler> = batch
                 .into_iter()
-                .map(|turn| run.course(turn).unwrap())
+                .map(|ready| scheduler.reconciler(ready).unwrap())
                 .collect();
-            for mut course in courses {
-                while let Some(call) = course.call() {
-                    course.hear(self.take(call));
+            for mut reconciler in reconcilers {
+                while let Some(call) = reconciler.next_call() {
+                    reconciler.take_answer(self.take(call));
                 }
-                run.note(course.into_end());
+                scheduler.record(reconciler.into_result());
             }
         }
     }
@@ -235,8 +239,12 @@ impl Cluster {
                     .get(&at.collection, &at.name)
                     .ok_or(refused(Refused::NOT_FOUND));
             }
-            Call::Create(collection, manager, json) => {
-                let mut object: Value = serde_json::from_slice(&json).unwrap();
+            Call::Create {
+                collection,
+                manager,
+                body,
+            } => {
+                let mut object: Value = serde_json::from_slice(&body).unwrap();
                 let name = object["metadata"]["name"].as_str().unwrap().to_owned();
                 if self.refused.contains(&&*name) || self.get(&collection, &name).is_some() {
                     return Err(refused(Refused::CONFLICT));
@@ -247,8 +255,13 @@ impl Cluster {
                     json!({"conditions": [{"type": "Established", "status": "True"}]});
                 ("create", object)
             }
-            Call::Replace(_, _, json) => ("replace", serde_json::from_slice(&json).unwrap()),
-            Call::Patch(at, _, patch) | Call::PatchStatus(at, _, patch) => {
+            Call::Replace { body, .. } => ("replace", serde_json::from_slice(&body).unwrap()),
+            Call::Patch(patch) | Call::PatchStatus(patch) => {
+                let MergePatch {
+                    address: at,
+                    changes: patch,
+                    ..
+                } = patch;
                 let mut object = self.get(&at.collection, &at.name).unwrap();
                 object["metadata"]
                     .as_object_mut()

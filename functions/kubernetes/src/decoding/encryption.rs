@@ -1,0 +1,220 @@
+//! Decrypts what an API server has encrypted at rest
+//! (`k8s.io/apiserver/pkg/storage/value/encrypt`).
+
+use std::borrow::Cow;
+use std::fmt;
+
+use aes::{Aes128, Aes192, Aes256};
+use aes_gcm::AesGcm;
+use aes_gcm::aead::consts::U12;
+use aes_gcm::aead::{Aead, KeyInit, Payload};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use cbc::cipher::block_padding::Pkcs7;
+use cbc::cipher::{BlockCipherDecrypt, BlockModeDecrypt, KeyIvInit};
+use crypto_secretbox::XSalsa20Poly1305;
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::links;
+use etcd_backup_core::model::ec2::printable;
+use etcd_backup_core::text;
+use serde_json::Value;
+
+use super::envelope::{ENCRYPTED, PROTOBUF};
+use crate::json::items;
+
+/// The keys of an `EncryptionConfiguration`. They cannot be printed.
+#[derive(Clone, Default, PartialEq, Eq)]
+pub struct Keys(Vec<Key>);
+
+#[derive(Clone, PartialEq, Eq)]
+struct Key {
+    provider: Provider,
+    /// What stands before the ciphertext.
+    prefix: String,
+    secret: Vec<u8>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Provider {
+    AesCbc,
+    AesGcm,
+    Secretbox,
+}
+
+/// Each provider with its name, and the lengths of its keys in bytes.
+const PROVIDERS: [(Provider, &str, &[usize]); 3] = [
+    (Provider::AesCbc, "aescbc", &[16, 24, 32]),
+    (Provider::AesGcm, "aesgcm", &[16, 24, 32]),
+    (Provider::Secretbox, "secretbox", &[32]),
+];
+
+/// How many bytes stand before the ciphertext itself.
+const CBC_VECTOR: usize = 16;
+const GCM_NONCE: usize = 12;
+const SECRETBOX_NONCE: usize = 24;
+
+impl Keys {
+    /// Reads the API server's file. The error says where it is wrong, and quotes nothing of it.
+    pub fn of(configuration: &Value) -> Result<Self, String> {
+        let resources = items(&configuration["resources"]);
+        if resources
+            .iter()
+            .all(|resource| items(&resource["providers"]).is_empty())
+        {
+            return Err(
+                "is no EncryptionConfiguration: it has no `resources` with `providers`".to_owned(),
+            );
+        }
+        let mut keys = Vec::new();
+        for (nth, resource) in resources.iter().enumerate() {
+            for (provider, name, lengths) in PROVIDERS {
+                let listed = items(&resource["providers"])
+                    .iter()
+                    .flat_map(|entry| items(&entry[name]["keys"]));
+                for (entry, number) in listed.zip(1..) {
+                    let key = Key::read(entry, provider, name, lengths).map_err(|what| {
+                        format!("key {number} of `{name}` in resources[{nth}] {what}")
+                    })?;
+                    keys.push(key);
+                }
+            }
+        }
+        Ok(Self(keys))
+    }
+
+    /// The value of this key of etcd in plain, or else as it is. The name of a key may have colons,
+    /// and begin with that of another, and each resource may have its own key of a name. So all
+    /// that fit are tried.
+    pub(crate) fn open<'v>(&self, etcd_key: &[u8], value: &'v [u8]) -> Cow<'v, [u8]> {
+        let Some(encrypted) = value.strip_prefix(ENCRYPTED) else {
+            return Cow::Borrowed(value);
+        };
+        for key in &self.0 {
+            if let Some(sealed) = encrypted.strip_prefix(key.prefix.as_bytes())
+                && let Some(plain) = key.decrypt(etcd_key, sealed)
+            {
+                return Cow::Owned(plain);
+            }
+        }
+        Cow::Borrowed(value)
+    }
+}
+
+impl fmt::Debug for Keys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} keys", self.0.len())
+    }
+}
+
+impl Key {
+    /// Reads one of a provider's keys. The error says what is wrong with it.
+    fn read(
+        entry: &Value,
+        provider: Provider,
+        provider_name: &str,
+        lengths: &[usize],
+    ) -> Result<Self, String> {
+        let written = entry["secret"].as_str().unwrap_or_default();
+        let encoded: String = written.split_whitespace().collect();
+        let Ok(secret) = BASE64_STANDARD.decode(encoded) else {
+            return Err("is not in base64".to_owned());
+        };
+        if !lengths.contains(&secret.len()) {
+            return Err(format!(
+                "has {} bytes. Accepted are {lengths:?}",
+                secret.len()
+            ));
+        }
+        let Some(name) = entry["name"].as_str() else {
+            return Err("has no `name` that is text".to_owned());
+        };
+        Ok(Self {
+            provider,
+            prefix: format!("{provider_name}:v1:{name}:"),
+            secret,
+        })
+    }
+
+    fn decrypt(&self, etcd_key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+        let key = &self.secret;
+        match (self.provider, key.len()) {
+            (Provider::AesCbc, 16) => cbc::<Aes128>(key, sealed),
+            (Provider::AesCbc, 24) => cbc::<Aes192>(key, sealed),
+            (Provider::AesCbc, _) => cbc::<Aes256>(key, sealed),
+            (Provider::AesGcm, 16) => gcm::<AesGcm<Aes128, U12>>(key, etcd_key, sealed),
+            (Provider::AesGcm, 24) => gcm::<AesGcm<Aes192, U12>>(key, etcd_key, sealed),
+            (Provider::AesGcm, _) => gcm::<AesGcm<Aes256, U12>>(key, etcd_key, sealed),
+            (Provider::Secretbox, _) => secretbox(key, sealed),
+        }
+    }
+}
+
+/// It has no tag, so only the result shows whether the key is right.
+fn cbc<C: BlockCipherDecrypt + KeyInit>(key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+    let (vector, text) = sealed.split_at_checked(CBC_VECTOR)?;
+    let plain = cbc::Decryptor::<C>::new_from_slices(key, vector)
+        .ok()?
+        .decrypt_padded_vec::<Pkcs7>(text)
+        .ok()?;
+    let is_object = plain.starts_with(PROTOBUF) || plain.starts_with(b"{\"");
+    if is_object { Some(plain) } else { None }
+}
+
+/// The API server authenticates the key of etcd with the value.
+fn gcm<C: Aead + KeyInit>(key: &[u8], etcd_key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+    let (nonce, msg) = sealed.split_at_checked(GCM_NONCE)?;
+    C::new_from_slice(key)
+        .ok()?
+        .decrypt(nonce.try_into().ok()?, Payload { msg, aad: etcd_key })
+        .ok()
+}
+
+fn secretbox(key: &[u8], sealed: &[u8]) -> Option<Vec<u8>> {
+    use crypto_secretbox::aead::{Aead, KeyInit};
+    let (nonce, text) = sealed.split_first_chunk::<SECRETBOX_NONCE>()?;
+    XSalsa20Poly1305::new_from_slice(key)
+        .ok()?
+        .decrypt(nonce.into(), text)
+        .ok()
+}
+
+/// How a value is encrypted that no key has opened.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Sealed {
+    pub(crate) provider: String,
+    pub(crate) key: String,
+}
+
+impl Sealed {
+    /// Reads `<provider>:v1:<key>:`, which the ciphertext follows.
+    pub(crate) fn of(sealed: &[u8]) -> Self {
+        let mut head = sealed
+            .split(|byte| *byte == b':')
+            .map(|part| String::from_utf8_lossy(part).into_owned());
+        Self {
+            provider: head.next().unwrap_or_default(),
+            key: head.nth(1).unwrap_or_default(),
+        }
+    }
+
+    /// Why the object cannot be read, and the way on.
+    pub(crate) fn message(&self) -> Text {
+        let provider = printable::value(&self.provider);
+        let key = printable::value(&self.key);
+        let way_on = if self.provider == "kms" {
+            text![
+                "Only an API server with that KMS plugin can read it (",
+                links::ENCRYPTED_OBJECTS,
+                ")"
+            ]
+        } else {
+            text![
+                "In a terminal, --encryption-config takes the API server's file, which must have \
+                 this very key"
+            ]
+        };
+        text!["encrypted at rest ({provider}, key {key}). ", way_on]
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,122 @@
+//! What an object says about itself in its metadata, without reading the rest.
+
+use etcd_backup_etcd::protobuf::{self, Malformed, fields};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+
+use super::envelope::Envelope;
+use super::message::text;
+use crate::kinds::identity::{Identity, Kind};
+
+/// An object's identity, and who made it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Head {
+    /// Which object it is.
+    pub identity: Identity,
+    /// Whether a controller made it for another object, and makes it again.
+    pub is_owned: bool,
+    /// Whether somebody has deleted it, and only a finalizer keeps it. Such a namespace has lost
+    /// most of its objects.
+    pub is_leaving: bool,
+}
+
+/// An object without its spec and its status.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct BriefObject {
+    api_version: String,
+    kind: String,
+    metadata: BriefMetadata,
+}
+
+/// The part of the metadata that is read of each version of each object.
+#[derive(Deserialize, Default)]
+#[serde(rename_all = "camelCase", default)]
+struct BriefMetadata {
+    name: String,
+    namespace: Option<String>,
+    owner_references: Vec<Owner>,
+    deletion_timestamp: Option<IgnoredAny>,
+}
+
+#[derive(Deserialize, Default)]
+#[serde(default)]
+struct Owner {
+    uid: String,
+    controller: Option<bool>,
+}
+
+impl Head {
+    /// Reads the metadata of a stored object.
+    pub(crate) fn read(value: &[u8]) -> Option<Self> {
+        let BriefObject {
+            api_version,
+            kind,
+            metadata,
+        } = BriefObject::read(value)?;
+        let owners = &metadata.owner_references;
+        Some(Self {
+            is_owned: owners.iter().any(|owner| owner.controller == Some(true)),
+            is_leaving: metadata.deletion_timestamp.is_some(),
+            identity: Identity {
+                kind: Kind { api_version, kind },
+                namespace: metadata.namespace.filter(|namespace| !namespace.is_empty()),
+                name: metadata.name,
+            },
+        })
+    }
+}
+
+/// The uids of a stored object's owners.
+pub(crate) fn owner_uids(value: &[u8]) -> impl Iterator<Item = String> + use<> {
+    let owners = match BriefObject::read(value) {
+        Some(object) => object.metadata.owner_references,
+        None => Vec::new(),
+    };
+    owners.into_iter().map(|owner| owner.uid)
+}
+
+impl BriefObject {
+    fn read(value: &[u8]) -> Option<Self> {
+        if value.starts_with(b"{") {
+            return serde_json::from_slice(value).ok();
+        }
+        let envelope = Envelope::open(value)?;
+        Some(Self {
+            metadata: metadata_of_protobuf(envelope.metadata()?).ok()?,
+            api_version: envelope.kind.api_version,
+            kind: envelope.kind.kind,
+        })
+    }
+}
+
+/// `ObjectMeta` of `k8s.io/apimachinery/pkg/apis/meta/v1`.
+fn metadata_of_protobuf(message: &[u8]) -> Result<BriefMetadata, Malformed> {
+    let mut metadata = BriefMetadata::default();
+    for field in fields(message) {
+        match field? {
+            (1, name) => metadata.name = text(name)?,
+            (3, namespace) => metadata.namespace = Some(text(namespace)?),
+            (9, _) => metadata.deletion_timestamp = Some(IgnoredAny),
+            (13, reference) => {
+                let owner = owner_of_protobuf(protobuf::bytes(reference)?)?;
+                metadata.owner_references.push(owner);
+            }
+            _ => {}
+        }
+    }
+    Ok(metadata)
+}
+
+/// `OwnerReference` of the same package.
+fn owner_of_protobuf(message: &[u8]) -> Result<Owner, Malformed> {
+    let mut owner = Owner::default();
+    for field in fields(message).flatten() {
+        match field {
+            (4, uid) => owner.uid = text(uid)?,
+            (6, switch) => owner.controller = Some(switch == protobuf::Value::Number(1)),
+            _ => {}
+        }
+    }
+    Ok(owner)
+}

@@ -1,0 +1,264 @@
+//! Kubernetes' protobuf messages as JSON, as the API server shows them.
+
+use std::collections::BTreeSet;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use jiff::Timestamp;
+use serde_json::{Map, Value};
+
+use super::names::{self, EMBEDDED, Field, Kind, Message, Shape};
+use crate::json::{self, NotRead};
+use etcd_backup_etcd::protobuf::{self, Malformed, fields};
+
+/// The deepest message in a message. Only the schemas of custom resources contain their like, and
+/// the API server stores those as JSON.
+const DEEPEST: usize = 100;
+/// How many digits a time has after its seconds.
+const WHOLE_SECONDS: usize = 0;
+const MICROSECONDS: usize = 6;
+
+/// Reads messages, and notes the fields that have no name.
+#[derive(Default)]
+pub(crate) struct Decoder {
+    /// The fields that the table of names lacks.
+    pub(crate) unknown: BTreeSet<String>,
+    /// The levels of the JSON in a field, if that was too deep.
+    pub(crate) too_deep: Option<usize>,
+    depth: usize,
+}
+
+impl Decoder {
+    /// The fields of a message, under their names.
+    pub(crate) fn message(
+        &mut self,
+        bytes: &[u8],
+        name: &str,
+        message: &Message,
+    ) -> Result<Map<String, Value>, Malformed> {
+        if self.depth == DEEPEST {
+            return Err(Malformed);
+        }
+        self.depth += 1;
+        let mut object = Map::new();
+        for read in fields(bytes) {
+            let (number, value) = read?;
+            match message.iter().find(|field| field.number == number) {
+                Some(field) => self.field(field, value, &mut object)?,
+                None => {
+                    self.unknown.insert(format!("field {number} of {name}"));
+                }
+            }
+        }
+        self.depth -= 1;
+        Ok(object)
+    }
+
+    /// Adds one occurrence of a field to the object. That of a list or a map is one of its items.
+    fn field(
+        &mut self,
+        field: &Field,
+        value: protobuf::Value<'_>,
+        object: &mut Map<String, Value>,
+    ) -> Result<(), Malformed> {
+        match field.shape {
+            Shape::One => {
+                let value = self.value(field.kind, value)?;
+                if field.name == EMBEDDED {
+                    object.extend(value.as_object().cloned().unwrap_or_default());
+                } else if !(field.omits_zero && is_zero(&value)) {
+                    object.insert(field.name.to_owned(), value);
+                }
+            }
+            Shape::List => {
+                let value = self.value(field.kind, value)?;
+                if let Value::Array(list) = object
+                    .entry(field.name)
+                    .or_insert_with(|| Value::Array(Vec::new()))
+                {
+                    list.push(value);
+                }
+            }
+            Shape::Map => {
+                let mut key = String::new();
+                let mut entry = None;
+                for read in fields(protobuf::bytes(value)?) {
+                    match read? {
+                        (1, name) => key = text(name)?,
+                        (2, value) => entry = Some(self.value(field.kind, value)?),
+                        _ => {}
+                    }
+                }
+                if let Value::Object(map) = object
+                    .entry(field.name)
+                    .or_insert_with(|| Value::Object(Map::new()))
+                {
+                    map.insert(key, entry.unwrap_or_else(|| empty(field.kind)));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn value(&mut self, kind: Kind, value: protobuf::Value<'_>) -> Result<Value, Malformed> {
+        Ok(match kind {
+            Kind::Text => text(value)?.into(),
+            Kind::Switch => (protobuf::number(value)? != 0).into(),
+            Kind::Number => protobuf::number(value)?.cast_signed().into(),
+            Kind::Float => float(value)?,
+            Kind::Bytes => BASE64_STANDARD.encode(protobuf::bytes(value)?).into(),
+            Kind::Texts => parts(value)?
+                .filter(|(number, _)| *number == 1)
+                .map(|(_, item)| text(item))
+                .collect::<Result<_, _>>()?,
+            Kind::Quantity => match parts(value)?.next() {
+                Some((_, amount)) => text(amount)?.into(),
+                None => "0".into(),
+            },
+            Kind::NumberOrText => number_or_text(value)?,
+            Kind::Time => time(value, WHOLE_SECONDS)?,
+            Kind::MicroTime => time(value, MICROSECONDS)?,
+            Kind::Json => match parts(value)?.next() {
+                Some((_, raw)) => self.json(raw)?,
+                None => Value::Null,
+            },
+            Kind::SchemaOrSwitch => self.schema_or_switch(value)?,
+            Kind::SchemaOrSchemas | Kind::SchemaOrTexts => self.schema_or_list(kind, value)?,
+            Kind::Message(name) => {
+                let message = names::message(name).ok_or(Malformed)?;
+                self.message(protobuf::bytes(value)?, name, message)?.into()
+            }
+        })
+    }
+
+    /// The schema if there is one, and otherwise the switch.
+    fn schema_or_switch(&mut self, value: protobuf::Value<'_>) -> Result<Value, Malformed> {
+        let mut allows = false;
+        let mut schema = None;
+        for (number, part) in parts(value)? {
+            match number {
+                1 => allows = protobuf::number(part)? != 0,
+                _ => schema = Some(self.schema(part)?),
+            }
+        }
+        Ok(schema.unwrap_or_else(|| allows.into()))
+    }
+
+    /// The list of schemas or texts if it has items, and otherwise the single schema.
+    fn schema_or_list(
+        &mut self,
+        kind: Kind,
+        value: protobuf::Value<'_>,
+    ) -> Result<Value, Malformed> {
+        let mut schema = Value::Null;
+        let mut list = Vec::new();
+        for (number, part) in parts(value)? {
+            match number {
+                1 => schema = self.schema(part)?,
+                _ if kind == Kind::SchemaOrTexts => list.push(text(part)?.into()),
+                _ => list.push(self.schema(part)?),
+            }
+        }
+        Ok(if list.is_empty() { schema } else { list.into() })
+    }
+
+    fn schema(&mut self, value: protobuf::Value<'_>) -> Result<Value, Malformed> {
+        self.value(Kind::Message("apiextensions.v1.JSONSchemaProps"), value)
+    }
+
+    /// Raw JSON. Other forms cannot be shown.
+    fn json(&mut self, raw: protobuf::Value<'_>) -> Result<Value, Malformed> {
+        let raw = protobuf::bytes(raw)?;
+        if raw.is_empty() {
+            return Ok(Value::Null);
+        }
+        match json::parse(raw) {
+            Ok(value) => Ok(value),
+            Err(NotRead::TooDeep(levels)) => {
+                self.too_deep = Some(levels);
+                Err(Malformed)
+            }
+            Err(NotRead::Malformed) => {
+                self.unknown
+                    .insert("the form of an embedded object".to_owned());
+                Ok(Value::Null)
+            }
+        }
+    }
+}
+
+/// The fields of a message in a field, as far as they are sound.
+fn parts(
+    value: protobuf::Value<'_>,
+) -> Result<impl Iterator<Item = (u64, protobuf::Value<'_>)>, Malformed> {
+    Ok(fields(protobuf::bytes(value)?)
+        .collect::<Result<Vec<_>, _>>()?
+        .into_iter())
+}
+
+/// Go replaces what is no UTF-8 too, when it writes JSON.
+pub(super) fn text(value: protobuf::Value<'_>) -> Result<String, Malformed> {
+    Ok(String::from_utf8_lossy(protobuf::bytes(value)?).into_owned())
+}
+
+fn float(value: protobuf::Value<'_>) -> Result<Value, Malformed> {
+    let protobuf::Value::Fixed(bytes) = value else {
+        return Err(Malformed);
+    };
+    let number = f64::from_le_bytes(bytes.try_into().map_err(|_| Malformed)?);
+    // Go writes a whole number without a fraction.
+    let whole = format!("{number}").parse::<i64>().map(Value::from);
+    Ok(whole.unwrap_or_else(|_| number.into()))
+}
+
+/// `IntOrString`: 1 says which of 2 and 3 counts.
+fn number_or_text(value: protobuf::Value<'_>) -> Result<Value, Malformed> {
+    let mut is_text = false;
+    let mut number = 0;
+    let mut words = String::new();
+    for (field, part) in parts(value)? {
+        match field {
+            1 => is_text = protobuf::number(part)? != 0,
+            2 => number = protobuf::number(part)?.cast_signed(),
+            3 => words = text(part)?,
+            _ => {}
+        }
+    }
+    Ok(if is_text { words.into() } else { number.into() })
+}
+
+/// A time with this many digits after the seconds. An empty message is no time.
+fn time(value: protobuf::Value<'_>, digits: usize) -> Result<Value, Malformed> {
+    let mut seconds = None;
+    let mut nanos = 0;
+    for (field, part) in parts(value)? {
+        match field {
+            1 => seconds = Some(protobuf::number(part)?.cast_signed()),
+            2 => nanos = i32::try_from(protobuf::number(part)?).map_err(|_| Malformed)?,
+            _ => {}
+        }
+    }
+    let Some(seconds) = seconds else {
+        return Ok(Value::Null);
+    };
+    let nanos = if digits == WHOLE_SECONDS { 0 } else { nanos };
+    let time = Timestamp::new(seconds, nanos).map_err(|_| Malformed)?;
+    Ok(format!("{time:.digits$}").into())
+}
+
+/// What a map's entry has if its value is not written.
+fn empty(kind: Kind) -> Value {
+    match kind {
+        Kind::Text | Kind::Bytes => "".into(),
+        Kind::Quantity => "0".into(),
+        Kind::Texts => Value::Array(Vec::new()),
+        Kind::Message(_) => Value::Object(Map::new()),
+        _ => Value::Null,
+    }
+}
+
+fn is_zero(value: &Value) -> bool {
+    matches!(value, Value::Null | Value::Bool(false)) || *value == "" || *value == 0
+}
+
+#[cfg(test)]
+mod tests;

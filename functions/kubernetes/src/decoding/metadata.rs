@@ -1,0 +1,150 @@
+//! The metadata of an object, in a snapshot or in a cluster.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde_json::Value;
+
+use super::envelope::Envelope;
+use super::message::Decoder;
+use super::names;
+use crate::kinds::identity::Kind;
+
+/// The field manager under which `undelete` creates an object. The object is unfinished for as long
+/// as it names this one.
+pub(crate) const CREATOR: &str = "etcd-backup-undelete";
+/// The same for an object that it has replaced.
+pub(crate) const REPLACER: &str = "etcd-backup-overwrite";
+/// The annotation for an object without any other field, which would name no manager.
+pub(crate) const UNFINISHED_ANNOTATION: &str = "etcd-backup/unfinished";
+
+/// What `undelete` has begun with an object, and not finished.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Unfinished {
+    Creating,
+    Replacing,
+}
+
+/// `ObjectMeta`, as far as it is needed.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Metadata {
+    pub(crate) name: String,
+    pub(crate) uid: String,
+    pub(crate) labels: BTreeMap<String, String>,
+    annotations: BTreeMap<String, String>,
+    pub(crate) owner_references: Vec<Owner>,
+    pub(crate) finalizers: Vec<String>,
+    pub(crate) deletion_timestamp: Option<String>,
+    managed_fields: Vec<Manager>,
+}
+
+/// `OwnerReference`.
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct Owner {
+    api_version: String,
+    kind: String,
+    pub(crate) uid: String,
+    controller: Option<bool>,
+}
+
+#[derive(Debug, Clone, Default, Deserialize)]
+#[serde(default)]
+struct Manager {
+    manager: String,
+}
+
+/// A release of Helm.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Release {
+    /// Its name.
+    pub name: String,
+    /// The namespace in which it is installed. `None` means any.
+    pub namespace: Option<String>,
+}
+
+impl Metadata {
+    /// Those of an object in JSON. They are empty if they cannot be read.
+    pub(crate) fn of(object: &Value) -> Self {
+        Self::deserialize(&object["metadata"]).unwrap_or_default()
+    }
+
+    /// Reads them from a stored value, without the rest of the object.
+    pub(crate) fn read(value: &[u8]) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Json {
+            metadata: Metadata,
+        }
+        const NAME: &str = "meta.v1.ObjectMeta";
+        let Some(envelope) = Envelope::open(value) else {
+            return serde_json::from_slice(value)
+                .ok()
+                .map(|Json { metadata }| metadata);
+        };
+        let fields = Decoder::default()
+            .message(envelope.metadata()?, NAME, names::message(NAME)?)
+            .ok()?;
+        Self::deserialize(Value::from(fields)).ok()
+    }
+
+    /// What `undelete` has begun with the object, if that still has its mark.
+    pub(crate) fn unfinished(&self) -> Option<Unfinished> {
+        if self.has_manager(CREATOR) || self.annotations.contains_key(UNFINISHED_ANNOTATION) {
+            Some(Unfinished::Creating)
+        } else if self.has_manager(REPLACER) {
+            Some(Unfinished::Replacing)
+        } else {
+            None
+        }
+    }
+
+    fn has_manager(&self, name: &str) -> bool {
+        self.managed_fields
+            .iter()
+            .any(|entry| entry.manager == name)
+    }
+
+    /// The release to which the object belongs, or of which it is a record. `namespace` is the
+    /// object's own.
+    pub(crate) fn release(&self, namespace: Option<&str>) -> Option<Release> {
+        if self
+            .labels
+            .get("owner")
+            .is_some_and(|owner| owner == "helm")
+        {
+            return Some(Release {
+                name: self.labels.get("name")?.clone(),
+                namespace: namespace.map(str::to_owned),
+            });
+        }
+        let name = self.annotations.get("meta.helm.sh/release-name")?.clone();
+        Some(Release {
+            name,
+            namespace: self
+                .annotations
+                .get("meta.helm.sh/release-namespace")
+                .cloned(),
+        })
+    }
+}
+
+impl Owner {
+    pub(crate) fn kind(&self) -> Kind {
+        Kind {
+            api_version: self.api_version.clone(),
+            kind: self.kind.clone(),
+        }
+    }
+
+    pub(crate) fn is_controller(&self) -> bool {
+        self.controller == Some(true)
+    }
+}
+
+impl Release {
+    /// Whether an object of the `other` release is meant by this one.
+    pub(crate) fn includes(&self, other: &Self) -> bool {
+        self.name == other.name && (self.namespace.is_none() || self.namespace == other.namespace)
+    }
+}

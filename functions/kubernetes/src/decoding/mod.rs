@@ -1,0 +1,11 @@
+//! From a key and a value of etcd to an object, or to as much of it as is needed.
+
+pub(crate) mod encryption;
+pub(crate) mod envelope;
+pub(crate) mod etcd_keys;
+pub(crate) mod fingerprint;
+pub(crate) mod head;
+pub(crate) mod message;
+pub(crate) mod metadata;
+pub(crate) mod names;
+pub(crate) mod stored;

@@ -1,0 +1,97 @@
+//! An object as the API server stored it.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::model::ec2::printable;
+use etcd_backup_core::text;
+use serde_json::Value;
+
+use super::encryption::Sealed;
+use super::envelope::{ENCRYPTED, Envelope, PROTOBUF, is_object};
+use super::message::Decoder;
+use super::names;
+use crate::json::{self, NotRead};
+use crate::kinds::identity::Kind;
+
+/// An object that was read.
+#[derive(Debug, Clone, PartialEq)]
+pub(crate) struct Stored {
+    pub(crate) object: Value,
+    /// The names of what it has that this version cannot read.
+    pub(crate) unknown: BTreeSet<String>,
+}
+
+/// Why the value of a key gives no object.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum NoObject {
+    /// An object of a kind that this version does not know, such as `Route`.
+    Unknown(Kind),
+    Encrypted(Sealed),
+    /// No object: Calico, Cilium and the API server itself store other things.
+    Other,
+    /// It has this many levels, more than are read.
+    TooDeep(usize),
+    /// It claims to be an object.
+    Malformed,
+}
+
+impl NoObject {
+    /// For people, with the way on if there is one.
+    pub(crate) fn message(&self) -> Text {
+        match self {
+            Self::Unknown(kind) => {
+                let kind = printable::sentence(&kind.to_string()).to_string();
+                text!["{kind} is a kind that this version cannot read"]
+            }
+            Self::Encrypted(sealed) => sealed.message(),
+            Self::TooDeep(levels) => {
+                let why = NotRead::TooDeep(*levels);
+                text!["cannot be read, because {why}"]
+            }
+            Self::Other | Self::Malformed => "cannot be read".into(),
+        }
+    }
+}
+
+impl Stored {
+    /// Reads a value.
+    pub(crate) fn read(value: &[u8]) -> Result<Self, NoObject> {
+        if value.starts_with(PROTOBUF) {
+            return of_protobuf(value);
+        }
+        if let Some(sealed) = value.strip_prefix(ENCRYPTED) {
+            return Err(NoObject::Encrypted(Sealed::of(sealed)));
+        }
+        match json::parse(value) {
+            Err(NotRead::TooDeep(levels)) => Err(NoObject::TooDeep(levels)),
+            Ok(object) if object["apiVersion"].is_string() && object["kind"].is_string() => {
+                Ok(Self {
+                    object,
+                    unknown: BTreeSet::new(),
+                })
+            }
+            Err(_) if is_object(value) => Err(NoObject::Malformed),
+            _ => Err(NoObject::Other),
+        }
+    }
+}
+
+fn of_protobuf(value: &[u8]) -> Result<Stored, NoObject> {
+    let Envelope { kind, message: raw } = Envelope::open(value).ok_or(NoObject::Malformed)?;
+    let Some(message) = names::of_object(&kind.api_version, &kind.kind) else {
+        return Err(NoObject::Unknown(kind));
+    };
+    let mut decoder = Decoder::default();
+    let Ok(mut object) = decoder.message(raw, &kind.kind, message) else {
+        return Err(decoder
+            .too_deep
+            .map_or(NoObject::Malformed, NoObject::TooDeep));
+    };
+    object.insert("apiVersion".to_owned(), kind.api_version.into());
+    object.insert("kind".to_owned(), kind.kind.into());
+    Ok(Stored {
+        object: object.into(),
+        unknown: decoder.unknown,
+    })
+}

@@ -1,0 +1,192 @@
+//! Finds objects in a database. It is sorted by revision, not by name, so every page is read once.
+//! The index keeps only where each object stands, and its value is read again when it is needed.
+
+mod build;
+mod walk;
+
+use std::sync::Arc;
+
+use etcd_backup_core::model::ec2::printable;
+use etcd_backup_etcd::Unreadable;
+use etcd_backup_etcd::bbolt::{Bucket, Db};
+use etcd_backup_etcd::files::{Fault, File};
+use indexmap::IndexMap;
+use serde::Deserialize;
+use serde_json::Value;
+
+pub(crate) use self::walk::Entry;
+use self::walk::{KeyValue, checksum};
+use crate::decoding::etcd_keys::{self, Folder, VOLUMES};
+use crate::decoding::head::Head;
+use crate::decoding::stored::{NoObject, Stored};
+use crate::kinds::identity::{Identity, Kind};
+use crate::selection::kind_names::Names;
+use crate::selection::wanted::Wanted;
+
+/// Why there is no index.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoIndex {
+    /// The database cannot be read.
+    #[error(transparent)]
+    Fault(#[from] Fault),
+    /// Several API servers share it, with these prefixes, and none was chosen.
+    #[error("several API servers keep their objects in this etcd, each under its prefix: {}", printable::list(.0))]
+    Shared(Vec<String>),
+}
+
+/// The objects of a database that are meant, each in its newest version.
+pub struct Index {
+    file: Arc<dyn File>,
+    bucket: Bucket,
+    pub(crate) wanted: Wanted,
+    /// The prefix of the API server. Empty if none is known.
+    pub(crate) prefix: String,
+    /// There are few, so that each of a million objects needs only a number.
+    pub(crate) groups: Vec<Group>,
+    pub(crate) entries: IndexMap<Box<[u8]>, Entry>,
+    /// All definitions and volumes, meant or not. They say what becomes of a custom object, and of
+    /// a claim.
+    context: IndexMap<Box<[u8]>, Entry>,
+    /// What the operator should know about the whole database.
+    pub doubts: Vec<String>,
+    /// Whether the database has any key, meant or not.
+    pub has_keys: bool,
+}
+
+/// Objects of one kind in one folder. Keys that are no objects have no kind.
+#[derive(Debug, Default)]
+pub(crate) struct Group {
+    /// Of objects that cannot be read, it is the resource, without a version.
+    pub(crate) kind: Kind,
+    pub(crate) folder: Folder,
+}
+
+fn database_changed() -> Fault {
+    let why = "the database changed while it was read, as that of a running etcd does. Read a \
+               file of `etcdctl snapshot save` instead";
+    Unreadable::for_now(why).into()
+}
+
+impl Index {
+    /// Reads the database again, and passes on each version of each of the API server's objects.
+    pub(crate) fn each_version(&self, mut visit: impl FnMut(Folder, &[u8])) -> Result<(), Fault> {
+        Db::open(self.file.as_ref())?.each(&self.bucket, |_, pair, _| {
+            let KeyValue { key, value } = KeyValue::read(pair)?;
+            if let Some(folder) = self.folder_of(key) {
+                visit(folder, &self.wanted.keys.open(key, value));
+            }
+            Ok(())
+        })
+    }
+
+    /// The folder of a key, if the key is below the API server's prefix.
+    fn folder_of(&self, key: &[u8]) -> Option<Folder> {
+        let folder = String::from_utf8_lossy(etcd_keys::split(key).folder);
+        etcd_keys::below(&self.prefix, &folder)?;
+        Some(Folder::of_unknown(&folder, &self.prefix))
+    }
+
+    /// Whether the objects of this kind are meant, by any of its names.
+    pub(crate) fn is_kind(&self, kind: &Kind, folder: &Folder) -> Result<bool, Fault> {
+        Ok(self.wanted.kind.is_none() || self.wanted.is_kind(kind, folder, &self.names(folder)?))
+    }
+
+    /// What their definition calls the custom objects in this folder.
+    pub(crate) fn names(&self, folder: &Folder) -> Result<Names, Fault> {
+        let Some(definition) = self.definition(folder)? else {
+            return Ok(Names::default());
+        };
+        Ok(Names::deserialize(&definition["spec"]["names"]).unwrap_or_default())
+    }
+
+    /// The definition of the custom objects in this folder.
+    pub(crate) fn definition(&self, folder: &Folder) -> Result<Option<Value>, Fault> {
+        match folder.definition_key() {
+            Some(key) => self.of_context(&key),
+            None => Ok(None),
+        }
+    }
+
+    /// The volume with this name.
+    pub(crate) fn volume(&self, name: &str) -> Result<Option<Value>, Fault> {
+        self.of_context(&format!("{}{VOLUMES}/{name}", self.prefix))
+    }
+
+    fn of_context(&self, key: &str) -> Result<Option<Value>, Fault> {
+        let Some(entry) = self.context.get(key.as_bytes()) else {
+            return Ok(None);
+        };
+        Ok(self.stored(entry)?.ok().map(|stored| stored.object))
+    }
+
+    /// The object of an entry. The outer error is about the database, the inner one about this
+    /// value.
+    pub(crate) fn stored(&self, entry: &Entry) -> Result<Result<Stored, NoObject>, Fault> {
+        Ok(Stored::read(&self.value(entry)?))
+    }
+
+    /// Reads a value again, and decrypts it if one of the keys fits.
+    pub(crate) fn value(&self, entry: &Entry) -> Result<Vec<u8>, Fault> {
+        let mut pair = vec![0; entry.length as usize];
+        self.bucket
+            .read_at(self.file.as_ref(), entry.offset, &mut pair)?;
+        if checksum(&pair) != entry.checksum {
+            return Err(database_changed());
+        }
+        let KeyValue { key, value } = KeyValue::read(&pair)?;
+        Ok(self.wanted.keys.open(key, value).into_owned())
+    }
+
+    pub(crate) fn group(&self, entry: &Entry) -> &Group {
+        &self.groups[entry.group as usize]
+    }
+
+    /// The entries that are objects, with their keys.
+    pub(crate) fn objects(&self) -> impl Iterator<Item = (&[u8], &Entry)> {
+        self.entries
+            .iter()
+            .map(|(key, entry)| (&**key, entry))
+            .filter(|(_, entry)| self.group(entry).is_of_objects())
+    }
+
+    pub(crate) fn head(&self, key: &[u8], entry: &Entry) -> Head {
+        Head {
+            identity: self.group(entry).identity(key),
+            is_owned: entry.is_owned,
+            is_leaving: entry.is_leaving,
+        }
+    }
+
+    /// The objects, without their contents, in the order of their keys.
+    #[must_use]
+    pub fn heads(&self) -> Vec<Head> {
+        let mut objects: Vec<_> = self.objects().collect();
+        objects.sort_unstable_by_key(|(key, _)| *key);
+        objects
+            .into_iter()
+            .map(|(key, entry)| self.head(key, entry))
+            .collect()
+    }
+
+    /// Whether a search can end here. What is being deleted is not what people look for.
+    #[must_use]
+    pub fn has_one(&self) -> bool {
+        self.objects().any(|(_, entry)| !entry.is_leaving)
+    }
+}
+
+impl Group {
+    pub(crate) fn is_of_objects(&self) -> bool {
+        !self.kind.kind.is_empty()
+    }
+
+    /// The object with this key.
+    pub(crate) fn identity(&self, key: &[u8]) -> Identity {
+        let name = String::from_utf8_lossy(etcd_keys::split(key).name).into_owned();
+        Identity {
+            kind: self.kind.clone(),
+            namespace: self.folder.namespace.clone(),
+            name,
+        }
+    }
+}

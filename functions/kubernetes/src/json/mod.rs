@@ -1,0 +1,8 @@
+//! JSON that users wrote: it may be very deep, and any part of it may have another type than
+//! expected.
+
+mod parse;
+mod parts;
+
+pub use parse::{DEEPEST, NotRead, parse, parse_within};
+pub(crate) use parts::{items, objects_mut, remove, retain, set};

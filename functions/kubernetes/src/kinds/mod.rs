@@ -1,0 +1,5 @@
+//! What an object is: its kind and name, what is special about that kind, and who made it.
+
+pub(crate) mod identity;
+pub(crate) mod origin;
+pub(crate) mod table;

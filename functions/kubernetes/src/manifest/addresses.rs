@@ -1,0 +1,67 @@
+//! The addresses and ports of a Service. The API server chooses those that a person leaves open.
+
+use serde_json::Value;
+
+use crate::json::{items, remove};
+use crate::kinds::origin::is_set_by_client;
+
+/// Something of which a cluster has only one, so that another Service may have taken it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Allocated {
+    ClusterIp,
+    HealthCheckPort,
+    /// That of the port with this index.
+    NodePort(usize),
+}
+
+impl Allocated {
+    /// All that a Service has.
+    pub(crate) fn all(service: &Value) -> Vec<Self> {
+        let ports = (0..items(&service["spec"]["ports"]).len()).map(Self::NodePort);
+        let mut all = vec![Self::ClusterIp, Self::HealthCheckPort];
+        all.extend(ports);
+        // A headless Service has the address `None`.
+        all.retain(|allocated| {
+            let value = allocated.value(service);
+            !value.is_null() && value != "None"
+        });
+        all
+    }
+
+    pub(crate) fn value(self, service: &Value) -> &Value {
+        let spec = &service["spec"];
+        match self {
+            Self::ClusterIp => &spec["clusterIP"],
+            Self::HealthCheckPort => &spec["healthCheckNodePort"],
+            Self::NodePort(index) => &spec["ports"][index]["nodePort"],
+        }
+    }
+
+    /// Whether a person chose it. Then others may rely on it.
+    pub(crate) fn is_fixed(self, stored: &Value) -> bool {
+        let is_set = |field| is_set_by_client(stored, &["f:spec", field]);
+        match self {
+            Self::ClusterIp => is_set("f:clusterIP") || is_set("f:clusterIPs"),
+            Self::HealthCheckPort => is_set("f:healthCheckNodePort"),
+            Self::NodePort(index) => {
+                let port = &stored["spec"]["ports"][index];
+                let key = format!(
+                    r#"k:{{"port":{},"protocol":{}}}"#,
+                    port["port"], port["protocol"]
+                );
+                is_set_by_client(stored, &["f:spec", "f:ports", &key, "f:nodePort"])
+            }
+        }
+    }
+
+    /// Leaves it to the API server.
+    pub(crate) fn give_up(self, service: &mut Value) {
+        match self {
+            Self::ClusterIp => remove(service, "/spec", &["clusterIP", "clusterIPs"]),
+            Self::HealthCheckPort => remove(service, "/spec", &["healthCheckNodePort"]),
+            Self::NodePort(index) => {
+                remove(service, &format!("/spec/ports/{index}"), &["nodePort"]);
+            }
+        }
+    }
+}

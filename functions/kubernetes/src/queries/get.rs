@@ -1,0 +1,201 @@
+//! Gives the objects out, one after the other, in the order in which `kubectl apply` can take them.
+
+use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_etcd::files::Fault;
+use serde_json::{Map, Value};
+
+use super::notes::{Note, Notes, nothing_found};
+use crate::decoding::head::Head;
+use crate::decoding::stored::Stored;
+use crate::decoding::{etcd_keys, names};
+use crate::index::{Entry, Index};
+use crate::json::items;
+use crate::kinds::identity::Kind;
+use crate::kinds::origin::{left_out, left_out_by_content};
+use crate::manifest::clean::{Keep, Manifest, is_retained, manifest, volume_of};
+use crate::manifest::definition;
+
+/// What an operator gets of the objects that were found.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Form {
+    /// Secrets too.
+    pub secrets: bool,
+    /// Everything, and as it was stored.
+    pub as_stored: bool,
+}
+
+/// An object.
+pub type Object = Map<String, Value>;
+
+impl Index {
+    /// Passes on each object, and says what is not among them. Only one object is in memory at a
+    /// time.
+    pub fn get<E: From<Fault>>(
+        &self,
+        form: Form,
+        mut take: impl FnMut(Object) -> Result<(), E>,
+    ) -> Result<Vec<Warning>, E> {
+        let places = self.places_in_order();
+        if places.is_empty() {
+            return Ok(vec![nothing_found()]);
+        }
+        let mut notes = Notes::default();
+        let mut last_kind = None;
+        let mut keep = Keep::default();
+        for (key, entry) in places
+            .into_iter()
+            .filter_map(|place| self.entries.get_index(place))
+        {
+            let head = self.head(key, entry);
+            let kind = &self.group(entry).kind;
+            // The objects of a kind follow each other, so its definition is read once.
+            if last_kind != Some(kind) {
+                last_kind = Some(kind);
+                keep.status = self.has_plain_status(entry)?;
+            }
+            let mut note = |note| notes.add(note, kind, name_in_warning(&head, key));
+            let object = self.object(&head, entry, form, keep, &mut note)?;
+            if let Some(Value::Object(object)) = object {
+                take(object)?;
+            }
+        }
+        Ok(notes.warnings())
+    }
+
+    /// The places of the objects among the entries, in the order of a file. There may be a million,
+    /// so only these numbers are sorted.
+    fn places_in_order(&self) -> Vec<usize> {
+        let entries = self.entries.as_slice();
+        let mut places: Vec<usize> = (0..entries.len())
+            .filter(|place| self.group(&entries[*place]).is_of_objects())
+            .collect();
+        let ranks: Vec<_> = self.groups.iter().map(|group| group.kind.rank()).collect();
+        places.sort_unstable_by_key(|place| {
+            let (key, entry) = entries.get_index(*place)?;
+            let group = self.group(entry);
+            let rank = ranks[entry.group as usize];
+            let name = etcd_keys::split(key).name;
+            Some((rank, &group.kind, &group.folder.namespace, name, key))
+        });
+        places
+    }
+
+    /// Whether it is a custom object whose status is a field like any other, which no controller
+    /// may write again.
+    fn has_plain_status(&self, entry: &Entry) -> Result<bool, Fault> {
+        let group = self.group(entry);
+        Ok(self.definition(&group.folder)?.is_some_and(|definition| {
+            !definition::has_status(&definition, &group.kind.api_version)
+        }))
+    }
+
+    /// The object in this form, unless it is left out.
+    fn object(
+        &self,
+        head: &Head,
+        entry: &Entry,
+        form: Form,
+        mut keep: Keep,
+        note: &mut dyn FnMut(Note),
+    ) -> Result<Option<Value>, Fault> {
+        if head.is_leaving && !head.is_owned {
+            note(Note::Leaving);
+        }
+        let Stored { object, unknown } = match self.read_unless_left_out(head, entry, form)? {
+            Ok(stored) => stored,
+            Err(why) => {
+                note(why);
+                return Ok(None);
+            }
+        };
+        for field in unknown {
+            note(Note::UnknownField(field));
+        }
+        if form.as_stored {
+            return Ok(Some(object));
+        }
+
+        let kind = &head.identity.kind;
+        if kind.built_in() == "PersistentVolumeClaim"
+            && let Some(name) = volume_of(&object)
+        {
+            keep.volume = self.volume(name)?.is_none_or(|volume| is_retained(&volume));
+        }
+        if has_managers_or_owners(&object) {
+            note(Note::Managed);
+        }
+        let Manifest { object, loss } = manifest(kind, object, keep);
+        if let Some(loss) = loss {
+            note(Note::Lost(loss));
+        }
+        if has_early_version(kind, &object) {
+            note(Note::EarlyVersion(kind.api_version.clone()));
+        }
+        if is_too_large_for_apply(&object, entry) {
+            note(Note::Large);
+        }
+        Ok(Some(object))
+    }
+
+    /// The object, or the note that says why it is left out. If its head shows that, it is not even
+    /// read.
+    fn read_unless_left_out(
+        &self,
+        head: &Head,
+        entry: &Entry,
+        form: Form,
+    ) -> Result<Result<Stored, Note>, Fault> {
+        let kind = &head.identity.kind;
+        let takes_all = form.as_stored || self.wanted.name.is_some();
+        if kind.kind == "Secret" && !form.secrets {
+            return Ok(Err(Note::Secret));
+        }
+        if !takes_all && let Some(why) = left_out(&head.identity, head.is_owned) {
+            return Ok(Err(Note::LeftOut(why)));
+        }
+        let stored = match self.stored(entry)? {
+            Ok(stored) => stored,
+            Err(why) => return Ok(Err(Note::Unread(why))),
+        };
+        // A Secret without metadata has no head that says what it is.
+        if stored.object["kind"] == "Secret" && !form.secrets {
+            return Ok(Err(Note::Secret));
+        }
+        if !takes_all && let Some(why) = left_out_by_content(kind, &stored.object) {
+            return Ok(Err(Note::LeftOut(why)));
+        }
+        Ok(Ok(stored))
+    }
+}
+
+/// An object that has not said what it is goes by its key.
+fn name_in_warning(head: &Head, key: &[u8]) -> String {
+    if head.identity.kind.is_known() {
+        head.identity.to_string()
+    } else {
+        String::from_utf8_lossy(key).into()
+    }
+}
+
+fn has_managers_or_owners(object: &Value) -> bool {
+    let metadata = &object["metadata"];
+    !items(&metadata["managedFields"]).is_empty() || !items(&metadata["ownerReferences"]).is_empty()
+}
+
+/// Whether it is in an alpha or beta version of Kubernetes' own, which may no longer be served.
+fn has_early_version(kind: &Kind, manifest: &Value) -> bool {
+    let api_version = manifest["apiVersion"].as_str().unwrap_or_default();
+    let version = api_version.rsplit('/').next().unwrap_or_default();
+    let is_early = version.contains("alpha") || version.contains("beta");
+    is_early && names::of_object(&kind.api_version, &kind.kind).is_some()
+}
+
+/// Whether a plain `kubectl apply` refuses it because of its size.
+fn is_too_large_for_apply(manifest: &Value, entry: &Entry) -> bool {
+    /// kubectl copies the object into an annotation, and an object has room for 256 KiB of them.
+    const LARGE: usize = 250_000;
+    /// JSON has names where protobuf has numbers, but it is never this many times as long.
+    const LONGER: usize = 32;
+    let may_be_large = entry.bytes as usize > LARGE / LONGER;
+    may_be_large && serde_json::to_vec(manifest).is_ok_and(|json| json.len() > LARGE)
+}

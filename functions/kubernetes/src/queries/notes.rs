@@ -1,0 +1,162 @@
+//! What an operator should know about the objects that she gets, and about those that she does not
+//! get.
+
+use std::collections::BTreeMap;
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_core::model::ec2::printable;
+use etcd_backup_core::{field, text};
+
+use crate::decoding::stored::NoObject;
+use crate::kinds::identity::Kind;
+use crate::kinds::origin::LeftOut;
+use crate::kinds::table::Rule;
+use crate::manifest::clean::Loss;
+
+/// The warning that a name may be mistyped.
+pub(crate) fn nothing_found() -> Warning {
+    let message = text![
+        "no object was found. Check ",
+        field!(objects.namespace),
+        ", ",
+        field!(objects.kind),
+        " and ",
+        field!(objects.name),
+        ": a list of the objects shows what there is",
+    ];
+    Warning::new(WarningType::ObjectsLeftOut, message)
+}
+
+/// Something that an operator should know about several objects.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Note {
+    Leaving,
+    Unread(NoObject),
+    UnknownField(String),
+    Lost(Loss),
+    EarlyVersion(String),
+    Large,
+    Secret,
+    LeftOut(LeftOut),
+    /// It had field managers or owners, which no file can bring back.
+    Managed,
+}
+
+/// Each note with the objects that it is about.
+#[derive(Default)]
+pub(crate) struct Notes(BTreeMap<Note, NotedObjects>);
+
+#[derive(Default)]
+struct NotedObjects {
+    /// People may miss these.
+    lasting: Vec<String>,
+    /// These come and go anyway.
+    transient: Vec<String>,
+}
+
+impl Notes {
+    pub(crate) fn add(&mut self, note: Note, kind: &Kind, object: String) {
+        // Almost every object has this note, so it names none.
+        let names_objects = note != Note::Managed;
+        let objects = self.0.entry(note).or_default();
+        if !names_objects {
+            return;
+        }
+        if kind.is(Rule::Transient) || kind.is(Rule::OfCluster) {
+            objects.transient.push(object);
+        } else {
+            objects.lasting.push(object);
+        }
+    }
+
+    /// A warning names only the first objects, so those that people may miss come first.
+    pub(crate) fn warnings(self) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for (note, objects) in self.0 {
+            let mut names = objects.lasting;
+            names.extend(objects.transient);
+            let message = note.message(&printable::list(&names));
+            warnings.push(Warning::new(note.warning_type(), message));
+        }
+        warnings
+    }
+}
+
+impl Note {
+    fn warning_type(&self) -> WarningType {
+        match self {
+            Self::Unread(_) | Self::Secret | Self::LeftOut(_) => WarningType::ObjectsLeftOut,
+            Self::Leaving
+            | Self::UnknownField(_)
+            | Self::Lost(_)
+            | Self::EarlyVersion(_)
+            | Self::Large
+            | Self::Managed => WarningType::ObjectsIncomplete,
+        }
+    }
+
+    /// `which` names the objects.
+    fn message(&self, which: &str) -> Text {
+        match self {
+            Self::Leaving => text![
+                "already being deleted, so take an earlier recovery point or file for what they \
+                 held: {which}"
+            ],
+            Self::EarlyVersion(version) => Text::from(format!(
+                "stored as {}; if your API server no longer takes that, use the plugin `kubectl \
+                 convert`: {which}",
+                printable::value(version)
+            )),
+            Self::Large => {
+                text!["so large that only `kubectl apply --server-side` takes them: {which}"]
+            }
+            Self::Unread(why) => text![why.message(), ": {which}"],
+            Self::Managed => text![
+                "apply this with `kubectl apply --server-side --field-manager=undelete`, or the \
+                 next usual apply may delete data. A file brings back neither owners nor field \
+                 managers, so Helm may meet conflicts. `etcd-backup undelete` brings back both",
+            ],
+            Self::UnknownField(field) => Text::from(format!(
+                "this version does not know {}, so that is missing here: {which}",
+                printable::sentence(field)
+            )),
+            Self::Lost(Loss::VolumeData) => text![
+                "the data of the volume do not come back with its claim, which gets a new volume: \
+                 {which}"
+            ],
+            Self::Lost(Loss::Binding) => text![
+                "a claim waits for its old volume until you remove `spec.claimRef.uid` from that \
+                 volume, as `etcd-backup undelete` would: {which}",
+            ],
+            Self::Lost(Loss::Address) => {
+                text!["a load balancer's address and the ports on the nodes may change: {which}"]
+            }
+            Self::Lost(Loss::Schema) => text![
+                "these definitions kept unknown fields in a way that `v1` forbids, so their \
+                 schemas now say `x-kubernetes-preserve-unknown-fields`. If the API server \
+                 refuses a schema, take the definition from its source: {which}",
+            ],
+            Self::Secret => text![
+                "Secrets are only returned with ",
+                field!(objects.secrets),
+                ": {which}"
+            ],
+            Self::LeftOut(LeftOut::Owned) => text![
+                "made again by their owners, or ask for them by ",
+                field!(objects.name),
+                ": {which}"
+            ],
+            Self::LeftOut(LeftOut::Finished) => text![
+                "these had finished, and would run again; if one should, ask for it by ",
+                field!(objects.name),
+                ": {which}",
+            ],
+            Self::LeftOut(LeftOut::MadeByCluster) => text![
+                "a cluster makes these itself; if you made or changed one, ask for it by ",
+                field!(objects.name),
+                ": {which}",
+            ],
+        }
+    }
+}

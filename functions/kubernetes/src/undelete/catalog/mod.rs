@@ -1,0 +1,259 @@
+//! The objects of a snapshot that may matter, and how they belong together: those that are
+//! requested, the others in their namespaces, and the cluster-wide ones. Their contents stay in the
+//! file.
+
+mod load;
+
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops;
+
+use etcd_backup_etcd::files::Fault;
+use serde_json::Value;
+
+use super::api::Resource;
+use crate::decoding::etcd_keys::{DEFINITIONS, Folder, VOLUMES};
+use crate::decoding::metadata::Owner;
+use crate::decoding::stored::{NoObject, Stored};
+use crate::index::{Entry, Index};
+use crate::json::items;
+use crate::kinds::identity::{Identity, Kind, is_built_in_group};
+use crate::manifest::definition;
+use crate::selection::kind_names::is_called;
+
+/// The number of an object in the catalog.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ObjectId(usize);
+
+pub(crate) struct Catalog {
+    index: Index,
+    objects: Vec<SnapshotObject>,
+    by_key: BTreeMap<Box<[u8]>, ObjectId>,
+    by_uid: BTreeMap<String, ObjectId>,
+    /// By the uid of each of their owners, and by the name of their definition.
+    by_owner_or_definition: BTreeMap<String, Vec<ObjectId>>,
+    /// It has only the namespaces of which all objects are loaded.
+    by_namespace: BTreeMap<String, Vec<ObjectId>>,
+    /// The Secrets and claims that cannot be read, without the records of Helm.
+    unreadable_by_namespace: BTreeMap<String, Vec<ObjectId>>,
+    /// The objects that the person has asked for.
+    pub(crate) requested: BTreeSet<ObjectId>,
+}
+
+/// An object of the snapshot, without its contents.
+pub(crate) struct SnapshotObject {
+    entry: Entry,
+    pub(crate) identity: Identity,
+    pub(crate) folder: Folder,
+    /// Empty if it cannot be read.
+    pub(crate) uid: String,
+    pub(crate) owners: Vec<Owner>,
+    /// Whether the snapshot was taken while it was being deleted.
+    pub(crate) is_leaving: bool,
+    /// Whether the snapshot was taken while `undelete` worked on it.
+    pub(crate) is_unfinished: bool,
+    /// Only of a definition: see [`Catalog::defined_resources`].
+    defined_resources: OnceCell<Vec<Resource>>,
+}
+
+impl SnapshotObject {
+    /// Whether it is of this resource of Kubernetes. Its key says that also if it is encrypted.
+    pub(crate) fn is(&self, resource: &str) -> bool {
+        self.folder.resource == resource
+            && self.folder.group.as_deref().is_none_or(is_built_in_group)
+    }
+
+    /// Whether it is Helm's record of one revision of a release.
+    pub(crate) fn is_helm_record(&self) -> bool {
+        self.identity.name.starts_with("sh.helm.release.v1.")
+    }
+}
+
+impl ops::Index<ObjectId> for Catalog {
+    type Output = SnapshotObject;
+
+    fn index(&self, ObjectId(number): ObjectId) -> &SnapshotObject {
+        &self.objects[number]
+    }
+}
+
+impl Catalog {
+    /// Whether somebody has asked for this very object.
+    pub(crate) fn is_requested_by_name(&self, id: ObjectId) -> bool {
+        self.index.wanted.name.is_some() && self.requested.contains(&id)
+    }
+
+    /// The words of `--kind` that no requested object answers to.
+    pub(crate) fn unmatched_kinds(&self) -> Result<Vec<String>, Fault> {
+        let mut folder_by_kind = BTreeMap::new();
+        for id in &self.requested {
+            let object = &self[*id];
+            folder_by_kind.insert(&object.identity.kind, &object.folder);
+        }
+        let mut words: Vec<&str> = match &self.index.wanted.kind {
+            Some(words) => words.split(',').map(str::trim).collect(),
+            None => Vec::new(),
+        };
+        for (kind, folder) in folder_by_kind {
+            let names = self.index.names(folder)?;
+            words.retain(|word| !word.is_empty() && !is_called(kind, folder, &names, word));
+        }
+        Ok(words.into_iter().map(str::to_owned).collect())
+    }
+
+    /// Reads the object from the file. The inner error says why its value gives no object.
+    pub(crate) fn read(&self, id: ObjectId) -> Result<Result<Stored, NoObject>, Fault> {
+        self.index.stored(&self[id].entry)
+    }
+
+    /// The object, or `null` if it cannot be read.
+    pub(crate) fn read_or_null(&self, id: ObjectId) -> Result<Value, Fault> {
+        Ok(match self.read(id)? {
+            Ok(stored) => stored.object,
+            Err(_) => Value::Null,
+        })
+    }
+
+    /// The resources that this definition will serve. It may be large, and have many objects, so it
+    /// is read once.
+    pub(crate) fn defined_resources(&self, id: ObjectId) -> Result<&[Resource], Fault> {
+        let cache = &self[id].defined_resources;
+        if let Some(known) = cache.get() {
+            return Ok(known);
+        }
+        let definition = self.read_or_null(id)?;
+        Ok(cache.get_or_init(|| served_resources(&definition)))
+    }
+
+    fn find(&self, folder: &str, name: &str) -> Option<ObjectId> {
+        let key = format!("{}{folder}/{name}", self.index.prefix);
+        self.by_key.get(key.as_bytes()).copied()
+    }
+
+    pub(crate) fn namespace(&self, name: &str) -> Option<ObjectId> {
+        self.find("/namespaces", name)
+    }
+
+    pub(crate) fn volume(&self, name: &str) -> Option<ObjectId> {
+        self.find(VOLUMES, name)
+    }
+
+    pub(crate) fn owner(&self, owner: &Owner) -> Option<ObjectId> {
+        self.by_uid.get(&owner.uid).copied()
+    }
+
+    /// A namespace that claims to be in a namespace is none, so no object contains itself.
+    pub(crate) fn namespace_of(&self, id: ObjectId) -> Option<ObjectId> {
+        let namespace = self.namespace(self[id].identity.namespace.as_ref()?)?;
+        if self[namespace].identity.namespace.is_some() {
+            return None;
+        }
+        Some(namespace)
+    }
+
+    /// The definition of a custom object. A definition has none, although its key has a group too.
+    pub(crate) fn definition_of(&self, id: ObjectId) -> Option<ObjectId> {
+        if self[id].is("customresourcedefinitions") {
+            return None;
+        }
+        self.find(DEFINITIONS, &self[id].folder.definition_name()?)
+    }
+
+    /// Its namespace and its definition: it cannot exist without them.
+    pub(crate) fn containers(&self, id: ObjectId) -> impl Iterator<Item = ObjectId> + use<> {
+        [self.namespace_of(id), self.definition_of(id)]
+            .into_iter()
+            .flatten()
+    }
+
+    /// The default account, if this is a namespace.
+    pub(crate) fn default_account(&self, id: ObjectId) -> Option<ObjectId> {
+        if !self[id].is("namespaces") {
+            return None;
+        }
+        let folder = format!("/serviceaccounts/{}", self[id].identity.name);
+        self.find(&folder, "default")
+    }
+
+    /// What was in this namespace, or of this definition.
+    pub(crate) fn contents(&self, id: ObjectId) -> &[ObjectId] {
+        let object = &self[id];
+        if object.is("namespaces") {
+            listed(&self.by_namespace, &object.identity.name)
+        } else if object.is("customresourcedefinitions") {
+            listed(&self.by_owner_or_definition, &object.identity.name)
+        } else {
+            &[]
+        }
+    }
+
+    /// What it would make anew if it did not find it: all that it owned, and the claims of a
+    /// StatefulSet.
+    pub(crate) fn dependents(&self, id: ObjectId) -> Result<Vec<ObjectId>, Fault> {
+        let object = &self[id];
+        let mut dependents = listed(&self.by_owner_or_definition, &object.uid).to_vec();
+        let Some(namespace) = &object.identity.namespace else {
+            return Ok(dependents);
+        };
+        // Nobody knows who owned a Secret that cannot be read.
+        if object.identity.kind.is_custom() {
+            dependents.extend(listed(&self.unreadable_by_namespace, namespace));
+        }
+        if object.is("statefulsets") {
+            dependents.extend(self.claims_of_stateful_set(id, namespace)?);
+        }
+        Ok(dependents)
+    }
+
+    /// They are called `<template>-<set>-<ordinal>`.
+    fn claims_of_stateful_set(
+        &self,
+        id: ObjectId,
+        namespace: &str,
+    ) -> Result<Vec<ObjectId>, Fault> {
+        let prefix = &self.index.prefix;
+        let set_name = &self[id].identity.name;
+        let set = self.read_or_null(id)?;
+        let mut claims = Vec::new();
+        for template in items(&set["spec"]["volumeClaimTemplates"]) {
+            let name = template["metadata"]["name"].as_str().unwrap_or_default();
+            let start = format!("{prefix}/persistentvolumeclaims/{namespace}/{name}-{set_name}-");
+            // The keys are sorted, so all that begin alike follow each other.
+            for (key, claim) in self.by_key.range(Box::from(start.as_bytes())..) {
+                let Some(ordinal) = key.strip_prefix(start.as_bytes()) else {
+                    break;
+                };
+                if ordinal.iter().all(u8::is_ascii_digit) {
+                    claims.push(*claim);
+                }
+            }
+        }
+        Ok(claims)
+    }
+}
+
+fn listed<'l>(lists: &'l BTreeMap<String, Vec<ObjectId>>, key: &str) -> &'l [ObjectId] {
+    lists.get(key).map_or(&[], Vec::as_slice)
+}
+
+/// One resource for each version that a definition serves.
+fn served_resources(definition: &Value) -> Vec<Resource> {
+    let text = |part: &Value| part.as_str().unwrap_or_default().to_owned();
+    let spec = &definition["spec"];
+    let mut resources = Vec::new();
+    for version in items(&spec["versions"]) {
+        if version["served"] != true {
+            continue;
+        }
+        let api_version = format!("{}/{}", text(&spec["group"]), text(&version["name"]));
+        resources.push(Resource {
+            has_status: definition::has_status(definition, &api_version),
+            kind: Kind {
+                api_version,
+                kind: text(&spec["names"]["kind"]),
+            },
+            plural: text(&spec["names"]["plural"]),
+        });
+    }
+    resources
+}

@@ -1,0 +1,129 @@
+//! What is sent to create or to replace an object.
+
+use serde_json::{Value, json};
+
+use super::status;
+use crate::decoding::metadata::UNFINISHED_ANNOTATION;
+use crate::json::set;
+use crate::kinds::identity::Kind;
+use crate::manifest::addresses::Allocated;
+use crate::manifest::clean::{Keep, manifest};
+use crate::undelete::api::Refused;
+use crate::undelete::comparison::as_written;
+use crate::undelete::versions;
+use crate::undelete::write::PlannedWrite;
+
+/// The new object. `hold` are fields of its spec that keep its controller still.
+pub(super) fn for_create(write: &PlannedWrite, stored: &Value, hold: Option<&Value>) -> Value {
+    let kind = &write.identity.kind;
+    let keep = Keep {
+        status: false,
+        volume: write.keeps_volume,
+        numbers: true,
+    };
+    let mut body = manifest(kind, stored.clone(), keep).object;
+    versions::convert(&mut body, &write.address.collection.resource.kind);
+    // Without the subresource this is the only way, and a schema may demand it.
+    if kind.is_custom() && !stored["status"].is_null() {
+        body["status"] = status::of_custom(stored, status::FIRST_GENERATION);
+    }
+    if let Some(Value::Object(held_fields)) = hold {
+        for (field, value) in held_fields {
+            set(&mut body["spec"], field, value.clone());
+        }
+    }
+    // An annotation for all objects would not do: a Deployment copies its own to its ReplicaSet.
+    if may_get_no_manager(kind, &body) {
+        set(
+            &mut body["metadata"],
+            "annotations",
+            json!({UNFINISHED_ANNOTATION: "true"}),
+        );
+    }
+    body
+}
+
+/// Whether the object may be left without our mark: the API server notes no manager for a name, or
+/// for what it drops.
+fn may_get_no_manager(kind: &Kind, body: &Value) -> bool {
+    let metadata = &body["metadata"];
+    if !metadata["annotations"].is_null() || !metadata["labels"].is_null() {
+        return false;
+    }
+    let mut fields = body.as_object().into_iter().flatten();
+    let has_contents =
+        fields.any(|(name, _)| !matches!(name.as_str(), "apiVersion" | "kind" | "metadata"));
+    !has_contents || kind.built_in() == "Namespace"
+}
+
+/// The object that takes the place of the one in the cluster, unless they are the same. It keeps
+/// what the cluster has given that one: its status, its owners, its finalizers, and the addresses
+/// of a Service.
+pub(super) fn for_replace(write: &PlannedWrite, stored: &Value, live: &Value) -> Option<Value> {
+    let served = &write.address.collection.resource.kind;
+    let mut body = as_written(&write.identity.kind, served, stored.clone());
+    let live_as_written = as_written(served, served, live.clone());
+    if body == live_as_written {
+        return None;
+    }
+    // If people have not changed the spec, it keeps all that the cluster has filled in.
+    if body["spec"] == live_as_written["spec"] && !live["spec"].is_null() {
+        body["spec"] = live["spec"].clone();
+    }
+    if !live["status"].is_null() {
+        body["status"] = live["status"].clone();
+    }
+    // With the `resourceVersion`, the call is refused if the object has changed since it was read.
+    for field in ["finalizers", "ownerReferences", "resourceVersion", "uid"] {
+        set(
+            &mut body["metadata"],
+            field,
+            live["metadata"][field].clone(),
+        );
+    }
+    if served.built_in() == "Service" && body["spec"]["type"] != "ExternalName" {
+        for field in ["clusterIP", "clusterIPs"] {
+            if body["spec"][field].is_null() {
+                set(&mut body["spec"], field, live["spec"][field].clone());
+            }
+        }
+    }
+    Some(body)
+}
+
+/// Gives up the addresses of a Service that the API server has refused, unless a person chose one
+/// of them. Returns whether it has.
+pub(super) fn give_up_taken_addresses(body: &mut Value, stored: &Value, refused: &Refused) -> bool {
+    let mut taken = Allocated::all(body);
+    taken.retain(|allocated| is_about(refused, *allocated));
+    if taken.is_empty() || taken.iter().any(|allocated| allocated.is_fixed(stored)) {
+        return false;
+    }
+    for allocated in taken {
+        allocated.give_up(body);
+    }
+    true
+}
+
+fn is_about(refused: &Refused, allocated: Allocated) -> bool {
+    let names = |field: &str| refused.fields.iter().any(|named| named.starts_with(field));
+    match allocated {
+        Allocated::ClusterIp => names("spec.clusterIP"),
+        Allocated::NodePort(index) => names(&format!("spec.ports[{index}].nodePort")),
+        // This refusal names no field (`allocHealthCheckNodePort`).
+        Allocated::HealthCheckPort => refused.message.contains("HealthCheck NodePort"),
+    }
+}
+
+/// The bytes to send. The API server keeps the `data` of a `ControllerRevision` byte for byte, and
+/// refuses each later patch unless Go would write them the same way.
+pub(super) fn encoded(kind: &Kind, body: &Value) -> Vec<u8> {
+    const ESCAPED_BY_GO: [char; 5] = ['<', '>', '&', '\u{2028}', '\u{2029}'];
+    let mut json = body.to_string();
+    if kind.built_in() == "ControllerRevision" {
+        for character in ESCAPED_BY_GO {
+            json = json.replace(character, &format!("\\u{:04x}", u32::from(character)));
+        }
+    }
+    json.into_bytes()
+}

@@ -1,0 +1,137 @@
+//! The owners and the field managers of an object that has come back. With its old managers, the
+//! next `kubectl apply` or `helm upgrade` changes and removes the same fields as it would have
+//! before.
+
+use serde_json::{Value, json};
+
+use crate::decoding::metadata::{CREATOR, REPLACER, UNFINISHED_ANNOTATION};
+use crate::json::{items, set};
+
+/// An owner that exists in the cluster.
+#[derive(Debug, Clone)]
+pub(super) struct OwnerLink {
+    /// Its uid in the snapshot.
+    pub(super) old_uid: String,
+    /// Its uid in the cluster.
+    pub(super) new_uid: String,
+    /// The version in which the cluster serves it.
+    pub(super) api_version: String,
+}
+
+/// All owners that the object must have, if it lacks some.
+pub(super) fn owners_if_incomplete(
+    stored: &Value,
+    live: &Value,
+    links: &[OwnerLink],
+) -> Option<Value> {
+    let live_owners = items(&live["metadata"]["ownerReferences"]);
+    let mut lacking = Vec::new();
+    for old in items(&stored["metadata"]["ownerReferences"]) {
+        let Some(link) = links.iter().find(|link| old["uid"] == *link.old_uid) else {
+            continue;
+        };
+        let mut owner = old.clone();
+        set(&mut owner, "uid", json!(link.new_uid));
+        set(&mut owner, "apiVersion", json!(link.api_version));
+        if !live_owners
+            .iter()
+            .any(|other| exclude_each_other(&owner, other))
+        {
+            lacking.push(owner);
+        }
+    }
+    if lacking.is_empty() {
+        return None;
+    }
+    Some([live_owners, &lacking].concat().into())
+}
+
+/// An object has each owner once, and only one controller.
+fn exclude_each_other(owner: &Value, other: &Value) -> bool {
+    owner["uid"] == other["uid"] || (owner["controller"] == true && other["controller"] == true)
+}
+
+/// The metadata that give the object its old managers, and so end our mark. Whoever has applied it
+/// since keeps her entry.
+pub(super) fn restored(stored: &Value, live: &Value, links: &[OwnerLink]) -> Value {
+    let is_created_by_us = entries(live)
+        .iter()
+        .any(|entry| entry["manager"] == CREATOR);
+    let mut newer = Vec::new();
+    for entry in entries_of_others(live) {
+        let is_applied_since = is_created_by_us && entry["operation"] == "Apply";
+        let is_in_snapshot = entries(stored)
+            .iter()
+            .any(|old| is_same_manager(old, entry));
+        if is_applied_since || !is_in_snapshot {
+            newer.push(entry.clone());
+        }
+    }
+    let mut managers = Vec::new();
+    for old in entries_of_others(stored) {
+        if !newer.iter().any(|entry| is_same_manager(old, entry)) {
+            managers.push(with_new_owner_uids(old.clone(), links));
+        }
+    }
+    managers.extend(newer);
+    metadata_with(managers, live)
+}
+
+/// The same without the old managers, for an API server that does not take them.
+pub(super) fn without_ours(live: &Value) -> Value {
+    metadata_with(entries_of_others(live).cloned().collect(), live)
+}
+
+/// Whether this run or an earlier one has given the object its status.
+pub(super) fn has_our_status(live: &Value) -> bool {
+    entries(live).iter().any(|entry| {
+        let has_status =
+            entry["subresource"] == "status" || !entry["fieldsV1"]["f:status"].is_null();
+        is_ours(entry) && has_status
+    })
+}
+
+/// The patch of the metadata that leaves only these managers, and removes our annotation.
+fn metadata_with(mut managers: Vec<Value>, live: &Value) -> Value {
+    // An empty list would change nothing ("Clearing managedFields" in Kubernetes' documentation).
+    if managers.is_empty() {
+        managers.push(json!({}));
+    }
+    let mut metadata = json!({"managedFields": managers});
+    if !live["metadata"]["annotations"][UNFINISHED_ANNOTATION].is_null() {
+        metadata["annotations"] = json!({UNFINISHED_ANNOTATION: null});
+    }
+    metadata
+}
+
+fn entries(object: &Value) -> &[Value] {
+    items(&object["metadata"]["managedFields"])
+}
+
+fn entries_of_others(object: &Value) -> impl Iterator<Item = &Value> {
+    entries(object).iter().filter(|entry| !is_ours(entry))
+}
+
+fn is_ours(entry: &Value) -> bool {
+    entry["manager"] == CREATOR || entry["manager"] == REPLACER
+}
+
+fn is_same_manager(entry: &Value, other: &Value) -> bool {
+    ["manager", "operation", "subresource"]
+        .iter()
+        .all(|field| entry[field] == other[field])
+}
+
+/// An entry names each owner that it manages by its uid.
+fn with_new_owner_uids(mut entry: Value, links: &[OwnerLink]) -> Value {
+    let key = |uid: &str| format!("k:{}", json!({"uid": uid}));
+    if let Some(Value::Object(owners)) = entry.pointer_mut("/fieldsV1/f:metadata/f:ownerReferences")
+    {
+        for link in links {
+            if let Some(fields) = owners.remove(&key(&link.old_uid)) {
+                owners.insert(key(&link.new_uid), fields);
+            }
+        }
+    }
+    entry
+}

@@ -1,0 +1,318 @@
+//! Takes one object through its steps, and reacts to the API server's answers. Each step looks at
+//! the object as the cluster last showed it, and is passed over if it is done. So the same steps
+//! finish what a killed run has begun.
+
+use serde_json::Value;
+
+use super::managers::OwnerLink;
+use super::redact::without_secrets;
+use super::steps::Step;
+use super::{body, status};
+use crate::decoding::metadata::Metadata;
+use crate::json::items;
+use crate::kinds::table::Rule;
+use crate::manifest::addresses::Allocated;
+use crate::undelete::api::{Call, Refused};
+use crate::undelete::catalog::ObjectId;
+use crate::undelete::comparison::name_if_made_anew;
+use crate::undelete::outcome::{Caution, Cautions, Obstacle, Outcome};
+use crate::undelete::write::{Action, PlannedWrite};
+
+/// After so many calls, a controller that has not done its part is not asked again.
+const MOST_CALLS_WHILE_POLLING: u32 = 150;
+/// After so many calls, a write is not repeated if somebody else has changed the object since it
+/// was read. Each attempt is a read and a write.
+const MOST_CALLS_WITH_CONFLICTS: u32 = 20;
+
+/// How far a reconciler may take its object.
+#[derive(Debug)]
+pub(super) struct Pass {
+    /// Whether it is the first one of this run for this object.
+    pub(super) is_first: bool,
+    /// `None` while an owner is missing.
+    pub(super) owners: Option<Vec<OwnerLink>>,
+    /// Whether all that the object brought is done.
+    pub(super) may_finish: bool,
+}
+
+impl Pass {
+    /// The owners, if this pass takes our mark off the object.
+    pub(super) fn owners_if_last(&self) -> Option<&[OwnerLink]> {
+        if self.may_finish {
+            self.owners.as_deref()
+        } else {
+            None
+        }
+    }
+}
+
+/// One pass of calls for one object. It has no `Debug`, because it may hold a Secret.
+pub struct Reconciler {
+    id: ObjectId,
+    pub(super) write: PlannedWrite,
+    pub(super) pass: Pass,
+    /// The minor version of Kubernetes.
+    pub(super) minor_version: u32,
+    /// The object in the snapshot.
+    pub(super) stored: Value,
+    /// The fields of its spec that keep its controller still until it has its status.
+    pub(super) hold: Option<Value>,
+    /// What is sent to create it.
+    pub(super) body: Value,
+    /// Why that was refused. An earlier attempt whose answer was lost may be the reason.
+    create_refusal: Option<Refused>,
+    /// The object as the cluster last showed it. `null` if it must be read.
+    pub(super) live: Value,
+    /// The same of a claim's volume.
+    pub(super) live_volume: Value,
+    /// The step whose call is next, or under way. `None` at the end.
+    step: Option<Step>,
+    /// How many calls of this pass have been answered.
+    calls: u32,
+    /// What has become of it, if the pass has ended before its last step.
+    early_outcome: Option<Outcome>,
+    cautions: Cautions,
+}
+
+/// How far a [`Reconciler`] has taken its object.
+#[derive(Debug)]
+pub struct ReconcileResult {
+    pub(super) id: ObjectId,
+    /// Its uid, if the cluster has shown it.
+    pub(super) uid: Option<String>,
+    /// `None` if it needs another pass.
+    pub(super) outcome: Option<Outcome>,
+    pub(super) has_owners: bool,
+    pub(super) cautions: Cautions,
+}
+
+impl Reconciler {
+    pub(super) fn new(
+        id: ObjectId,
+        write: PlannedWrite,
+        stored: Value,
+        pass: Pass,
+        minor_version: u32,
+    ) -> Self {
+        let hold = if write.action.creates() {
+            status::hold(&write.identity.kind, &stored, minor_version)
+        } else {
+            None
+        };
+        let mut step = Step::Read;
+        let mut body = Value::Null;
+        if pass.is_first && matches!(write.action, Action::Create | Action::TakeOver) {
+            step = Step::Create;
+            body = body::for_create(&write, &stored, hold.as_ref());
+        }
+        Self {
+            id,
+            write,
+            pass,
+            minor_version,
+            stored,
+            hold,
+            body,
+            create_refusal: None,
+            live: Value::Null,
+            live_volume: Value::Null,
+            step: Some(step),
+            calls: 0,
+            early_outcome: None,
+            cautions: Cautions::default(),
+        }
+    }
+
+    /// Whether it is the first pass for its object.
+    #[must_use]
+    pub fn is_first_pass(&self) -> bool {
+        self.pass.is_first
+    }
+
+    /// The next call, whose answer [`Self::take_answer`] must get. `None` at the end.
+    pub fn next_call(&mut self) -> Option<Call> {
+        while let Some(step) = self.step {
+            if let Some(call) = self.call_for(step) {
+                return Some(call);
+            }
+            self.step = step.next();
+        }
+        None
+    }
+
+    /// Takes the answer to the last call.
+    pub fn take_answer(&mut self, answer: Result<Value, Refused>) {
+        let Some(step) = self.step else { return };
+        self.calls += 1;
+        // The answer may lead back to an earlier step, or to the end.
+        self.step = step.next();
+        match answer {
+            Ok(object) => self.on_success(step, object),
+            Err(refused) => self.on_refusal(step, refused),
+        }
+    }
+
+    fn on_success(&mut self, step: Step, object: Value) {
+        match step {
+            Step::ReadVolume | Step::BindVolume => self.live_volume = object,
+            Step::Read => self.on_found(object),
+            Step::Wait if self.calls > MOST_CALLS_WHILE_POLLING => self.fail(not_taken_up(&object)),
+            Step::Wait => {
+                self.live = object;
+                self.step = Some(Step::Wait);
+            }
+            _ => {
+                self.write.uid = uid_of(&object);
+                self.live = object;
+            }
+        }
+    }
+
+    fn on_refusal(&mut self, step: Step, refused: Refused) {
+        let may_repeat = self.calls < MOST_CALLS_WITH_CONFLICTS;
+        match (step, refused.code) {
+            // The next step reads the object, and that shows whether the refusal matters.
+            (Step::Create, _) => self.create_refusal = Some(refused),
+            (Step::Replace, Refused::CONFLICT) if may_repeat => {
+                self.live = Value::Null;
+                self.step = Some(Step::Read);
+            }
+            (Step::BindVolume, Refused::CONFLICT) if may_repeat => {
+                self.step = Some(Step::ReadVolume)
+            }
+            // The claim then waits for its volume, which the next run creates.
+            (Step::ReadVolume, Refused::NOT_FOUND) => {}
+            (_, Refused::NOT_FOUND) => self.on_absent(),
+            _ => self.fail_as_refused(&refused),
+        }
+    }
+
+    /// The cluster has an object of this name. The steps go on only if it is ours, or is to be
+    /// replaced.
+    fn on_found(&mut self, live: Value) {
+        self.create_refusal = None;
+        let metadata = Metadata::of(&live);
+        if metadata.deletion_timestamp.is_some() {
+            self.live = Value::Null;
+            self.on_deleted(Obstacle::Leaving {
+                object: self.write.identity.clone(),
+                holders: metadata.finalizers.join("; "),
+            });
+            return;
+        }
+        self.live = live;
+
+        let action = self.write.action;
+        let has_known_uid = self.write.uid.as_ref() == Some(&metadata.uid);
+        // It is ours if it has our mark, or the uid that an earlier pass got.
+        let is_ours = metadata.unfinished().is_some() || (!self.pass.is_first && has_known_uid);
+        if is_ours || (action.may_replace() && self.pass.is_first) {
+            return;
+        }
+        if action.only_finishes() && has_known_uid {
+            // Another run has finished it meanwhile.
+            self.end(action.outcome());
+            return;
+        }
+        if let Some(name) = name_if_made_anew(&self.write.identity, &self.stored, &self.live) {
+            self.cautions.add(Caution::MadeAnew, name);
+        }
+        self.end(Outcome::Existing);
+    }
+
+    /// The cluster has no object of this name. So if the create was refused, that was final.
+    fn on_absent(&mut self) {
+        self.live = Value::Null;
+        let Some(refused) = self.create_refusal.take() else {
+            self.on_deleted(Obstacle::DeletedAgain);
+            return;
+        };
+        if self.is_service()
+            && body::give_up_taken_addresses(&mut self.body, &self.stored, &refused)
+        {
+            self.step = Some(Step::Create);
+        } else {
+            self.fail_as_refused(&refused);
+        }
+    }
+
+    /// Somebody has deleted the object during the run. That is no failure if a controller tidies
+    /// up: it deletes a Job that has ended long ago, and what exceeds its history, as it would have
+    /// before.
+    fn on_deleted(&mut self, obstacle: Obstacle) {
+        let kind = &self.write.identity.kind;
+        let was_created = self.write.uid.is_some();
+        let may_be_tidied_up = kind.is(Rule::Transient) && kind.built_in() != "Pod";
+        if was_created && may_be_tidied_up {
+            self.end(self.write.action.outcome());
+        } else {
+            self.fail(obstacle);
+        }
+    }
+
+    fn fail_as_refused(&mut self, refused: &Refused) {
+        let message = without_secrets(&refused.message, &self.write.identity.kind, &self.stored);
+        self.fail(Obstacle::Refused(message));
+    }
+
+    fn fail(&mut self, obstacle: Obstacle) {
+        self.end(Outcome::Failed(obstacle));
+    }
+
+    fn end(&mut self, outcome: Outcome) {
+        self.early_outcome = Some(outcome);
+        self.step = None;
+    }
+
+    fn is_service(&self) -> bool {
+        self.write.identity.kind.built_in() == "Service"
+    }
+
+    /// Whether it is a Service that has come back without one of its addresses or ports.
+    fn has_other_address(&self) -> bool {
+        let has_moved =
+            |allocated: &Allocated| allocated.value(&self.stored) != allocated.value(&self.live);
+        self.write.action.creates()
+            && self.is_service()
+            && Allocated::all(&self.stored).iter().any(has_moved)
+    }
+
+    /// What has become of the object, when there are no more calls.
+    #[must_use]
+    pub fn into_result(mut self) -> ReconcileResult {
+        let mut outcome = self.early_outcome.take();
+        if outcome.is_none() {
+            if self.has_other_address() {
+                self.cautions
+                    .add(Caution::OtherAddress, &self.write.identity);
+            }
+            if self.pass.owners_if_last().is_some() {
+                outcome = Some(self.write.action.outcome());
+            }
+        }
+        ReconcileResult {
+            id: self.id,
+            uid: uid_of(&self.live),
+            outcome,
+            has_owners: self.pass.owners.is_some(),
+            cautions: self.cautions,
+        }
+    }
+}
+
+fn uid_of(object: &Value) -> Option<String> {
+    object["metadata"]["uid"].as_str().map(str::to_owned)
+}
+
+/// Why the wait for a StatefulSet or a definition has failed.
+fn not_taken_up(live: &Value) -> Obstacle {
+    if live["kind"] == "StatefulSet" {
+        return Obstacle::NoController;
+    }
+    let reasons: Vec<&str> = items(&live["status"]["conditions"])
+        .iter()
+        .filter(|condition| condition["status"] == "False")
+        .filter_map(|condition| condition["message"].as_str())
+        .collect();
+    Obstacle::NotEstablished(reasons.join("; "))
+}

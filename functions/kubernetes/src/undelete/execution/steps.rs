@@ -1,0 +1,250 @@
+//! The steps by which an object comes back, and the call of each if the object needs it.
+
+use serde_json::{Value, json};
+
+use super::reconciler::Reconciler;
+use super::{body, managers, status};
+use crate::decoding::metadata::{CREATOR, Metadata, REPLACER, Unfinished};
+use crate::json::set;
+use crate::kinds::origin::{has_condition, has_ended};
+use crate::manifest::clean::is_retained;
+use crate::undelete::api::{Call, MergePatch};
+use crate::undelete::comparison::claim_of;
+
+/// The manager of a volume's `claimRef`. Under a name of ours, the patch would mark a volume that
+/// we have not created.
+const BINDER: &str = "kube-controller-manager";
+
+/// The steps, in their order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Without owners, and under our field manager, which marks the object as unfinished.
+    Create,
+    /// Unless the answer to the create has shown the object.
+    Read,
+    Replace,
+    /// Waits until a definition is served, or the controller of a held StatefulSet has written its
+    /// first status.
+    Wait,
+    SetStatus,
+    /// Lets the controller of a held object work. That is safe now that the object has its status.
+    EndHold,
+    ReadVolume,
+    BindVolume,
+    /// Alone in its patch. With the managers in the same one, ours would keep an entry.
+    SetOwners,
+    /// This removes our mark, so it comes when all else is done.
+    RestoreManagers,
+    /// If the API server has not taken the old managers, it has kept ours.
+    Unmark,
+}
+
+impl Step {
+    pub(super) fn next(self) -> Option<Self> {
+        match self {
+            Self::Create => Some(Self::Read),
+            Self::Read => Some(Self::Replace),
+            Self::Replace => Some(Self::Wait),
+            Self::Wait => Some(Self::SetStatus),
+            Self::SetStatus => Some(Self::EndHold),
+            Self::EndHold => Some(Self::ReadVolume),
+            Self::ReadVolume => Some(Self::BindVolume),
+            Self::BindVolume => Some(Self::SetOwners),
+            Self::SetOwners => Some(Self::RestoreManagers),
+            Self::RestoreManagers => Some(Self::Unmark),
+            Self::Unmark => None,
+        }
+    }
+}
+
+impl Reconciler {
+    /// `None` if the object does not need this step, or not in this pass.
+    pub(super) fn call_for(&self, step: Step) -> Option<Call> {
+        match step {
+            Step::Create => Some(self.create()),
+            Step::Read => self.read(),
+            Step::SetOwners => self.set_owners(),
+            Step::RestoreManagers => self.restore_managers(),
+            Step::Unmark => self.unmark(),
+            // The first pass of this run has taken the other steps.
+            _ if !self.pass.is_first => None,
+            Step::Replace => self.replace(),
+            Step::Wait => self.wait(),
+            Step::SetStatus => self.set_status(),
+            Step::EndHold => self.end_hold(),
+            Step::ReadVolume => self.read_volume(),
+            Step::BindVolume => self.bind_volume(),
+        }
+    }
+
+    fn create(&self) -> Call {
+        Call::Create {
+            collection: self.write.address.collection.clone(),
+            manager: CREATOR,
+            body: body::encoded(&self.write.identity.kind, &self.body),
+        }
+    }
+
+    fn read(&self) -> Option<Call> {
+        if !self.live.is_null() {
+            return None;
+        }
+        Some(Call::Read(self.write.address.clone()))
+    }
+
+    fn replace(&self) -> Option<Call> {
+        // If we have created it ourselves, there is nothing to take over.
+        if !self.write.action.may_replace() || self.mark() == Some(Unfinished::Creating) {
+            return None;
+        }
+        let replacement = body::for_replace(&self.write, &self.stored, &self.live)?;
+        Some(Call::Replace {
+            address: self.write.address.clone(),
+            manager: REPLACER,
+            body: body::encoded(&self.write.identity.kind, &replacement),
+        })
+    }
+
+    fn wait(&self) -> Option<Call> {
+        let live = &self.live;
+        let must_wait = match self.write.identity.kind.built_in() {
+            "CustomResourceDefinition" => !has_condition(live, "Established"),
+            "StatefulSet" => {
+                let is_observed =
+                    live["status"]["observedGeneration"] == live["metadata"]["generation"];
+                self.active_hold().is_some() && !is_observed
+            }
+            _ => false,
+        };
+        if !must_wait {
+            return None;
+        }
+        Some(Call::Poll(self.write.address.clone()))
+    }
+
+    fn set_status(&self) -> Option<Call> {
+        let status = if self.active_hold().is_some() {
+            self.missing_status_of_held()?
+        } else {
+            self.missing_status_of_custom()?
+        };
+        Some(Call::PatchStatus(
+            self.patch(json!({"metadata": {}, "status": status})),
+        ))
+    }
+
+    fn missing_status_of_held(&self) -> Option<Value> {
+        let kind = &self.write.identity.kind;
+        // An earlier run has given this Job its status.
+        if has_ended(kind, &self.live) {
+            return None;
+        }
+        Some(status::of_held(kind, &self.stored, self.minor_version))
+    }
+
+    fn missing_status_of_custom(&self) -> Option<Value> {
+        let needs_patch = self.write.action.creates()
+            && self.write.identity.kind.is_custom()
+            && self.write.address.collection.resource.has_status
+            && !self.stored["status"].is_null();
+        if !needs_patch || managers::has_our_status(&self.live) {
+            return None;
+        }
+        let generation = self.live["metadata"]["generation"].as_i64();
+        Some(status::of_custom(
+            &self.stored,
+            generation.unwrap_or(status::FIRST_GENERATION),
+        ))
+    }
+
+    fn end_hold(&self) -> Option<Call> {
+        let spec = status::spec_after_hold(&self.stored, self.active_hold()?);
+        Some(Call::Patch(
+            self.patch(json!({"metadata": {}, "spec": spec})),
+        ))
+    }
+
+    fn read_volume(&self) -> Option<Call> {
+        let volume = self.write.volume.as_ref()?;
+        Some(Call::Read(volume.address.clone()))
+    }
+
+    /// Gives a released volume to the new claim, if it is still reserved for the old one of that
+    /// name.
+    fn bind_volume(&self) -> Option<Call> {
+        let address = &self.write.volume.as_ref()?.address;
+        let volume = &self.live_volume;
+        let claim_uid = &self.live["metadata"]["uid"];
+        let awaited_uid = &volume["spec"]["claimRef"]["uid"];
+        let awaits_old_claim = claim_of(volume)? == self.write.identity
+            && awaited_uid.is_string()
+            && awaited_uid != claim_uid;
+        if !awaits_old_claim || !is_retained(volume) {
+            return None;
+        }
+        // With the version, the patch is refused if the volume has changed since it was read.
+        let changes = json!({
+            "metadata": {"resourceVersion": volume["metadata"]["resourceVersion"]},
+            "spec": {"claimRef": {"uid": claim_uid, "resourceVersion": null}},
+        });
+        Some(Call::Patch(MergePatch {
+            address: address.clone(),
+            manager: BINDER,
+            changes,
+        }))
+    }
+
+    fn set_owners(&self) -> Option<Call> {
+        let links = self.pass.owners.as_ref()?;
+        let owners = managers::owners_if_incomplete(&self.stored, &self.live, links)?;
+        Some(self.patch_metadata(json!({"ownerReferences": owners})))
+    }
+
+    fn restore_managers(&self) -> Option<Call> {
+        let links = self.pass.owners_if_last()?;
+        Some(self.patch_metadata(managers::restored(&self.stored, &self.live, links)))
+    }
+
+    fn unmark(&self) -> Option<Call> {
+        if self.pass.owners_if_last().is_none() || self.mark().is_none() {
+            return None;
+        }
+        Some(self.patch_metadata(managers::without_ours(&self.live)))
+    }
+
+    /// Our mark on the object in the cluster.
+    fn mark(&self) -> Option<Unfinished> {
+        Metadata::of(&self.live).unfinished()
+    }
+
+    /// The hold, as long as the object in the cluster has it.
+    fn active_hold(&self) -> Option<&Value> {
+        self.hold
+            .as_ref()
+            .filter(|hold| status::is_held(&self.live, hold))
+    }
+
+    fn patch_metadata(&self, metadata: Value) -> Call {
+        let changes = Value::from_iter([("metadata", metadata)]);
+        Call::Patch(self.patch(changes))
+    }
+
+    /// A patch of the object under our field manager. `changes` must have `metadata`.
+    fn patch(&self, mut changes: Value) -> MergePatch {
+        // With the uid, it cannot hit another object of the same name.
+        set(
+            &mut changes["metadata"],
+            "uid",
+            self.live["metadata"]["uid"].clone(),
+        );
+        MergePatch {
+            address: self.write.address.clone(),
+            manager: if self.write.action.creates() {
+                CREATOR
+            } else {
+                REPLACER
+            },
+            changes,
+        }
+    }
+}

@@ -1,0 +1,165 @@
+//! What can become of an object, with the words for each reason and each warning.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use crate::decoding::stored::NoObject;
+use crate::kinds::identity::Identity;
+
+/// What becomes of an object.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Created,
+    Replaced,
+    /// The cluster has it, and it is not touched.
+    Existing,
+    LeftOut(SkipReason),
+    Failed(Obstacle),
+}
+
+/// An object and what becomes of it.
+#[derive(Debug, Clone)]
+pub(crate) struct ObjectOutcome {
+    pub(crate) identity: Identity,
+    pub(crate) outcome: Outcome,
+}
+
+impl Outcome {
+    /// Why the object has failed, if it has.
+    pub(crate) fn obstacle(&self) -> Option<&Obstacle> {
+        match self {
+            Self::Failed(obstacle) => Some(obstacle),
+            _ => None,
+        }
+    }
+}
+
+/// Why an object need not come back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum SkipReason {
+    #[error("the cluster makes it itself")]
+    Automatic,
+    #[error("its owner makes it again if it is needed")]
+    Owned,
+    #[error("it had ended, and would run again")]
+    Ended,
+    #[error("it had ended, and its ttlSecondsAfterFinished have passed")]
+    Expired,
+    #[error(
+        "its policy was to delete its disk with its claim. If the disk still exists, ask for the \
+         volume by --name"
+    )]
+    DiskDeleted,
+}
+
+/// Why an object has not come back. Others' words in it are made printable at the end.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Obstacle {
+    #[error("{}", .0.message().as_str())]
+    Unread(NoObject),
+    #[error(
+        "{object} is still being deleted. Wait until it is gone, or remove what holds it: \
+         {holders}"
+    )]
+    Leaving { object: Identity, holders: String },
+    #[error("the cluster does not serve {0}. Take it with `objects get`, and convert it")]
+    Unserved(String),
+    #[error("it needs {0}, which has not come back")]
+    Needs(Identity),
+    #[error("it is held back until {0} is there, because it might make that anew")]
+    HeldBack(Identity),
+    #[error(
+        "a claim cannot get another volume, and undelete never deletes one. Its volume was {0}"
+    )]
+    OtherVolume(String),
+    #[error("the API server refused it: {0}")]
+    Refused(String),
+    #[error("no controller has taken it up. Check that kube-controller-manager runs")]
+    NoController,
+    #[error("the API server does not serve this definition: {0}")]
+    NotEstablished(String),
+    #[error("somebody has deleted it again")]
+    DeletedAgain,
+    #[error("the run has stopped: {0}")]
+    Stopped(String),
+}
+
+/// What is not as it was. The most harmful comes first.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
+pub(crate) enum Caution {
+    #[error(
+        "these were already being deleted, so the snapshot may lack what they held. Take an \
+         earlier one too"
+    )]
+    Leaving,
+    #[error(
+        "these claims get new, empty volumes, although their old ones still exist with the policy \
+         Delete. To save the data of one, first set its spec.persistentVolumeReclaimPolicy to \
+         Retain, and undelete the claim only then"
+    )]
+    DoomedVolume,
+    #[error("these claims get new, empty volumes, because the policy of their old ones was Delete")]
+    NewVolume,
+    #[error("these claims stay Pending, because other claims have taken their volumes")]
+    VolumeTaken,
+    #[error(
+        "these were made anew, with other contents than they had. Only --overwrite replaces them, \
+         and never a claim"
+    )]
+    MadeAnew,
+    #[error(
+        "Helm has moved on since these records, which stay as they are. `helm rollback` takes a \
+         release back"
+    )]
+    NewerRelease,
+    #[error(
+        "these Jobs had not ended in the snapshot, so they run again, even if they have ended \
+         since"
+    )]
+    RunsAgain,
+    #[error("these have no owner now, because theirs stays gone")]
+    OwnerGone,
+    #[error("these Secrets get new tokens, which their users outside the cluster need")]
+    NewToken,
+    #[error("these Services may get new load balancers, with other addresses")]
+    LoadBalancer,
+    #[error("these Services have another address or node port, because theirs was taken")]
+    OtherAddress,
+    #[error("the tokens that were issued for these accounts no longer work")]
+    OldTokens,
+    #[error(
+        "these definitions kept unknown fields in a way that v1 forbids, so their schemas say \
+         that now"
+    )]
+    Schema,
+    #[error("this version does not know {0}, so that is missing here")]
+    UnknownField(String),
+    #[error("the snapshot has none of these kinds that fits")]
+    NoSuchKind,
+    #[error("these exist, but wait for what has failed. The next run finishes them")]
+    Unfinished,
+}
+
+/// Each caution with its objects.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Cautions(BTreeMap<Caution, BTreeSet<String>>);
+
+impl Cautions {
+    pub(crate) fn add(&mut self, caution: Caution, object: impl fmt::Display) {
+        self.0
+            .entry(caution)
+            .or_default()
+            .insert(object.to_string());
+    }
+
+    /// The most harmful comes first.
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&Caution, &BTreeSet<String>)> {
+        self.0.iter()
+    }
+
+    pub(crate) fn extend(&mut self, Self(more): Self) {
+        for (caution, objects) in more {
+            self.0.entry(caution).or_default().extend(objects);
+        }
+    }
+}

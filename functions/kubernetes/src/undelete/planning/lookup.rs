@@ -1,0 +1,131 @@
+//! Finds in the cluster what corresponds to an object of the snapshot.
+
+use etcd_backup_etcd::files::Fault;
+use serde_json::Value;
+
+use crate::kinds::identity::Identity;
+use crate::undelete::api::{Address, Collection, Resource};
+use crate::undelete::catalog::{Catalog, ObjectId, SnapshotObject};
+use crate::undelete::cluster_state::{ClusterState, LiveObject, NotAskedYet};
+use crate::undelete::versions;
+
+/// Why something cannot be decided now.
+pub(super) enum Undecided {
+    /// The cluster must be asked first. The decision then begins again.
+    NotAskedYet,
+    /// The snapshot cannot be read.
+    Fault(Fault),
+}
+
+impl From<NotAskedYet> for Undecided {
+    fn from(_: NotAskedYet) -> Self {
+        Self::NotAskedYet
+    }
+}
+
+impl From<Fault> for Undecided {
+    fn from(fault: Fault) -> Self {
+        Self::Fault(fault)
+    }
+}
+
+/// Each lookup may cost a call, so a decision makes only those that it needs.
+pub(super) struct Lookup<'a> {
+    pub(super) catalog: &'a Catalog,
+    pub(super) cluster: &'a mut ClusterState,
+}
+
+impl Lookup<'_> {
+    /// The object's name for people. The cluster knows the kind of an encrypted one.
+    pub(super) fn identity(&mut self, id: ObjectId) -> Result<Identity, Undecided> {
+        let mut identity = self.catalog[id].identity.clone();
+        if !identity.kind.is_known()
+            && let Some(address) = self.address(id)?
+        {
+            identity.kind = address.collection.resource.kind;
+        }
+        Ok(identity)
+    }
+
+    /// Where the cluster has it, or would have it: in the stored version if it serves that, and
+    /// otherwise in the preferred one. `None` if it serves none.
+    pub(super) fn address(&mut self, id: ObjectId) -> Result<Option<Address>, Undecided> {
+        let Identity {
+            kind,
+            namespace,
+            name,
+        } = &self.catalog[id].identity;
+        let served = self.served_resources(id)?;
+        let stored_version = if versions::is_always_converted(kind) {
+            None
+        } else {
+            served.iter().position(|resource| resource.kind == *kind)
+        };
+        let Some(resource) = served.into_iter().nth(stored_version.unwrap_or(0)) else {
+            return Ok(None);
+        };
+        Ok(Some(Address {
+            collection: Collection {
+                resource,
+                namespace: namespace.clone(),
+            },
+            name: name.clone(),
+        }))
+    }
+
+    /// The object's resource in each version that the cluster serves, the preferred one first. If
+    /// its definition is gone, these are the versions that it serves when it is back.
+    fn served_resources(&mut self, id: ObjectId) -> Result<Vec<Resource>, Undecided> {
+        let SnapshotObject {
+            identity, folder, ..
+        } = &self.catalog[id];
+        let kind = &identity.kind;
+        let group = match &folder.group {
+            Some(group) => group.clone(),
+            None if kind.is_known() => versions::serving_group(kind).to_owned(),
+            None => self.cluster.group_of_resource(&folder.resource)?,
+        };
+        let mut served = Vec::new();
+        for resource in self.cluster.resources(&group)? {
+            let is_own = if kind.is_known() {
+                resource.kind.kind == kind.kind
+            } else {
+                resource.plural == folder.resource
+            };
+            if is_own {
+                served.push(resource.clone());
+            }
+        }
+        if served.is_empty()
+            && let Some(definition) = self.catalog.definition_of(id)
+        {
+            return Ok(self.catalog.defined_resources(definition)?.to_vec());
+        }
+        Ok(served)
+    }
+
+    /// The object of this name in the cluster, if there is one.
+    pub(super) fn live(&mut self, id: ObjectId) -> Result<Option<LiveObject>, Undecided> {
+        // It cannot exist without its containers, so a namespace that is gone costs one question.
+        for container in self.catalog.containers(id) {
+            if self.live(container)?.is_none() {
+                return Ok(None);
+            }
+        }
+        let Some(address) = self.address(id)? else {
+            return Ok(None);
+        };
+        Ok(self.cluster.live(&address)?)
+    }
+
+    /// The same with its contents, or `null`.
+    pub(super) fn live_contents(&mut self, id: ObjectId) -> Result<Value, Undecided> {
+        if self.live(id)?.is_none() {
+            return Ok(Value::Null);
+        }
+        let Some(address) = self.address(id)? else {
+            return Ok(Value::Null);
+        };
+        Ok(self.cluster.object(&address)?.clone())
+    }
+}

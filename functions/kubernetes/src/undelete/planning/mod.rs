@@ -1,0 +1,7 @@
+//! Makes the plan: which objects are written, and why the others are not.
+
+mod decide;
+mod lookup;
+pub(super) mod options;
+pub(super) mod planner;
+mod skip;

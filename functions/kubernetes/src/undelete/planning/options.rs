@@ -1,0 +1,14 @@
+//! What a plan depends on, besides the snapshot and the cluster.
+
+use jiff::Timestamp;
+
+/// What the person allows, and the time.
+#[derive(Debug, Clone, Copy)]
+pub struct Options {
+    /// Whether objects that have changed are replaced.
+    pub overwrite: bool,
+    /// Whether the snapshot may be of another cluster.
+    pub other_cluster: bool,
+    /// It decides whether a Job that has ended has expired.
+    pub now: Timestamp,
+}

@@ -1,0 +1,253 @@
+//! Finds all that must come back: what is requested and missing, and what belongs to it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem;
+
+use etcd_backup_etcd::files::Fault;
+
+use super::decide::{Decider, Decision};
+use super::lookup::{Lookup, Undecided};
+use super::options::Options;
+use crate::index::{Index, NoIndex};
+use crate::undelete::api::Question;
+use crate::undelete::catalog::{Catalog, ObjectId};
+use crate::undelete::cluster_state::ClusterState;
+use crate::undelete::outcome::{Caution, ObjectOutcome, Outcome};
+use crate::undelete::plan::{ClusterMatch, Plan};
+
+/// A plan in the making.
+pub struct Planner {
+    plan: Plan,
+    options: Options,
+    /// The objects that are still to be decided.
+    queue: Vec<Candidate>,
+    /// All that are or were in the queue, each with its strongest reason.
+    ever_queued: BTreeMap<ObjectId, Reason>,
+    /// Whether it is still unknown if the snapshot is of this cluster.
+    must_match_cluster: bool,
+}
+
+/// An object that may have to come back.
+#[derive(Debug, Clone, Copy)]
+struct Candidate {
+    id: ObjectId,
+    reason: Reason,
+}
+
+/// Why an object is a candidate. The stronger reason comes last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    /// Another object cannot exist without it. A namespace then comes without its other objects.
+    Prerequisite,
+    /// It is requested, or belongs to an object that comes back.
+    Wanted,
+}
+
+impl Planner {
+    /// Begins with the objects of an index. It reads the database again.
+    pub fn new(index: Index, options: Options) -> Result<Self, NoIndex> {
+        let mut plan = Plan::empty(Catalog::load(index)?);
+        let unmatched_kinds = plan.catalog.unmatched_kinds()?;
+        if plan.has_requested_objects() {
+            for word in unmatched_kinds {
+                plan.cautions.add(Caution::NoSuchKind, word);
+            }
+        }
+        let requested = plan.catalog.requested.clone();
+        let mut planner = Self {
+            plan,
+            options,
+            queue: Vec::new(),
+            ever_queued: BTreeMap::new(),
+            must_match_cluster: !options.other_cluster,
+        };
+        let mut containers = BTreeSet::new();
+        for id in requested {
+            planner.enqueue(id, Reason::Wanted);
+            containers.extend(planner.plan.catalog.containers(id));
+        }
+        // An earlier run may have finished the object, and not these.
+        for container in containers {
+            planner.enqueue(container, Reason::Prerequisite);
+        }
+        Ok(planner)
+    }
+
+    /// Decides all that can be decided, and returns what must be asked next. Without questions, the
+    /// plan is complete. It may read the database again.
+    pub fn advance(&mut self, cluster: &mut ClusterState) -> Result<Vec<Question>, NoIndex> {
+        if self.must_match_cluster {
+            match self.match_cluster(cluster) {
+                Ok(cluster_match) => {
+                    self.plan.cluster_match = cluster_match;
+                    self.must_match_cluster = false;
+                }
+                Err(Undecided::NotAskedYet) => {}
+                Err(Undecided::Fault(fault)) => return Err(fault.into()),
+            }
+        }
+        let mut waiting = Vec::new();
+        while !self.queue.is_empty() {
+            let mut coming_back = Vec::new();
+            for candidate in mem::take(&mut self.queue) {
+                match self.decide(candidate, cluster) {
+                    Ok(()) if self.is_created(candidate.id) => coming_back.push(candidate),
+                    Ok(()) => {}
+                    Err(Undecided::NotAskedYet) => waiting.push(candidate),
+                    Err(Undecided::Fault(fault)) => return Err(fault.into()),
+                }
+            }
+            // This may read the whole database, so it is done once for all of them.
+            self.load_related(&coming_back)?;
+            for candidate in coming_back {
+                self.enqueue_related(candidate)?;
+            }
+        }
+        self.queue = waiting;
+        Ok(cluster.take_questions())
+    }
+
+    /// The plan, when there are no more questions. Only now is it known which owners stay gone.
+    #[must_use]
+    pub fn into_plan(self) -> Plan {
+        let mut plan = self.plan;
+        let mut coming_back: BTreeSet<ObjectId> = plan.writes.keys().copied().collect();
+        // What fails now may come back with the next run, and must then become the owner.
+        coming_back.extend(plan.unwritten.keys().filter(|id| plan.has_failed(**id)));
+        for (id, write) in &mut plan.writes {
+            write
+                .owners
+                .retain(|owner| owner.live_uid.is_some() || coming_back.contains(&owner.id));
+            let loses_an_owner = write.owners.len() < plan.catalog[*id].owners.len();
+            if write.action.creates() && loses_an_owner {
+                plan.cautions.add(Caution::OwnerGone, &write.identity);
+            }
+        }
+        plan
+    }
+
+    /// A cluster has no id of its own. The uid of `kube-system` is the usual one.
+    fn match_cluster(&self, cluster: &mut ClusterState) -> Result<ClusterMatch, Undecided> {
+        let catalog = &self.plan.catalog;
+        let Some(kube_system) = catalog.namespace("kube-system") else {
+            return Ok(ClusterMatch::Unknown);
+        };
+        let stored_uid = &catalog[kube_system].uid;
+        if stored_uid.is_empty() {
+            return Ok(ClusterMatch::Unknown);
+        }
+        let mut lookup = Lookup { catalog, cluster };
+        Ok(match lookup.live(kube_system)? {
+            Some(live) if live.uid == *stored_uid => ClusterMatch::Same,
+            _ => ClusterMatch::Other,
+        })
+    }
+
+    /// Decides about a candidate, and notes that in the plan.
+    fn decide(
+        &mut self,
+        Candidate { id, reason }: Candidate,
+        cluster: &mut ClusterState,
+    ) -> Result<(), Undecided> {
+        // It is in the queue again, for a stronger reason.
+        if self.plan.writes.contains_key(&id) {
+            return Ok(());
+        }
+        let mut decider = Decider::new(&self.plan.catalog, cluster, self.options, id)?;
+        let decision = decider.decide()?;
+        let Decider {
+            identity, cautions, ..
+        } = decider;
+        self.plan.cautions.extend(cautions);
+        match decision {
+            Decision::Write(write) => {
+                self.plan.writes.insert(id, *write);
+            }
+            // Nobody has asked for it, so the report does not name it.
+            Decision::NoWrite(Outcome::Existing) if reason == Reason::Prerequisite => {}
+            Decision::NoWrite(outcome) => {
+                self.plan
+                    .unwritten
+                    .insert(id, ObjectOutcome { identity, outcome });
+            }
+        }
+        Ok(())
+    }
+
+    fn is_created(&self, id: ObjectId) -> bool {
+        self.plan
+            .writes
+            .get(&id)
+            .is_some_and(|write| write.action.creates())
+    }
+
+    /// Whether it comes with what it had owned or contained.
+    fn brings_its_objects(&self, Candidate { id, reason }: Candidate) -> bool {
+        reason == Reason::Wanted || !self.plan.catalog[id].is("namespaces")
+    }
+
+    /// Makes sure that the catalog has all that belongs to these objects.
+    fn load_related(&mut self, coming_back: &[Candidate]) -> Result<(), NoIndex> {
+        let mut ids = Vec::new();
+        for candidate in coming_back {
+            if self.brings_its_objects(*candidate) {
+                ids.push(candidate.id);
+            }
+        }
+        self.plan.catalog.load_namespaces_reached_by(&ids)
+    }
+
+    /// Enqueues all that belongs to an object that comes back, and notes in its write what a later
+    /// run would find only through it.
+    fn enqueue_related(&mut self, candidate: Candidate) -> Result<(), Fault> {
+        let id = candidate.id;
+        let catalog = &self.plan.catalog;
+        let mut dependents = Vec::new();
+        let mut contents = Vec::new();
+        if self.brings_its_objects(candidate) {
+            dependents = catalog.dependents(id)?;
+            contents = catalog.contents(id).to_vec();
+        }
+        let mut prerequisites: Vec<ObjectId> = catalog.containers(id).collect();
+        if let Some(volume) = &self.plan.writes[&id].volume {
+            prerequisites.push(volume.id);
+        }
+
+        // It always waits for its dependents, and a namespace for its default account.
+        let mut brings = dependents.clone();
+        brings.extend(catalog.default_account(id));
+        for brought in &brings {
+            self.enqueue(*brought, Reason::Wanted);
+        }
+        // It waits for these only if nothing else has led to them.
+        for content in contents {
+            if self.enqueue(content, Reason::Wanted) {
+                brings.push(content);
+            }
+        }
+        for prerequisite in prerequisites {
+            if self.enqueue(prerequisite, Reason::Prerequisite) {
+                brings.push(prerequisite);
+            }
+        }
+        if let Some(write) = self.plan.writes.get_mut(&id) {
+            write.dependents.extend(dependents);
+            write.brings.extend(brings);
+        }
+        Ok(())
+    }
+
+    /// Enqueues an object, unless it was there before for a reason as strong. Returns whether it
+    /// has.
+    fn enqueue(&mut self, id: ObjectId, reason: Reason) -> bool {
+        let is_new = self
+            .ever_queued
+            .get(&id)
+            .is_none_or(|before| *before < reason);
+        if is_new {
+            self.ever_queued.insert(id, reason);
+            self.queue.push(Candidate { id, reason });
+        }
+        is_new
+    }
+}

@@ -1,0 +1,140 @@
+//! Why an object need not come back.
+
+use etcd_backup_etcd::files::Fault;
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::lookup::{Lookup, Undecided};
+use crate::decoding::metadata::Owner;
+use crate::decoding::stored::Stored;
+use crate::json::items;
+use crate::kinds::identity::Identity;
+use crate::kinds::origin::{has_ended, is_always_of_cluster, is_automatic};
+use crate::kinds::table::Rule;
+use crate::manifest::clean::is_retained;
+use crate::undelete::catalog::{Catalog, ObjectId, SnapshotObject};
+use crate::undelete::outcome::SkipReason;
+
+/// Why it need not come back, whatever the cluster has.
+pub(super) fn never_needed(
+    catalog: &Catalog,
+    id: ObjectId,
+    identity: &Identity,
+    now: Timestamp,
+) -> Result<Option<SkipReason>, Fault> {
+    if is_always_of_cluster(identity) {
+        return Ok(Some(SkipReason::Automatic));
+    }
+    if is_pod_of_built_in_controller(&catalog[id]) {
+        return Ok(Some(SkipReason::Owned));
+    }
+    // Such as a Pod's ephemeral claim, and what a network plugin notes about a Pod or a node.
+    if has_only_owners_that_stay_gone(catalog, id, now)? && !catalog.is_requested_by_name(id) {
+        return Ok(Some(SkipReason::Owned));
+    }
+    if is_expired_job(catalog, id, now)? {
+        return Ok(Some(SkipReason::Expired));
+    }
+
+    // Only these kinds have reasons in their contents, so no other object is read here.
+    let kind = &identity.kind;
+    if !(kind.is(Rule::PartlyOfCluster) || kind.is(Rule::Transient)) {
+        return Ok(None);
+    }
+    let Ok(Stored { object, .. }) = catalog.read(id)? else {
+        return Ok(None);
+    };
+    let is_of_cron_job = catalog[id]
+        .owners
+        .iter()
+        .any(|owner| owner.kind().built_in() == "CronJob");
+    Ok(match kind.built_in() {
+        "Pod" if has_ended(kind, &object) => Some(SkipReason::Ended),
+        "Job" if is_of_cron_job && !has_ended(kind, &object) => Some(SkipReason::Owned),
+        _ if is_automatic(kind, &object) => Some(SkipReason::Automatic),
+        _ => None,
+    })
+}
+
+/// Why a missing object is right to be missing, unless somebody asks for it by name.
+pub(super) fn gone_on_purpose(
+    lookup: &mut Lookup<'_>,
+    id: ObjectId,
+) -> Result<Option<SkipReason>, Undecided> {
+    let catalog = lookup.catalog;
+    let object = &catalog[id];
+    if catalog.is_requested_by_name(id) {
+        return Ok(None);
+    }
+    if object.is("persistentvolumes") {
+        if is_retained(&catalog.read_or_null(id)?) {
+            return Ok(None);
+        }
+        return Ok(Some(SkipReason::DiskDeleted));
+    }
+    if !object.identity.kind.is(Rule::Transient) {
+        return Ok(None);
+    }
+    // Its controller makes and deletes such objects as it goes. That explains this one only if the
+    // controller is still at work, and has not itself just come back.
+    let controller = object.owners.iter().find(|owner| owner.is_controller());
+    let Some(controller) = controller.and_then(|owner| catalog.owner(owner)) else {
+        return Ok(None);
+    };
+    Ok(match lookup.live(controller)? {
+        Some(live) if !live.is_leaving && !live.is_being_created() => Some(SkipReason::Owned),
+        _ => None,
+    })
+}
+
+/// Whether it has owners, and none of them ever comes back.
+fn has_only_owners_that_stay_gone(
+    catalog: &Catalog,
+    id: ObjectId,
+    now: Timestamp,
+) -> Result<bool, Fault> {
+    let owners = &catalog[id].owners;
+    let mut all_stay_gone = !owners.is_empty();
+    for owner in owners {
+        all_stay_gone &= stays_gone(catalog, owner, now)?;
+    }
+    Ok(all_stay_gone)
+}
+
+fn stays_gone(catalog: &Catalog, owner: &Owner, now: Timestamp) -> Result<bool, Fault> {
+    if owner.kind().is(Rule::OfCluster) {
+        return Ok(true);
+    }
+    let Some(id) = catalog.owner(owner) else {
+        return Ok(false);
+    };
+    Ok(is_pod_of_built_in_controller(&catalog[id]) || is_expired_job(catalog, id, now)?)
+}
+
+fn is_pod_of_built_in_controller(object: &SnapshotObject) -> bool {
+    let is_built_in_controller = |owner: &Owner| owner.is_controller() && !owner.kind().is_custom();
+    object.is("pods") && object.owners.iter().any(is_built_in_controller)
+}
+
+/// Whether it is a Job that Kubernetes would delete again at once.
+fn is_expired_job(catalog: &Catalog, id: ObjectId, now: Timestamp) -> Result<bool, Fault> {
+    if !catalog[id].is("jobs") {
+        return Ok(false);
+    }
+    let job = catalog.read_or_null(id)?;
+    let Some(seconds_to_live) = job["spec"]["ttlSecondsAfterFinished"].as_i64() else {
+        return Ok(false);
+    };
+    Ok(end_of_job(&job).is_some_and(|end| now.duration_since(end).as_secs() >= seconds_to_live))
+}
+
+/// When a Job has completed, or has failed for good.
+fn end_of_job(job: &Value) -> Option<Timestamp> {
+    let end = items(&job["status"]["conditions"])
+        .iter()
+        .find(|condition| {
+            let is_end = condition["type"] == "Complete" || condition["type"] == "Failed";
+            is_end && condition["status"] == "True"
+        })?;
+    end["lastTransitionTime"].as_str()?.parse().ok()
+}

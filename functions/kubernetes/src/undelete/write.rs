@@ -1,0 +1,143 @@
+//! What the plan says about an object that is written.
+
+use super::api::{Address, Permission};
+use super::catalog::ObjectId;
+use super::outcome::Outcome;
+use crate::kinds::identity::Identity;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Action {
+    Create,
+    /// Creates it, or else replaces the one that Kubernetes has just made.
+    TakeOver,
+    /// An earlier run has created it.
+    FinishCreating,
+    Replace,
+    /// An earlier run has replaced it.
+    FinishReplacing,
+}
+
+impl Action {
+    /// Whether the object comes back as a new one, in this run or in an earlier one.
+    pub(crate) fn creates(self) -> bool {
+        matches!(self, Self::Create | Self::TakeOver | Self::FinishCreating)
+    }
+
+    /// Whether an earlier run has written the object, and left it with our mark.
+    pub(crate) fn only_finishes(self) -> bool {
+        matches!(self, Self::FinishCreating | Self::FinishReplacing)
+    }
+
+    /// Whether it may write over an object that is not ours.
+    pub(crate) fn may_replace(self) -> bool {
+        matches!(self, Self::Replace | Self::TakeOver)
+    }
+
+    /// What becomes of the object if all goes well.
+    pub(crate) fn outcome(self) -> Outcome {
+        if self.creates() {
+            Outcome::Created
+        } else {
+            Outcome::Replaced
+        }
+    }
+
+    /// The verbs of the calls that send the whole object.
+    fn verbs(self) -> &'static [&'static str] {
+        match self {
+            Self::Create => &["create"],
+            Self::TakeOver => &["create", "update"],
+            Self::Replace => &["update"],
+            Self::FinishCreating | Self::FinishReplacing => &[],
+        }
+    }
+}
+
+/// An object that is written.
+#[derive(Debug, Clone)]
+pub(crate) struct PlannedWrite {
+    pub(crate) identity: Identity,
+    pub(crate) address: Address,
+    pub(crate) action: Action,
+    /// Its uid in the cluster, as soon as it exists.
+    pub(crate) uid: Option<String>,
+    pub(crate) owners: Vec<PlannedOwner>,
+    /// Whether a claim names its old volume.
+    pub(crate) keeps_volume: bool,
+    /// That volume, if it is to be bound to the claim.
+    pub(crate) volume: Option<VolumeToBind>,
+    /// What must be there first, because this object would make it anew.
+    pub(crate) dependents: Vec<ObjectId>,
+    /// What must be finished first, because a later run finds it only through this object.
+    pub(crate) brings: Vec<ObjectId>,
+}
+
+/// An owner that the object gets again.
+#[derive(Debug, Clone)]
+pub(crate) struct PlannedOwner {
+    pub(crate) id: ObjectId,
+    /// The version in which the cluster serves it.
+    pub(crate) api_version: String,
+    /// Its uid, if the cluster had it when the plan was made, and was not deleting it.
+    pub(crate) live_uid: Option<String>,
+}
+
+/// The retained volume of a claim.
+#[derive(Debug, Clone)]
+pub(crate) struct VolumeToBind {
+    pub(crate) id: ObjectId,
+    pub(crate) address: Address,
+}
+
+impl PlannedWrite {
+    /// A write that depends on no other object yet.
+    pub(crate) fn new(
+        identity: Identity,
+        address: Address,
+        action: Action,
+        uid: Option<String>,
+    ) -> Self {
+        Self {
+            identity,
+            address,
+            action,
+            uid,
+            owners: Vec::new(),
+            keeps_volume: true,
+            volume: None,
+            dependents: Vec::new(),
+            brings: Vec::new(),
+        }
+    }
+
+    /// What its calls may need.
+    pub(crate) fn permissions(&self) -> Vec<Permission> {
+        let collection = &self.address.collection;
+        let mut permissions = vec![collection.permission("get"), collection.permission("patch")];
+        for verb in self.action.verbs() {
+            permissions.push(collection.permission(verb));
+        }
+
+        let kind = &self.identity.kind;
+        let may_get_status = kind.is_custom() || matches!(kind.built_in(), "Job" | "StatefulSet");
+        if self.action.creates() && collection.resource.has_status && may_get_status {
+            permissions.push(Permission {
+                subresource: Some("status"),
+                ..collection.permission("patch")
+            });
+        }
+        match kind.built_in() {
+            "ClusterRole" | "Role" => permissions.push(collection.permission("escalate")),
+            "ClusterRoleBinding" | "RoleBinding" => permissions.push(Permission {
+                resource: "clusterroles".to_owned(),
+                ..collection.permission("bind")
+            }),
+            _ => {}
+        }
+        if let Some(volume) = &self.volume {
+            permissions.push(volume.address.collection.permission("get"));
+            permissions.push(volume.address.collection.permission("patch"));
+        }
+        permissions
+    }
+}
