@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use etcd_backup_core::contract::advice::about;
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::Event;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_kubernetes::Keys;
@@ -13,7 +14,6 @@ use serde_json::Value;
 use super::flags::{When, Which, any_text, text, trimmed};
 use super::saved;
 use crate::operations::Stopped;
-use etcd_backup_core::contract::fields::flag;
 
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None)]
@@ -81,15 +81,16 @@ pub(super) fn keys(path: Option<&Path>) -> Result<Keys, Stopped> {
     // Somebody may have given the file's contents, or a key, instead of its name.
     let file =
         File::open(path).map_err(|error| wrong(format!("the file cannot be opened: {error}")))?;
-    let read = saved::read_text(file).and_then(|text| {
-        let yaml = serde_saphyr::from_str::<Value>(&text).map_err(|error| {
-            let line = error
-                .location()
-                .map(|at| format!(" (line {})", at.line()))
-                .unwrap_or_default();
-            format!("is neither YAML nor JSON{line}")
-        });
-        Keys::of(&yaml?)
-    });
-    read.map_err(|why| wrong(format!("{}: {why}", path.display())))
+    read_keys(file).map_err(|why| wrong(format!("{}: {why}", path.display())))
+}
+
+fn read_keys(file: File) -> Result<Keys, String> {
+    let text = saved::read_text(file)?;
+    // The parser's own message would show the lines around the mistake.
+    let configuration: Value =
+        serde_saphyr::from_str(&text).map_err(|error| match error.location() {
+            Some(location) => format!("is neither YAML nor JSON (line {})", location.line()),
+            None => "is neither YAML nor JSON".to_owned(),
+        })?;
+    Keys::of(&configuration)
 }

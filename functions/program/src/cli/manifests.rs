@@ -26,7 +26,8 @@ impl<W: Write> Manifests<W> {
     }
 
     pub(super) fn add(&mut self, object: &Map<String, Value>) -> io::Result<()> {
-        let is_first = std::mem::take(&mut self.is_empty);
+        let is_first = self.is_empty;
+        self.is_empty = false;
         match self.format {
             Format::Yaml => match serde_saphyr::to_string(object) {
                 // Every character of YAML can belong to a value, also its last line ends.
@@ -35,11 +36,13 @@ impl<W: Write> Manifests<W> {
                 Err(_) => writeln!(self.into, "---\n{}", serde_json::to_string(object)?),
             },
             Format::Json => {
-                self.into
-                    .write_all(if is_first { LIST } else { "," }.as_bytes())?;
-                serde_json::to_string_pretty(object)?
-                    .split('\n')
-                    .try_for_each(|line| write!(self.into, "\n    {line}"))
+                let before = if is_first { LIST } else { "," };
+                self.into.write_all(before.as_bytes())?;
+                // The object is indented as it would be if the whole list were written at once.
+                for line in serde_json::to_string_pretty(object)?.split('\n') {
+                    write!(self.into, "\n    {line}")?;
+                }
+                Ok(())
             }
         }
     }

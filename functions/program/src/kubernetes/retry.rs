@@ -8,6 +8,7 @@ use std::time::Duration;
 use etcd_backup_kubernetes::undelete::Refused;
 use kube::client::AuthError;
 
+/// How long it may take to connect.
 pub(super) const CONNECTING: Duration = Duration::from_secs(10);
 /// The API server itself gives up after a minute.
 pub(super) const ANSWERING: Duration = Duration::from_secs(75);
@@ -20,6 +21,11 @@ const LAG: Duration = Duration::from_secs(10);
 /// For what is hardly going to pass: a webhook without a server, or a cluster that has never
 /// answered.
 const MOMENT: Duration = Duration::from_secs(2);
+
+/// "Too Many Requests", "Bad Gateway" and "Service Unavailable".
+const BUSY: [u16; 3] = [429, 502, 503];
+/// From this status on, the fault is the server's.
+const SERVER_ERROR: u16 = 500;
 
 /// What the admission plugins `ResourceQuota`, `Priority`, `ServiceAccount` and `RuntimeClass` say
 /// while they lag.
@@ -39,51 +45,65 @@ pub(crate) enum Failure {
     Down(String),
 }
 
-/// How long to go on trying. `has_answered`: whether the server has ever answered.
-pub(super) fn patience(failure: &Failure, is_create: bool, has_answered: bool) -> Duration {
-    let Failure::Refused(Refused { code, message, .. }) = failure else {
-        return if has_answered { OUTAGE } else { MOMENT };
-    };
-    match code {
-        500.. if message.contains("webhook") => MOMENT,
-        429 | 502 | 503 => OUTAGE,
-        500.. => ERROR,
-        403 if LAGGING.iter().any(|words| message.contains(words)) => LAG,
-        // A definition that is established is not yet served by every API server.
-        404 if is_create => LAG,
-        _ => Duration::ZERO,
-    }
+/// What a request does, as far as its retries depend on that.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RequestKind {
+    /// It creates an object.
+    Create,
+    Other,
 }
 
 /// The pause before the next attempt. It is random, so that the calls of a wave do not come back
 /// together.
-pub(super) fn pause(attempts: u32) -> Duration {
-    Duration::from_millis(100 << attempts.min(5)).mul_f64(0.5 + fastrand::f64())
+pub(super) fn pause(retries: u32) -> Duration {
+    const FIRST: Duration = Duration::from_millis(100);
+    const MOST_DOUBLINGS: u32 = 5;
+    let mean = FIRST * 2_u32.pow(retries.min(MOST_DOUBLINGS));
+    mean.mul_f64(0.5 + fastrand::f64())
 }
 
 impl Failure {
-    /// What it means when the patience is over.
-    pub(super) fn at_last(self) -> Self {
-        match self {
-            Self::Refused(Refused { code: 401, .. }) => {
-                Self::Down("it does not accept your credentials. They may have expired".to_owned())
-            }
-            Self::Refused(Refused {
-                code: code @ (429 | 502 | 503),
-                message,
-                ..
-            }) if !message.contains("webhook") => {
-                Self::Down(format!("it keeps responding with {code}: {message}"))
-            }
-            other => other,
+    /// How long to go on trying. `has_answered`: whether the server has ever answered.
+    pub(super) fn patience(&self, kind: RequestKind, has_answered: bool) -> Duration {
+        let Self::Refused(refused) = self else {
+            return if has_answered { OUTAGE } else { MOMENT };
+        };
+        let is_lagging = || LAGGING.iter().any(|words| refused.message.contains(words));
+        match refused.code {
+            SERVER_ERROR.. if is_about_webhook(refused) => MOMENT,
+            code if BUSY.contains(&code) => OUTAGE,
+            SERVER_ERROR.. => ERROR,
+            Refused::FORBIDDEN if is_lagging() => LAG,
+            // A definition that is established is not yet served by every API server.
+            Refused::NOT_FOUND if kind == RequestKind::Create => LAG,
+            _ => Duration::ZERO,
         }
     }
+
+    /// A refusal that every other call would get too means that the server is down for us.
+    pub(super) fn after_giving_up(self) -> Self {
+        let Self::Refused(refused) = &self else {
+            return self;
+        };
+        let Refused { code, message, .. } = refused;
+        if *code == Refused::UNAUTHORIZED {
+            Self::Down("it does not accept your credentials. They may have expired".to_owned())
+        } else if BUSY.contains(code) && !is_about_webhook(refused) {
+            Self::Down(format!("it keeps responding with {code}: {message}"))
+        } else {
+            self
+        }
+    }
+}
+
+fn is_about_webhook(refused: &Refused) -> bool {
+    refused.message.contains("webhook")
 }
 
 impl From<kube::Error> for Failure {
     fn from(error: kube::Error) -> Self {
         let kube::Error::Api(status) = error else {
-            return Self::Down(told(&error));
+            return Self::Down(with_causes(&error));
         };
         let fields = status
             .details
@@ -99,29 +119,28 @@ impl From<kube::Error> for Failure {
     }
 }
 
-/// An error with its causes. That of a plugin for credentials would have the plugin's output, and
-/// so perhaps a token.
-pub(super) fn told(error: &(dyn Error + 'static)) -> String {
+/// An error in words, with its last causes.
+pub(super) fn with_causes(error: &(dyn Error + 'static)) -> String {
+    const MOST_TOLD: usize = 2;
     let chain = || iter::successors(Some(error), |error| (*error).source());
-    match chain().find_map(|error| error.downcast_ref()) {
-        Some(AuthError::AuthExecRun { out, .. }) => {
-            return format!(
-                "the kubeconfig's plugin for credentials has failed ({})",
-                out.status
-            );
-        }
-        Some(AuthError::AuthExecStart(error)) => {
-            return format!(
-                "the kubeconfig's plugin for credentials (`exec`) does not start: {error}"
-            );
-        }
-        Some(AuthError::AuthExecParse(_)) => {
-            return "the kubeconfig's plugin for credentials has printed no credentials".to_owned();
-        }
-        _ => {}
+    let of_credentials = chain().find_map(|error| error.downcast_ref::<AuthError>());
+    if let Some(words) = of_credentials.and_then(plugin_failure) {
+        return words;
     }
     // Some errors repeat their cause, and some hide it.
     let mut words: Vec<String> = chain().map(ToString::to_string).collect();
     words.dedup_by(|cause, error| error.contains(cause.as_str()));
-    words.split_off(words.len().saturating_sub(2)).join(": ")
+    words[words.len().saturating_sub(MOST_TOLD)..].join(": ")
+}
+
+/// Our own words for the failure of a plugin for credentials. Those of `kube` would have the
+/// plugin's output, and so perhaps a token.
+fn plugin_failure(error: &AuthError) -> Option<String> {
+    let what = match error {
+        AuthError::AuthExecRun { out, .. } => format!("has failed ({})", out.status),
+        AuthError::AuthExecStart(error) => format!("(`exec`) does not start: {error}"),
+        AuthError::AuthExecParse(_) => "has printed no credentials".to_owned(),
+        _ => return None,
+    };
+    Some(format!("the kubeconfig's plugin for credentials {what}"))
 }

@@ -26,58 +26,56 @@ use super::retry::CONNECTING;
 /// It runs the kubeconfig's plugin for credentials, if that has one.
 pub(super) fn client(config: &Config) -> Result<Client, BoxError> {
     let mut tls = config.rustls_client_config()?;
-    if let Some(roots) = config
-        .root_cert
-        .as_ref()
-        .filter(|_| !config.accept_invalid_certs)
+    if !config.accept_invalid_certs
+        && let Some(roots) = &config.root_cert
     {
-        tls.dangerous()
-            .set_certificate_verifier(Arc::new(Trusted::of(roots)?));
+        let verifier = Arc::new(KubectlVerifier::of(roots)?);
+        tls.dangerous().set_certificate_verifier(verifier);
     }
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
     tcp.set_connect_timeout(Some(CONNECTING));
-    let Some(proxy) = &config.proxy_url else {
-        return over(tcp, tls, config);
+    match &config.proxy_url {
+        Some(proxy) => client_behind(proxy, tcp, tls, config),
+        None => client_over(tcp, tls, config),
+    }
+}
+
+/// Reaches the API server through a proxy, of SOCKS or of HTTP.
+fn client_behind(
+    proxy: &Uri,
+    tcp: HttpConnector,
+    tls: ClientConfig,
+    config: &Config,
+) -> Result<Client, BoxError> {
+    let matcher = Matcher::builder().all(proxy.to_string()).build();
+    let Some(proxy) = matcher.intercept(&config.cluster_url) else {
+        return Err(
+            "the address of the proxy must begin with http://, https:// or socks5://".into(),
+        );
     };
-    let proxy = Matcher::builder()
-        .all(proxy.to_string())
-        .build()
-        .intercept(&config.cluster_url);
-    let proxy =
-        proxy.ok_or("the address of the proxy must begin with http://, https:// or socks5://")?;
-    if proxy
-        .uri()
-        .scheme_str()
-        .is_some_and(|scheme| scheme.starts_with("socks"))
-    {
-        let socks = SocksV5::new(proxy.uri().clone(), tcp);
-        let socks = proxy
-            .raw_auth()
-            .into_iter()
-            .fold(socks, |it, (user, word)| {
-                it.with_auth(user.into(), word.into())
-            });
-        return over(socks, tls, config);
+    let scheme = proxy.uri().scheme_str().unwrap_or_default();
+    if scheme.starts_with("socks") {
+        let mut socks = SocksV5::new(proxy.uri().clone(), tcp);
+        if let Some((user, password)) = proxy.raw_auth() {
+            socks = socks.with_auth(user.into(), password.into());
+        }
+        return client_over(socks, tls, config);
     }
     let to_proxy = HttpsConnectorBuilder::new()
         .with_tls_config(tls.clone())
         .https_or_http()
         .enable_http1();
-    let tunnel = Tunnel::new(proxy.uri().clone(), to_proxy.wrap_connector(tcp));
-    over(
-        proxy
-            .basic_auth()
-            .cloned()
-            .into_iter()
-            .fold(tunnel, Tunnel::with_auth),
-        tls,
-        config,
-    )
+    let mut tunnel = Tunnel::new(proxy.uri().clone(), to_proxy.wrap_connector(tcp));
+    if let Some(credentials) = proxy.basic_auth() {
+        tunnel = tunnel.with_auth(credentials.clone());
+    }
+    client_over(tunnel, tls, config)
 }
 
-fn over<C>(connector: C, tls: ClientConfig, config: &Config) -> Result<Client, BoxError>
+/// Adds TLS, the credentials and the headers to a connection that reaches the API server.
+fn client_over<C>(connector: C, tls: ClientConfig, config: &Config) -> Result<Client, BoxError>
 where
     C: Service<Uri, Future: Send, Error: Into<BoxError>> + Clone + Send + Sync + 'static,
     C::Response: Connection + Read + Write + Send + Unpin,
@@ -99,24 +97,18 @@ where
     Ok(Client::new(service, &config.default_namespace))
 }
 
-/// The kubeconfig's authorities. Go also takes one of them as the server's own certificate, which
-/// is what `openssl req -x509` makes. rustls refuses that.
+/// Trusts the kubeconfig's authorities. Go also takes one of them as the server's own certificate,
+/// which is what `openssl req -x509` makes. rustls refuses that.
 #[derive(Debug)]
-struct Trusted {
+struct KubectlVerifier {
     roots: Vec<CertificateDer<'static>>,
     usual: Arc<WebPkiServerVerifier>,
 }
 
-impl Trusted {
+impl KubectlVerifier {
     fn of(roots: &[Vec<u8>]) -> Result<Self, BoxError> {
-        let (roots, mut store) = (
-            roots
-                .iter()
-                .cloned()
-                .map(CertificateDer::from)
-                .collect::<Vec<_>>(),
-            RootCertStore::empty(),
-        );
+        let roots: Vec<_> = roots.iter().cloned().map(CertificateDer::from).collect();
+        let mut store = RootCertStore::empty();
         store.add_parsable_certificates(roots.clone());
         Ok(Self {
             roots,
@@ -125,7 +117,7 @@ impl Trusted {
     }
 }
 
-impl ServerCertVerifier for Trusted {
+impl ServerCertVerifier for KubectlVerifier {
     fn verify_server_cert(
         &self,
         own: &CertificateDer<'_>,

@@ -6,13 +6,15 @@ use std::mem;
 
 use etcd_backup_core::contract::advice::{Remedy, switch};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::Source;
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::model::reading::WhichSnapshot;
 use etcd_backup_core::text;
 use etcd_backup_kubernetes::undelete::{
-    End, Permission, Plan, Refused, Report, Run, Sameness, Seen, Survey, Terms, Turn,
+    ClusterMatch, ClusterState, Options, Permission, Plan, Planner, ReadyObject, ReconcileResult,
+    Refused, Report, Scheduler,
 };
 use futures::{StreamExt, stream};
 
@@ -20,7 +22,6 @@ use crate::blocks::blocking;
 use crate::kubernetes::{AT_ONCE, Cluster, Failure};
 use crate::operations::objects::{Failed, Opened, Read, Reader, Searched};
 use crate::operations::sink::{Progress, Sink};
-use etcd_backup_core::contract::fields::flag;
 
 /// The most permissions that a refusal names.
 const MOST_NAMED: usize = 30;
@@ -28,8 +29,9 @@ const MOST_NAMED: usize = 30;
 /// One `undelete` in one cluster.
 pub(crate) struct Undeletion<'a> {
     cluster: &'a Cluster,
-    seen: Seen,
-    terms: Terms,
+    /// What the cluster has answered, for all snapshots of a search.
+    state: ClusterState,
+    options: Options,
     sink: &'a dyn Sink,
 }
 
@@ -42,22 +44,36 @@ pub(crate) struct Proposal {
     pub(crate) doubts: Vec<Warning>,
 }
 
+/// How many objects of a plan have had their first call.
+struct WriteCounter {
+    begun: Cell<usize>,
+    total: usize,
+}
+
+/// How a batch of objects has ended.
+#[derive(Default)]
+struct BatchResult {
+    results: Vec<ReconcileResult>,
+    /// Why no other object can be written.
+    stopped: Option<String>,
+}
+
 impl<'a> Undeletion<'a> {
     /// Makes the first calls, so that a cluster that cannot be reached costs no download.
     pub(crate) async fn begin(
         cluster: &'a Cluster,
-        terms: Terms,
+        options: Options,
         sink: &'a dyn Sink,
     ) -> Result<Self, Failed> {
         sink.progress(Progress::Doing("Connecting to Kubernetes"));
-        let seen = cluster
-            .introduce()
+        let state = cluster
+            .discover()
             .await
-            .map_err(|failure| not_asked(cluster, failure))?;
+            .map_err(|failure| unanswered(cluster, failure))?;
         Ok(Self {
             cluster,
-            seen,
-            terms,
+            state,
+            options,
             sink,
         })
     }
@@ -69,204 +85,227 @@ impl<'a> Undeletion<'a> {
         file: Option<Opened>,
         which: Option<WhichSnapshot>,
     ) -> Result<Proposal, Failed> {
-        self.plan(reader.read(file, which, |_| true).await?).await
+        let read = reader.read(file, which, |_| true).await?;
+        self.plan(read).await
     }
 
     /// The plan for the newest recovery point that has something that the cluster lacks. If none
-    /// has, it is that for the newest one that has anything that is asked for.
+    /// has, it is that for the newest one that has anything that is asked for, or else for the
+    /// newest one.
     pub(crate) async fn search(
         &mut self,
         reader: &Reader<'_>,
         which: WhichSnapshot,
     ) -> Result<Proposal, Failed> {
-        let mut best: Option<Proposal> = None;
+        let mut fallback: Option<Proposal> = None;
         let judge = async |read| {
             let proposal = self.plan(read).await?;
-            if proposal.plan.is_worth_it() {
+            if proposal.plan.has_something_missing() {
                 return Ok(Some(proposal));
             }
-            if best
-                .as_ref()
-                .is_none_or(|best| proposal.plan.fits() && !best.plan.fits())
-            {
-                best = Some(proposal);
+            let is_better = match &fallback {
+                Some(newer) => {
+                    proposal.plan.has_requested_objects() && !newer.plan.has_requested_objects()
+                }
+                None => true,
+            };
+            if is_better {
+                fallback = Some(proposal);
             }
             Ok(None)
         };
         match reader.search(which, judge).await? {
             Searched::Found(proposal) => Ok(proposal),
-            Searched::NotFound(refusal) => best.ok_or(refusal.into()),
+            Searched::NotFound(refusal) => fallback.ok_or(refusal.into()),
         }
     }
 
-    async fn plan(
-        &mut self,
-        Read {
+    /// Passes the planner's questions to the cluster, until it has no more.
+    async fn plan(&mut self, read: Read) -> Result<Proposal, Failed> {
+        let Read {
             index,
             source,
             warnings,
-        }: Read,
-    ) -> Result<Proposal, Failed> {
-        let terms = self.terms;
+        } = read;
+        let options = self.options;
         self.sink
             .progress(Progress::Doing("Comparing the snapshot with the cluster"));
-        let mut survey = blocking(move || Survey::new(index, terms)).await??;
+        let mut planner = blocking(move || Planner::new(index, options)).await??;
         loop {
-            let mut seen = mem::take(&mut self.seen);
+            // The planner reads the database, so it works on another thread, which must own both.
+            let mut state = mem::take(&mut self.state);
             let questions;
-            (questions, survey, self.seen) =
-                blocking(move || (survey.questions(&mut seen), survey, seen)).await?;
-            match questions? {
-                none if none.is_empty() => {
-                    return Ok(Proposal {
-                        plan: survey.plan(),
-                        source,
-                        doubts: warnings,
-                    });
-                }
-                some => {
-                    self.cluster
-                        .ask(some, &mut self.seen)
-                        .await
-                        .map_err(|failure| not_asked(self.cluster, failure))?;
-                }
+            (questions, planner, self.state) =
+                blocking(move || (planner.advance(&mut state), planner, state)).await?;
+            let questions = questions?;
+            if questions.is_empty() {
+                return Ok(Proposal {
+                    plan: planner.into_plan(),
+                    source,
+                    doubts: warnings,
+                });
             }
+            let asked = self.cluster.ask(questions, &mut self.state).await;
+            asked.map_err(|failure| unanswered(self.cluster, failure))?;
         }
     }
 
     /// Refuses a plan that is for another cluster, or that the caller may not carry out. Returns a
     /// warning if only the API server can tell that.
     pub(crate) async fn check(&self, plan: &Plan) -> Result<Option<String>, Failed> {
-        let (context, anyway) = (
-            printable::value(&self.cluster.context),
-            Remedy::Again(switch(flag::OTHER_CLUSTER)),
-        );
-        let why = match plan.sameness {
-            Sameness::Same => None,
-            Sameness::Other => Some("is of another cluster than"),
-            Sameness::Unknown => {
-                Some("has no namespace kube-system that shows whether it is of the cluster of")
+        if plan.has_requested_objects() {
+            self.check_cluster(plan.cluster_match)?;
+        }
+        self.check_permissions(plan).await
+    }
+
+    fn check_cluster(&self, cluster_match: ClusterMatch) -> Result<(), Refusal> {
+        let relation = match cluster_match {
+            ClusterMatch::Same => return Ok(()),
+            ClusterMatch::Other => "is of another cluster than",
+            ClusterMatch::Unknown => {
+                "has no namespace kube-system that shows whether it is of the cluster of"
             }
         };
-        if let Some(why) = why.filter(|_| plan.fits()) {
-            let why = text![
-                "the snapshot {why} the context {context}. Check --context. If you mean it, ",
-                anyway
-            ];
-            return Err(Refusal::new(RefusalKind::OtherCluster, why).into());
-        }
+        let context = printable::value(&self.cluster.context);
+        let why = text![
+            "the snapshot {relation} the context {context}. Check --context. If you mean it, ",
+            Remedy::Again(switch(flag::OTHER_CLUSTER))
+        ];
+        Err(Refusal::new(RefusalKind::OtherCluster, why))
+    }
+
+    async fn check_permissions(&self, plan: &Plan) -> Result<Option<String>, Failed> {
         self.sink
             .progress(Progress::Doing("Checking your permissions"));
-        let lacking = self
-            .cluster
-            .lacking(plan.permissions())
-            .await
-            .map_err(|failure| not_asked(self.cluster, failure))?;
-        let named = |all: &[Permission]| {
-            printable::first_of(
-                &all.iter().map(ToString::to_string).collect::<Vec<_>>(),
-                MOST_NAMED,
-                ", ",
-            )
-        };
-        let (granting, needed): (Vec<_>, Vec<_>) =
+        let lacking = self.cluster.lacking(plan.permissions()).await;
+        let lacking = lacking.map_err(|failure| unanswered(self.cluster, failure))?;
+        let (for_granting, needed): (Vec<_>, Vec<_>) =
             lacking.into_iter().partition(Permission::is_for_granting);
-        if needed.is_empty() {
-            let warning = format!(
-                "a role or a binding that grants more than you have will fail, because you may \
-                 not {}",
-                named(&granting)
-            );
-            return Ok((!granting.is_empty()).then_some(warning));
+        if !needed.is_empty() {
+            let names = in_words(&needed);
+            let why = text!["you lack permissions in the cluster: {names}"];
+            return Err(Refusal::new(RefusalKind::NotPermitted, why).into());
         }
-        let named = named(&needed);
-        Err(Refusal::new(
-            RefusalKind::NotPermitted,
-            text!["you lack permissions in the cluster: {named}"],
-        )
-        .into())
+        if for_granting.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(format!(
+            "a role or a binding that grants more than you have will fail, because you may not {}",
+            in_words(&for_granting)
+        )))
     }
 
-    /// Carries the plan out. If the API server stays away, the calls that are under way end, and no
-    /// others begin.
+    /// Carries the plan out, one batch of objects after the other.
     pub(crate) async fn run(&self, plan: Plan) -> Report {
-        let (all, begun) = (plan.writes(), Cell::new(0));
-        let mut run = Run::new(plan, &self.seen);
+        let counter = WriteCounter {
+            begun: Cell::new(0),
+            total: plan.write_count(),
+        };
+        let mut scheduler = Scheduler::new(plan, &self.state);
         loop {
-            let turns = run.turns();
-            if turns.is_empty() {
-                return run.report(None);
+            let batch = scheduler.next_batch();
+            if batch.is_empty() {
+                return scheduler.into_report(None);
             }
-            let (mut ends, mut stopped) = (Vec::new(), None);
-            let is_stopped = Cell::new(false);
-            let turns = turns.into_iter().take_while(|_| !is_stopped.get());
-            let mut courses = stream::iter(turns)
-                .map(|turn| self.take(&run, turn, (&begun, all)))
-                .buffer_unordered(AT_ONCE);
-            while let Some(ended) = courses.next().await {
-                is_stopped.set(is_stopped.get() || ended.is_err());
-                match ended {
-                    Ok(end) => ends.push(end),
-                    Err(why) => stopped = Some(why),
+            let BatchResult { results, stopped } =
+                self.run_batch(&scheduler, batch, &counter).await;
+            for result in results {
+                scheduler.record(result);
+            }
+            if let Some(why) = stopped {
+                return scheduler.into_report(Some(&why));
+            }
+        }
+    }
+
+    /// Reconciles these objects, several at once. If the API server stays away, those that are
+    /// under way end, and no others begin.
+    async fn run_batch(
+        &self,
+        scheduler: &Scheduler,
+        batch: Vec<ReadyObject>,
+        counter: &WriteCounter,
+    ) -> BatchResult {
+        let is_stopped = Cell::new(false);
+        let objects = batch.into_iter().take_while(|_| !is_stopped.get());
+        let mut under_way = stream::iter(objects)
+            .map(|object| self.reconcile(scheduler, object, counter))
+            .buffer_unordered(AT_ONCE);
+        let mut batch_result = BatchResult::default();
+        while let Some(ended) = under_way.next().await {
+            match ended {
+                Ok(result) => batch_result.results.push(result),
+                Err(why) => {
+                    is_stopped.set(true);
+                    batch_result.stopped = Some(why);
                 }
             }
-            drop(courses);
-            for end in ends {
-                run.note(end);
-            }
-            if stopped.is_some() {
-                return run.report(stopped.as_deref());
-            }
         }
+        batch_result
     }
 
-    /// The error says why no other turn can be taken either.
-    async fn take(
+    /// Makes the calls for one object. The error says why no other object can be written either.
+    async fn reconcile(
         &self,
-        run: &Run,
-        turn: Turn,
-        (begun, all): (&Cell<usize>, usize),
-    ) -> Result<End, String> {
-        let mut course = run.course(turn).map_err(|fault| fault.to_string())?;
-        begun.set(begun.get() + usize::from(course.is_first()));
-        self.sink.progress(Progress::Doing(&format!(
-            "Writing object {} of {all}",
-            begun.get()
-        )));
-        while let Some(call) = course.call() {
-            course.hear(match self.cluster.send(&call).await {
-                Ok(object) => Ok(object),
-                Err(Failure::Refused(refused)) => Err(refused),
+        scheduler: &Scheduler,
+        object: ReadyObject,
+        counter: &WriteCounter,
+    ) -> Result<ReconcileResult, String> {
+        let mut reconciler = scheduler
+            .reconciler(object)
+            .map_err(|fault| fault.to_string())?;
+        if reconciler.is_first_pass() {
+            counter.begun.set(counter.begun.get() + 1);
+        }
+        let doing = format!(
+            "Writing object {} of {}",
+            counter.begun.get(),
+            counter.total
+        );
+        self.sink.progress(Progress::Doing(&doing));
+        while let Some(call) = reconciler.next_call() {
+            match self.cluster.send(&call).await {
+                Ok(object) => reconciler.take_answer(Ok(object)),
+                Err(Failure::Refused(refused)) => reconciler.take_answer(Err(refused)),
                 Err(Failure::Down(why)) => {
                     return Err(format!("the API server cannot be used: {why}"));
                 }
-            });
+            }
         }
-        Ok(course.into_end())
+        Ok(reconciler.into_result())
     }
 }
 
-/// A question has no answer, so nothing was changed.
-fn not_asked(
-    Cluster {
+fn in_words(permissions: &[Permission]) -> String {
+    let names: Vec<String> = permissions.iter().map(ToString::to_string).collect();
+    printable::first_of(&names, MOST_NAMED, ", ")
+}
+
+/// A question has no answer. All are asked before the first write, so nothing was changed.
+fn unanswered(cluster: &Cluster, failure: Failure) -> Failed {
+    let Cluster {
         context, server, ..
-    }: &Cluster,
-    failure: Failure,
-) -> Failed {
-    let told = |words: String| printable::sentence(&words).to_string();
+    } = cluster;
     match failure {
         Failure::Refused(Refused {
-            code: 403, message, ..
-        }) => Refusal::new(
-            RefusalKind::NotPermitted,
-            told(format!("you lack a permission in the cluster: {message}")),
-        )
-        .into(),
+            code: Refused::FORBIDDEN,
+            message,
+            ..
+        }) => {
+            let why = format!("you lack a permission in the cluster: {message}");
+            Refusal::new(
+                RefusalKind::NotPermitted,
+                printable::sentence(&why).to_string(),
+            )
+            .into()
+        }
         Failure::Refused(Refused { message: why, .. }) | Failure::Down(why) => {
-            Failed::NotRead(told(format!(
+            let why = format!(
                 "the API server at {server} (context {context}) cannot be used: {why}. Nothing \
                  was changed. If the control plane is down, `etcd-backup status` says what to do"
-            )))
+            );
+            Failed::NotRead(printable::sentence(&why).to_string())
         }
     }
 }

@@ -1,9 +1,11 @@
 //! Reads Kubernetes' objects out of the etcd in a snapshot, or in a file.
 
+mod failed;
 mod input;
 mod reader;
 mod run;
 
+pub(crate) use failed::Failed;
 pub(crate) use input::{Input, Opened};
-pub(crate) use reader::{Failed, Objects, Read, Reader, Searched};
-pub(crate) use run::{Asked, Databases, Found, too_long};
+pub(crate) use reader::{Objects, Read, Reader, Searched};
+pub(crate) use run::{Asked, Databases, Found, GivenFiles, too_long};

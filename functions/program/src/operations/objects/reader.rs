@@ -1,28 +1,24 @@
 //! Reads the caller's file, or one snapshot after the other until one has what is asked for.
 
-use etcd_backup_core::contract::advice::{Remedy, Text, valued};
-use etcd_backup_core::contract::error::{FailureKind, Refusal, RefusalKind};
+use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::Source;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::reading::{Candidate, Choice, Observed, WhichSnapshot};
 use etcd_backup_core::objects::{WhichPoint, backwards, doubts, not_found};
 use etcd_backup_core::text;
-use etcd_backup_etcd::Unreadable;
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_kubernetes::{Index, NoIndex, Wanted};
+use etcd_backup_kubernetes::{Index, Wanted};
 use jiff::Timestamp;
 
+use super::failed::Failed;
 use super::input::Opened;
 use crate::aws::config::Shared;
 use crate::aws::ebs::Ebs;
 use crate::aws::ec2::Ec2;
 use crate::aws::failure::Failure;
 use crate::blocks::{LocalFile, ReadLimits, blocking, downloaded_database};
+use crate::operations::Run;
 use crate::operations::sink::Progress;
-use crate::operations::{Run, Stopped};
-use etcd_backup_core::field;
 
 /// The most bytes of blocks that are kept in memory.
 const MEMORY: usize = 64 << 20;
@@ -46,10 +42,26 @@ const NO_KEYS: &str = "the database has no keys. Its etcd is new, or it keeps da
                        which lie outside the database: `etcdctl migrate` of etcd 3.4 or older \
                        converts a copy of its data directory";
 
+/// The way to the snapshots, during one run.
+#[derive(Clone, Copy)]
+pub(crate) struct SnapshotAccess<'a> {
+    objects: &'a Objects,
+    run: Run<'a>,
+}
+
+impl Objects {
+    pub(crate) fn during<'a>(&'a self, run: Run<'a>) -> SnapshotAccess<'a> {
+        SnapshotAccess { objects: self, run }
+    }
+}
+
+/// Makes an index of the wanted objects.
 pub(crate) struct Reader<'a> {
     pub(crate) wanted: &'a Wanted,
+    /// Only recovery points before this time are read.
     pub(crate) before: Option<Timestamp>,
-    pub(crate) aws: Option<(&'a Objects, Run<'a>)>,
+    /// `None` if the caller has all databases as files.
+    pub(crate) aws: Option<SnapshotAccess<'a>>,
 }
 
 /// The end of a search.
@@ -62,19 +74,22 @@ impl Reader<'_> {
     /// Reads the caller's file, or else the first snapshot that is enough.
     pub(crate) async fn read(
         &self,
-        have: Option<Opened>,
+        file: Option<Opened>,
         which: Option<WhichSnapshot>,
         is_enough: fn(&Index) -> bool,
     ) -> Result<Read, Failed> {
-        let (None, Some(which)) = (&have, which) else {
-            return self.file(have.ok_or_else(unnamed)?).await;
+        if let Some(file) = file {
+            return self.read_file(file).await;
+        }
+        let which = which.ok_or_else(unnamed)?;
+        let judge = async |read: Read| {
+            if is_enough(&read.index) {
+                Ok(Some(read))
+            } else {
+                Ok(None)
+            }
         };
-        match self
-            .search(which, async |read: Read| {
-                Ok(is_enough(&read.index).then_some(read))
-            })
-            .await?
-        {
+        match self.search(which, judge).await? {
             Searched::Found(read) => Ok(read),
             Searched::NotFound(refusal) => Err(refusal.into()),
         }
@@ -87,27 +102,29 @@ impl Reader<'_> {
         which: WhichSnapshot,
         mut judge: impl AsyncFnMut(Read) -> Result<Option<T>, Failed>,
     ) -> Result<Searched<T>, Failed> {
-        let aws @ (Objects { ec2, config, .. }, Run { deadline, .. }) =
-            self.aws.ok_or_else(unnamed)?;
+        let aws = self.aws.ok_or_else(unnamed)?;
+        let Objects { ec2, config, .. } = aws.objects;
         let observed = Box::pin(observe(ec2, &which)).await?;
-        let (mut without, mut skipped) = (0, Vec::<Refusal>::new());
+        let mut read_in_vain = 0;
+        let mut skipped = Vec::<Refusal>::new();
         for choice in backwards(&observed, &which, self.before, &config.clusters) {
-            match Box::pin(async { self.point(aws, choice?).await }).await {
-                Ok(mut read) => {
-                    let told = skipped
-                        .iter()
-                        .map(|one| text!["a newer recovery point was skipped: ", &one.message]);
-                    read.warnings.extend(
-                        told.map(|told| Warning::new(WarningType::ObjectsIncomplete, told)),
-                    );
-                    match Box::pin(judge(read)).await? {
-                        Some(found) => return Ok(Searched::Found(found)),
-                        None => without += 1,
-                    }
+            let mut read = match Box::pin(async { self.read_point(aws, choice?).await }).await {
+                Ok(read) => read,
+                Err(Failed::Refused(refusal)) => {
+                    skipped.push(refusal);
+                    continue;
                 }
-                Err(Failed::Refused(refusal)) => skipped.push(refusal),
                 Err(failed) => return Err(failed),
+            };
+            for refusal in &skipped {
+                let message = text!["a newer recovery point was skipped: ", &refusal.message];
+                read.warnings
+                    .push(Warning::new(WarningType::ObjectsIncomplete, message));
             }
+            if let Some(found) = Box::pin(judge(read)).await? {
+                return Ok(Searched::Found(found));
+            }
+            read_in_vain += 1;
         }
         // What was named is enough if it can be read, so it was refused.
         let WhichSnapshot::Point {
@@ -119,11 +136,11 @@ impl Reader<'_> {
             return Err(skipped.remove(0).into());
         };
         let refusal = match point {
-            WhichPoint::Latest => not_found(&etcd_cluster, self.before, without, &skipped),
+            WhichPoint::Latest => not_found(&etcd_cluster, self.before, read_in_vain, &skipped),
             WhichPoint::Slot(_) => skipped.remove(0),
         };
         Ok(Searched::NotFound(
-            Box::pin(ec2.or_instead(refusal, &etcd_cluster, deadline.stop_waiting)).await,
+            Box::pin(ec2.or_instead(refusal, &etcd_cluster, aws.run.deadline.stop_waiting)).await,
         ))
     }
 
@@ -133,7 +150,7 @@ impl Reader<'_> {
     }
 
     /// Reads the caller's file. There may be two, so each message names it.
-    async fn file(
+    async fn read_file(
         &self,
         Opened {
             name, file, doubts, ..
@@ -158,66 +175,60 @@ impl Reader<'_> {
     }
 
     /// Reads the first snapshot of a recovery point whose database is not damaged.
-    async fn point(
-        &self,
-        aws: (&Objects, Run<'_>),
-        Choice {
-            candidates,
-            warnings,
-        }: Choice,
-    ) -> Result<Read, Failed> {
-        let mut refused = Refusal::new(RefusalKind::IncompleteRecoveryPoint, "it has no snapshot");
-        for candidate in candidates {
-            match self.snapshot(aws, &candidate).await {
+    async fn read_point(&self, aws: SnapshotAccess<'_>, choice: Choice) -> Result<Read, Failed> {
+        let mut last_refusal =
+            Refusal::new(RefusalKind::IncompleteRecoveryPoint, "it has no snapshot");
+        for candidate in choice.candidates {
+            match self.read_snapshot(aws, &candidate).await {
+                Ok(mut read) => {
+                    read.warnings.extend(choice.warnings);
+                    return Ok(read);
+                }
                 Err(Failed::Refused(Refusal { kind, message })) => {
-                    refused = Refusal::new(
-                        kind,
-                        text![
-                            format!("{}: {}: ", candidate.slot, candidate.snapshot),
-                            message
-                        ],
-                    );
+                    let Candidate { slot, snapshot, .. } = candidate;
+                    last_refusal = Refusal::new(kind, text!["{slot}: {snapshot}: ", message]);
                 }
-                read => {
-                    return read.map(|read| Read {
-                        warnings: [read.warnings, warnings].concat(),
-                        ..read
-                    });
-                }
+                Err(failed) => return Err(failed),
             }
         }
-        Err(refused.into())
+        Err(last_refusal.into())
     }
 
-    async fn snapshot(
+    /// Downloads the database of a snapshot, and indexes it.
+    async fn read_snapshot(
         &self,
-        (Objects { ec2, ebs, .. }, Run { deadline, sink, .. }): (&Objects, Run<'_>),
-        Candidate {
+        aws: SnapshotAccess<'_>,
+        candidate: &Candidate,
+    ) -> Result<Read, Failed> {
+        let Objects { ec2, ebs, .. } = aws.objects;
+        let Candidate {
             snapshot,
             lineage,
             slot,
             ..
-        }: &Candidate,
-    ) -> Result<Read, Failed> {
-        sink.progress(Progress::Doing(&format!("Reading {snapshot}, of {slot}")));
+        } = candidate;
+        aws.run
+            .sink
+            .progress(Progress::Doing(&format!("Reading {snapshot}, of {slot}")));
         let limits = ReadLimits {
             concurrency: ec2.concurrency(),
             memory: MEMORY,
-            deadline: deadline.stop_starting,
+            deadline: aws.run.deadline.stop_starting,
         };
         let (findings, db) = downloaded_database(ebs, snapshot, limits).await?;
-        let why = findings
-            .reason
-            .clone()
-            .unwrap_or_else(|| "it has no database".to_owned());
-        let index = self
-            .index(db.ok_or(Refusal::new(RefusalKind::CorruptSnapshot, why))?)
-            .await?;
-        let told = [
-            doubts(&findings),
-            index.doubts.clone(),
-            Vec::from_iter((!index.has_keys).then(|| NO_KEYS.to_owned())),
-        ];
+        let Some(db) = db else {
+            let why = findings
+                .reason
+                .unwrap_or_else(|| "it has no database".to_owned());
+            return Err(Refusal::new(RefusalKind::CorruptSnapshot, why).into());
+        };
+        let index = self.index(db).await?;
+
+        let mut all_doubts = doubts(&findings);
+        all_doubts.extend_from_slice(&index.doubts);
+        if !index.has_keys {
+            all_doubts.push(NO_KEYS.to_owned());
+        }
         let warning = |doubt| {
             lineage.warning(
                 WarningType::ObjectsIncomplete,
@@ -232,7 +243,7 @@ impl Reader<'_> {
         Ok(Read {
             index,
             source: Some(source),
-            warnings: told.iter().flatten().map(warning).collect(),
+            warnings: all_doubts.iter().map(warning).collect(),
         })
     }
 }
@@ -254,89 +265,4 @@ async fn observe(ec2: &Ec2, which: &WhichSnapshot) -> Result<Observed, Failure> 
         snapshots,
         unreadable,
     })
-}
-
-/// Why there is no answer. Nothing was changed.
-#[derive(Debug)]
-pub(crate) enum Failed {
-    /// Another snapshot may be better.
-    Refused(Refusal),
-    /// The request must say more.
-    Unclear(Text),
-    NotRead(String),
-    /// Whoever takes the objects has failed.
-    NotTaken(std::io::Error),
-}
-
-impl Failed {
-    fn about(self, name: &str) -> Self {
-        match self {
-            Self::Refused(Refusal { kind, message }) => {
-                Refusal::new(kind, text!["{name}: ", message]).into()
-            }
-            Self::Unclear(why) => Self::Unclear(text!["{name}: ", why]),
-            Self::NotRead(why) => Self::NotRead(format!("{name}: {why}")),
-            Self::NotTaken(_) => self,
-        }
-    }
-}
-
-impl From<NoIndex> for Failed {
-    fn from(why: NoIndex) -> Self {
-        match why {
-            NoIndex::Fault(fault) => fault.into(),
-            NoIndex::Shared(ref prefixes) => {
-                let first = prefixes
-                    .first()
-                    .map(|prefix| printable::sentence(prefix).to_string());
-                Self::Unclear(text![
-                    "{why}. To choose the first, ",
-                    Remedy::Again(valued(field!(objects.etcd_prefix), first))
-                ])
-            }
-        }
-    }
-}
-
-impl From<Refusal> for Failed {
-    fn from(refusal: Refusal) -> Self {
-        Self::Refused(refusal)
-    }
-}
-
-impl From<Failure> for Failed {
-    fn from(failure: Failure) -> Self {
-        Self::NotRead(failure.to_string())
-    }
-}
-
-impl From<Unreadable> for Failed {
-    fn from(unreadable: Unreadable) -> Self {
-        Self::NotRead(unreadable.why)
-    }
-}
-
-impl From<Fault> for Failed {
-    fn from(fault: Fault) -> Self {
-        match fault {
-            Fault::Unreadable(unreadable) => unreadable.into(),
-            Fault::Unsupported(why) => Refusal::new(RefusalKind::UnsupportedSnapshot, why).into(),
-            fault => Refusal::new(
-                RefusalKind::CorruptSnapshot,
-                format!("the database is damaged: {fault}"),
-            )
-            .into(),
-        }
-    }
-}
-
-impl From<Failed> for Stopped {
-    fn from(failed: Failed) -> Self {
-        match failed {
-            Failed::Refused(refusal) => refusal.into(),
-            Failed::Unclear(why) => Refusal::invalid(why).into(),
-            Failed::NotRead(message) => Self::failed(FailureKind::ObjectsNotRead, message),
-            Failed::NotTaken(error) => Failed::NotRead(error.to_string()).into(),
-        }
-    }
 }

@@ -6,13 +6,15 @@ use etcd_backup_core::contract::objects::{
     Answer, Event, FoundAt, Inventory, List, Mode, Named, Objects as ObjectsResult, Source,
 };
 use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_core::field;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{Request, steps_to_get};
 use etcd_backup_core::text;
 use etcd_backup_kubernetes::{Contents, Form, Index, Object, Wanted, diff};
 
+use super::failed::Failed;
 use super::input::Opened;
-use super::reader::{Failed, Objects, Read, Reader};
+use super::reader::{Objects, Read, Reader, SnapshotAccess};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::Shared;
 use crate::aws::ebs::Ebs;
@@ -20,7 +22,6 @@ use crate::aws::ec2::Ec2;
 use crate::aws::fit::MOST_ANSWER;
 use crate::blocks::blocking;
 use crate::operations::{Operation, Run, Stopped};
-use etcd_backup_core::field;
 
 impl Operation for Objects {
     type Config = Shared;
@@ -38,24 +39,19 @@ impl Operation for Objects {
     }
 
     fn accept(&self, event: Event, _: Run<'_>) -> Result<Asked, Text> {
-        Asked::accept(event, &self.config.clusters, (false, false))
+        Asked::accept(event, &self.config.clusters, GivenFiles::default())
     }
 
     /// The answer has all objects at once, so there is a limit. [`Asked::answer`] has none.
     async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Answer, Stopped> {
-        Ok(
-            match asked
-                .answer(Databases::default(), Some((self, run)))
-                .await?
-            {
-                Found::Whole(answer) => answer,
-                Found::Objects(got) => Answer::Get(
-                    blocking(move || got.collected())
-                        .await
-                        .map_err(Failed::from)??,
-                ),
-            },
-        )
+        let aws = Some(self.during(run));
+        match asked.answer(Databases::default(), aws).await? {
+            Found::Whole(answer) => Ok(answer),
+            Found::Objects(objects) => {
+                let collected = blocking(move || objects.collected()).await;
+                Ok(Answer::Get(collected.map_err(Failed::from)??))
+            }
+        }
     }
 }
 
@@ -75,6 +71,15 @@ pub(crate) fn too_long() -> Refusal {
     Refusal::new(RefusalKind::AnswerTooLong, message)
 }
 
+/// Which databases the caller has as files.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct GivenFiles {
+    /// The one that is read.
+    pub(crate) from: bool,
+    /// The one to compare with.
+    pub(crate) to: bool,
+}
+
 /// Databases that the caller already has.
 #[derive(Default)]
 pub(crate) struct Databases {
@@ -86,16 +91,16 @@ pub(crate) struct Databases {
 pub(crate) enum Found {
     /// The answer to all modes but `get`.
     Whole(Answer),
-    Objects(Box<Got>),
+    Objects(Box<FoundObjects>),
 }
 
 /// The objects of a `get`. They have been found, and are read one at a time.
-pub(crate) struct Got {
+pub(crate) struct FoundObjects {
     read: Read,
     form: Form,
 }
 
-impl Got {
+impl FoundObjects {
     /// Where they are read. `None` for a file.
     pub(crate) fn source(&self) -> Option<&Source> {
         self.read.source.as_ref()
@@ -116,7 +121,8 @@ impl Got {
     /// The whole answer. It stops as soon as the objects have more bytes than a function can
     /// return.
     fn collected(&self) -> Result<ObjectsResult, Failed> {
-        let (mut items, mut bytes) = (Vec::new(), 0);
+        let mut items = Vec::new();
+        let mut bytes = 0;
         let warnings = self.each(|object| {
             bytes += serde_json::to_vec(&object).map_or(0, |json| json.len());
             items.push(object);
@@ -147,13 +153,13 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    /// `files`: whether the caller has a database, and one to compare with.
+    /// Checks an event. The error names the field that is wrong.
     pub(crate) fn accept(
         event: Event,
         clusters: &ClusterSet,
-        files: (bool, bool),
+        files: GivenFiles,
     ) -> Result<Self, Text> {
-        let request = Request::accept(&event, clusters, files)?;
+        let request = Request::accept(&event, clusters, (files.from, files.to))?;
         let Event {
             namespace,
             kind,
@@ -187,7 +193,7 @@ impl Asked {
     pub(crate) async fn answer(
         self,
         have: Databases,
-        aws: Option<(&Objects, Run<'_>)>,
+        aws: Option<SnapshotAccess<'_>>,
     ) -> Result<Found, Failed> {
         let Self {
             event,
@@ -222,17 +228,18 @@ impl Asked {
                 Found::Whole(answer)
             }
             Mode::Diff => {
-                let (from, of_from) = contents(read).await?;
-                let (to, of_to) =
-                    contents(reader.read(have.to, request.to, is_enough).await?).await?;
-                Found::Whole(Answer::Diff(diff(from, to, [of_from, of_to].concat())))
+                let mut warnings = Vec::new();
+                let from = contents(read, &mut warnings).await?;
+                let other = reader.read(have.to, request.to, is_enough).await?;
+                let to = contents(other, &mut warnings).await?;
+                Found::Whole(Answer::Diff(diff(from, to, warnings)))
             }
             Mode::Get => {
                 let form = Form {
                     secrets: event.secrets == Some(true),
                     as_stored: event.as_stored == Some(true),
                 };
-                Found::Objects(Box::new(Got { read, form }))
+                Found::Objects(Box::new(FoundObjects { read, form }))
             }
             Mode::Find => {
                 let source: Source = read
@@ -256,10 +263,9 @@ impl Asked {
     }
 }
 
-async fn contents(
-    Read {
-        index, warnings, ..
-    }: Read,
-) -> Result<(Contents, Vec<Warning>), Failed> {
-    Ok((blocking(move || index.contents()).await??, warnings))
+/// What a diff compares of a database. Its warnings are added to the others.
+async fn contents(read: Read, warnings: &mut Vec<Warning>) -> Result<Contents, Failed> {
+    warnings.extend(read.warnings);
+    let index = read.index;
+    Ok(blocking(move || index.contents()).await??)
 }

@@ -1,6 +1,6 @@
 //! The commands of `objects`, with their flags.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use etcd_backup_core::contract::objects::{Event, Mode};
@@ -10,6 +10,7 @@ use etcd_backup_core::objects::WhichPoint;
 use crate::aws::config::Shared;
 use crate::cli::filter::{Filter, Place};
 use crate::cli::flags::{FromFile, any_text, named, point, text, trimmed};
+use crate::cli::line::Line;
 use crate::cli::settings::Settings;
 
 /// Reads single objects of Kubernetes out of a snapshot
@@ -115,8 +116,9 @@ pub(super) struct Common {
 #[derive(Default)]
 pub(super) struct Wanted {
     pub(super) event: Event,
-    /// The database, and the one to compare with.
-    pub(super) files: [Option<PathBuf>; 2],
+    pub(super) db: Option<PathBuf>,
+    /// The database to compare with.
+    pub(super) to_db: Option<PathBuf>,
     pub(super) encryption: Option<PathBuf>,
     pub(super) at: Option<String>,
     pub(super) to_at: Option<String>,
@@ -124,13 +126,22 @@ pub(super) struct Wanted {
 }
 
 impl Objects {
-    /// The command's name, and the flags that all have.
-    pub(super) fn parts(&self) -> (&'static str, &Common) {
+    pub(super) fn command_name(&self) -> &'static str {
         match &self.command {
-            OfObjects::Find { common, .. } => ("objects find", common),
-            OfObjects::Get { common, .. } => ("objects get", common),
-            OfObjects::List { common, .. } => ("objects list", common),
-            OfObjects::Diff { common, .. } => ("objects diff", common),
+            OfObjects::Find { .. } => "objects find",
+            OfObjects::Get { .. } => "objects get",
+            OfObjects::List { .. } => "objects list",
+            OfObjects::Diff { .. } => "objects diff",
+        }
+    }
+
+    /// The flags that all commands have.
+    pub(super) fn common(&self) -> &Common {
+        match &self.command {
+            OfObjects::Find { common, .. }
+            | OfObjects::Get { common, .. }
+            | OfObjects::List { common, .. }
+            | OfObjects::Diff { common, .. } => common,
         }
     }
 
@@ -168,35 +179,46 @@ impl Objects {
                     to_snapshot: text(to_snapshot),
                     ..none
                 };
-                let mut wanted = common.wanted(Mode::Diff, Some(from), to);
-                (wanted.files[1], wanted.to_at) = (to_db, to_at);
-                wanted
+                Wanted {
+                    to_db,
+                    to_at,
+                    ..common.wanted(Mode::Diff, Some(from), to)
+                }
             }
         }
     }
 }
 
 impl Common {
+    /// `own` has the fields that only this mode takes.
     fn wanted(self, mode: Mode, from: Option<Place>, own: Event) -> Wanted {
-        let (event, exit_code) = (self.filter.event(from.as_ref()), self.exit_code);
-        let (at, db) = from
-            .map(|place| (place.when.at, place.db))
-            .unwrap_or_default();
-        let (event, encryption) = (
-            Event {
-                mode: Some(mode),
-                ..event
-            }
-            .or(own),
-            self.filter.encryption_config,
-        );
-        Wanted {
-            event,
-            files: [db, None],
-            encryption,
-            at,
-            to_at: None,
-            exit_code,
+        let event = Event {
+            mode: Some(mode),
+            ..self.filter.event(from.as_ref())
+        };
+        let mut wanted = Wanted {
+            event: event.or(own),
+            encryption: self.filter.encryption_config,
+            exit_code: self.exit_code,
+            ..Wanted::default()
+        };
+        if let Some(place) = from {
+            wanted.at = place.when.at;
+            wanted.db = place.db;
         }
+        wanted
+    }
+}
+
+impl Wanted {
+    /// The command for this event, with the same files.
+    pub(super) fn line(&self, event: &Event) -> Line {
+        Line::of(event.clone())
+            .flag("db", self.db.as_deref().map(Path::display))
+            .flag("to_db", self.to_db.as_deref().map(Path::display))
+            .flag(
+                "encryption_config",
+                self.encryption.as_deref().map(Path::display),
+            )
     }
 }

@@ -1,8 +1,10 @@
 //! The screens of `objects find`, `list` and `diff`.
 
+use etcd_backup_core::contract::fields::FieldName;
 use etcd_backup_core::contract::objects::{
     Answer, Counted, Differences, FoundAt, Inventory, Named,
 };
+use etcd_backup_core::field;
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 
@@ -10,182 +12,177 @@ use crate::aws::time;
 use crate::cli::line::{Line, Stack};
 use crate::cli::screen::{Screen, Tone, count, moment};
 
-/// The screen, and whether `--exit-code` makes the command fail.
-pub(super) fn of(answer: &Answer, asked: &Line) -> (Screen, bool) {
+pub(super) fn of(answer: &Answer, asked: &Line) -> Screen {
     match answer {
-        Answer::Find(result) => (found(result, asked), false),
-        Answer::List(result) => (listed(result, asked), result.objects.is_empty()),
-        Answer::Diff(result) => {
-            let differ = [&result.added, &result.removed, &result.changed]
-                .iter()
-                .any(|objects| !objects.is_empty());
-            (compared(result, differ, asked), differ)
-        }
+        Answer::Find(result) => found(result, asked),
+        Answer::List(result) => listed(result, asked),
+        Answer::Diff(result) => compared(result, asked),
         // Objects are written for kubectl.
-        Answer::Get(_) => (Screen::default(), false),
+        Answer::Get(_) => Screen::default(),
     }
 }
 
-fn found(
-    FoundAt {
-        source,
-        objects,
-        next_steps,
-        warnings,
-    }: &FoundAt,
-    asked: &Line,
-) -> Screen {
-    let at = moment(source.recovery_point, time::now());
+/// Whether `--exit-code` makes the command fail.
+pub(super) fn is_trouble(answer: &Answer) -> bool {
+    match answer {
+        Answer::List(result) => result.objects.is_empty(),
+        Answer::Diff(result) => has_differences(result),
+        Answer::Find(_) | Answer::Get(_) => false,
+    }
+}
+
+fn has_differences(result: &Differences) -> bool {
+    !(result.added.is_empty() && result.removed.is_empty() && result.changed.is_empty())
+}
+
+fn found(result: &FoundAt, asked: &Line) -> Screen {
+    let point = result.source.recovery_point;
+    let when = moment(point, time::now());
     let mut screen = Screen::new(
         Tone::Good,
-        format!("Found: the newest recovery point that has it is {at}"),
+        format!("Found: the newest recovery point that has it is {when}"),
     );
-    let row = |one: &Named| {
-        [
-            one.kind.clone(),
-            one.namespace.clone().unwrap_or_default(),
-            one.name.clone(),
-        ]
-    };
-    screen.table(None, ["KIND", "NAMESPACE", "NAME"], objects.iter().map(row));
-    screen.warn(warnings);
-    undelete(
-        &mut screen,
-        &asked
-            .clone()
-            .flag("before", None::<&str>)
-            .flag("recovery_point", Some(source.recovery_point)),
+    screen.table(
+        None,
+        ["KIND", "NAMESPACE", "NAME"],
+        result.objects.iter().map(row_of_object),
     );
-    for step in next_steps.iter() {
+    screen.warn(&result.warnings);
+    let at_point = asked
+        .clone()
+        .flag(field!(objects.before).as_str(), None::<&str>)
+        .flag(field!(objects.recovery_point).as_str(), Some(point));
+    suggest_undelete(&mut screen, &at_point);
+    for step in result.next_steps.iter() {
         screen.say(step.whole());
     }
     screen
 }
 
-fn listed(
-    Inventory {
-        source,
-        objects,
-        warnings,
-    }: &Inventory,
-    asked: &Line,
-) -> Screen {
-    let all =
-        usize::try_from(objects.iter().map(|one| one.count).sum::<u64>()).unwrap_or(usize::MAX);
-    let point = source.as_ref().map(|source| source.recovery_point);
-    let place = point.map_or("The database".to_owned(), |point| {
-        format!("The recovery point {}", moment(point, time::now()))
-    });
-    let mut screen = Screen::new(
-        if all == 0 {
-            Tone::Attention
-        } else {
-            Tone::Good
-        },
-        format!("{place} has {}", count(all, "object")),
-    );
-    let row = |Counted {
-                   api_version,
-                   kind,
-                   namespace,
-                   count,
-                   bytes,
-               }: &Counted| {
-        let kind = api_version
-            .split_once('/')
-            .map_or_else(|| kind.clone(), |(group, _)| format!("{kind}.{group}"));
-        [
-            namespace.clone().unwrap_or_default(),
-            kind,
-            count.to_string(),
-            HumanBytes(*bytes).to_string(),
-        ]
+fn row_of_object(object: &Named) -> [String; 3] {
+    [
+        object.kind.clone(),
+        object.namespace.clone().unwrap_or_default(),
+        object.name.clone(),
+    ]
+}
+
+fn listed(result: &Inventory, asked: &Line) -> Screen {
+    let total: u64 = result.objects.iter().map(|row| row.count).sum();
+    let total = usize::try_from(total).unwrap_or(usize::MAX);
+    let point = result.source.as_ref().map(|source| source.recovery_point);
+    let place = match point {
+        Some(point) => format!("The recovery point {}", moment(point, time::now())),
+        None => "The database".to_owned(),
     };
+    let tone = if total == 0 {
+        Tone::Attention
+    } else {
+        Tone::Good
+    };
+    let mut screen = Screen::new(tone, format!("{place} has {}", count(total, "object")));
     screen.table(
         None,
         ["NAMESPACE", "KIND", "COUNT", "SIZE"],
-        objects.iter().map(row),
+        result.objects.iter().map(row_of_count),
     );
-    screen.warn(warnings);
-    if all > 0 {
+    screen.warn(&result.warnings);
+    if total > 0 {
         // `latest` may be another point by then.
-        let point = point.filter(|_| asked.value("snapshot").is_none());
-        get(
-            &mut screen,
-            "To write them for `kubectl apply`",
-            asked.clone().flag("recovery_point", point),
-        );
+        let names_snapshot = asked.value(field!(objects.snapshot).as_str()).is_some();
+        let point = if names_snapshot { None } else { point };
+        let line = asked
+            .clone()
+            .flag(field!(objects.recovery_point).as_str(), point);
+        suggest_get(&mut screen, "To write them for `kubectl apply`", line);
     }
     screen
 }
 
-fn compared(
-    Differences {
+fn row_of_count(counted: &Counted) -> [String; 4] {
+    let kind = match counted.api_version.split_once('/') {
+        Some((group, _)) => format!("{}.{group}", counted.kind),
+        None => counted.kind.clone(),
+    };
+    [
+        counted.namespace.clone().unwrap_or_default(),
+        kind,
+        counted.count.to_string(),
+        HumanBytes(counted.bytes).to_string(),
+    ]
+}
+
+fn compared(result: &Differences, asked: &Line) -> Screen {
+    let Differences {
         added,
         removed,
         changed,
         warnings,
-    }: &Differences,
-    differ: bool,
-    asked: &Line,
-) -> Screen {
-    let side = |flag| {
-        asked
-            .value(flag)?
-            .parse::<Timestamp>()
-            .ok()
-            .map(|point| moment(point, time::now()))
-    };
-    let [from, to] = [("from", side("recovery_point")), ("to", side("to"))].map(|(word, side)| {
-        side.map(|side| format!(" {word} {side}"))
-            .unwrap_or_default()
-    });
-    let mut screen = if differ {
-        let (removed, added, changed) =
-            (count(removed.len(), "object"), added.len(), changed.len());
-        Screen::new(
-            Tone::Attention,
-            format!("{removed} removed, {added} added and {changed} changed{from}{to}"),
-        )
+    } = result;
+    let from = point_in_words("from", asked, field!(objects.recovery_point));
+    let to = point_in_words("to", asked, field!(objects.to));
+    let mut screen = if has_differences(result) {
+        let headline = format!(
+            "{} removed, {} added and {} changed{from}{to}",
+            count(removed.len(), "object"),
+            added.len(),
+            changed.len()
+        );
+        Screen::new(Tone::Attention, headline)
     } else {
         Screen::new(Tone::Good, format!("No object differs{from}{to}"))
     };
-    let rows = [("removed", removed), ("added", added), ("changed", changed)]
-        .into_iter()
-        .flat_map(|(what, objects)| {
-            objects.iter().map(move |one| {
-                [
-                    what.to_owned(),
-                    one.kind.clone(),
-                    one.namespace.clone().unwrap_or_default(),
-                    one.name.clone(),
-                ]
-            })
-        });
+    let rows = rows_of_change("removed", removed)
+        .chain(rows_of_change("added", added))
+        .chain(rows_of_change("changed", changed));
     screen.table(None, ["CHANGE", "KIND", "NAMESPACE", "NAME"], rows);
     screen.warn(warnings);
-    if !removed.is_empty() || !changed.is_empty() {
-        let before = ["to", "to_snapshot", "to_db"]
-            .iter()
-            .fold(asked.clone(), |line, flag| line.flag(flag, None::<&str>));
-        if !removed.is_empty() {
-            undelete(&mut screen, &before);
-        }
-        get(
-            &mut screen,
-            "To write all objects as they were before, for `kubectl apply`",
-            before,
-        );
+    if removed.is_empty() && changed.is_empty() {
+        return screen;
     }
+    let before = asked
+        .clone()
+        .flag(field!(objects.to).as_str(), None::<&str>)
+        .flag(field!(objects.to_snapshot).as_str(), None::<&str>)
+        .flag("to_db", None::<&str>);
+    if !removed.is_empty() {
+        suggest_undelete(&mut screen, &before);
+    }
+    suggest_get(
+        &mut screen,
+        "To write all objects as they were before, for `kubectl apply`",
+        before,
+    );
     screen
 }
 
+/// Such as ` from 2026-11-23 12:00 UTC (2h ago)`. It is empty unless the field has a time.
+fn point_in_words(word: &str, asked: &Line, field: FieldName) -> String {
+    match asked.value(field.as_str()).map(str::parse::<Timestamp>) {
+        Some(Ok(point)) => format!(" {word} {}", moment(point, time::now())),
+        _ => String::new(),
+    }
+}
+
+fn rows_of_change(change: &str, objects: &[Named]) -> impl Iterator<Item = [String; 4]> {
+    objects.iter().map(move |object| {
+        let [kind, namespace, name] = row_of_object(object);
+        [change.to_owned(), kind, namespace, name]
+    })
+}
+
 /// `undelete` must be told which objects are meant.
-fn undelete(screen: &mut Screen, line: &Line) {
-    let is_chosen = ["namespace", "kind", "name", "selector"]
+fn suggest_undelete(screen: &mut Screen, line: &Line) {
+    let choices = [
+        field!(objects.namespace),
+        field!(objects.kind),
+        field!(objects.name),
+        field!(objects.selector),
+    ];
+    let is_chosen = choices
         .iter()
-        .any(|flag| line.value(flag).is_some());
-    if is_chosen && line.value("db") != Some("-") {
+        .any(|field| line.value(field.as_str()).is_some());
+    if is_chosen && can_be_read_again(line) {
         let line = Line {
             command: "undelete".to_owned(),
             stack: Stack::Never,
@@ -195,9 +192,8 @@ fn undelete(screen: &mut Screen, line: &Line) {
     }
 }
 
-/// Standard input cannot be read twice.
-fn get(screen: &mut Screen, purpose: &str, line: Line) {
-    if line.value("db") != Some("-") {
+fn suggest_get(screen: &mut Screen, purpose: &str, line: Line) {
+    if can_be_read_again(&line) {
         screen.command(
             purpose,
             Line {
@@ -206,4 +202,9 @@ fn get(screen: &mut Screen, purpose: &str, line: Line) {
             },
         );
     }
+}
+
+/// Standard input cannot be read twice.
+fn can_be_read_again(line: &Line) -> bool {
+    line.value("db") != Some("-")
 }

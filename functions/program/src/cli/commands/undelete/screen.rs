@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_core::contract::objects::Named;
+use etcd_backup_core::field;
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_kubernetes::undelete::{Explained, Plan, Report};
 use jiff::Timestamp;
@@ -16,47 +17,45 @@ use crate::kubernetes::Cluster;
 const MOST_NAMED: usize = 10;
 
 /// What all screens of a command have in common.
-pub(super) struct Scene<'a> {
+pub(super) struct Screens<'a> {
     pub(super) cluster: &'a Cluster,
     /// `None` for a file.
     pub(super) point: Option<Timestamp>,
+    /// The command that does the same again.
     pub(super) asked: &'a Line,
     pub(super) verbose: bool,
 }
 
-impl Scene<'_> {
+impl Screens<'_> {
     /// What a person is asked to confirm.
     pub(super) fn proposal(&self, plan: &Plan, report: &Report) -> Screen {
         let mut screen = self.summary(plan, report);
-        self.rest(&mut screen, report, "Cannot come back");
+        self.say_rest(&mut screen, report, "Cannot come back");
         screen
     }
 
     /// What is written.
     pub(super) fn summary(&self, plan: &Plan, report: &Report) -> Screen {
-        let Report {
-            created, replaced, ..
-        } = report;
-        let parts = [("creates", created.len()), ("replaces", replaced.len())];
-        let parts = parts
-            .iter()
-            .filter(|(_, objects)| *objects > 0)
-            .map(|(verb, it)| format!("{verb} {}", count(*it, "object")));
-        let (does, context) = (
-            parts.collect::<Vec<_>>().join(" and "),
-            &self.cluster.context,
-        );
-        let mut screen = Screen::new(
-            Tone::Attention,
-            format!("This {does} in {context}, from {}", self.source()),
-        );
-        by_kind(&mut screen, report);
-        let sensitive = plan.sensitive().into_iter();
-        let rows = sensitive.map(|it| {
+        let mut actions = Vec::new();
+        if !report.created.is_empty() {
+            actions.push(format!("creates {}", count(report.created.len(), "object")));
+        }
+        if !report.replaced.is_empty() {
+            actions.push(format!(
+                "replaces {}",
+                count(report.replaced.len(), "object")
+            ));
+        }
+        let actions = actions.join(" and ");
+        let context = &self.cluster.context;
+        let headline = format!("This {actions} in {context}, from {}", self.source());
+        let mut screen = Screen::new(Tone::Attention, headline);
+        table_of_kinds(&mut screen, report);
+        let rows = plan.sensitive().into_iter().map(|object| {
             [
-                it.kind.kind.clone(),
-                it.namespace.clone().unwrap_or_default(),
-                it.name.clone(),
+                object.kind.kind.clone(),
+                object.namespace.clone().unwrap_or_default(),
+                object.name.clone(),
             ]
         });
         screen.table(
@@ -73,43 +72,24 @@ impl Scene<'_> {
         screen
     }
 
+    /// What has become of the objects, and the command that may help next.
     pub(super) fn result(&self, report: &Report) -> Screen {
-        let (written, failed) = (
-            report.created.len() + report.replaced.len(),
-            report.failed.len(),
-        );
-        let (context, source) = (&self.cluster.context, self.source());
-        let mut screen = match (written, failed) {
-            (0, 0) => Screen::new(
-                Tone::Good,
-                format!("Nothing to do: {context} lacks nothing of {source} that must come back"),
-            ),
-            (_, 0) => Screen::new(
-                Tone::Good,
-                format!("Undeleted: {} in {context}", count(written, "object")),
-            ),
-            _ => Screen::new(
-                Tone::Bad,
-                format!(
-                    "Failed: {} of {} did not come back",
-                    failed,
-                    count(written + failed, "object")
-                ),
-            ),
-        };
+        let written = report.created.len() + report.replaced.len();
+        let failed = report.failed.len();
+        let mut screen = self.headline_of_result(written, failed);
+        // If nothing was done, the reasons are the result. `--verbose` shows them anyway.
         if written + failed == 0 && !self.verbose {
-            self.by_reason(&mut screen, "Left out", &report.left_out);
+            self.say_reasons(&mut screen, "Left out", &report.left_out);
         }
-        self.rest(&mut screen, report, "Failed");
+        self.say_rest(&mut screen, report, "Failed");
+
+        let has_overwrite = self.asked.flags.0.contains_key("overwrite");
         if failed > 0 {
             screen.command(
                 "When that is corrected, the same command goes on",
                 self.asked.clone(),
             );
-        } else if written == 0
-            && !report.existing.is_empty()
-            && !self.asked.flags.0.contains_key("overwrite")
-        {
+        } else if written == 0 && !report.existing.is_empty() && !has_overwrite {
             screen.command(
                 "To see which of them have changed since",
                 self.asked.clone().switch("overwrite").switch("dry_run"),
@@ -118,6 +98,26 @@ impl Scene<'_> {
         screen
     }
 
+    fn headline_of_result(&self, written: usize, failed: usize) -> Screen {
+        let context = &self.cluster.context;
+        let objects = count(written + failed, "object");
+        if failed > 0 {
+            Screen::new(
+                Tone::Bad,
+                format!("Failed: {failed} of {objects} did not come back"),
+            )
+        } else if written > 0 {
+            Screen::new(Tone::Good, format!("Undeleted: {objects} in {context}"))
+        } else {
+            let source = self.source();
+            Screen::new(
+                Tone::Good,
+                format!("Nothing to do: {context} lacks nothing of {source} that must come back"),
+            )
+        }
+    }
+
+    /// The snapshot has no object that is asked for, or in a search none has.
     pub(super) fn nothing_fits(&self, report: &Report, is_search: bool) -> Screen {
         let place = if is_search {
             "no recovery point has".to_owned()
@@ -129,92 +129,99 @@ impl Scene<'_> {
             format!("Refused: {place} such an object. Check the names"),
         );
         warn(&mut screen, &report.warnings);
-        let own = [
-            "context",
-            "helm_release",
-            "kind",
-            "kubeconfig",
-            "name",
-            "namespace",
-            "other_cluster",
-            "overwrite",
-            "selector",
-        ];
-        let all = own.iter().fold(self.asked.clone(), |line, flag| {
-            line.flag(flag, None::<&str>)
-        });
-        screen.command(
-            "To see what there is",
-            Line {
-                command: "objects list".to_owned(),
-                ..all
-            },
-        );
+        screen.command("To see what there is", self.list_of_all());
         screen
     }
 
+    /// `objects list` for the same snapshot, without the choice of objects.
+    fn list_of_all(&self) -> Line {
+        let choice = [
+            field!(objects.namespace),
+            field!(objects.kind),
+            field!(objects.name),
+            field!(objects.selector),
+        ];
+        let only_of_undelete = [
+            "context",
+            "helm_release",
+            "kubeconfig",
+            "other_cluster",
+            "overwrite",
+        ];
+        let mut line = Line {
+            command: "objects list".to_owned(),
+            ..self.asked.clone()
+        };
+        for field in choice {
+            line = line.flag(field.as_str(), None::<&str>);
+        }
+        for flag in only_of_undelete {
+            line = line.flag(flag, None::<&str>);
+        }
+        line
+    }
+
     fn source(&self) -> String {
-        self.point.map_or("the snapshot".to_owned(), |point| {
-            format!("the recovery point {}", moment(point, time::now()))
-        })
+        match self.point {
+            Some(point) => format!("the recovery point {}", moment(point, time::now())),
+            None => "the snapshot".to_owned(),
+        }
     }
 
     /// What is not written, and the warnings.
-    fn rest(
-        &self,
-        screen: &mut Screen,
-        Report {
-            left_out,
-            failed,
-            warnings,
-            ..
-        }: &Report,
-        fails: &str,
-    ) {
+    fn say_rest(&self, screen: &mut Screen, report: &Report, title_of_failures: &str) {
         if self.verbose {
-            self.by_reason(screen, "Left out", left_out);
+            self.say_reasons(screen, "Left out", &report.left_out);
         }
-        self.by_reason(screen, fails, failed);
-        warn(screen, warnings);
+        self.say_reasons(screen, title_of_failures, &report.failed);
+        warn(screen, &report.warnings);
     }
 
-    fn by_reason(&self, screen: &mut Screen, title: &str, objects: &[Explained]) {
-        let mut reasons: Vec<(&str, Vec<String>)> = Vec::new();
-        let mut places = BTreeMap::new();
-        for Explained {
-            object:
-                Named {
-                    kind,
-                    namespace,
-                    name,
-                    ..
-                },
-            why,
-        } in objects
-        {
-            let place = *places.entry(why).or_insert(reasons.len());
-            reasons.extend((place == reasons.len()).then(|| (why.as_str(), Vec::new())));
-            reasons[place].1.push(format!(
-                "{kind} {}{name}",
-                namespace
-                    .as_ref()
-                    .map(|it| format!("{it}/"))
-                    .unwrap_or_default()
-            ));
-        }
+    /// One sentence for each reason, with its objects.
+    fn say_reasons(&self, screen: &mut Screen, title: &str, objects: &[Explained]) {
+        let reasons = group_by_reason(objects);
         let most = if self.verbose { usize::MAX } else { MOST_NAMED };
-        for (why, named) in reasons.iter().take(most) {
-            screen.say(format!(
-                "{title}: {}: {why}",
-                printable::first_of(named, most, ", ")
-            ));
+        for Reason { why, objects } in reasons.iter().take(most) {
+            let names = printable::first_of(objects, most, ", ");
+            screen.say(format!("{title}: {names}: {why}"));
         }
         if reasons.len() > most {
+            let more = reasons.len() - most;
             screen.say(format!(
-                "There are {} more reasons, which --verbose shows",
-                reasons.len() - most
+                "There are {more} more reasons, which --verbose shows"
             ));
         }
+    }
+}
+
+/// A reason, and the names of the objects that have it.
+struct Reason<'r> {
+    why: &'r str,
+    objects: Vec<String>,
+}
+
+/// The reasons are in the order of their first objects.
+fn group_by_reason(objects: &[Explained]) -> Vec<Reason<'_>> {
+    let mut reasons = Vec::new();
+    let mut places = BTreeMap::new();
+    for Explained { object, why } in objects {
+        let place = *places.entry(why).or_insert(reasons.len());
+        if place == reasons.len() {
+            reasons.push(Reason {
+                why,
+                objects: Vec::new(),
+            });
+        }
+        reasons[place].objects.push(in_words(object));
+    }
+    reasons
+}
+
+/// `Deployment payments/checkout`.
+fn in_words(object: &Named) -> String {
+    match &object.namespace {
+        Some(namespace) => format!("{} {namespace}/{}", object.kind, object.name),
+        None => format!("{} {}", object.kind, object.name),
     }
 }
 
@@ -224,46 +231,54 @@ fn warn(screen: &mut Screen, warnings: &[String]) {
     }
 }
 
-fn by_kind(
-    screen: &mut Screen,
-    Report {
-        created,
-        replaced,
-        existing,
-        left_out,
-        failed,
-        ..
-    }: &Report,
-) {
-    fn explained(objects: &[Explained]) -> Vec<&Named> {
-        objects.iter().map(|one| &one.object).collect()
+/// How many objects of a kind have each outcome.
+#[derive(Default)]
+struct Counts {
+    created: usize,
+    replaced: usize,
+    existing: usize,
+    left_out: usize,
+    failed: usize,
+}
+
+fn table_of_kinds(screen: &mut Screen, report: &Report) {
+    let mut kinds = BTreeMap::<&str, Counts>::new();
+    for object in &report.created {
+        kinds.entry(&object.kind).or_default().created += 1;
     }
-    let columns = [
-        created.iter().collect(),
-        replaced.iter().collect(),
-        existing.iter().collect(),
-        explained(left_out),
-        explained(failed),
-    ];
-    let mut kinds = BTreeMap::<&str, [usize; 5]>::new();
-    for (column, objects) in columns.into_iter().enumerate() {
-        for object in objects {
-            kinds.entry(&object.kind).or_default()[column] += 1;
-        }
+    for object in &report.replaced {
+        kinds.entry(&object.kind).or_default().replaced += 1;
     }
-    let row = |(kind, counts): (&str, [usize; 5])| {
-        let [create, replace, exist, left_out, fail] = counts.map(|count| {
-            if count == 0 {
-                String::new()
-            } else {
-                count.to_string()
-            }
-        });
-        [kind.to_owned(), create, replace, exist, left_out, fail]
-    };
+    for object in &report.existing {
+        kinds.entry(&object.kind).or_default().existing += 1;
+    }
+    for Explained { object, .. } in &report.left_out {
+        kinds.entry(&object.kind).or_default().left_out += 1;
+    }
+    for Explained { object, .. } in &report.failed {
+        kinds.entry(&object.kind).or_default().failed += 1;
+    }
+    let rows = kinds.into_iter().map(|(kind, counts)| {
+        [
+            kind.to_owned(),
+            blank_if_zero(counts.created),
+            blank_if_zero(counts.replaced),
+            blank_if_zero(counts.existing),
+            blank_if_zero(counts.left_out),
+            blank_if_zero(counts.failed),
+        ]
+    });
     screen.table(
         None,
         ["KIND", "CREATE", "REPLACE", "EXIST", "NOT NEEDED", "FAIL"],
-        kinds.into_iter().map(row),
+        rows,
     );
+}
+
+fn blank_if_zero(count: usize) -> String {
+    if count == 0 {
+        String::new()
+    } else {
+        count.to_string()
+    }
 }

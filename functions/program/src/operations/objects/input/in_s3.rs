@@ -12,8 +12,15 @@ use crate::aws::failure::{Meaning, causes};
 use crate::aws::s3::{Place, S3};
 use crate::blocks::LocalFile;
 
-/// Copies it into a temporary file, and returns its address too. `path` is `<bucket>/<key>`.
-pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<(String, OsFile), String> {
+/// A temporary copy of an object.
+pub(super) struct Download {
+    /// The address of the object.
+    pub(super) name: String,
+    pub(super) file: OsFile,
+}
+
+/// Copies it into a temporary file. `path` is `<bucket>/<key>`.
+pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, String> {
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
     let s3 = S3::for_bucket(sdk, bucket).await;
     let named = Place {
@@ -33,13 +40,11 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<(String, OsF
         }
         // Who may list only a folder is denied a key that does not exist.
         absent => {
-            let place = in_folder(&s3, &named).await;
-            let place = place.map_err(|why| {
-                format!(
-                    "{named}: {}",
-                    absent.err().map_or(why, |denied| denied.to_string())
-                )
-            })?;
+            let place = match (in_folder(&s3, &named).await, absent) {
+                (Ok(place), _) => place,
+                (Err(_), Err(denied)) => return Err(format!("{named}: {denied}")),
+                (Err(why), Ok(_)) => return Err(format!("{named}: {why}")),
+            };
             let read = s3
                 .read(&place)
                 .await
@@ -58,7 +63,10 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<(String, OsF
     let file = copied(body)
         .await
         .map_err(|error| format!("{place}: {}", causes(&error)))?;
-    Ok((place.to_string(), file))
+    Ok(Download {
+        name: place.to_string(),
+        file,
+    })
 }
 
 /// The only backup in a folder, or else its only object. Each one that is looked into would have to
@@ -75,8 +83,8 @@ async fn in_folder(s3: &S3, folder: &Place) -> Result<Place, String> {
         .map_err(|failure| failure.to_string())?;
     let mut keys: Vec<String> = listed
         .into_iter()
-        .filter(|one| one.bytes > 0)
-        .map(|one| one.key)
+        .filter(|object| object.bytes > 0)
+        .map(|object| object.key)
         .collect();
     if keys.iter().any(|key| is_data(key)) {
         keys.retain(|key| is_data(key));

@@ -3,6 +3,7 @@
 
 mod data_dir;
 mod in_s3;
+mod readers;
 mod search;
 #[cfg(test)]
 mod tests;
@@ -16,6 +17,7 @@ use etcd_backup_core::objects::doubts;
 use etcd_backup_etcd::files::File;
 use ring::digest;
 
+use self::in_s3::Download;
 use self::search::{CHECKSUM, Found, Search};
 use crate::aws::clients::SdkConfig;
 use crate::blocks::{LocalFile, blocking};
@@ -46,12 +48,10 @@ impl Opened {
     /// search, so only what writes into a cluster does it. The error names the file.
     pub(crate) fn checked(self) -> Result<Self, String> {
         const PIECE: u64 = 1 << 20;
-        let Some(end) = self
-            .file
-            .size()
-            .checked_sub(CHECKSUM)
-            .filter(|_| self.has_checksum)
-        else {
+        if !self.has_checksum {
+            return Ok(self);
+        }
+        let Some(end) = self.file.size().checked_sub(CHECKSUM) else {
             return Ok(self);
         };
         let read = |at, length| {
@@ -78,16 +78,14 @@ impl Opened {
 
 impl From<PathBuf> for Input {
     fn from(path: PathBuf) -> Self {
-        let has_scheme = |text: &&str| {
-            text.get(..5)
-                .is_some_and(|scheme| scheme.eq_ignore_ascii_case("s3://"))
-        };
-        match path.to_str().map(str::trim) {
-            Some("-") => Self::Stdin,
-            text => text
-                .filter(has_scheme)
-                .map(|url| Self::InS3(url[5..].to_owned()))
-                .unwrap_or(Self::Local(path)),
+        const S3: &str = "s3://";
+        let text = path.to_str().unwrap_or_default().trim();
+        if text == "-" {
+            return Self::Stdin;
+        }
+        match text.split_at_checked(S3.len()) {
+            Some((scheme, rest)) if scheme.eq_ignore_ascii_case(S3) => Self::InS3(rest.to_owned()),
+            _ => Self::Local(path),
         }
     }
 }
@@ -110,8 +108,8 @@ impl Input {
             }
             Self::Local(path) => blocking(move || local(&path)).await,
             Self::InS3(path) => {
-                let (name, file) =
-                    in_s3::download(sdk.ok_or("there is no connection to AWS")?, &path).await?;
+                let sdk = sdk.ok_or("there is no connection to AWS")?;
+                let Download { name, file } = in_s3::download(sdk, &path).await?;
                 blocking(move || open(&name, |search, name| search.file(name, file, None))).await
             }
         };
@@ -129,24 +127,23 @@ fn local(path: &Path) -> Result<Opened, String> {
     })
 }
 
+/// Lets `look` search for the database, and finds out what may be missing from it.
 fn open(
     name: &str,
     look: impl FnOnce(&mut Search, &str) -> Result<(), String>,
 ) -> Result<Opened, String> {
     let mut search = Search::default();
     look(&mut search, name)?;
-    let (
-        Found {
-            file,
-            path,
-            has_checksum,
-        },
-        mut told,
-    ) = search.end(name)?;
+    let (found, mut all_doubts) = search.end(name)?;
+    let Found {
+        file,
+        path,
+        has_checksum,
+    } = found;
     match path.as_deref().and_then(data_dir::examine) {
-        Some(findings) => told.extend(doubts(&findings)),
+        Some(findings) => all_doubts.extend(doubts(&findings)),
         None if has_checksum => {}
-        None => told.push(
+        None => all_doubts.push(
             "this is a member's own database, and no file of `etcdctl snapshot save`. What was \
              written in its last seconds may be only in etcd's log, and missing here"
                 .to_owned(),
@@ -155,7 +152,7 @@ fn open(
     Ok(Opened {
         name: name.to_owned(),
         file,
-        doubts: told,
+        doubts: all_doubts,
         has_checksum,
     })
 }

@@ -12,6 +12,7 @@ use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use zip::ZipArchive;
 use zip::result::ZipError;
 
+use super::readers::{Limited, Unpacking, blame};
 use super::zstd::Frames;
 use crate::blocks::LocalFile;
 
@@ -27,6 +28,8 @@ pub(super) const MOST_AFTER: u64 = 256 << 20;
 /// The most bytes that a tar may spend on the name and the attributes of a file. Its reader keeps
 /// them in memory.
 const MOST_OF_HEADERS: u64 = 1 << 20;
+/// How many bytes are written into a temporary file at once.
+const WRITE_BUFFER: usize = 1 << 20;
 /// `etcdctl snapshot save` writes a SHA-256 after the pages, and etcd knows it by the file's length
 /// (`hasChecksum` in `etcdutl/snapshot/v3_snapshot.go`).
 pub(super) const CHECKSUM: u64 = 32;
@@ -45,11 +48,18 @@ pub(super) struct Search {
     first: Option<Found>,
     /// The names of all databases.
     databases: Vec<String>,
-    /// What else was recognised, by name.
-    others: Vec<(String, Other)>,
+    others: Vec<OtherFile>,
+    /// How many packings are around the current file.
     packings: usize,
     files: usize,
+    /// How many bytes were unpacked.
     unpacked: u64,
+}
+
+/// A file that is no database.
+struct OtherFile {
+    name: String,
+    form: Other,
 }
 
 /// An error names the file that it is about.
@@ -59,47 +69,56 @@ impl Search {
     /// The database, and what the person should know about the other files.
     pub(super) fn end(mut self, name: &str) -> Result<(Found, Vec<String>), String> {
         if self.databases.len() > 1 {
-            self.databases.sort();
-            return Err(format!(
-                "{name}: has {} databases of etcd, and only one can be read: {}. Name that one, \
-                 or unpack it first",
-                self.databases.len(),
-                first_of(self.databases.iter().map(|one| {
-                    one.strip_prefix(name)
-                        .unwrap_or(one)
-                        .trim_start_matches([':', ' ', '/'])
-                }))
-            ));
+            return Err(self.too_many_databases(name));
         }
-        if let Some(found) = self.first {
-            let unread = self.others.iter().filter(|(_, other)| {
-                matches!(
-                    other,
-                    Other::Compressed(..) | Other::GoLzw | Other::Delta | Other::ErrorPage
-                )
-            });
-            let told = unread.take(1).map(|(file, other)| {
-                format!("{} was read, but not {file}: it {other}", self.databases[0])
-            });
-            return Ok((found, told.collect()));
+        let Some(found) = self.first else {
+            return Err(self.no_database(name));
+        };
+        let mut doubts = Vec::new();
+        let unread = self.others.iter().find(|file| {
+            matches!(
+                file.form,
+                Other::Compressed(..) | Other::GoLzw | Other::Delta | Other::ErrorPage
+            )
+        });
+        if let Some(OtherFile { name, form }) = unread {
+            let database = &self.databases[0];
+            doubts.push(format!("{database} was read, but not {name}: it {form}"));
         }
+        Ok((found, doubts))
+    }
+
+    fn too_many_databases(&mut self, name: &str) -> String {
+        self.databases.sort();
+        let within = self.databases.iter().map(|database| {
+            let rest = database.strip_prefix(name).unwrap_or(database);
+            rest.trim_start_matches([':', ' ', '/'])
+        });
+        format!(
+            "{name}: has {} databases of etcd, and only one can be read: {}. Name that one, or \
+             unpack it first",
+            self.databases.len(),
+            first_of(within)
+        )
+    }
+
+    /// Names the file that says most about what the person has instead.
+    fn no_database(&self, name: &str) -> String {
         // A data directory of etcd v2 has a log too, and any archive may have an empty file.
-        let telling = self
-            .others
-            .into_iter()
-            .min_by_key(|(_, other)| match other {
-                Other::Log => 1,
-                Other::Empty => 2,
-                Other::Unknown => 3,
-                _ => 0,
-            });
-        Err(match telling {
-            Some((file, other)) if file == name => format!("{name}: {other}"),
-            Some((file, other)) if other != Other::Unknown => {
-                format!("{name}: has no database of etcd. {file}: {other}")
-            }
+        let most_telling = self.others.iter().min_by_key(|file| match file.form {
+            Other::Log => 1,
+            Other::Empty => 2,
+            Other::Unknown => 3,
+            _ => 0,
+        });
+        match most_telling {
+            Some(file) if file.name == name => format!("{name}: {}", file.form),
+            Some(file) if file.form != Other::Unknown => format!(
+                "{name}: has no database of etcd. {}: {}",
+                file.name, file.form
+            ),
             _ => format!("{name}: has no database of etcd"),
-        })
+        }
     }
 
     /// Looks at all files below a folder. It follows links to files, but not to folders.
@@ -113,10 +132,8 @@ impl Search {
             };
             for entry in entries {
                 let entry = entry.map_err(about(&name))?;
-                let (path, name) = (
-                    entry.path(),
-                    format!("{name}/{}", shown(&entry.file_name().to_string_lossy())),
-                );
+                let path = entry.path();
+                let name = format!("{name}/{}", shown(&entry.file_name().to_string_lossy()));
                 self.count(&name)?;
                 if entry.file_type().map_err(about(&name))?.is_dir() {
                     folders.push((name, path));
@@ -146,7 +163,7 @@ impl Search {
                 let found = Found {
                     file,
                     path: path.map(Path::to_owned),
-                    has_checksum: metadata.len() % 512 == CHECKSUM,
+                    has_checksum: ends_in_checksum(metadata.len()),
                 };
                 self.databases.push(name.to_owned());
                 self.first.get_or_insert(found);
@@ -175,22 +192,30 @@ impl Search {
                 searched
             }
             Form::Other(other) => {
-                self.others.push((name.to_owned(), other));
+                self.others.push(OtherFile {
+                    name: name.to_owned(),
+                    form: other,
+                });
                 Ok(())
             }
         }
     }
 
+    /// Looks into a packing.
     fn packed(&mut self, name: &str, packed: &mut dyn Read, packing: Packing) -> Searched {
         let before = self.databases.len();
         match packing {
-            Packing::Gzip => {
-                self.stream(name, &mut Named("gzip", MultiGzDecoder::new(&mut *packed)))
-            }
-            Packing::Zlib => self.stream(name, &mut Named("zlib", ZlibDecoder::new(&mut *packed))),
+            Packing::Gzip => self.stream(
+                name,
+                &mut Unpacking::new("gzip", MultiGzDecoder::new(&mut *packed)),
+            ),
+            Packing::Zlib => self.stream(
+                name,
+                &mut Unpacking::new("zlib", ZlibDecoder::new(&mut *packed)),
+            ),
             Packing::Zstd => self.stream(
                 name,
-                &mut Named("zstd", Frames::new(BufReader::new(&mut *packed))),
+                &mut Unpacking::new("zstd", Frames::new(BufReader::new(&mut *packed))),
             ),
             Packing::Tar => self.tar(name, packed),
             Packing::Zip => {
@@ -207,6 +232,7 @@ impl Search {
         }
     }
 
+    /// Notes a database in a stream. Only the first one is copied.
     fn database(&mut self, name: &str, stream: &mut dyn Read, bytes: u64) -> Searched {
         self.databases.push(name.to_owned());
         if self.first.is_some() {
@@ -218,7 +244,7 @@ impl Search {
         self.first = Some(Found {
             file,
             path: None,
-            has_checksum: after % 512 == CHECKSUM,
+            has_checksum: ends_in_checksum(after),
         });
         Ok(())
     }
@@ -236,33 +262,19 @@ impl Search {
             self.count(&name)?;
             match archive.by_index(at) {
                 Ok(entry) if entry.is_file() && !is_spare(Path::new(&path)) => {
-                    self.stream(&name, &mut Named("zip", entry))?;
+                    self.stream(&name, &mut Unpacking::new("zip", entry))?;
                 }
                 Ok(_) => {}
                 Err(
                     ZipError::CompressionMethodNotSupported(_) | ZipError::UnsupportedArchive(_),
                 ) => {
-                    self.others.push((
-                        name,
-                        Other::Compressed("a password or a rare method of zip", "unzip -p"),
-                    ));
+                    let form = Other::Compressed("a password or a rare method of zip", "unzip -p");
+                    self.others.push(OtherFile { name, form });
                 }
                 Err(error) => return Err(damaged(&name, error)),
             }
         }
-        // Of files with the same name, the library shows only the last one.
-        let (shown, start, mut contents) =
-            (archive.len(), archive.central_directory_start(), Vec::new());
-        let mut file = archive.into_inner();
-        file.seek(SeekFrom::Start(start))
-            .and_then(|_| file.take(MOST_AFTER).read_to_end(&mut contents))
-            .map_err(about(name))?;
-        if contents
-            .windows(4)
-            .filter(|bytes| bytes == b"PK\x01\x02")
-            .count()
-            > shown
-        {
+        if has_equal_names(archive).map_err(about(name))? {
             return Err(format!(
                 "{name}: has several files with the same name. Unpack the right one first"
             ));
@@ -271,9 +283,13 @@ impl Search {
     }
 
     fn tar(&mut self, name: &str, stream: &mut dyn Read) -> Searched {
+        // Only the headers have a limit here. It is lifted while the contents of a file are read.
         let allowed = Cell::new(MOST_OF_HEADERS);
-        let mut archive = tar::Archive::new(Allowed(stream, &allowed));
-        let damaged = |error| format!("{name}: {}", Damage::of("tar", error));
+        let mut archive = tar::Archive::new(Limited {
+            reader: stream,
+            allowed: &allowed,
+        });
+        let damaged = |error| format!("{name}: {}", blame("tar", error));
         for entry in archive.entries().map_err(damaged)? {
             let mut entry = entry.map_err(damaged)?;
             allowed.set(u64::MAX);
@@ -293,7 +309,7 @@ impl Search {
     /// Copies at most this many bytes into a temporary file.
     fn copied(&mut self, name: &str, from: &mut dyn Read, most: u64) -> Result<LocalFile, String> {
         let mut file =
-            BufWriter::with_capacity(1 << 20, LocalFile::temporary().map_err(about(name))?);
+            BufWriter::with_capacity(WRITE_BUFFER, LocalFile::temporary().map_err(about(name))?);
         self.copy(name, from, &mut file, most)?;
         file.into_inner()
             .map_err(|failed| about(name)(failed.into_error()))
@@ -325,37 +341,54 @@ impl Search {
         self.spend(name, copied).map(|()| copied)
     }
 
+    /// Counts unpacked bytes against their limit.
     fn spend(&mut self, name: &str, bytes: u64) -> Searched {
         self.unpacked += bytes;
-        let too_much = || {
-            format!(
-                "{name}: with it, more than {} GiB would be unpacked",
-                MOST_UNPACKED >> 30
-            )
-        };
         if self.unpacked > MOST_UNPACKED {
-            Err(too_much())
-        } else {
-            Ok(())
+            let most = MOST_UNPACKED >> 30;
+            return Err(format!(
+                "{name}: with it, more than {most} GiB would be unpacked"
+            ));
         }
+        Ok(())
     }
 
+    /// Counts a file against their limit.
     fn count(&mut self, name: &str) -> Searched {
         self.files += 1;
-        let too_many =
-            || format!("{name}: there are more than {MOST_FILES} files. Name the database itself");
         if self.files > MOST_FILES {
-            Err(too_many())
-        } else {
-            Ok(())
+            return Err(format!(
+                "{name}: there are more than {MOST_FILES} files. Name the database itself"
+            ));
         }
+        Ok(())
     }
+}
+
+/// Whether a file of this length has whole pages, and then a checksum.
+fn ends_in_checksum(bytes: u64) -> bool {
+    const SECTOR: u64 = 512;
+    bytes % SECTOR == CHECKSUM
 }
 
 fn beginning(stream: &mut dyn Read) -> io::Result<Vec<u8>> {
     let mut beginning = Vec::with_capacity(BEGINNING);
     stream.take(BEGINNING as u64).read_to_end(&mut beginning)?;
     Ok(beginning)
+}
+
+/// Whether a zip has several files with one name. Of those, the library shows only the last, so
+/// this counts the entries in the table of contents.
+fn has_equal_names(archive: ZipArchive<BufReader<OsFile>>) -> io::Result<bool> {
+    const ENTRY: &[u8] = b"PK\x01\x02";
+    let shown = archive.len();
+    let start = archive.central_directory_start();
+    let mut file = archive.into_inner();
+    file.seek(SeekFrom::Start(start))?;
+    let mut table = Vec::new();
+    file.take(MOST_AFTER).read_to_end(&mut table)?;
+    let entries = table.windows(ENTRY.len()).filter(|bytes| *bytes == ENTRY);
+    Ok(entries.count() > shown)
 }
 
 fn within_largest(name: &str, bytes: u64) -> Searched {
@@ -388,57 +421,11 @@ fn shown(name: &str) -> String {
 
 /// The first few names, whole.
 pub(super) fn first_of<'n>(names: impl ExactSizeIterator<Item = &'n str>) -> String {
-    const TOLD: usize = 5;
-    let more = names
-        .len()
-        .checked_sub(TOLD + 1)
-        .map(|more| format!("and {} more", more + 1));
-    names
-        .take(TOLD)
-        .map(shown)
-        .chain(more)
-        .collect::<Vec<_>>()
-        .join(", ")
-}
-
-/// An error of a reader, with the packing that is damaged.
-#[derive(Debug, thiserror::Error)]
-#[error("its {0} is damaged or cut off: {why}", why = printable::sentence(&.1.to_string()))]
-struct Damage(&'static str, io::Error);
-
-impl Damage {
-    /// The readers inside a damaged packing only pass its error on.
-    fn of(packing: &'static str, error: io::Error) -> io::Error {
-        let is_named = error
-            .get_ref()
-            .is_some_and(<dyn std::error::Error + Send + Sync>::is::<Self>);
-        if is_named || error.raw_os_error().is_some() {
-            error
-        } else {
-            io::Error::other(Self(packing, error))
-        }
+    const MOST_NAMED: usize = 5;
+    let more = names.len().saturating_sub(MOST_NAMED);
+    let mut parts: Vec<String> = names.take(MOST_NAMED).map(shown).collect();
+    if more > 0 {
+        parts.push(format!("and {more} more"));
     }
-}
-
-/// The reader of a packing, whose errors name it.
-struct Named<R>(&'static str, R);
-
-impl<R: Read> Read for Named<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        self.1.read(into).map_err(|error| Damage::of(self.0, error))
-    }
-}
-
-/// A reader that gives out as many bytes as somebody else allows.
-struct Allowed<'a>(&'a mut dyn Read, &'a Cell<u64>);
-
-impl Read for Allowed<'_> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let read = self.0.read(into)?;
-        let left = self.1.get().checked_sub(read as u64);
-        self.1.set(left.ok_or_else(|| {
-            io::Error::other("the name or the attributes of a file are too long")
-        })?);
-        Ok(read)
-    }
+    parts.join(", ")
 }

@@ -1,0 +1,118 @@
+//! The flags of `undelete`, and what they say.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use etcd_backup_core::contract::advice::{about, fields};
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::contract::objects::Event;
+use etcd_backup_core::field;
+
+use crate::aws::config::Shared;
+use crate::cli::filter::{Filter, Place};
+use crate::cli::flags::any_text;
+use crate::cli::line::{Line, Stack};
+use crate::cli::settings::Settings;
+use crate::operations::Stopped;
+
+/// Brings deleted objects of Kubernetes back into the running cluster
+#[derive(Debug, Args)]
+#[command(after_help = "\
+It takes the newest recovery point that has something that the cluster lacks,
+shows what it would create, and asks. It changes nothing that exists. If it is
+interrupted, the same command goes on. When nothing is missing, it reads all
+older points, and may use one of the last 24 hours. So give --at in a script.
+
+Examples:
+  etcd-backup undelete -n payments
+  etcd-backup undelete -n payments --kind secret --name db --at 14:15
+  etcd-backup undelete --helm-release shop --db snapshot.db")]
+#[expect(clippy::struct_excessive_bools, reason = "they are flags")]
+pub(crate) struct Undelete {
+    #[command(flatten)]
+    pub(super) filter: Filter,
+    /// Only the objects of this release of Helm, and its records
+    #[arg(long, value_name = "NAME", value_parser = any_text())]
+    pub(super) helm_release: Option<String>,
+    #[command(flatten)]
+    pub(super) from: Place,
+    /// Also replaces objects that have changed since. It never deletes one
+    #[arg(long)]
+    pub(super) overwrite: bool,
+    /// Writes into another cluster than the one that the snapshot is of
+    #[arg(long, hide_short_help = true)]
+    pub(super) other_cluster: bool,
+    /// As for kubectl [default: `$KUBECONFIG`, or ~/.kube/config]
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
+    pub(super) kubeconfig: Option<PathBuf>,
+    /// The context of the kubeconfig [default: the current one]
+    #[arg(long, value_name = "NAME", value_parser = any_text())]
+    pub(super) context: Option<String>,
+    /// Only shows what it would do, and whether something is in the way
+    #[arg(long)]
+    pub(super) dry_run: bool,
+    /// Begins without asking
+    #[arg(long)]
+    pub(super) yes: bool,
+    #[command(flatten)]
+    pub(super) settings: Settings<Shared>,
+}
+
+impl Undelete {
+    /// The objects and the snapshot that the flags ask for.
+    pub(super) fn event(&self) -> Event {
+        let mut event = self.filter.event(Some(&self.from));
+        event.namespace = event.namespace.map(|name| name.to_lowercase());
+        event
+    }
+
+    /// Refuses flags that choose nothing, and so would bring back all objects of a cluster.
+    pub(super) fn check_choice(&self, event: &Event) -> Result<(), Stopped> {
+        let choices = [
+            (field!(objects.namespace), &event.namespace),
+            (field!(objects.kind), &event.kind),
+            (field!(objects.name), &event.name),
+            (field!(objects.selector), &event.selector),
+            (flag::HELM_RELEASE, &self.helm_release),
+        ];
+        for (name, value) in choices {
+            if value.as_deref() == Some("") {
+                return Err(Stopped::invalid(about(name, "is empty")));
+            }
+        }
+        if choices.iter().all(|(_, value)| value.is_none()) {
+            return Err(Stopped::invalid(
+                "say what is to come back, with -n, --kind, --name, -l or --helm-release",
+            ));
+        }
+        Ok(())
+    }
+
+    /// Whether nobody has said where the objects are.
+    pub(super) fn is_search(&self) -> bool {
+        let Place { when, snapshot, db } = &self.from;
+        when.at.is_none() && when.recovery_point().is_none() && snapshot.is_none() && db.is_none()
+    }
+
+    /// This command, without `--yes` and `--dry-run`.
+    pub(super) fn line(&self, event: &Event) -> Line {
+        let encryption_config = self.filter.encryption_config.as_deref();
+        let mut line = Line {
+            stack: Stack::Never,
+            ..Line::new("undelete")
+        }
+        .with(&fields(event))
+        .flag("db", self.from.db.as_deref().map(Path::display))
+        .flag("encryption_config", encryption_config.map(Path::display))
+        .flag("kubeconfig", self.kubeconfig.as_deref().map(Path::display))
+        .flag("helm_release", self.helm_release.as_ref())
+        .flag("context", self.context.as_ref());
+        if self.overwrite {
+            line = line.switch("overwrite");
+        }
+        if self.other_cluster {
+            line = line.switch("other_cluster");
+        }
+        line
+    }
+}

@@ -1,0 +1,199 @@
+//! Sends requests to the API server of a context, and repeats them while their failure may pass.
+
+use std::cell::Cell;
+use std::path::Path;
+use std::time::Duration;
+
+use etcd_backup_kubernetes::json;
+use etcd_backup_kubernetes::undelete::{Call, Collection, MergePatch, Refused, Resource};
+use kube::Config;
+use kube::api::{ApiResource, DynamicObject, GetParams, Patch, PatchParams, PostParams};
+use kube::core::{GroupVersion, Request, Resource as _, request};
+use serde_json::Value;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::kubeconfig::{self, Context};
+use super::retry::{ANSWERING, Failure, RequestKind, pause, with_causes};
+use super::transport;
+
+/// How many calls are under way at once.
+pub(crate) const AT_ONCE: usize = 16;
+/// The pause before a controller is asked again.
+const POLL: Duration = Duration::from_millis(200);
+/// A list has some levels of its own around its objects.
+const DEEPEST_RESPONSE: usize = 2 * json::DEEPEST;
+
+/// A request, or why `kube` could not make it.
+type BuiltRequest = Result<http::Request<Vec<u8>>, request::Error>;
+
+/// The API server of a context.
+pub(crate) struct Cluster {
+    pub(super) client: kube::Client,
+    /// The name of the context.
+    pub(crate) context: String,
+    /// The address of the server.
+    pub(crate) server: String,
+    /// Whether any request has succeeded.
+    has_answered: Cell<bool>,
+}
+
+impl Cluster {
+    /// Reads the kubeconfig, and makes no call yet.
+    pub(crate) async fn of(file: Option<&Path>, context: Option<&str>) -> Result<Self, String> {
+        let Context { name, config } = kubeconfig::load(file, context).await?;
+        let client = transport::client(&config)
+            .map_err(|error| format!("the context `{name}`: {}", with_causes(&*error)))?;
+        Ok(Self {
+            client,
+            context: name,
+            server: server_in_words(&config),
+            has_answered: Cell::new(false),
+        })
+    }
+
+    /// Makes a call, and returns the object as it is afterwards.
+    pub(crate) async fn send(&self, call: &Call) -> Result<Value, Failure> {
+        if let Call::Poll(_) = call {
+            sleep(POLL).await;
+        }
+        let kind = match call {
+            Call::Create { .. } => RequestKind::Create,
+            _ => RequestKind::Other,
+        };
+        self.request(request_for(call), kind).await
+    }
+
+    /// Sends a request, and reads its response.
+    pub(super) async fn request(
+        &self,
+        request: BuiltRequest,
+        kind: RequestKind,
+    ) -> Result<Value, Failure> {
+        let request = request.map_err(|error| {
+            Failure::Refused(Refused {
+                code: Refused::BAD_REQUEST,
+                message: error.to_string(),
+                fields: Vec::new(),
+            })
+        })?;
+        // `kube`'s own reader of JSON stops at 128 levels, and logs what it cannot read.
+        let text = self
+            .with_retries(kind, || self.client.request_text(request.clone()))
+            .await?;
+        json::parse_within(text.as_bytes(), DEEPEST_RESPONSE)
+            .map_err(|why| Failure::Down(format!("its response cannot be read: {why}")))
+    }
+
+    /// Repeats an attempt for as long as its latest failure is worth waiting for, counted from the
+    /// first failure.
+    pub(super) async fn with_retries<T, F>(
+        &self,
+        kind: RequestKind,
+        attempt: impl Fn() -> F,
+    ) -> Result<T, Failure>
+    where
+        F: Future<Output = kube::Result<T>>,
+    {
+        let mut first_failure = None;
+        let mut retries = 0;
+        loop {
+            let failure = match timeout(ANSWERING, attempt()).await {
+                Ok(Ok(answer)) => {
+                    self.has_answered.set(true);
+                    return Ok(answer);
+                }
+                Ok(Err(error)) => Failure::from(error),
+                Err(_) => Failure::Down(format!(
+                    "it has not responded for {} s",
+                    ANSWERING.as_secs()
+                )),
+            };
+            let failing_for = first_failure.get_or_insert_with(Instant::now).elapsed();
+            if failing_for >= failure.patience(kind, self.has_answered.get()) {
+                return Err(failure.after_giving_up());
+            }
+            sleep(pause(retries)).await;
+            retries += 1;
+        }
+    }
+}
+
+/// Only hosts and the port: the rest of an address may have a password.
+fn server_in_words(config: &Config) -> String {
+    let url = &config.cluster_url;
+    let host = url.host().unwrap_or_default();
+    let server = match url.port() {
+        Some(port) => format!("{host}:{port}"),
+        None => host.to_owned(),
+    };
+    match config.proxy_url.as_ref().and_then(http::Uri::host) {
+        Some(proxy) => format!("{server} behind the proxy {proxy}"),
+        None => server,
+    }
+}
+
+fn request_for(call: &Call) -> BuiltRequest {
+    match call {
+        Call::Read(address) | Call::Poll(address) => {
+            endpoint(&address.collection).get(&address.name, &GetParams::default())
+        }
+        Call::Create {
+            collection,
+            manager,
+            body,
+        } => endpoint(collection).create(&post_by(manager), body.clone()),
+        Call::Replace {
+            address,
+            manager,
+            body,
+        } => endpoint(&address.collection).replace(&address.name, &post_by(manager), body.clone()),
+        Call::Patch(MergePatch {
+            address,
+            manager,
+            changes,
+        }) => endpoint(&address.collection).patch(
+            &address.name,
+            &patch_by(manager),
+            &Patch::Merge(changes),
+        ),
+        Call::PatchStatus(MergePatch {
+            address,
+            manager,
+            changes,
+        }) => endpoint(&address.collection).patch_subresource(
+            "status",
+            &address.name,
+            &patch_by(manager),
+            &Patch::Merge(changes),
+        ),
+    }
+}
+
+fn post_by(manager: &str) -> PostParams {
+    PostParams {
+        field_manager: Some(manager.to_owned()),
+        dry_run: false,
+    }
+}
+
+fn patch_by(manager: &str) -> PatchParams {
+    PatchParams {
+        field_manager: Some(manager.to_owned()),
+        ..PatchParams::default()
+    }
+}
+
+/// What makes the requests for a collection.
+pub(super) fn endpoint(collection: &Collection) -> Request {
+    let Resource { kind, plural, .. } = &collection.resource;
+    let (group, version) = kind
+        .api_version
+        .split_once('/')
+        .unwrap_or(("", &kind.api_version));
+    let versioned_kind = GroupVersion::gv(group, version).with_kind(&kind.kind);
+    let resource = ApiResource::from_gvk_with_plural(&versioned_kind, plural);
+    Request::new(DynamicObject::url_path(
+        &resource,
+        collection.namespace.as_deref(),
+    ))
+}

@@ -1,0 +1,228 @@
+//! Asks an API server what a plan must know. Nothing here changes the cluster.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_kubernetes::Kind;
+use etcd_backup_kubernetes::undelete::{
+    Address, Call, ClusterState, Collection, Permission, Question, Refused, Resource,
+};
+use futures::{StreamExt, TryStreamExt, stream};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::APIResource;
+use kube::api::{ListParams, PostParams};
+use kube::core::Request;
+use serde_json::{Value, json};
+
+use super::cluster::{AT_ONCE, Cluster, endpoint};
+use super::retry::{Failure, RequestKind};
+
+/// How many objects a page of a list has.
+const PAGE: u32 = 500;
+const ACCESS_REVIEWS: &str = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+
+/// The answer to a [`Question`].
+enum Answer {
+    Resources {
+        api_version: String,
+        resources: Vec<Resource>,
+    },
+    Metadata {
+        collection: Collection,
+        names: BTreeSet<String>,
+        found: Vec<Value>,
+    },
+    Object {
+        address: Address,
+        object: Option<Value>,
+    },
+}
+
+impl Cluster {
+    /// Asks for the version of Kubernetes, and for its groups.
+    pub(crate) async fn discover(&self) -> Result<ClusterState, Failure> {
+        let version = self
+            .with_retries(RequestKind::Other, || self.client.apiserver_version())
+            .await?
+            .git_version;
+        let Some(minor_version) = minor_of(&version) else {
+            return Err(Failure::Down(format!(
+                "its version is `{version}`, and none of Kubernetes"
+            )));
+        };
+        let listed = self
+            .with_retries(RequestKind::Other, || self.client.list_api_groups())
+            .await?;
+        // The list does not have the core group.
+        let mut versions = vec!["v1".to_owned()];
+        for group in listed.groups {
+            versions.extend(
+                group
+                    .versions
+                    .into_iter()
+                    .map(|version| version.group_version),
+            );
+        }
+        Ok(ClusterState::new(minor_version, versions))
+    }
+
+    /// Asks several questions at once, and puts the answers into `state`.
+    pub(crate) async fn ask(
+        &self,
+        questions: Vec<Question>,
+        state: &mut ClusterState,
+    ) -> Result<(), Failure> {
+        let mut answers = stream::iter(questions)
+            .map(|question| self.answer(question))
+            .buffer_unordered(AT_ONCE);
+        while let Some(answer) = answers.try_next().await? {
+            match answer {
+                Answer::Resources {
+                    api_version,
+                    resources,
+                } => state.learn_resources(api_version, resources),
+                Answer::Metadata {
+                    collection,
+                    names,
+                    found,
+                } => state.learn_metadata(collection, names, &found),
+                Answer::Object { address, object } => state.learn_object(address, object),
+            }
+        }
+        Ok(())
+    }
+
+    /// "Not found" is an answer too.
+    async fn answer(&self, question: Question) -> Result<Answer, Failure> {
+        match question {
+            Question::Resources(api_version) => {
+                let resources =
+                    none_if_not_found(self.resources(&api_version).await)?.unwrap_or_default();
+                Ok(Answer::Resources {
+                    api_version,
+                    resources,
+                })
+            }
+            Question::Metadata(collection, names) => {
+                let found = none_if_not_found(self.metadata(&collection, &names).await)?
+                    .unwrap_or_default();
+                Ok(Answer::Metadata {
+                    collection,
+                    names,
+                    found,
+                })
+            }
+            Question::Object(address) => {
+                let object = none_if_not_found(self.send(&Call::Read(address.clone())).await)?;
+                Ok(Answer::Object { address, object })
+            }
+        }
+    }
+
+    async fn resources(&self, api_version: &str) -> Result<Vec<Resource>, Failure> {
+        let client = &self.client;
+        let listed = if api_version.contains('/') {
+            self.with_retries(RequestKind::Other, || {
+                client.list_api_group_resources(api_version)
+            })
+            .await?
+        } else {
+            self.with_retries(RequestKind::Other, || {
+                client.list_core_api_resources(api_version)
+            })
+            .await?
+        };
+        // The list has the subresources too, such as `deployments/status`.
+        let is_listed = |name: &str| {
+            listed
+                .resources
+                .iter()
+                .any(|resource| resource.name == name)
+        };
+        let mut resources = Vec::new();
+        for APIResource { kind, name, .. } in &listed.resources {
+            if name.contains('/') {
+                continue;
+            }
+            resources.push(Resource {
+                kind: Kind {
+                    api_version: api_version.to_owned(),
+                    kind: kind.clone(),
+                },
+                plural: name.clone(),
+                has_status: is_listed(&format!("{name}/status")),
+            });
+        }
+        Ok(resources)
+    }
+
+    /// The metadata of the objects with these names. The others are dropped page by page.
+    async fn metadata(
+        &self,
+        collection: &Collection,
+        names: &BTreeSet<String>,
+    ) -> Result<Vec<Value>, Failure> {
+        let is_asked_for = |object: &Value| {
+            let name = object["metadata"]["name"].as_str();
+            name.is_some_and(|name| names.contains(name))
+        };
+        let mut found = Vec::new();
+        let mut next_page = ListParams::default().limit(PAGE);
+        loop {
+            let request = endpoint(collection).list_metadata(&next_page);
+            let mut page = self.request(request, RequestKind::Other).await?;
+            if let Some(Value::Array(objects)) = page.get_mut("items").map(Value::take) {
+                found.extend(objects.into_iter().filter(is_asked_for));
+            }
+            let token = page["metadata"]["continue"].as_str().unwrap_or_default();
+            if token.is_empty() {
+                return Ok(found);
+            }
+            next_page = next_page.continue_token(token);
+        }
+    }
+
+    /// Those of the permissions that the caller lacks, in their order.
+    pub(crate) async fn lacking(
+        &self,
+        permissions: BTreeSet<Permission>,
+    ) -> Result<Vec<Permission>, Failure> {
+        let mut reviews = stream::iter(permissions)
+            .map(|permission| self.if_lacking(permission))
+            .buffered(AT_ONCE);
+        let mut lacking = Vec::new();
+        while let Some(review) = reviews.try_next().await? {
+            lacking.extend(review);
+        }
+        Ok(lacking)
+    }
+
+    /// The permission, if the caller lacks it. Asking for it stores nothing.
+    async fn if_lacking(&self, permission: Permission) -> Result<Option<Permission>, Failure> {
+        let attributes = json!({
+            "namespace": permission.namespace,
+            "group": permission.group,
+            "resource": permission.resource,
+            "subresource": permission.subresource,
+            "verb": permission.verb,
+        });
+        let review = json!({"spec": {"resourceAttributes": attributes}}).to_string();
+        let request = Request::new(ACCESS_REVIEWS).create(&PostParams::default(), review.into());
+        let answer = self.request(request, RequestKind::Other).await?;
+        if answer["status"]["allowed"] == true {
+            return Ok(None);
+        }
+        Ok(Some(permission))
+    }
+}
+
+/// 34 of `v1.34.1`.
+fn minor_of(version: &str) -> Option<u32> {
+    version.split('.').nth(1)?.parse().ok()
+}
+
+fn none_if_not_found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match answer {
+        Ok(found) => Ok(Some(found)),
+        Err(Failure::Refused(refused)) if refused.code == Refused::NOT_FOUND => Ok(None),
+        Err(failure) => Err(failure),
+    }
+}
