@@ -14,6 +14,7 @@ use serde_json::{Map, Value, json};
 use super::decoding::encryption::Sealed;
 use super::decoding::stored::{NoObject, Stored};
 use super::json::DEEPEST;
+use super::manifest::definition;
 use super::*;
 use crate::testing::{Element, db, db_after, revision, value};
 use crate::testing::{bytes, number};

@@ -105,7 +105,7 @@ fn are_endpoints_of_selector(object: &Value) -> bool {
         .all(|address| address["targetRef"]["kind"] == "Pod")
 }
 
-/// Whether this Secret is the token of a ServiceAccount.
+/// Whether this Secret is the token of a `ServiceAccount`.
 pub(crate) fn is_token(secret: &Value) -> bool {
     secret["type"] == "kubernetes.io/service-account-token"
 }

@@ -78,7 +78,7 @@ pub fn diff(old: Contents, mut new: Contents, mut warnings: Vec<Warning>) -> Dif
         match after {
             None => removed.push(group.identity(&key)),
             Some(after) if after.fingerprint != before.fingerprint => {
-                changed.push(group.identity(&key))
+                changed.push(group.identity(&key));
             }
             Some(_) => {}
         }

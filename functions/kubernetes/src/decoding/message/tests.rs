@@ -122,7 +122,7 @@ enum Wire {
 proptest! {
     #[test]
     fn what_is_written_is_read_back(seed in any::<u64>(), at in any::<prop::sample::Index>()) {
-        let lines = include_str!("../names.txt").lines().filter(|line| !line.starts_with('#'));
+        let lines = include_str!("../../names.txt").lines().filter(|line| !line.starts_with('#'));
         let kinds: Vec<&str> = lines.filter_map(|line| line.split(' ').next()).collect();
         let name = at.get(&kinds);
         let (wire, json) = Writer(seed | 1).message(name, 0);

@@ -178,7 +178,7 @@ impl Reconciler {
                 self.step = Some(Step::Read);
             }
             (Step::BindVolume, Refused::CONFLICT) if may_repeat => {
-                self.step = Some(Step::ReadVolume)
+                self.step = Some(Step::ReadVolume);
             }
             // The claim then waits for its volume, which the next run creates.
             (Step::ReadVolume, Refused::NOT_FOUND) => {}
