@@ -153,7 +153,7 @@ impl Blocks for Image {
             let length = (CHUNK - within).min(into.len() - from);
             match self.chunks.get(&(at / CHUNK as u64)) {
                 Some(chunk) => {
-                    into[from..from + length].copy_from_slice(&chunk[within..within + length])
+                    into[from..from + length].copy_from_slice(&chunk[within..within + length]);
                 }
                 None => into[from..from + length].fill(0),
             }

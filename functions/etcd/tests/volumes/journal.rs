@@ -36,7 +36,7 @@ fn kind(image: &Image, at: u64) -> Option<u32> {
         .try_into()
         .map(u32::from_be_bytes)
         .expect("four bytes");
-    (head[..4] == MAGIC).then_some(kind)
+    if head[..4] == MAGIC { Some(kind) } else { None }
 }
 
 /// A block that the journal replays: the offsets of its tag and of its contents, and its number on

@@ -45,7 +45,7 @@ impl Writer {
         };
         match field.shape {
             Shape::One if field.name == "^" => {
-                json.extend(shown.as_object().expect("a message").clone())
+                json.extend(shown.as_object().expect("a message").clone());
             }
             Shape::One
                 if field.omits_zero && [json!(0), json!(""), json!(false)].contains(&shown) => {}
