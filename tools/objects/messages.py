@@ -3,7 +3,7 @@
 import re
 from typing import NamedTuple
 
-# Types with a form of their own in JSON. `functions/kubernetes/src/decode.rs` knows these letters.
+# Types with a form of their own in JSON. `functions/kubernetes/src/decoding/names.rs` knows these letters.
 SPECIAL = {
     "resource.Quantity": "q",
     "intstr.IntOrString": "o",

@@ -37,6 +37,8 @@ pub mod backup;
 pub mod console;
 pub mod contract;
 pub mod export;
+#[cfg(test)]
+mod layers;
 pub mod model;
 pub mod objects;
 pub mod recover;

@@ -1,0 +1,185 @@
+//! Holds the rule of this crate: features stand side by side on one model, and none imports
+//! another.
+//!
+//! It reads the sources, because the compiler lets the modules of one crate name each other freely.
+//! Tests may name anything.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The parts of the model. Each may name only those before it.
+const MODEL: [&str; 0] = [];
+
+/// The modules at the top that `module` may name. Any other folder is a feature.
+fn may_name(module: &str) -> &'static [&'static str] {
+    match module {
+        "contract" => &[],
+        "model" => &["contract"],
+        // The dashboard decides nothing: it shows what `status` has found.
+        "console" => &["contract", "model", "status"],
+        _ => &["contract", "model"],
+    }
+}
+
+/// A file of the product, without its tests and comments.
+struct Source {
+    /// The path of its module, such as `["model", "point", "lost"]`.
+    module: Vec<String>,
+    code: String,
+}
+
+impl Source {
+    fn read(root: &Path, file: &Path) -> Self {
+        let relative = file.strip_prefix(root).unwrap().with_extension("");
+        let mut module: Vec<String> = relative
+            .iter()
+            .map(|part| part.to_string_lossy().into_owned())
+            .collect();
+        module.retain(|part| part != "mod");
+        let text = fs::read_to_string(file).unwrap();
+        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        let lines: Vec<&str> = product
+            .lines()
+            .filter(|line| !line.trim_start().starts_with("//"))
+            .collect();
+        Self {
+            module,
+            code: lines.join("\n"),
+        }
+    }
+
+    fn is_for_tests(&self) -> bool {
+        self.module
+            .iter()
+            .any(|part| ["tests", "fixtures", "documents"].contains(&part.as_str()))
+    }
+
+    /// Every path in it that begins with `crate` or `super`, from the root of the crate.
+    fn paths(&self) -> Vec<Vec<String>> {
+        let mut paths = Vec::new();
+        for start in ["crate::", "super::"] {
+            for (at, _) in self.code.match_indices(start) {
+                if !self.code[..at].ends_with("::") {
+                    paths.extend(
+                        expand(&self.code[at..])
+                            .iter()
+                            .map(|path| self.resolve(path)),
+                    );
+                }
+            }
+        }
+        paths
+    }
+
+    fn resolve(&self, path: &[&str]) -> Vec<String> {
+        let mut resolved = self.module.clone();
+        for &part in path {
+            match part {
+                "crate" => resolved.clear(),
+                "super" => drop(resolved.pop()),
+                name => resolved.push(name.to_owned()),
+            }
+        }
+        resolved
+    }
+}
+
+/// The path at the beginning of this code. If it ends with a list in braces, there is one path for
+/// each entry, as far as that entry's first name.
+fn expand(code: &str) -> Vec<Vec<&str>> {
+    let is_in_path = |letter: char| letter.is_alphanumeric() || "_:".contains(letter);
+    let end = code
+        .find(|letter| !is_in_path(letter))
+        .unwrap_or(code.len());
+    let (path, rest) = code.split_at(end);
+    let Some(list) = rest.strip_prefix('{') else {
+        return vec![path.split("::").collect()];
+    };
+    let (list, _) = list.split_once(';').unwrap();
+    let mut paths = Vec::new();
+    for entry in list.split(',') {
+        let first_name = entry.trim().split([':', '}', ' ']).next().unwrap();
+        paths.push(path.split_terminator("::").chain([first_name]).collect());
+    }
+    paths
+}
+
+fn files_in(folder: &Path) -> Vec<PathBuf> {
+    let mut files = Vec::new();
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        if path.is_dir() {
+            files.extend(files_in(&path));
+        } else if path.extension().is_some_and(|extension| extension == "rs") {
+            files.push(path);
+        }
+    }
+    files
+}
+
+/// All files in the folders of the crate.
+fn sources() -> Vec<Source> {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
+    files_in(&root)
+        .iter()
+        .filter(|file| file.parent() != Some(&root))
+        .map(|file| Source::read(&root, file))
+        .filter(|source| !source.is_for_tests())
+        .collect()
+}
+
+#[test]
+fn no_feature_imports_another_and_the_model_imports_none() {
+    let sources = sources();
+    // Other names at the root are macros.
+    let is_module = |name: &str| sources.iter().any(|source| source.module[0] == name);
+    for source in &sources {
+        let own = &source.module[0];
+        for path in source.paths() {
+            let named = &path[0];
+            let is_allowed =
+                named == own || !is_module(named) || may_name(own).contains(&named.as_str());
+            assert!(
+                is_allowed,
+                "{} names {}. Move what both need into the model",
+                source.module.join("::"),
+                path.join("::")
+            );
+        }
+    }
+}
+
+#[test]
+fn the_parts_of_the_model_import_in_one_direction() {
+    let floor = |path: &[String]| {
+        let [top, part, ..] = path else { return None };
+        if top != "model" {
+            return None;
+        }
+        let floor = MODEL.iter().position(|known| known == part);
+        Some(floor.unwrap_or_else(|| panic!("add `{part}` to MODEL")))
+    };
+    for source in sources() {
+        let Some(own) = floor(&source.module) else {
+            continue;
+        };
+        for path in source.paths() {
+            assert!(
+                floor(&path).is_none_or(|named| named <= own),
+                "{} names {}, which is above it",
+                source.module.join("::"),
+                path.join("::")
+            );
+        }
+    }
+}
+
+#[test]
+fn paths_are_found_in_every_form_that_the_sources_have() {
+    let source = Source {
+        module: ["recover", "run", "next"].map(str::to_owned).into(),
+        code: "use crate::{backup, verify::plan};\nuse super::super::super::export::Store;\nlet id = crate::restore::new(1);".to_owned(),
+    };
+    let paths: Vec<String> = source.paths().iter().map(|path| path.join("::")).collect();
+    assert_eq!(paths, ["backup", "verify", "restore::new", "export::Store"]);
+}
