@@ -6,13 +6,13 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
 use super::plan::{EtcdClusterPlan, MemberPlan, Step};
-use super::problem::MemberProblem;
-use crate::contract::backup::{Action, MemberReport, PointReport};
+use crate::contract::backup::{Action, PointReport};
 use crate::contract::metric::Metric;
 use crate::contract::point::PointState;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::slot::{Period, Slot};
+use crate::model::inventory::problem::MemberProblem;
 use crate::model::point::ailment::Ailment;
 
 /// The metrics of one etcd cluster after a run.
@@ -102,55 +102,55 @@ impl EtcdClusterMetrics {
             .iter()
             .filter(|deletion| **deletion == DeletionOutcome::Deleted)
             .count();
-        let expected = || {
-            with_outcomes(&plan.members, &point.members)
-                .filter(|(planned, _)| planned.member.is_some())
-        };
+        let failed = with_outcomes(&plan.members, &point.members)
+            .filter(|(_, reported)| reported.action == Action::Failed)
+            .map(|(planned, _)| planned);
+        let missing = plan.members.iter().filter(|planned| is_missing(planned));
+        let stalled = plan
+            .members
+            .iter()
+            .filter(|planned| matches!(planned.ailment, Some(Ailment::Stalled { .. })));
         let age = |newest: Option<Slot>| {
             let since = newest.map(Slot::time).or(plan.oldest_volume)?;
             Some(now.duration_since(since).max(SignedDuration::ZERO))
         };
-        // A member with two volumes is not missing. A run that only prunes takes no snapshot of
-        // them.
-        let is_missing = |planned: &MemberPlan| {
-            planned.step == Step::Nothing
-                && !matches!(
-                    planned.problem,
-                    Some(
-                        MemberProblem::SharedLineage { .. } | MemberProblem::SeveralEtcdTags { .. }
-                    )
-                )
-        };
         // EBS takes minutes to copy a new etcd cluster's first snapshots. If they counted only an
         // hour later, every new stack would begin with an alarm.
-        let first = plan.first.filter(|_| point.state == PointState::Pending);
+        let newest = match plan.newest_complete {
+            None if point.state == PointState::Pending => plan.first_pending,
+            newest => newest,
+        };
         Self {
             etcd_cluster: plan.etcd_cluster.clone(),
             created,
-            failed: members(expected().filter(|(_, reported)| reported.action == Action::Failed)),
+            failed: count_members(failed),
             pruned,
             backlog: plan.prune.backlog + plan.prune.deletions.len() - pruned,
-            missing: members(expected().filter(|(planned, _)| is_missing(planned))),
-            stalled: members(
-                expected().filter(|(planned, _)| {
-                    matches!(planned.ailment, Some(Ailment::Stalled { .. }))
-                }),
-            ),
-            age: age(plan.newest_complete.or(first)),
+            missing: count_members(missing),
+            stalled: count_members(stalled),
+            age: age(newest),
             verified_age: age(plan.newest_verified),
             skew_ms: point.skew_ms,
         }
     }
 }
 
+/// Whether the member has no volume that could be snapshotted. A member with two volumes is not
+/// missing, although a run that only prunes takes no snapshot of them.
+fn is_missing(planned: &MemberPlan) -> bool {
+    let has_volume = matches!(
+        planned.problem,
+        Some(MemberProblem::SharedLineage { .. } | MemberProblem::SeveralEtcdTags { .. })
+    );
+    planned.step == Step::Nothing && !has_volume
+}
+
 fn seconds(age: SignedDuration) -> f64 {
     age.as_secs_f64().round()
 }
 
-/// Counts members. Several volumes may claim one.
-fn members<'a>(reports: impl Iterator<Item = (&'a MemberPlan, &'a MemberReport)>) -> usize {
-    reports
-        .map(|(planned, _)| &planned.member)
-        .collect::<BTreeSet<_>>()
-        .len()
+/// Counts members. Several volumes may claim one, and a volume whose tag cannot be read is none.
+fn count_members<'a>(plans: impl Iterator<Item = &'a MemberPlan>) -> usize {
+    let members: BTreeSet<_> = plans.filter_map(|plan| plan.member.as_ref()).collect();
+    members.len()
 }

@@ -4,17 +4,11 @@
 // The event, as a request.
 mod request;
 
-// What EC2 lists: the members' volumes, and our snapshots.
-mod discovery;
-mod slot_snapshots;
-
 // The plan: which snapshots are taken, and which are deleted.
 mod members;
 mod plan;
 mod planner;
-mod problem;
-mod prune;
-mod snapshot_tags;
+mod warnings;
 
 // The recovery points of version 0.1.
 pub mod migration;
@@ -23,6 +17,7 @@ pub mod migration;
 mod token_bucket;
 
 // The answer and the metrics, from the plan and its outcome.
+mod failure;
 mod metrics;
 mod outcomes;
 mod report;
@@ -34,12 +29,20 @@ pub use crate::contract::backup::{
     Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
 };
 
+pub use crate::model::inventory::new_snapshot::Trigger;
+pub use crate::model::inventory::problem::MemberProblem;
+pub use crate::model::inventory::prune::{Deletion, PlannedPoint, PrunePlan, PruneReason};
+
+// OLD PATH
+pub use crate::model::inventory::listing::Listing as Observed;
+// OLD PATH
+pub use crate::model::inventory::new_snapshot::NewSnapshot;
+
+pub use failure::cause;
 pub use metrics::EtcdClusterMetrics;
 pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};
-pub use plan::{BackupPlan, EtcdClusterPlan, MemberPlan, NewSnapshot, Observed, Step, Taken};
+pub use plan::{BackupPlan, EtcdClusterPlan, LastTaken, MemberPlan, Step, Taken};
 pub use planner::plan;
-pub use problem::MemberProblem;
-pub use prune::{Deletion, PlannedPoint, PrunePlan, PruneReason};
-pub use report::{Report, cause, report, report_unobserved};
-pub use request::{Request, Trigger};
+pub use report::{Report, report, report_unobserved};
+pub use request::Request;
 pub use token_bucket::{Bucket, CallRate, PendingLimit};

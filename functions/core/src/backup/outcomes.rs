@@ -2,10 +2,11 @@
 
 use jiff::Timestamp;
 
-use super::plan::{EtcdClusterPlan, MemberPlan, NewSnapshot, Step, Taken};
-use super::problem::MemberProblem;
+use super::plan::{EtcdClusterPlan, MemberPlan, Step, Taken};
 use crate::contract::advice::Text;
 use crate::contract::warning::Warning;
+use crate::model::inventory::new_snapshot::NewSnapshot;
+use crate::model::inventory::problem::MemberProblem;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
 
 /// The outcome for one member.
@@ -73,30 +74,34 @@ impl NewSnapshot {
     /// The member's outcome if, by EC2's clock, it is too late to ask for this snapshot.
     #[must_use]
     pub fn too_late(&self, now: Timestamp) -> Option<MemberOutcome> {
-        (now > self.until).then(|| MemberOutcome::Failed(MemberProblem::OtherTime.message()))
+        if now > self.until {
+            Some(MemberOutcome::Failed(MemberProblem::OtherTime.message()))
+        } else {
+            None
+        }
     }
 
     /// Finds this snapshot in a listing: a good one of ours, of the same volume, member and slot.
     /// The one that this invocation took comes first, then the oldest.
     #[must_use]
     pub fn found_among(&self, listed: &[Snapshot]) -> Option<MemberOutcome> {
-        let is_it = |snapshot: &OurSnapshot| {
+        let is_match = |snapshot: &OurSnapshot| {
             snapshot.state.is_good()
                 && snapshot.volume.id == self.volume
                 && snapshot.slot == self.slot
                 && *snapshot.lineage == self.lineage
         };
-        let is_anothers = |snapshot: &OurSnapshot| snapshot.request != self.description.request;
-        let found = listed.iter().filter_map(Snapshot::ours).filter(is_it);
+        let is_of_other_run = |snapshot: &OurSnapshot| snapshot.request != self.description.request;
+        let found = listed.iter().filter_map(Snapshot::ours).filter(is_match);
         let found = found.min_by_key(|snapshot| {
-            (is_anothers(snapshot), snapshot.started, snapshot.id.clone())
+            (
+                is_of_other_run(snapshot),
+                snapshot.started,
+                snapshot.id.clone(),
+            )
         })?;
-        let taken = Taken {
-            snapshot: found.id.clone(),
-            state: found.state,
-            started: found.started,
-        };
-        Some(if is_anothers(&found) {
+        let taken = Taken::from(&found);
+        Some(if is_of_other_run(&found) {
             MemberOutcome::Existing(taken)
         } else {
             MemberOutcome::Created(taken)

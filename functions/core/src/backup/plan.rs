@@ -5,54 +5,21 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::problem::MemberProblem;
-use super::prune::PrunePlan;
 use crate::contract::advice::Text;
-use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{Cluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
+use crate::contract::warning::Warning;
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::status_checks::StatusChecks;
-use crate::model::ec2::tags::Tags;
-use crate::model::ec2::volume::Volume;
-use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use crate::model::inventory::new_snapshot::NewSnapshot;
+use crate::model::inventory::problem::MemberProblem;
+use crate::model::inventory::prune::PrunePlan;
 use crate::model::point::ailment::Ailment;
 use crate::model::point::lost::Lost;
-use crate::model::recovery::unfinished::Unfinished;
-use crate::model::snapshot::SnapshotState;
-use crate::model::snapshot::marks::Description;
+use crate::model::recovery::history::Unfinished;
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// How many snapshots a Kubernetes cluster gets before it is the others' turn. kops makes two or
 /// three etcd clusters, and etcd advises against more than seven members.
 const MOST_AT_FIRST: usize = 50;
-
-/// What EC2 listed.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Observed {
-    /// Volumes that have an etcd tag.
-    pub volumes: Vec<Volume>,
-    /// This account's snapshots with the tag `etcd-backup/recovery-point`, or with a description of
-    /// this tool.
-    pub snapshots: OwnAndDoubtful,
-    /// Locked snapshots. Nobody can delete them before the lock expires.
-    pub locked: BTreeSet<SnapshotId>,
-    /// Why the locked snapshots could not be listed, if so.
-    pub locks_unknown: Option<String>,
-    /// Warnings about unreadable entries of EC2's lists.
-    pub unreadable: Vec<Warning>,
-    /// What EC2 finds impaired. Only `status` and the dashboard ask for that.
-    pub status_checks: StatusChecks,
-}
-
-impl Observed {
-    /// The warning that the locked snapshots could not be listed. If one snapshot of a point is
-    /// locked, the others must stay too.
-    pub(crate) fn locks_warning(&self) -> Option<Warning> {
-        let why = self.locks_unknown.as_ref()?;
-        let message =
-            format!("nothing is pruned, because the locked snapshots could not be listed: {why}");
-        Some(Warning::new(WarningType::PruningPaused, message))
-    }
-}
 
 /// Everything that a run does.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -81,25 +48,39 @@ impl BackupPlan {
     /// A Kubernetes cluster gets only 50 snapshots before the others have theirs. Otherwise a
     /// master with a thousand tagged volumes could use up the time of all runs.
     #[must_use]
-    pub fn turns(&self) -> Vec<usize> {
-        let mut turns: Vec<usize> = (0..self.etcd_clusters.len()).collect();
-        turns.sort_by_key(|n| {
-            self.etcd_clusters[*n]
-                .last_taken
-                .map(|(slot, taken)| (slot, Reverse(taken)))
+    pub fn snapshot_order(&self) -> Vec<usize> {
+        let mut order: Vec<usize> = (0..self.etcd_clusters.len()).collect();
+        order.sort_by_key(|&index| {
+            let last = self.etcd_clusters[index].last_taken?;
+            Some((last.slot, Reverse(last.at)))
         });
-        let mut left: BTreeMap<&Cluster, usize> = BTreeMap::new();
-        let (first, last): (Vec<usize>, Vec<usize>) = turns.into_iter().partition(|n| {
-            let plan = &self.etcd_clusters[*n];
-            let left = left
+        let mut allowances: BTreeMap<&Cluster, usize> = BTreeMap::new();
+        let mut within_allowance = Vec::new();
+        let mut postponed = Vec::new();
+        for index in order {
+            let plan = &self.etcd_clusters[index];
+            let allowance = allowances
                 .entry(&plan.etcd_cluster.cluster)
                 .or_insert(MOST_AT_FIRST);
-            let rest = left.checked_sub(plan.new_snapshots().count());
-            *left = rest.unwrap_or(*left);
-            rest.is_some()
-        });
-        [first, last].concat()
+            let snapshots = plan.new_snapshots().count();
+            if snapshots <= *allowance {
+                *allowance -= snapshots;
+                within_allowance.push(index);
+            } else {
+                postponed.push(index);
+            }
+        }
+        [within_allowance, postponed].concat()
     }
+}
+
+/// When an etcd cluster last got snapshots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct LastTaken {
+    /// The slot of that recovery point.
+    pub slot: Slot,
+    /// The time of its last snapshot.
+    pub at: Timestamp,
 }
 
 /// What is done for one etcd cluster: snapshots of all members at one moment. If every member has
@@ -119,14 +100,13 @@ pub struct EtcdClusterPlan {
     /// The newest point that counts, before this run.
     pub newest_complete: Option<Slot>,
     /// The slot of its first point, as long as no snapshot of it has ended: EBS still copies them.
-    pub first: Option<Slot>,
+    pub first_pending: Option<Slot>,
     /// The newest verified point before this run.
     pub newest_verified: Option<Slot>,
     /// When the oldest of its volumes was made.
     pub oldest_volume: Option<Timestamp>,
-    /// The slot of its newest earlier recovery point, in any state, and the time of that point's
-    /// last snapshot.
-    pub last_taken: Option<(Slot, Timestamp)>,
+    /// Its newest earlier recovery point, in any state.
+    pub last_taken: Option<LastTaken>,
     /// If it has lost its volumes, and all that is left of the last days are snapshots that do not
     /// count: what they are, and what to do about them. This makes the run fail.
     pub only_uncounted: Option<Text>,
@@ -144,8 +124,8 @@ impl EtcdClusterPlan {
         self.members
             .iter()
             .enumerate()
-            .filter_map(|(n, member)| match &member.step {
-                Step::Create(new) => Some((n, &**new)),
+            .filter_map(|(index, member)| match &member.step {
+                Step::Create(new) => Some((index, &**new)),
                 Step::Existing(_) | Step::Nothing => None,
             })
     }
@@ -181,45 +161,6 @@ pub enum Step {
     Nothing,
 }
 
-/// A snapshot to take.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewSnapshot {
-    /// The volume to snapshot.
-    pub volume: VolumeId,
-    /// Its slot.
-    pub slot: Slot,
-    /// The latest moment, by EC2's clock, to ask for it. A later snapshot might not belong to the
-    /// slot.
-    pub until: Timestamp,
-    /// The member that it is a snapshot of.
-    pub lineage: Lineage,
-    /// It names the invocation, and contains the marks' digest.
-    pub description: Description,
-    /// All tags of the create call.
-    pub tags: Tags,
-    /// The keys of the volume's labels among them.
-    pub labels: BTreeSet<String>,
-}
-
-impl NewSnapshot {
-    /// The volume's labels among its tags.
-    #[must_use]
-    pub fn labels(&self) -> Tags {
-        let mut labels = self.tags.clone();
-        labels.retain(|key, _| self.labels.contains(key));
-        labels
-    }
-
-    /// Its tags without the volume's labels: the marks, and the tags that policies require. The
-    /// marks contain the packed labels, so that a restore gives them back.
-    #[must_use]
-    pub fn tags_without_labels(&self) -> Tags {
-        let mut needed = self.tags.clone();
-        needed.retain(|key, _| !self.labels.contains(key));
-        needed
-    }
-}
-
 /// A snapshot that the slot has.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Taken {
@@ -229,4 +170,14 @@ pub struct Taken {
     pub state: SnapshotState,
     /// The moment that it captured.
     pub started: Timestamp,
+}
+
+impl From<&OurSnapshot> for Taken {
+    fn from(snapshot: &OurSnapshot) -> Self {
+        Self {
+            snapshot: snapshot.id.clone(),
+            state: snapshot.state,
+            started: snapshot.started,
+        }
+    }
 }

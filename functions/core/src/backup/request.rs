@@ -1,4 +1,4 @@
-//! The request for a run, and the function's settings.
+//! The request for a run, and how an event becomes one.
 
 use std::time::Duration;
 
@@ -6,34 +6,13 @@ use jiff::Timestamp;
 
 use crate::contract::advice::{Text, about};
 use crate::contract::backup::Event;
-use crate::model::ec2::ids::EtcdClusterId;
+use crate::contract::fields::FieldName;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags::Tags;
+use crate::model::inventory::new_snapshot::{Occasion, Trigger};
 use crate::model::settings::BackupSettings;
-use crate::model::snapshot::marks::{Description, digest, etcd_cluster_digest};
 use crate::model::snapshot::provenance::fits;
 use crate::{field, text};
-
-/// What started a run.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trigger {
-    /// The schedule, with the scheduled time. It can be long ago, because a retry comes late.
-    Schedule(Timestamp),
-    /// A person, now.
-    Manual,
-}
-
-impl Trigger {
-    /// The value of the tag `etcd-backup/trigger`.
-    #[must_use]
-    pub fn word(self) -> &'static str {
-        match self {
-            Self::Schedule(_) => "schedule",
-            Self::Manual => "manual",
-        }
-    }
-}
 
 /// The request for one run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -103,13 +82,13 @@ impl Request {
         Duration::try_from(now.duration_until(next)).ok()
     }
 
-    /// The description of a snapshot that this run takes of this etcd cluster with these tags.
-    #[must_use]
-    pub fn description(&self, etcd_cluster: &EtcdClusterId, tags: &Tags) -> Description {
-        Description {
-            request: self.id.clone(),
-            etcd_cluster: etcd_cluster_digest(etcd_cluster),
-            marks: digest(tags),
+    /// What this run's snapshots of this slot have in common.
+    pub(super) fn occasion(&self, slot: Slot) -> Occasion<'_> {
+        Occasion {
+            id: &self.id,
+            slot,
+            trigger: self.trigger,
+            keep: self.keep,
             accepts_members: self.accept_members,
         }
     }
@@ -126,7 +105,8 @@ impl Request {
         now: Timestamp,
     ) -> Result<Self, Text> {
         let slot = settings.period.slot(time);
-        if slot.time() > now && !fits(slot, false, now) {
+        let by_hand = false;
+        if slot.time() > now && !fits(slot, by_hand, now) {
             return Err(format!("{time} lies in the future").into());
         }
         let scope = Scope {
@@ -141,67 +121,54 @@ impl Request {
 
     /// Accepts an event with `migrate`, which names at most a scope.
     pub fn accept_migration(event: &Event, clusters: &ClusterSet) -> Result<Scope, Text> {
-        let Event {
-            keep,
-            prune,
-            only_prune,
-            accept_members,
-            ..
-        } = *event;
-        let others = [
-            ("keep", keep),
-            ("prune", prune),
-            ("only_prune", only_prune),
-            ("accept_members", accept_members),
+        let only_for_backups = [
+            (field!(backup.keep), event.keep),
+            (field!(backup.prune), event.prune),
+            (field!(backup.only_prune), event.only_prune),
+            (field!(backup.accept_members), event.accept_members),
         ];
-        if let Some((wrong, _)) = others.into_iter().find(|(_, given)| *given == Some(true)) {
-            return Err(about(
-                wrong,
-                text![
-                    "cannot be combined with ",
-                    field!(backup.migrate),
-                    ", which makes no backup"
-                ],
-            ));
+        for (field, value) in only_for_backups {
+            if value == Some(true) {
+                return Err(conflict(field, field!(backup.migrate), "makes no backup"));
+            }
         }
         clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())
     }
 
     /// Accepts an event that was sent by hand.
     pub fn accept(event: &Event, id: &str, clusters: &ClusterSet) -> Result<Self, Text> {
-        let Event {
-            keep,
-            prune,
-            only_prune,
-            accept_members,
-            dry_run,
-            ..
-        } = *event;
-        let [keep, prune, only_prune, accept_members, dry_run] =
-            [keep, prune, only_prune, accept_members, dry_run].map(Option::unwrap_or_default);
         let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
-        for (wrong, given) in [("keep", keep), ("accept_members", accept_members)] {
-            if only_prune && given {
-                return Err(about(
-                    wrong,
-                    text![
-                        "cannot be combined with ",
-                        field!(backup.only_prune),
-                        ", which takes no snapshot"
-                    ],
+        let only_prune = event.only_prune == Some(true);
+        let only_for_snapshots = [
+            (field!(backup.keep), event.keep),
+            (field!(backup.accept_members), event.accept_members),
+        ];
+        for (field, value) in only_for_snapshots {
+            if only_prune && value == Some(true) {
+                return Err(conflict(
+                    field,
+                    field!(backup.only_prune),
+                    "takes no snapshot",
                 ));
             }
         }
-        let prune = prune || only_prune;
         Ok(Self {
-            keep,
-            prune,
+            keep: event.keep == Some(true),
+            prune: event.prune == Some(true) || only_prune,
             only_prune,
-            accept_members,
-            dry_run,
+            accept_members: event.accept_members == Some(true),
+            dry_run: event.dry_run == Some(true),
             ..Self::new(id, Trigger::Manual, scope)
         })
     }
+}
+
+/// The error about a field that does not go with another one, and what that other one does.
+fn conflict(field: FieldName, other: FieldName, other_does: &str) -> Text {
+    about(
+        field,
+        text!["cannot be combined with ", other, ", which {other_does}"],
+    )
 }
 
 #[cfg(test)]

@@ -39,8 +39,15 @@ pub struct Bucket {
     filled: Duration,
     /// When the next calls may start, once the bucket is half empty.
     next: Duration,
-    /// When EC2's bucket was last known to be empty, and how many calls EC2 has accepted since.
-    empty: Option<(Duration, u32)>,
+    empty: Option<LastEmpty>,
+}
+
+/// When EC2's bucket was last known to be empty.
+#[derive(Debug, Clone, Copy)]
+struct LastEmpty {
+    at: Duration,
+    /// How many calls EC2 has accepted since.
+    accepted: u32,
 }
 
 impl Bucket {
@@ -78,8 +85,8 @@ impl Bucket {
 
     /// EC2 accepted a call.
     pub fn accepted(&mut self) {
-        if let Some((_, accepted)) = &mut self.empty {
-            *accepted += 1;
+        if let Some(empty) = &mut self.empty {
+            empty.accepted += 1;
         }
     }
 
@@ -88,8 +95,8 @@ impl Bucket {
     pub fn refused(&mut self, now: Duration) {
         self.fill(now);
         self.tokens = self.tokens.min(0.0);
-        if let Some((since, accepted)) = self.empty {
-            let passed = now.saturating_sub(since);
+        if let Some(LastEmpty { at, accepted }) = self.empty {
+            let passed = now.saturating_sub(at);
             if passed < SAME_REFUSAL {
                 return;
             }
@@ -97,7 +104,10 @@ impl Bucket {
             let least = (self.refill / 2.0).max(self.full_refill() * LEAST);
             self.refill = room.max(least).min(self.refill);
         }
-        self.empty = Some((now, 0));
+        self.empty = Some(LastEmpty {
+            at: now,
+            accepted: 0,
+        });
     }
 
     fn fill(&mut self, now: Duration) {
@@ -128,8 +138,26 @@ const FREED: f64 = 5.0;
 /// One caller's estimate of how many of its snapshots can be pending at once.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct PendingLimit {
-    /// When EC2 last refused a snapshot, and how many of this caller's were pending.
-    refused: Option<(Duration, usize)>,
+    refused: Option<LastRefusal>,
+}
+
+/// When EC2 last refused a snapshot.
+#[derive(Debug, Clone, Copy)]
+struct LastRefusal {
+    at: Duration,
+    /// How many of this caller's were pending then.
+    pending: usize,
+}
+
+impl LastRefusal {
+    /// How many snapshots of this caller's can be pending by now.
+    fn places(self, now: Duration) -> usize {
+        let freed = now
+            .saturating_sub(self.at + OTHERS_STAY)
+            .mul_f64(FREED)
+            .as_secs();
+        MOST.min(self.pending + usize::try_from(freed).unwrap_or(MOST))
+    }
 }
 
 impl PendingLimit {
@@ -137,13 +165,7 @@ impl PendingLimit {
     /// are pending.
     #[must_use]
     pub fn has_room(&self, snapshots: usize, pending: usize, now: Duration) -> bool {
-        let most = self.refused.map_or(MOST, |(at, most)| {
-            let freed = now
-                .saturating_sub(at + OTHERS_STAY)
-                .mul_f64(FREED)
-                .as_secs();
-            MOST.min(most + usize::try_from(freed).unwrap_or(MOST))
-        });
+        let most = self.refused.map_or(MOST, |refusal| refusal.places(now));
         // With none of its own pending, the caller always tries: only a call shows whether others
         // have left a place.
         pending == 0 || pending + snapshots <= most
@@ -152,6 +174,6 @@ impl PendingLimit {
     /// EC2 refused a snapshot while `pending` of this caller's were pending. So others have all the
     /// other places.
     pub fn refused(&mut self, pending: usize, now: Duration) {
-        self.refused = Some((now, pending));
+        self.refused = Some(LastRefusal { at: now, pending });
     }
 }

@@ -4,13 +4,14 @@ use maud::{Markup, PreEscaped, html};
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::confirmation;
 use super::functions::Function;
 use super::view::Viewer;
-use super::words::list;
 use crate::contract::console;
-use crate::contract::restore::{self, Event, Mode};
+use crate::contract::restore;
+use crate::field;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::status::SurveyedPoint;
+use crate::status::PointDetails;
 
 /// How a button looks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -117,7 +118,7 @@ impl Viewer {
         let called = self.functions.as_ref().map(|functions| functions.called);
         html! {
             @if let Some(called) = called {
-                (self.button(called, &self.asked, style, label, again(called, &self.asked).as_deref()))
+                (self.button(called, &self.asked, style, label, confirmation::again(called, &self.asked).as_deref()))
             }
         }
     }
@@ -130,10 +131,15 @@ impl Viewer {
 
 /// The anchor of a view in a file.
 pub(crate) fn anchor(event: &Value) -> String {
-    let fields = ["cluster", "etcd_cluster", "recovery_point"]
+    let fields = [
+        field!(console.cluster),
+        field!(console.etcd_cluster),
+        field!(console.recovery_point),
+    ];
+    let fields: Vec<&str> = fields
         .into_iter()
-        .filter_map(|field| event[field].as_str());
-    let fields: Vec<&str> = fields.collect();
+        .filter_map(|field| event[field.as_str()].as_str())
+        .collect();
     if fields.is_empty() {
         "all".to_owned()
     } else {
@@ -165,7 +171,7 @@ pub(crate) fn open_etcd_cluster(etcd_cluster: &EtcdClusterId) -> Value {
 }
 
 /// The event that opens a recovery point.
-pub(crate) fn open_point(etcd_cluster: &EtcdClusterId, point: &SurveyedPoint) -> Value {
+pub(crate) fn open_point(etcd_cluster: &EtcdClusterId, point: &PointDetails) -> Value {
     let recovery_point = point.listed.recovery_point.to_string();
     sent(&console::Event {
         recovery_point: Some(recovery_point),
@@ -197,95 +203,6 @@ pub(crate) fn plan(etcd_cluster: &EtcdClusterId, recovery_point: String) -> rest
     }
 }
 
-/// What `verify` will do with a recovery point.
-pub(crate) const READ: &str = "Reads the snapshots of this point and stores the result in the \
-                               tags of each. No volume is touched.";
-
-/// Describes what happens if the viewer sends this event to the same function again. `None` if that
-/// changes nothing.
-pub(crate) fn again(called: Function, event: &Value) -> Option<String> {
-    if called == Function::Verify {
-        return Some(READ.to_owned());
-    }
-    let event: Event = serde_json::from_value(event.clone()).ok()?;
-    let what = match event.mode {
-        Some(Mode::Apply) => match later_stage(&event) {
-            Some(volumes) => joined(&volumes, &event),
-            None => applied(&event),
-        },
-        Some(Mode::Undo) => undone(&event),
-        _ => return None,
-    };
-    Some(format!(
-        "{what} What has been done already is not repeated."
-    ))
-}
-
-/// The volumes of the stage that the event is for, unless that is the first one. The event only
-/// names their members.
-fn later_stage(event: &Event) -> Option<String> {
-    let before = usize::try_from(event.stage?)
-        .ok()?
-        .checked_sub(1)
-        .filter(|before| *before > 0)?;
-    let members = event.stages.as_ref()?.get(before)?;
-    Some(list(
-        members
-            .iter()
-            .map(|member| format!("{member}'s new volume")),
-    ))
-}
-
-/// What an apply will do, with its volumes.
-pub(crate) fn applied(apply: &Event) -> String {
-    let made = list(apply.snapshots.iter().flatten().map(|(member, _)| member));
-    let etcd_cluster = etcd_cluster(apply);
-    if apply.cut_over == Some(false) {
-        return format!(
-            "This makes new volumes for {made} of {etcd_cluster}, and retires no volume. No \
-             member uses them. Delete them by hand when you are done."
-        );
-    }
-    let retired = apply
-        .retire
-        .as_deref()
-        .filter(|retire| !retire.is_empty())
-        .map_or("no volume".to_owned(), list);
-    format!(
-        "This makes new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is \
-         deleted, and it can be undone."
-    )
-}
-
-/// What the next stage will do. `waiting`: its volumes.
-pub(crate) fn joined(waiting: &str, then: &Event) -> String {
-    format!(
-        "{} also gets {waiting}. Only do this when the members of the first stage are healthy.",
-        etcd_cluster(then)
-    )
-}
-
-/// What an undo will do, with its volumes.
-pub(crate) fn undone(undo: &Event) -> String {
-    let new = list(undo.volumes.iter().flatten().map(|(_, volume)| volume));
-    let old = undo.old_volumes.as_deref().filter(|old| !old.is_empty());
-    let given_back = old.map_or("gives no old volume back".to_owned(), |old| {
-        format!("gives {} all tags back", list(old))
-    });
-    format!(
-        "This retires {new}, and {given_back}. What etcd has written since the restore is lost. \
-         The control-plane nodes must be down."
-    )
-}
-
-fn etcd_cluster(event: &Event) -> String {
-    match (&event.etcd_cluster, &event.cluster) {
-        (Some(etcd_cluster), Some(cluster)) => format!("etcd {etcd_cluster} ({cluster})"),
-        // A restore of a single snapshot: its tags say it.
-        _ => "the snapshot's etcd".to_owned(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -301,37 +218,5 @@ mod tests {
             serde_json::from_str::<Value>(&parameters).expect("JSON"),
             event
         );
-    }
-
-    #[test]
-    fn an_event_that_is_sent_again_says_what_happens_to_which_volumes() {
-        let apply = json!({"mode": "apply", "cluster": "k8s.example.com", "etcd_cluster": "main", "retire": ["vol-1", "vol-2"],
-            "snapshots": {"a": "snap-1", "b": "snap-2", "c": "snap-3"}, "stages": [["a", "b"], ["c"]]});
-        let mut then = apply.clone();
-        then["stage"] = json!(2);
-        let undo = json!({"mode": "undo", "volumes": {"a": "vol-3"}, "old_volumes": ["vol-1"]});
-        for (event, what) in [
-            (
-                &apply,
-                "This makes new volumes for a, b and c of etcd main (k8s.example.com), and \
-                 retires vol-1 and vol-2.",
-            ),
-            (
-                &then,
-                "etcd main (k8s.example.com) also gets c's new volume.",
-            ),
-            (&undo, "This retires vol-3, and gives vol-1 all tags back."),
-        ] {
-            let told = again(Function::Restore, event).expect("a confirmation");
-            assert!(
-                told.starts_with(what) && told.ends_with("is not repeated."),
-                "{told}"
-            );
-        }
-        assert_eq!(
-            again(Function::Verify, &json!({"recovery_point": "latest"})).as_deref(),
-            Some(READ)
-        );
-        assert_eq!(again(Function::Plan, &json!({"mode": "plan"})), None);
     }
 }

@@ -39,16 +39,17 @@ impl Functions {
     pub(crate) fn beside(invoked: &str) -> Option<Self> {
         // An eighth part would be a version or an alias.
         let parts: Vec<&str> = invoked.splitn(8, ':').take(7).collect();
-        let is_arn = parts.len() == 7 && parts[0] == "arn" && parts[2] == "lambda";
+        let ["arn", _, "lambda", _, _, _, _] = parts[..] else {
+            return None;
+        };
         let own = parts.join(":");
-        let of = |called: Function| {
+        Function::ALL.into_iter().find_map(|called| {
             let prefix = own.strip_suffix(called.word())?.strip_suffix('-')?;
             Some(Self {
                 before_word: format!("{prefix}-"),
                 called,
             })
-        };
-        Function::ALL.into_iter().find_map(of).filter(|_| is_arn)
+        })
     }
 
     pub(crate) fn arn(&self, function: Function) -> String {

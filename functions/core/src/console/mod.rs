@@ -8,12 +8,16 @@
 //! `…_security`).
 //!
 //! CloudWatch removes scripts, `iframe` and `use`. The views need nothing from other servers. The
-//! template library escapes all text, and [`crate::model::ec2::printable`] makes text safe that others
-//! wrote.
+//! template library escapes all text, and [`crate::model::ec2::printable`] makes text safe that
+//! others wrote.
 
 mod action;
+mod confirmation;
 mod etcd_cluster;
 mod functions;
+mod mark;
+mod need;
+mod notes;
 mod overview;
 mod page;
 mod point;

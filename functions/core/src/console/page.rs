@@ -44,7 +44,11 @@ fn framed(
         Theme::Dark => "color-scheme: dark",
         Theme::Browsers => "color-scheme: light dark",
     };
-    let id = viewer.functions.is_none().then(|| anchor(place));
+    // Only a file has several views, which link to each other.
+    let id = match viewer.functions {
+        Some(_) => None,
+        None => Some(anchor(place)),
+    };
     let whole = html! {
         // CloudWatch's own styles are meant for pages without styles.
         div class="evb cwdb-no-default-styles" style=(theme) id=[id] {

@@ -5,21 +5,24 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::action::{ButtonStyle, READ, open_etcd_cluster, open_point};
+use super::action::{ButtonStyle, open_etcd_cluster, open_point};
+use super::confirmation::READ;
 use super::functions::Function;
-use super::overview::{doubtful_snapshots, warnings};
+use super::mark::Mark;
+use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::view::Viewer;
-use super::words::{Mark, ago, at, foreign, prose, set_order};
+use super::words::{ago, at, foreign, prose, set_order};
 use crate::contract::restore::{ListedMember, ListedPoint};
 use crate::contract::verify::VerifyResult;
+use crate::field;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::retention::KeepReason;
 use crate::model::raft::verdict::{Verdict, Verified};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::fits;
-use crate::status::{DoubtfulSnapshot, Surveyed, SurveyedPoint};
+use crate::status::{DoubtfulSnapshot, EtcdClusterDetails, PointDetails};
 
 /// Makes the view. It also covers a point that does not exist, or does not exist any more.
 #[must_use]
@@ -27,11 +30,12 @@ pub fn point(
     viewer: &Viewer,
     etcd_cluster: &EtcdClusterId,
     slot: Slot,
-    one: Option<&Surveyed>,
+    details: Option<&EtcdClusterDetails>,
     snapshots: &[Snapshot],
 ) -> String {
-    let found = one.and_then(|one| {
-        one.points
+    let found = details.and_then(|details| {
+        details
+            .points
             .iter()
             .find(|point| point.listed.recovery_point == slot.time())
     });
@@ -43,10 +47,11 @@ pub fn point(
     let title =
         html! { (at(slot.time())) " of etcd " (etcd_cluster.name) ", " (etcd_cluster.cluster) };
     let Some(point) = found else {
-        let is_of_slot = |one: &&DoubtfulSnapshot| fits(slot, true, one.started);
-        let doubtful: Vec<&DoubtfulSnapshot> = one
+        let by_hand = true;
+        let is_of_slot = |doubtful: &&DoubtfulSnapshot| fits(slot, by_hand, doubtful.started);
+        let doubtful: Vec<&DoubtfulSnapshot> = details
             .iter()
-            .flat_map(|one| &one.doubtful)
+            .flat_map(|details| &details.doubtful)
             .filter(is_of_slot)
             .collect();
         let gone = html! {
@@ -77,7 +82,7 @@ pub fn point(
     )
 }
 
-fn summary(point: &SurveyedPoint) -> Markup {
+fn summary(point: &PointDetails) -> Markup {
     let mark = Mark::of(&point.listed);
     html! {
         (mark.with_word())
@@ -89,10 +94,10 @@ fn summary(point: &SurveyedPoint) -> Markup {
     }
 }
 
-fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &SurveyedPoint) -> Markup {
+fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &PointDetails) -> Markup {
     let event = open_point(etcd_cluster, point);
     let mut plan = event.clone();
-    plan["mode"] = json!("plan");
+    plan[field!(restore.mode).as_str()] = json!("plan");
     html! {
         div class="actions" {
             (viewer.call_once_confirmed(Function::Verify, &event, ButtonStyle::Normal, "Read it now", READ))
@@ -102,7 +107,7 @@ fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &SurveyedPoint)
     }
 }
 
-fn facts(viewer: &Viewer, point: &SurveyedPoint) -> Markup {
+fn facts(viewer: &Viewer, point: &PointDetails) -> Markup {
     let ListedPoint {
         recovery_point,
         skew_ms,
@@ -248,7 +253,7 @@ pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&str>) -
     let body = html! {
         @if let Some(failure) = failure {
             div class="box warn" {
-                span class="state" { (Mark::Partial.shape(false)) span { "Not all snapshots were read" } }
+                span class="state" { (Mark::Partial.shape()) span { "Not all snapshots were read" } }
                 p { (prose(failure)) }
                 div class="actions" { (viewer.again("Try again", ButtonStyle::Normal)) }
             }
@@ -278,7 +283,7 @@ pub fn refused(viewer: &Viewer, why: &str) -> String {
     let sentence = why.lines().next().unwrap_or_default();
     let body = html! {
         div class="box warn" {
-            span class="state" { (Mark::Partial.shape(false)) span { "This was not done" } }
+            span class="state" { (Mark::Partial.shape()) span { "This was not done" } }
             p { (prose(sentence)) }
         }
         div class="actions" { (viewer.again("Try again", ButtonStyle::Primary)) }

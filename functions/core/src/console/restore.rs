@@ -3,17 +3,20 @@
 use maud::{Markup, html};
 use serde_json::json;
 
-use super::action::{ButtonStyle, READ, applied, joined, sent, undone};
+use super::action::{ButtonStyle, sent};
+use super::confirmation::{READ, applied, joined, undone};
 use super::functions::Function;
-use super::overview::warnings;
+use super::mark::Mark;
+use super::notes::warnings;
 use super::page::{page, table};
 use super::view::Viewer;
-use super::words::{Mark, at, count, list, prose};
+use super::words::{at, count, list, prose};
 use crate::contract::advice::{Part, Piece, Remedy, Step, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::{
     Acceptance, Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
 };
+use crate::field;
 
 /// Makes the view of an answer of `plan` or `restore`.
 #[must_use]
@@ -29,7 +32,7 @@ pub fn interrupted(viewer: &Viewer, why: &Text, result: &RestoreResult) -> Strin
         .any(|part| matches!(part, Part::Do(Remedy::Again(_))));
     let stopped = html! {
         div class="box bad" {
-            span class="state" { (Mark::Partial.shape(false)) span { "It stopped before the end" } }
+            span class="state" { (Mark::Partial.shape()) span { "It stopped before the end" } }
             p { (prose(why)) }
             @if continues {
                 p { "Continue sends the same event again. It continues where this one stopped, \
@@ -82,73 +85,93 @@ fn title(result: &RestoreResult) -> &'static str {
     }
 }
 
-/// The state of the restore in one line.
+/// The state of a restore in one line.
+struct Headline {
+    mark: Mark,
+    words: String,
+}
+
+impl Headline {
+    fn new(mark: Mark, words: impl Into<String>) -> Self {
+        Self {
+            mark,
+            words: words.into(),
+        }
+    }
+
+    /// `None` for an interrupted restore, whose view begins with the reason.
+    fn of(result: &RestoreResult) -> Option<Self> {
+        let is_accepted = result.acceptance.as_ref().is_none_or(Acceptance::is_ok);
+        Some(match result.outcome {
+            Outcome::Interrupted => return None,
+            Outcome::Planned if result.refusals.is_empty() => Self::new(
+                Mark::Sound,
+                "Nothing stands in the way. Nothing has been changed yet",
+            ),
+            Outcome::Planned => Self::new(Mark::Partial, "Something stands in the way"),
+            Outcome::Applied | Outcome::Undone if !is_accepted => Self::new(
+                Mark::Doubtful,
+                "Done, but kops' programs do not accept the volumes as they are",
+            ),
+            Outcome::Applied => Self::of_apply(result),
+            Outcome::Undone => Self::of_undo(result),
+        })
+    }
+
+    fn of_apply(result: &RestoreResult) -> Self {
+        match (result.stage, result.of_stages) {
+            (None, _) => Self::new(
+                Mark::Sound,
+                "The volumes for inspection are made. Delete them by hand when you are done",
+            ),
+            (Some(stage), Some(stages)) if stage < stages => Self::new(
+                Mark::Pending,
+                format!("Stage {stage} of {stages} is done: ok so far"),
+            ),
+            (Some(_), _) => Self::new(Mark::Sound, "The members have their new volumes: ok"),
+        }
+    }
+
+    fn of_undo(result: &RestoreResult) -> Self {
+        let without_volume: Vec<&String> = result
+            .members
+            .iter()
+            .filter(|member| member.old_volume.is_none())
+            .map(|member| &member.member)
+            .collect();
+        if without_volume.is_empty() {
+            return Self::new(Mark::Sound, "The members have their old volumes again: ok");
+        }
+        let members = list(without_volume);
+        Self::new(
+            Mark::Partial,
+            format!("No volume again, as before the restore: {members}"),
+        )
+    }
+}
+
+/// The state of the restore, and what kops' programs make of its volumes.
 fn state(result: &RestoreResult) -> Markup {
-    let accepted = result.acceptance.as_ref().is_none_or(Acceptance::is_ok);
-    let waits = result
-        .stage
-        .zip(result.of_stages)
-        .filter(|(stage, of)| stage < of);
-    let bare = result
-        .members
-        .iter()
-        .filter(|member| member.old_volume.is_none())
-        .map(|member| &member.member);
-    let bare: Vec<&String> = bare.collect();
-    let (mark, tone, words) = match (result.outcome, waits) {
-        (Outcome::Interrupted, _) => return html! {},
-        (Outcome::Planned, _) if !result.refusals.is_empty() => (
-            Mark::Partial,
-            "warn",
-            "Something stands in the way".to_owned(),
-        ),
-        (Outcome::Planned, _) => (
-            Mark::Sound,
-            "good",
-            "Nothing stands in the way. Nothing has been changed yet".to_owned(),
-        ),
-        _ if !accepted => (
-            Mark::Doubtful,
-            "warn",
-            "Done, but kops' programs do not accept the volumes as they are".to_owned(),
-        ),
-        (Outcome::Applied, Some((stage, of))) => (
-            Mark::Pending,
-            "wait",
-            format!("Stage {stage} of {of} is done: ok so far"),
-        ),
-        (Outcome::Applied, None) if result.stage.is_none() => (
-            Mark::Sound,
-            "good",
-            "The volumes for inspection are made. Delete them by hand when you are done".to_owned(),
-        ),
-        (Outcome::Applied, None) => (
-            Mark::Sound,
-            "good",
-            "The members have their new volumes: ok".to_owned(),
-        ),
-        (Outcome::Undone, _) if !bare.is_empty() => (
-            Mark::Partial,
-            "warn",
-            format!("No volume again, as before the restore: {}", list(bare)),
-        ),
-        (Outcome::Undone, _) => (
-            Mark::Sound,
-            "good",
-            "The members have their old volumes again: ok".to_owned(),
-        ),
+    let Some(Headline { mark, words }) = Headline::of(result) else {
+        return html! {};
     };
     html! {
-        span class={ "state " (tone) } { (mark.shape(false)) span { (words) } }
-        @if let Some(Acceptance { protokube, etcd_manager, kops }) = result.acceptance.as_ref().filter(|_| result.refusals.is_empty()) {
-            p class="soft" {
-                @if result.outcome == Outcome::Planned { "What kops' programs will find when it is done" } @else { "What kops' programs find now" }
-            }
-            dl class="facts" {
-                div { dt { "protokube" } dd { (prose(protokube)) } }
-                div { dt { "etcd-manager" } dd { (prose(etcd_manager)) } }
-                div { dt { "kops update" } dd { (prose(kops)) } }
-            }
+        span class={ "state " (mark.tone()) } { (mark.shape()) span { (words) } }
+        @if result.refusals.is_empty() {
+            @if let Some(acceptance) = &result.acceptance { (accepted(acceptance, result.outcome)) }
+        }
+    }
+}
+
+fn accepted(acceptance: &Acceptance, outcome: Outcome) -> Markup {
+    html! {
+        p class="soft" {
+            @if outcome == Outcome::Planned { "What kops' programs will find when it is done" } @else { "What kops' programs find now" }
+        }
+        dl class="facts" {
+            div { dt { "protokube" } dd { (prose(&acceptance.protokube)) } }
+            div { dt { "etcd-manager" } dd { (prose(&acceptance.etcd_manager)) } }
+            div { dt { "kops update" } dd { (prose(&acceptance.kops)) } }
         }
     }
 }
@@ -173,11 +196,12 @@ fn way_out(viewer: &Viewer, result: &RestoreResult) -> Markup {
             .iter()
             .any(|refusal: &Refusal| refusal.kind == kind)
     };
+    let replace = field!(restore.replace).as_str();
     let mut replacing = viewer.asked.clone();
-    replacing["replace"] = json!(true);
+    replacing[replace] = json!(true);
     let point = json!({"cluster": result.cluster, "etcd_cluster": result.etcd_cluster, "recovery_point": result.recovery_point});
     html! {
-        @if is_there(RefusalKind::MemberClaimed) && viewer.asked["replace"] != json!(true) {
+        @if is_there(RefusalKind::MemberClaimed) && viewer.asked[replace] != json!(true) {
             (viewer.call(Function::Plan, &replacing, ButtonStyle::Normal, "Plan to replace the volumes that are there"))
         }
         @if is_there(RefusalKind::PositionUnknown) && result.recovery_point.is_some() {
@@ -186,38 +210,43 @@ fn way_out(viewer: &Viewer, result: &RestoreResult) -> Markup {
     }
 }
 
+/// The buttons that stand in the checklist. A file has none.
 fn buttons(viewer: &Viewer, result: &RestoreResult) -> Buttons {
-    let button = |event: &Option<Event>, label: &str, confirm: &dyn Fn(&Event) -> String| {
-        let event = event.as_ref().filter(|_| viewer.functions.is_some())?;
-        let confirm = confirm(event);
-        Some(viewer.call_once_confirmed(
+    if viewer.functions.is_none() {
+        return Buttons::default();
+    }
+    let send = |event: &Event, label: &str, what_happens: &str| {
+        viewer.call_once_confirmed(
             Function::Restore,
             &sent(event),
             ButtonStyle::Primary,
             label,
-            &confirm,
-        ))
+            what_happens,
+        )
     };
-    let waits = |member: &&MemberReport| member.stage > result.stage;
     let waiting = list(
         result
             .members
             .iter()
-            .filter(waits)
+            .filter(|member| member.stage > result.stage)
             .filter_map(|member| member.new_volume.as_ref()),
     );
-    let ask = viewer.functions.as_ref().map(|_| {
-        viewer.call(
-            Function::Restore,
-            &viewer.asked,
-            ButtonStyle::Normal,
-            "Ask EC2 whether policies allow it",
-        )
-    });
+    let ask = viewer.call(
+        Function::Restore,
+        &viewer.asked,
+        ButtonStyle::Normal,
+        "Ask EC2 whether policies allow it",
+    );
     Buttons {
-        ask,
-        apply: button(&result.apply, "Apply this plan", &applied),
-        then: button(&result.then, "Next stage", &|event| joined(&waiting, event)),
+        ask: Some(ask),
+        apply: result
+            .apply
+            .as_ref()
+            .map(|apply| send(apply, "Apply this plan", &applied(apply))),
+        then: result
+            .then
+            .as_ref()
+            .map(|then| send(then, "Next stage", &joined(&waiting, then))),
     }
 }
 
@@ -246,14 +275,14 @@ fn members(members: &[MemberReport], outcome: Outcome) -> Markup {
     let planned = outcome == Outcome::Planned;
     let id = |id: &Option<String>, none: &str| html! { @match id { Some(id) => span class="id" { (id) }, None => (none) } };
     let rows = html! {
-        @for one in members {
+        @for member in members {
             tr {
-                td { (one.member) }
-                td { (id(&one.snapshot, "nothing: only loses its volume")) }
-                td { (one.zone.as_deref().unwrap_or_default()) }
-                td { (id(&one.old_volume, "none")) }
-                td { (id(&one.new_volume, if planned { "to be made" } else { "none" })) }
-                td { @if let Some(stage) = one.stage { (stage) } }
+                td { (member.member) }
+                td { (id(&member.snapshot, "nothing: only loses its volume")) }
+                td { (member.zone.as_deref().unwrap_or_default()) }
+                td { (id(&member.old_volume, "none")) }
+                td { (id(&member.new_volume, if planned { "to be made" } else { "none" })) }
+                td { @if let Some(stage) = member.stage { (stage) } }
             }
         }
     };

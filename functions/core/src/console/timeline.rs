@@ -10,10 +10,11 @@ use serde_json::Value;
 
 use super::action::open_point;
 use super::functions::Function;
+use super::mark::Mark;
 use super::view::Viewer;
-use super::words::{Mark, at, count};
+use super::words::{at, count};
 use crate::contract::restore::ListedPoint;
-use crate::status::{Surveyed, SurveyedPoint};
+use crate::status::{EtcdClusterDetails, PointDetails};
 
 const HOUR: i64 = 3_600;
 const DAY: i64 = 24 * HOUR;
@@ -58,8 +59,11 @@ const LANES: [Lane; 4] = [
 impl Lane {
     /// The place of something with this age, from the left.
     fn place(&self, age: i64) -> Option<Place> {
-        let is_here = (self.from..self.to).contains(&age);
-        is_here.then(|| Place(PLACES - (age - self.from) * PLACES / (self.to - self.from)))
+        if !(self.from..self.to).contains(&age) {
+            return None;
+        }
+        let from_the_right = (age - self.from) * PLACES / (self.to - self.from);
+        Some(Place(PLACES - from_the_right))
     }
 
     fn ticks(&self) -> impl Iterator<Item = Place> {
@@ -76,15 +80,17 @@ impl Lane {
         dots: &'d [Dot],
         now: Timestamp,
         apart: i64,
-    ) -> impl Iterator<Item = (Place, &'d Dot)> {
-        let mut drawn: BTreeMap<i64, (Place, &Dot)> = BTreeMap::new();
+    ) -> impl Iterator<Item = PlacedDot<'d>> {
+        let mut drawn: BTreeMap<i64, PlacedDot<'d>> = BTreeMap::new();
         for dot in dots {
             let Some(place) = self.place(age(dot.time, now)) else {
                 continue;
             };
-            let there = drawn.entry(place.0 / apart).or_insert((place, dot));
-            if (!dot.pinned, dot.mark) < (!there.1.pinned, there.1.mark) {
-                *there = (place, dot);
+            let there = drawn
+                .entry(place.0 / apart)
+                .or_insert(PlacedDot { place, dot });
+            if dot.is_better_than(there.dot) {
+                *there = PlacedDot { place, dot };
             }
         }
         drawn.into_values()
@@ -93,6 +99,8 @@ impl Lane {
 
 /// The number of places in a lane.
 const PLACES: i64 = 200;
+/// The distance between marks in the large timeline.
+const EVERY_PLACE: i64 = 1;
 /// The distance between marks in a small timeline: one an hour.
 const SMALL: i64 = 8;
 
@@ -121,8 +129,23 @@ struct Dot {
     opens: Option<Value>,
 }
 
+/// A dot that is drawn.
+struct PlacedDot<'a> {
+    place: Place,
+    dot: &'a Dot,
+}
+
 impl Dot {
-    fn of(point: &SurveyedPoint) -> Self {
+    /// A pinned point is the better one. Among equals, the order of [`Mark`] decides.
+    fn is_better_than(&self, other: &Self) -> bool {
+        if self.pinned == other.pinned {
+            self.mark < other.mark
+        } else {
+            self.pinned
+        }
+    }
+
+    fn of(point: &PointDetails) -> Self {
         let ListedPoint {
             recovery_point,
             pinned,
@@ -139,13 +162,13 @@ impl Dot {
 
 /// The timeline of all points and doubtful snapshots of an etcd cluster. The table beside it
 /// contains the same in words, and is accessible by keyboard.
-pub(crate) fn timeline(viewer: &Viewer, one: &Surveyed) -> Markup {
-    let points = one.points.iter().map(|point| Dot {
-        opens: Some(open_point(&one.etcd_cluster, point)),
+pub(crate) fn timeline(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup {
+    let points = details.points.iter().map(|point| Dot {
+        opens: Some(open_point(&details.health.etcd_cluster, point)),
         ..Dot::of(point)
     });
-    let doubtful = one.doubtful.iter().map(|one| Dot {
-        time: one.started,
+    let doubtful = details.doubtful.iter().map(|snapshot| Dot {
+        time: snapshot.started,
         mark: Mark::Doubtful,
         pinned: false,
         opens: None,
@@ -164,7 +187,7 @@ pub(crate) fn timeline(viewer: &Viewer, one: &Surveyed) -> Markup {
                 div class="soft" { (lane.name) }
                 div class="lane" {
                     @for tick in lane.ticks() { span class="tick" style={ "left:" (tick) } {} }
-                    @for (place, dot) in lane.drawn(&dots, viewer.now, 1) { (drawn(viewer, dot, place)) }
+                    @for PlacedDot { place, dot } in lane.drawn(&dots, viewer.now, EVERY_PLACE) { (drawn(viewer, dot, place)) }
                 }
             }
         }
@@ -180,30 +203,35 @@ fn drawn(viewer: &Viewer, dot: &Dot, place: Place) -> Markup {
         dot.mark.word(),
         if dot.pinned { ", pinned" } else { "" }
     );
+    let shape = if dot.pinned {
+        dot.mark.shape_with_pin()
+    } else {
+        dot.mark.shape()
+    };
     html! {
         @match &dot.opens {
             Some(event) if viewer.functions.is_some() => {
-                button type="button" class="dot" tabindex="-1" title=(title) style={ "left:" (place) } { (dot.mark.shape(dot.pinned)) }
+                button type="button" class="dot" tabindex="-1" title=(title) style={ "left:" (place) } { (shape) }
                 (viewer.action(Function::Console, event, None))
             },
-            _ => span class="dot" title=(title) style={ "left:" (place) } { (dot.mark.shape(dot.pinned)) },
+            _ => span class="dot" title=(title) style={ "left:" (place) } { (shape) },
         }
     }
 }
 
 /// Only the first lane, in a small size.
-pub(crate) fn last_day(points: &[SurveyedPoint], now: Timestamp) -> Markup {
-    let is_young = |point: &&SurveyedPoint| age(point.listed.recovery_point, now) < DAY;
+pub(crate) fn last_day(points: &[PointDetails], now: Timestamp) -> Markup {
+    let is_young = |point: &&PointDetails| age(point.listed.recovery_point, now) < DAY;
     let dots: Vec<Dot> = points.iter().take_while(is_young).map(Dot::of).collect();
     let bad = dots.iter().filter(|dot| dot.mark > Mark::Pending).count();
-    let told = format!("{}, {bad} unreliable", count(dots.len(), "point"));
+    let summary = format!("{}, {bad} unreliable", count(dots.len(), "point"));
     html! {
-        svg class="day" role="img" aria-label=(told) {
-            title { (told) }
+        svg class="day" role="img" aria-label=(summary) {
+            title { (summary) }
             line x1="0" x2="100%" y1="9" y2="9" stroke="var(--line)" {}
-            @for (place, dot) in LANES[0].drawn(&dots, now, SMALL) {
+            @for PlacedDot { place, dot } in LANES[0].drawn(&dots, now, SMALL) {
                 svg x=(place) y="4" width="10" height="10" viewBox="8 0 16 16" overflow="visible" class=(dot.mark.tone()) {
-                    (dot.mark.drawn(false))
+                    (dot.mark.drawn())
                 }
             }
         }

@@ -1,7 +1,7 @@
 //! The view that `console` has to show.
 
 use jiff::Timestamp;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
 use super::functions::Functions;
 use crate::contract::advice::{Text, about};
@@ -36,14 +36,13 @@ impl View {
         match (event.recovery_point.as_deref(), etcd_cluster) {
             (None, None) => Ok(Self::Overview(scope)),
             (None, Some(etcd_cluster)) => Ok(Self::EtcdCluster(etcd_cluster)),
-            (Some(time), Some(etcd_cluster)) => Slot::parse(time)
-                .map(|slot| Self::Point(etcd_cluster, slot))
-                .ok_or_else(|| {
-                    about(
-                        field!(console.recovery_point),
-                        format!("`{time}` is not a time such as `2026-11-23T02:00:00Z`"),
-                    )
-                }),
+            (Some(time), Some(etcd_cluster)) => {
+                let Some(slot) = Slot::parse(time) else {
+                    let why = format!("`{time}` is not a time such as `2026-11-23T02:00:00Z`");
+                    return Err(about(field!(console.recovery_point), why));
+                };
+                Ok(Self::Point(etcd_cluster, slot))
+            }
             (Some(_), None) => Err(about(
                 field!(console.recovery_point),
                 text![
@@ -102,7 +101,7 @@ impl Viewer {
     #[must_use]
     pub fn take(event: &mut Value, invoked: &str, now: Timestamp) -> Option<Self> {
         let context = event.as_object_mut()?.remove(CONTEXT)?;
-        let object = |value: &Value| Some(value.clone()).filter(Value::is_object);
+        let parameters = &context["params"];
         Some(Self {
             theme: if context["theme"] == "dark" {
                 Theme::Dark
@@ -110,7 +109,11 @@ impl Viewer {
                 Theme::Light
             },
             functions: Functions::beside(invoked),
-            home: object(&context["params"]).unwrap_or_else(|| json!({})),
+            home: if parameters.is_object() {
+                parameters.clone()
+            } else {
+                json!({})
+            },
             find: context["forms"]["all"]["find"]
                 .as_str()
                 .unwrap_or_default()
@@ -125,13 +128,12 @@ impl Viewer {
     /// be changed.
     #[must_use]
     pub fn of_file(now: Timestamp) -> Self {
-        let (home, asked) = (json!({}), Value::Object(Map::new()));
         Self {
             theme: Theme::Browsers,
             functions: None,
-            home,
+            home: json!({}),
             find: String::new(),
-            asked,
+            asked: json!({}),
             now,
         }
     }

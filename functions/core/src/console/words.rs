@@ -7,11 +7,8 @@ use maud::{Markup, html};
 
 use crate::contract::links;
 use crate::contract::point::SetReport;
-use crate::contract::restore::ListedPoint;
 use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
-use crate::model::point::recovery_point::PointState;
-use crate::model::raft::verdict::Verdict;
 
 /// A moment in the form of the tool's other answers, but easier to read: `2026-11-23 02:00 UTC`.
 pub(crate) fn at(time: Timestamp) -> String {
@@ -46,8 +43,8 @@ pub(crate) fn list<T: Display>(items: impl IntoIterator<Item = T>) -> String {
 }
 
 /// `1 volume`, `2 volumes`.
-pub(crate) fn count(number: usize, one: &str) -> String {
-    format!("{number} {one}{}", if number == 1 { "" } else { "s" })
+pub(crate) fn count(number: usize, singular: &str) -> String {
+    format!("{number} {singular}{}", if number == 1 { "" } else { "s" })
 }
 
 /// Stands in a view before each path of a document, where the address of the documents belongs.
@@ -74,162 +71,7 @@ pub(crate) fn foreign(text: &str) -> String {
     printable::sentence(text).to_string()
 }
 
-/// The state of a recovery point, as far as it matters to somebody who may have to restore it. The
-/// order matters: of two points that are close together, the timeline draws the one that comes
-/// first here.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
-    Sound,
-    Staged,
-    Unread,
-    Damaged,
-    Unreadable,
-    Pending,
-    Partial,
-    Contradicts,
-    Flawed,
-    Corrupt,
-    Doubtful,
-}
-
-impl Mark {
-    pub(crate) fn of(point: &ListedPoint) -> Self {
-        match (point.state, point.verified, &point.set.set) {
-            (_, Some(Verdict::Corrupt), _) => Self::Corrupt,
-            _ if point.flaw.is_some() => Self::Flawed,
-            (PointState::Partial, ..) => Self::Partial,
-            (PointState::Pending, ..) => Self::Pending,
-            (_, _, Some(order)) if order.contradicts => Self::Contradicts,
-            (_, Some(Verdict::Unsupported), _) => Self::Unreadable,
-            (_, Some(Verdict::Degraded), _) => Self::Damaged,
-            (_, Some(Verdict::Ok), Some(order)) if order.order.len() > 1 => Self::Staged,
-            (_, Some(Verdict::Ok), Some(_)) => Self::Sound,
-            _ => Self::Unread,
-        }
-    }
-
-    pub(crate) fn word(self) -> &'static str {
-        match self {
-            Self::Sound => "sound",
-            Self::Staged => "sound, in two stages",
-            Self::Unread => "not read yet",
-            Self::Damaged => "restorable, with damage",
-            Self::Unreadable => "cannot be read",
-            Self::Pending => "being copied",
-            Self::Partial => "incomplete",
-            Self::Contradicts => "members do not fit together",
-            Self::Flawed => "does not count",
-            Self::Corrupt => "corrupt",
-            Self::Doubtful => "doubtful",
-        }
-    }
-
-    pub(crate) fn meaning(self) -> &'static str {
-        match self {
-            Self::Sound => {
-                "Every member has a snapshot, and each was read and found sound. All can start \
-                 together."
-            }
-            Self::Staged => {
-                "Every member has a snapshot, and each was read and found sound. Some must start \
-                 before the others: a restore takes two stages."
-            }
-            Self::Unread => {
-                "Every member has a snapshot, and nobody has read them all yet. Have them read \
-                 before you restore."
-            }
-            Self::Damaged => {
-                "Every member has a snapshot. One of them has damage that does not keep etcd from \
-                 starting."
-            }
-            Self::Unreadable => {
-                "Every member has a snapshot. This tool cannot read the file system of one of \
-                 them, which says nothing about the etcd in it."
-            }
-            Self::Pending => {
-                "The snapshots are taken, and EBS is still copying them. Wait for that, or take \
-                 an older point."
-            }
-            Self::Partial => {
-                "A member has no finished snapshot. The others can be restored if they are a \
-                 quorum."
-            }
-            Self::Contradicts => {
-                "Each member can be read, but together they would not make one sound etcd."
-            }
-            Self::Flawed => "It looks complete, but do not rely on it.",
-            Self::Corrupt => {
-                "A member's snapshot does not hold an etcd that could start. Take another point."
-            }
-            Self::Doubtful => {
-                "A snapshot has this tool's tags, but they cannot be true. It is restored only if \
-                 you name it."
-            }
-        }
-    }
-
-    pub(crate) fn tone(self) -> &'static str {
-        match self {
-            Self::Sound | Self::Staged => "good",
-            Self::Unread | Self::Pending => "wait",
-            Self::Damaged
-            | Self::Unreadable
-            | Self::Partial
-            | Self::Contradicts
-            | Self::Flawed
-            | Self::Doubtful => "warn",
-            Self::Corrupt => "bad",
-        }
-    }
-
-    /// The shape with its word.
-    pub(crate) fn with_word(self) -> Markup {
-        html! { span class={ "state " (self.tone()) } { (self.shape(false)) span { (self.word()) } } }
-    }
-
-    /// The shape alone, if the word is shown elsewhere. A pinned point has a pin on top.
-    pub(crate) fn shape(self, pinned: bool) -> Markup {
-        html! {
-            svg class={ "mark " (self.tone()) } viewBox="0 0 16 16" aria-hidden="true" { (self.drawn(pinned)) }
-        }
-    }
-
-    /// The drawing, in a square of 16.
-    pub(crate) fn drawn(self, pinned: bool) -> Markup {
-        let ring = || html! { circle cx="8" cy="8" r="5.5" fill="none" stroke="currentColor" stroke-width="2" {} };
-        let disc = || html! { circle cx="8" cy="8" r="6.5" fill="currentColor" {} };
-        let line = |path: &str, colour: &str| {
-            html! { path d=(path) fill="none" stroke=(colour) stroke-width="2" stroke-linecap="round" {} }
-        };
-        let cut = |path| line(path, "var(--back)");
-        let own = |path| line(path, "currentColor");
-        html! {
-            @match self {
-                Self::Sound => { (disc()) (cut("M5 8.2 7.2 10.4 11 6")) }
-                Self::Staged => { (disc()) (cut("M6.2 5.5v5M9.8 5.5v5")) }
-                Self::Unread => (ring()),
-                Self::Damaged => { (ring()) (own("M8 8h.01")) }
-                Self::Unreadable => { (ring()) (own("M8 5.6v2.6M8 10.6h.01")) }
-                Self::Pending => {
-                    circle cx="8" cy="8" r="5.5" fill="none" stroke="currentColor" stroke-width="2" stroke-dasharray="2.6 3.16" {}
-                }
-                Self::Partial => { (ring()) path d="M8 2.5a5.5 5.5 0 0 0 0 11z" fill="currentColor" {} }
-                Self::Contradicts => (own("M2.5 5.5h11M2.5 10.5h11M10.5 2.5l-5 11")),
-                Self::Flawed => { (ring()) (own("M4.5 11.5l7-7")) }
-                Self::Corrupt => {
-                    rect x="1.5" y="1.5" width="13" height="13" rx="2" fill="currentColor" {}
-                    (cut("M5.2 5.2l5.6 5.6M10.8 5.2l-5.6 5.6"))
-                }
-                Self::Doubtful => {
-                    path d="M8 1.5 15 14H1z" fill="currentColor" stroke="currentColor" stroke-linejoin="round" {}
-                    (cut("M8 6v3.2M8 11.6h.01"))
-                }
-            }
-            @if pinned { path d="M8-6v5M5.5-6h5" fill="none" stroke="currentColor" stroke-width="2" {} }
-        }
-    }
-}
-
+/// Says whether the members of a point can start together, and in which order.
 pub(crate) fn set_order(SetReport { set, set_reason }: &SetReport) -> Markup {
     html! {
         p {

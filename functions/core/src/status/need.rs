@@ -1,51 +1,65 @@
 //! What has to be done about an etcd cluster, the most urgent first.
 
+use std::collections::BTreeSet;
+
 use jiff::{SignedDuration, Timestamp};
 
-use super::trouble::{Trouble, cost_the_quorum};
-use crate::backup::EtcdClusterPlan;
+use super::trouble::Trouble;
+use crate::contract::advice::Text;
 use crate::contract::status::{Need, TroubleKind};
-use crate::model::ec2::slot::{Period, Slot};
+use crate::model::ec2::ids::Member;
+use crate::model::ec2::slot::Period;
+use crate::model::inventory::state::EtcdClusterState;
+use crate::model::raft::quorum;
 
-/// The newest verified point may be this much older than the newest point, in addition to three
+/// The newest point may be this many periods old.
+const RECENT_PERIODS: i32 = 3;
+
+/// The newest verified point may be this much older than the newest point, in addition to those
 /// periods. `verify` may be set up to read one point a day.
 const READ_WITHIN: SignedDuration = SignedDuration::from_hours(24);
 
-/// What else says what has to be done.
-pub(super) struct Signs<'a> {
+/// What says what has to be done, besides the etcd cluster's state.
+pub(super) struct Symptoms<'a> {
     pub troubles: &'a [Trouble],
+    /// Whether a backup would fail for a member.
+    pub has_member_problem: bool,
+    /// Whether a recovery, a restore or an undo is not finished.
     pub is_being_restored: bool,
-    /// Whether there are recovery points of version 0.1.
-    pub has_former_points: bool,
-    /// Whether its data were replaced without a restore of volumes.
-    pub is_replaced: bool,
+    /// What to do, if there are recovery points of version 0.1.
+    pub migration: Option<&'a Text>,
+    /// What happened, if its data were replaced without a restore of volumes.
+    pub replaced_data: Option<&'a Text>,
 }
 
 impl Need {
     pub(super) fn of(
-        plan: &EtcdClusterPlan,
-        signs: &Signs<'_>,
+        state: &EtcdClusterState<'_>,
+        symptoms: &Symptoms<'_>,
         period: Period,
         now: Timestamp,
     ) -> Self {
-        let old = period.length() * 3;
-        let is_old = |slot: Slot| now.duration_since(slot.time()) > old;
-        let is_unread = |slot: Slot| {
-            plan.newest_verified
-                .is_none_or(|verified| slot.since(verified) > old + READ_WITHIN)
+        let has = |kind| {
+            symptoms
+                .troubles
+                .iter()
+                .any(|trouble| trouble.kind() == kind)
         };
-        let has = |kind| signs.troubles.iter().any(|trouble| trouble.kind() == kind);
-        if signs.is_being_restored {
+        if symptoms.is_being_restored {
             Self::FinishRestore
-        } else if plan.only_uncounted.is_some() {
+        } else if state.only_uncounted().is_some() {
             Self::Recount
-        } else if plan.is_deleted() {
+        } else if state.is_deleted() {
             Self::Deleted
-        } else if plan.lost.as_ref().is_some_and(|lost| !lost.leaves_quorum()) {
+        } else if state
+            .lost
+            .as_ref()
+            .is_some_and(|lost| !lost.leaves_quorum())
+        {
             Self::Restore
-        } else if cost_the_quorum(plan, signs.troubles) {
+        } else if lacks_quorum(state, symptoms.troubles) {
             Self::Outage
-        } else if plan.lost.is_some() {
+        } else if state.lost.is_some() {
             Self::Rejoin
         } else if has(TroubleKind::Full) {
             Self::Enlarge
@@ -53,18 +67,31 @@ impl Need {
             Self::Impaired
         } else if has(TroubleKind::Damaged) || has(TroubleKind::Stalled) {
             Self::Repair
-        } else if plan.members.iter().any(|member| member.problem.is_some()) {
+        } else if symptoms.has_member_problem {
             Self::Mend
-        } else if plan.newest_complete.is_none_or(is_old) {
-            Self::Backup
-        } else if plan.newest_complete.is_some_and(is_unread) {
-            Self::Verify
-        } else if signs.has_former_points {
+        } else if let Some(overdue) = Self::overdue(state, period, now) {
+            overdue
+        } else if symptoms.migration.is_some() {
             Self::Migrate
-        } else if signs.is_replaced {
+        } else if symptoms.replaced_data.is_some() {
             Self::Compare
         } else {
             Self::Nothing
+        }
+    }
+
+    /// A backup if there is no recent point, or else its verification if none was verified lately.
+    fn overdue(state: &EtcdClusterState<'_>, period: Period, now: Timestamp) -> Option<Self> {
+        let recent = period.length() * RECENT_PERIODS;
+        let Some(newest) = state.newest_complete() else {
+            return Some(Self::Backup);
+        };
+        if now.duration_since(newest.time()) > recent {
+            return Some(Self::Backup);
+        }
+        match state.newest_verified() {
+            Some(verified) if newest.since(verified) <= recent + READ_WITHIN => None,
+            _ => Some(Self::Verify),
         }
     }
 
@@ -101,4 +128,24 @@ impl Need {
     pub fn is_any(self) -> bool {
         self < Self::Nothing
     }
+}
+
+/// Whether the members that are neither lost nor out of order are too few for a quorum. A member
+/// with a full volume may still run.
+fn lacks_quorum(state: &EtcdClusterState<'_>, troubles: &[Trouble]) -> bool {
+    let all: BTreeSet<&Member> = state
+        .members
+        .iter()
+        .filter_map(|member| member.member.as_ref())
+        .collect();
+    let mut down: BTreeSet<&Member> = BTreeSet::new();
+    if let Some(lost) = &state.lost {
+        down.extend(&lost.members);
+    }
+    for trouble in troubles {
+        if trouble.kind() != TroubleKind::Full {
+            down.insert(&trouble.member);
+        }
+    }
+    !down.is_empty() && all.difference(&down).count() < quorum(all.len())
 }

@@ -3,6 +3,7 @@
 use etcd_backup_core::backup::Request;
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::backup::{Answer, Event, ScheduledTime};
+use etcd_backup_core::contract::fields::FieldName;
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
@@ -13,6 +14,11 @@ use crate::aws::fit::{MOST_ANSWER, answer};
 use crate::aws::time;
 use crate::operations::backup::{Asked, Backup, fit};
 use crate::operations::{Operation, Stopped};
+
+/// The field of [`ScheduledEvent`].
+const TIME: FieldName = FieldName::checked("time");
+/// The field of [`ScheduledTime`].
+const SCHEDULED_TIME: FieldName = FieldName::checked("scheduled_time");
 
 /// An EventBridge scheduled event. Only its time is used.
 #[derive(Debug, Deserialize)]
@@ -28,26 +34,24 @@ impl Function for Backup {
     }
 
     async fn handle(&self, event: Value, Call { run, .. }: Call<'_>) -> Result<Value, Stopped> {
-        let scheduled = |field, at| {
-            let (clusters, settings) = (&self.config.shared.clusters, &self.config.settings);
-            let request = Request::accept_time(at, run.id, clusters, settings, time::now());
-            request.map(Asked::Backup).map_err(|why| about(field, why))
+        let scheduled = |field: FieldName, at| {
+            let clusters = &self.config.shared.clusters;
+            match Request::accept_time(at, run.id, clusters, &self.config.settings, time::now()) {
+                Ok(request) => Ok(Asked::Backup(request)),
+                Err(why) => Err(about(field, why)),
+            }
         };
         let asked = if is_scheduled(&event) {
-            scheduled("time", read::<ScheduledEvent>(event)?.time)
-        } else if event.get("scheduled_time").is_some() {
-            scheduled(
-                "scheduled_time",
-                read::<ScheduledTime>(event)?.scheduled_time,
-            )
+            scheduled(TIME, read::<ScheduledEvent>(event)?.time)
+        } else if event.get(SCHEDULED_TIME.as_str()).is_some() {
+            scheduled(SCHEDULED_TIME, read::<ScheduledTime>(event)?.scheduled_time)
         } else {
             self.accept(read(event)?, run)
         };
-        Ok(
-            match self.run(asked.map_err(Stopped::invalid)?, run).await? {
-                Answer::Backup(result) => fit(&result, MOST_ANSWER),
-                Answer::Migration(result) => answer(&result),
-            },
-        )
+        let asked = asked.map_err(Stopped::invalid)?;
+        match self.run(asked, run).await? {
+            Answer::Backup(result) => Ok(fit(&result, MOST_ANSWER)),
+            Answer::Migration(result) => Ok(answer(&result)),
+        }
     }
 }

@@ -5,7 +5,7 @@ use etcd_backup_core::contract::console::Event;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::snapshot::Snapshot;
-use etcd_backup_core::status::{Survey, Surveyed, survey};
+use etcd_backup_core::status::{Assessment, assess};
 use serde_json::Value;
 use tokio::time::timeout_at;
 
@@ -29,15 +29,10 @@ impl Function for Overview {
             .viewer(&mut event)
             .unwrap_or_else(|| Viewer::of_file(time::now()));
         let shown = match read::<Event>(event) {
-            Ok(Event {
-                describe: Some(true),
-                ..
-            }) => Ok(describe().to_owned()),
-            Ok(
-                event @ Event {
-                    status: Some(true), ..
-                },
-            ) => return Ok(answer(&self.answer(event, call.run).await?)),
+            Ok(event) if event.describe == Some(true) => Ok(describe().to_owned()),
+            Ok(event) if event.status == Some(true) => {
+                return Ok(answer(&self.answer(event, call.run).await?));
+            }
             Ok(event) => show(self, &event, &viewer, call.run).await,
             Err(invalid) => Err(invalid),
         };
@@ -61,12 +56,12 @@ async fn show(
         let tagged = tagged.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots")));
         tagged.map_err(|failure| Stopped::outside(failure.message))
     };
-    let (observed, with_tags) =
+    let (listing, with_tags) =
         Box::pin(async { tokio::try_join!(biased; observe(ec2, run), tagged) }).await?;
     Ok(html(
         &view,
         viewer,
-        &survey(&observed, &scope, &config.settings, ec2.now()),
+        &assess(&listing, &scope, &config.settings, ec2.now()),
         &with_tags,
     ))
 }
@@ -76,22 +71,22 @@ async fn with_tags(ec2: &Ec2, view: &View, scope: &Scope) -> Result<Vec<Snapshot
     let View::Point(_, slot) = view else {
         return Ok(Vec::new());
     };
-    Ok(ec2
+    let (snapshots, _unreadable) = ec2
         .marked_snapshots_of(scope, &[*slot].into(), &ec2.permit().await)
-        .await?
-        .0)
+        .await?;
+    Ok(snapshots)
 }
 
-fn html(view: &View, viewer: &Viewer, survey: &Survey, with_tags: &[Snapshot]) -> String {
+fn html(view: &View, viewer: &Viewer, assessment: &Assessment, with_tags: &[Snapshot]) -> String {
     let find = |etcd_cluster: &EtcdClusterId| {
-        survey
+        assessment
             .etcd_clusters
             .iter()
-            .find(|one: &&Surveyed| one.etcd_cluster == *etcd_cluster)
+            .find(|details| details.health.etcd_cluster == *etcd_cluster)
     };
     match view {
-        View::Overview(_) => overview(viewer, survey),
-        View::EtcdCluster(named) => etcd_cluster(viewer, find(named), &survey.warnings),
+        View::Overview(_) => overview(viewer, assessment),
+        View::EtcdCluster(named) => etcd_cluster(viewer, find(named), &assessment.warnings),
         View::Point(etcd_cluster, slot) => {
             point(viewer, etcd_cluster, *slot, find(etcd_cluster), with_tags)
         }

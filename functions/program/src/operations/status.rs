@@ -1,11 +1,11 @@
 //! The state of each etcd cluster. It has the same settings as `backup`, so it knows what the next
 //! run will keep. It changes nothing.
 
-use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::console::Event;
 use etcd_backup_core::model::ec2::scope::Scope;
-use etcd_backup_core::status::{Status, survey};
+use etcd_backup_core::model::inventory::listing::Listing;
+use etcd_backup_core::status::{Status, assess};
 use tokio::time::timeout_at;
 
 use super::sink::Progress;
@@ -46,15 +46,15 @@ impl Operation for Overview {
 }
 
 impl Overview {
-    pub(crate) fn judge(&self, observed: &Observed, scope: &Scope) -> Status {
+    pub(crate) fn judge(&self, listing: &Listing, scope: &Scope) -> Status {
         let now = self.ec2.now();
-        survey(observed, scope, &self.config.settings, now).status(now)
+        assess(listing, scope, &self.config.settings, now).status(now)
     }
 }
 
 /// Lists everything in one round of calls. That needs no settings, so a caller can fetch those
 /// meanwhile.
-pub(crate) async fn observe(ec2: &Ec2, run: Run<'_>) -> Result<Observed, Stopped> {
+pub(crate) async fn observe(ec2: &Ec2, run: Run<'_>) -> Result<Listing, Stopped> {
     run.sink.progress(Progress::LISTING);
     match timeout_at(
         run.deadline.stop_waiting,

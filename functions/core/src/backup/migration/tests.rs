@@ -1,10 +1,11 @@
 use super::*;
 use crate::backup::{Request, Trigger};
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::{main_of_example, point};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState::Completed;
-use crate::model::snapshot::marks::unpack;
+use crate::model::snapshot::marks::{Description, unpack};
 
 /// Three runs, two days apart. The first one's point is pinned, and read.
 const SLOTS: [&str; 3] = [
@@ -63,16 +64,16 @@ fn everything() -> Scope {
     }
 }
 
-fn observed(snapshots: &[Snapshot]) -> Observed {
-    Observed {
+fn observed(snapshots: &[Snapshot]) -> Listing {
+    Listing {
         snapshots: snapshots.iter().collect(),
-        ..Observed::default()
+        ..Listing::default()
     }
 }
 
 /// The members live.
-fn with_volumes(snapshots: &[Snapshot]) -> Observed {
-    Observed {
+fn with_volumes(snapshots: &[Snapshot]) -> Listing {
+    Listing {
         volumes: ["a", "b", "c"].map(Volume::of_member).to_vec(),
         ..observed(snapshots)
     }
@@ -298,7 +299,7 @@ fn a_replaced_volume_is_taken_over_and_named_for_the_operator_to_check() {
         "{warning}"
     );
     let living = Volume::of_member("a").named("vol-new");
-    let observed = Observed {
+    let observed = Listing {
         volumes: vec![living],
         ..observed(&snapshots)
     };

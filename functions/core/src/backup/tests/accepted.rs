@@ -3,11 +3,12 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::super::{BackupPlan, EtcdClusterPlan, NewSnapshot, Observed, Request, plan};
+use super::super::{BackupPlan, EtcdClusterPlan, NewSnapshot, Request, plan};
 use super::plans::{SLOT, deleted, in_words, three_volumes};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::our_snapshot;
+use crate::model::inventory::listing::Listing;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::Completed;
@@ -70,10 +71,10 @@ impl Account {
 
     fn run(&mut self, request: &Request, now: Timestamp) -> BackupPlan {
         let snapshots = self.snapshots.iter().collect();
-        let observed = Observed {
+        let observed = Listing {
             volumes: self.volumes.clone(),
             snapshots,
-            ..Observed::default()
+            ..Listing::default()
         };
         let plan = plan(observed, request, &self.settings, now);
         let deleted = deleted(&plan);

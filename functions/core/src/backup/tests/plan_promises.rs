@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
-use super::super::{BackupPlan, Observed, Request, plan};
+use super::super::{BackupPlan, Request, plan};
 use super::histories::{Run, runs};
 use super::plans::{SLOT, deleted};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::fixtures::{MEMBERS, etcd_cluster, our_snapshot};
+use crate::model::inventory::listing::Listing;
 use crate::model::point::retention::Policy;
 use crate::model::point::retention::tests::policies::policies;
 use crate::model::settings::BackupSettings;
@@ -61,8 +62,8 @@ fn accounts() -> impl Strategy<Value = Vec<Account>> {
         .prop_map(|(main, events, two)| vec![main, events, two])
 }
 
-fn observed(accounts: &[Account]) -> Observed {
-    Observed {
+fn observed(accounts: &[Account]) -> Listing {
+    Listing {
         volumes: accounts
             .iter()
             .flat_map(|account| account.volumes.clone())
@@ -71,7 +72,7 @@ fn observed(accounts: &[Account]) -> Observed {
             .iter()
             .flat_map(|account| [&account.snapshots[..], &account.copies].concat())
             .collect(),
-        ..Observed::default()
+        ..Listing::default()
     }
 }
 
@@ -91,7 +92,7 @@ fn now(hours: i64) -> Timestamp {
 }
 
 /// The plan of a run now.
-fn planned(observed: Observed, request: &Request, policy: Policy) -> BackupPlan {
+fn planned(observed: Listing, request: &Request, policy: Policy) -> BackupPlan {
     plan(observed, request, &BackupSettings::keeping(policy), now(0))
 }
 

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::super::prune::{Protections, PrunePlan, plan_prune};
-use super::super::{BackupPlan, MemberPlan, Observed, Request, Step, plan};
+use super::super::{BackupPlan, MemberPlan, Request, Step, plan};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::MEMBERS;
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::prune::{Protections, PrunePlan, plan_prune};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
@@ -28,10 +29,10 @@ pub(super) fn planned_by(
     volumes: Vec<Volume>,
     snapshots: Vec<Snapshot>,
 ) -> BackupPlan {
-    let observed = Observed {
+    let observed = Listing {
         volumes,
         snapshots: snapshots.into_iter().collect(),
-        ..Observed::default()
+        ..Listing::default()
     };
     plan(observed, request, settings, NOW.parse().expect("a time"))
 }

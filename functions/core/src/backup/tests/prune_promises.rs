@@ -6,11 +6,11 @@ use jiff::SignedDuration;
 use proptest::prelude::*;
 use proptest::sample::Index;
 
-use super::super::prune::Protections;
 use super::histories::{Run, runs};
 use super::plans::{Pruned, pruned, pruned_beside};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
+use crate::model::inventory::prune::Protections;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::{a_policy_and_a_larger_one, policies};

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::super::Request;
-use super::super::prune::PrunePlan;
 use super::histories::{Run, ids, runs, unread};
 use super::plans::{SLOT, deleted, planned_by, pruned, three_volumes};
+use crate::model::inventory::prune::PrunePlan;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::policies;

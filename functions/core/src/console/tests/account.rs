@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use crate::backup::{self, NewSnapshot, Observed, Request, Trigger};
+use crate::backup::{self, Request, Trigger};
 use crate::console::Viewer;
 use crate::contract::restore::RestoreResult;
 use crate::contract::warning::Warning;
@@ -12,12 +12,14 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::{MEMBERS, our_snapshot, stood};
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::settings::RestoreSettings;
 use crate::model::settings::{BackupSettings, ForeignSnapshots};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::restore;
-use crate::status::{Survey, Surveyed, survey};
+use crate::status::{Assessment, EtcdClusterDetails, assess};
 
 const ARN: &str = "arn:aws:lambda:eu-central-1:123456789012:function:etcd-volume-backup-console";
 
@@ -84,23 +86,23 @@ impl Account {
         self
     }
 
-    fn observed(&self) -> Observed {
-        Observed {
+    fn observed(&self) -> Listing {
+        Listing {
             volumes: self.volumes.clone(),
             snapshots: self.snapshots.iter().collect(),
             unreadable: self.unreadable.clone(),
-            ..Observed::default()
+            ..Listing::default()
         }
     }
 
-    pub(super) fn survey(&self) -> Survey {
-        survey(&self.observed(), &everything(), &settings(), now())
+    pub(super) fn assessment(&self) -> Assessment {
+        assess(&self.observed(), &everything(), &settings(), now())
     }
 
     /// The only etcd cluster.
-    pub(super) fn one(&self) -> Surveyed {
+    pub(super) fn one(&self) -> EtcdClusterDetails {
         let [one] = self
-            .survey()
+            .assessment()
             .etcd_clusters
             .try_into()
             .expect("one etcd cluster");

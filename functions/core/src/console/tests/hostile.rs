@@ -13,7 +13,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
 use crate::model::raft::verdict::Verdict;
-use crate::status::Surveyed;
+use crate::status::EtcdClusterDetails;
 
 /// Ends an attribute, an element, a comment and a JSON text, and begins elements that do something.
 const HOSTILE: &str = "\"'></cwdb-action></svg></style>--><img src=x \
@@ -56,8 +56,8 @@ fn account() -> Account {
 }
 
 /// What `verify` answers if a snapshot's files contain such text.
-fn read(surveyed: &Surveyed) -> VerifyResult {
-    let listed = &surveyed.points[0].listed;
+fn read(assessed: &EtcdClusterDetails) -> VerifyResult {
+    let listed = &assessed.points[0].listed;
     let member = MemberReport {
         member: listed.members[0].member.clone(),
         snapshot: listed.members[0].snapshot.clone().expect("a snapshot"),
@@ -72,8 +72,8 @@ fn read(surveyed: &Surveyed) -> VerifyResult {
     };
     VerifyResult {
         outcome: Outcome::Incomplete,
-        cluster: surveyed.etcd_cluster.cluster.to_string(),
-        etcd_cluster: surveyed.etcd_cluster.name.to_string(),
+        cluster: assessed.health.etcd_cluster.cluster.to_string(),
+        etcd_cluster: assessed.health.etcd_cluster.name.to_string(),
         recovery_point: listed.recovery_point,
         members: vec![member],
         set: listed.set.clone(),
@@ -90,19 +90,19 @@ fn what_others_wrote_is_text_in_every_view() {
     let event = json!({"mode": "plan", "cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": older});
     let mut viewer = viewer("light", &event);
     (viewer.find, viewer.home["cluster"]) = (HOSTILE.to_owned(), json!(sentence()));
-    let (survey, main) = (account.survey(), account.one());
+    let (assessment, main) = (account.assessment(), account.one());
     let newest = Slot::at(main.points[0].listed.recovery_point);
     let mut planned = account.planned(&event);
     planned.warnings.push(warning());
-    let mut all = survey.clone();
+    let mut all = assessment.clone();
     all.etcd_clusters.clear();
     let views = [
         overview(&viewer, &all),
-        overview(&super::account::viewer("light", &event), &survey),
-        etcd_cluster(&viewer, Some(&main), &survey.warnings),
+        overview(&super::account::viewer("light", &event), &assessment),
+        etcd_cluster(&viewer, Some(&main), &assessment.warnings),
         point(
             &viewer,
-            &main.etcd_cluster,
+            &main.health.etcd_cluster,
             newest,
             Some(&main),
             &account.snapshots,

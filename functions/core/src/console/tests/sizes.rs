@@ -5,10 +5,10 @@ use serde_json::json;
 
 use super::account::{Account, now, viewer};
 use crate::console::{MOST_BYTES, etcd_cluster, overview};
-use crate::status::SurveyedPoint;
+use crate::status::PointDetails;
 
 /// So many points with the shortest period.
-fn every_quarter_of_an_hour(newest: &SurveyedPoint, points: i64) -> Vec<SurveyedPoint> {
+fn every_quarter_of_an_hour(newest: &PointDetails, points: i64) -> Vec<PointDetails> {
     let point = |n: i64| {
         let mut point = newest.clone();
         point.listed.recovery_point = now() - SignedDuration::from_mins(15 * n);
@@ -28,11 +28,11 @@ fn two_hundred_clusters_fit_and_those_with_something_to_do_come_first() {
     account
         .volumes
         .retain(|volume| !volume.tags["Name"].contains("etcd-main.150."));
-    let mut survey = account.survey();
-    for one in &mut survey.etcd_clusters {
+    let mut assessment = account.assessment();
+    for one in &mut assessment.etcd_clusters {
         one.points = every_quarter_of_an_hour(&one.points[0], 96);
     }
-    let view = overview(&viewer("light", &json!({})), &survey);
+    let view = overview(&viewer("light", &json!({})), &assessment);
     assert!(view.len() < MOST_BYTES, "{} bytes", view.len());
     assert!(view.contains("160 more etcd clusters"));
     let place = |cluster: &str| view.find(cluster).expect("it is shown");

@@ -3,13 +3,14 @@
 use serde_json::{Value, json};
 
 use super::account::{Account, now, viewer};
-use crate::console::words::{Mark, prose};
+use crate::console::mark::Mark;
+use crate::console::words::prose;
 use crate::console::{Viewer, etcd_cluster, overview, point, restore, whole_file};
 use crate::contract::restore::{Event, RestoreResult};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::restores::under_way::NextEvents;
-use crate::status::SurveyedRestore;
+use crate::status::UnfinishedRestore;
 
 const CLUSTER: &str = "k8s.example.com";
 
@@ -52,7 +53,7 @@ fn pressed(view: &str, label: &str) -> Option<(String, String, Value)> {
 
 #[test]
 fn lost_volumes_lead_from_the_overview_to_a_plan() {
-    let view = overview(&looking(), &account(0).losing(&["b", "c"]).survey());
+    let view = overview(&looking(), &account(0).losing(&["b", "c"]).assessment());
     assert!(
         view.contains("No volume, or a blank one: b and c. So restore the whole etcd cluster"),
         "{view}"
@@ -76,7 +77,7 @@ fn one_lost_member_of_three_is_told_to_join_empty_and_not_to_be_restored() {
         .advice(Some(&account.one().etcd_cluster.cluster));
     let advice = prose(&advice).into_string();
     for view in [
-        overview(&looking(), &account.survey()),
+        overview(&looking(), &account.assessment()),
         etcd_cluster(&looking(), Some(&account.one()), &[]),
     ] {
         assert!(
@@ -135,7 +136,7 @@ fn a_step_of_the_runbook_that_sends_an_event_is_a_button_or_says_what_to_press()
 fn the_next_stage_of_a_restore_under_way_names_the_volumes_that_wait() {
     let then = json!({"mode": "apply", "cluster": CLUSTER, "etcd_cluster": "main", "stage": 2});
     let mut main = account(40).one();
-    main.restores.push(SurveyedRestore {
+    main.health.restores.push(UnfinishedRestore {
         id: "20261123T021500.041Z-1a2b3c4d".to_owned(),
         point: None,
         waiting: [(
@@ -173,16 +174,10 @@ fn no_two_states_of_a_point_look_or_read_alike() {
     ];
     for (n, one) in all.iter().enumerate() {
         for other in &all[..n] {
-            assert_ne!(
-                one.drawn(false).into_string(),
-                other.drawn(false).into_string()
-            );
+            assert_ne!(one.drawn().into_string(), other.drawn().into_string());
             assert_ne!(one.word(), other.word());
         }
-        assert_ne!(
-            one.drawn(true).into_string(),
-            one.drawn(false).into_string()
-        );
+        assert_ne!(one.drawn(true).into_string(), one.drawn().into_string());
     }
 }
 
@@ -203,7 +198,7 @@ fn in_a_file_views_lead_to_each_other_and_nothing_can_be_called() {
     let (account, viewer) = (account(0), Viewer::of_file(now()));
     let main = account.one();
     let views = [
-        overview(&viewer, &account.survey()),
+        overview(&viewer, &account.assessment()),
         etcd_cluster(&viewer, Some(&main), &[]),
     ];
     let file = whole_file(&views);
@@ -221,7 +216,7 @@ fn what_exists_is_not_called_absent() {
         find: "K8S.Example".to_owned(),
         ..looking()
     };
-    assert!(overview(&searching, &account.survey()).contains(CLUSTER));
+    assert!(overview(&searching, &account.assessment()).contains(CLUSTER));
     let changed = account
         .snapshots
         .iter()
@@ -231,7 +226,7 @@ fn what_exists_is_not_called_absent() {
         account.one(),
         Slot::parse("2026-11-23T02:00:00Z").expect("a slot"),
     );
-    let view = point(&looking(), &one.etcd_cluster, slot, Some(&one), &[]);
+    let view = point(&looking(), &one.health.etcd_cluster, slot, Some(&one), &[]);
     assert!(
         view.contains("Its snapshots still exist")
             && view.contains(account.snapshots[0].id.as_str()),

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::contract::advice::{Remedy, Text};
 use crate::contract::backup::Event;
+use crate::contract::links;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
@@ -17,7 +18,9 @@ pub(crate) fn take_them_over() -> Text {
         ..Event::default()
     };
     text![
-        "Take them over (docs/upgrade.md#from-01). To see first what that changes, ",
+        "Take them over (",
+        links::UPGRADE_FROM_0_1,
+        "). To see first what that changes, ",
         Remedy::send(Event {
             dry_run: Some(true),
             ..migrate.clone()
@@ -33,26 +36,40 @@ pub(crate) fn waiting(
     doubtful: &[Doubtful],
     is_meant: impl Fn(&EtcdClusterId) -> bool,
 ) -> Vec<Warning> {
+    advice_by_etcd_cluster(doubtful, is_meant)
+        .into_iter()
+        .map(|(etcd_cluster, advice)| etcd_cluster.warning(WarningType::MigrationNeeded, advice))
+        .collect()
+}
+
+/// For each etcd cluster that has recovery points of version 0.1: how many, and what to do.
+pub(crate) fn advice_by_etcd_cluster(
+    doubtful: &[Doubtful],
+    is_meant: impl Fn(&EtcdClusterId) -> bool,
+) -> BTreeMap<&EtcdClusterId, Text> {
     let mut slots: BTreeMap<&EtcdClusterId, BTreeSet<Slot>> = BTreeMap::new();
-    for one in doubtful.iter().filter(|one| one.doubt == Doubt::Former) {
-        let Some(etcd_cluster) = one.etcd_cluster.as_ref().filter(|one| is_meant(one)) else {
-            continue;
-        };
-        slots.entry(etcd_cluster).or_default().extend(one.slot);
+    for snapshot in doubtful {
+        if snapshot.doubt == Doubt::Former
+            && let Some(etcd_cluster) = &snapshot.etcd_cluster
+            && is_meant(etcd_cluster)
+        {
+            slots.entry(etcd_cluster).or_default().extend(snapshot.slot);
+        }
     }
-    let warning = |(etcd_cluster, slots): (&EtcdClusterId, BTreeSet<Slot>)| {
-        let newest = slots
-            .last()
-            .map(|newest| format!(", the newest of {newest}"))
-            .unwrap_or_default();
-        let message = text![
-            format!(
-                "{etcd_cluster}: recovery points of version 0.1 do not count yet: {}{newest}. ",
-                slots.len()
-            ),
-            take_them_over(),
-        ];
-        etcd_cluster.warning(WarningType::MigrationNeeded, message)
+    slots
+        .into_iter()
+        .map(|(etcd_cluster, slots)| (etcd_cluster, advice(etcd_cluster, &slots)))
+        .collect()
+}
+
+fn advice(etcd_cluster: &EtcdClusterId, slots: &BTreeSet<Slot>) -> Text {
+    let count = slots.len();
+    let newest = match slots.last() {
+        Some(newest) => format!(", the newest of {newest}"),
+        None => String::new(),
     };
-    slots.into_iter().map(warning).collect()
+    text![
+        "{etcd_cluster}: recovery points of version 0.1 do not count yet: {count}{newest}. ",
+        take_them_over(),
+    ]
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::listing::Listing;
 use super::own_and_doubtful::OwnAndDoubtful;
 use super::uncounted::Existing;
 use crate::contract::point::SetReport;
@@ -14,56 +15,101 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
 use crate::model::point::replaced_data;
-use crate::model::recovery::unfinished::unfinished;
+use crate::model::recovery::history;
 use crate::model::restores::under_way::under_way;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
-/// Lists a scope's recovery points: the newest `limit` of each etcd cluster, also of clusters
-/// without volumes. `volumes` only serve to find unfinished restores.
+/// What a list shows.
+#[derive(Debug, Clone, Copy)]
+pub struct ListOptions<'a> {
+    /// The etcd clusters.
+    pub scope: &'a Scope,
+    /// The most recovery points of each.
+    pub limit: usize,
+    /// `MAX_SKEW`: a point with a larger skew is shown as skewed.
+    pub max_skew: SignedDuration,
+}
+
+/// Lists a scope's newest recovery points, also of clusters without volumes. The listing's volumes
+/// only serve to find unfinished restores.
 #[must_use]
-pub fn list(
-    (snapshots, volumes, mut warnings): (OwnAndDoubtful, &[Volume], Vec<Warning>),
-    scope: &Scope,
-    limit: usize,
-    max_skew: SignedDuration,
-    now: Timestamp,
-) -> ListResult {
+pub fn list_points(listing: Listing, options: ListOptions<'_>, now: Timestamp) -> ListResult {
+    let ListOptions {
+        scope,
+        limit,
+        max_skew,
+    } = options;
+    let Listing {
+        snapshots,
+        volumes,
+        unreadable: mut warnings,
+        ..
+    } = listing;
     let existing = Existing::of(&snapshots);
-    let recoveries = unfinished(&snapshots.recoveries, volumes);
-    let (ours, of_doubtful) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
-    for restore in under_way(volumes)
-        .into_iter()
-        .filter(|restore| scope.contains(&restore.etcd_cluster))
-    {
-        warnings.extend(
-            restore
-                .is_by_hand(&recoveries)
-                .then(|| restore.warning(volumes, &ours)),
-        );
+    let recoveries = history::unfinished(&snapshots.recoveries, &volumes);
+    let (ours, doubtful_warnings) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
+    for restore in under_way(&volumes) {
+        if scope.contains(&restore.etcd_cluster) && restore.is_by_hand(&recoveries) {
+            warnings.push(restore.warning(&volumes, &ours));
+        }
     }
+
     let points: BTreeMap<EtcdClusterId, Vec<RecoveryPoint>> = group(ours);
     warnings.extend(existing.warnings(scope, &points.keys().collect()));
-    let replaced = |(etcd_cluster, points): (_, &Vec<RecoveryPoint>)| {
-        replaced_data::warning(etcd_cluster, points, points.first()?)
-    };
-    warnings.extend(points.iter().filter_map(replaced));
-    // There may be thousands.
-    warnings.extend(of_doubtful);
-    let listed = points.iter().flat_map(|(etcd_cluster, points)| {
-        points
-            .iter()
-            .take(limit)
-            .map(|point| listed(etcd_cluster, point, max_skew, now))
-    });
+    let mut recovery_points = Vec::new();
+    for (etcd_cluster, points) in &points {
+        warnings.extend(replaced_data_warning(etcd_cluster, points));
+        for point in points.iter().take(limit) {
+            recovery_points.push(listed_point(etcd_cluster, point, max_skew, now));
+        }
+    }
+    // These come last, because there may be thousands.
+    warnings.extend(doubtful_warnings);
     ListResult {
         outcome: ListOutcome::Listed,
-        recovery_points: listed.collect(),
+        recovery_points,
         etcd_clusters: Vec::new(),
         warnings,
     }
 }
 
-fn listed(
+// OLD PATH
+/// As [`list_points`].
+#[must_use]
+pub fn list(
+    (snapshots, volumes, unreadable): (OwnAndDoubtful, &[Volume], Vec<Warning>),
+    scope: &Scope,
+    limit: usize,
+    max_skew: SignedDuration,
+    now: Timestamp,
+) -> ListResult {
+    let listing = Listing {
+        snapshots,
+        volumes: volumes.to_vec(),
+        unreadable,
+        ..Listing::default()
+    };
+    list_points(
+        listing,
+        ListOptions {
+            scope,
+            limit,
+            max_skew,
+        },
+        now,
+    )
+}
+
+/// The warning if the newest of these points has other data than the etcd cluster had lately.
+pub(crate) fn replaced_data_warning(
+    etcd_cluster: &EtcdClusterId,
+    newest_first: &[RecoveryPoint],
+) -> Option<Warning> {
+    replaced_data::warning(etcd_cluster, newest_first, newest_first.first()?)
+}
+
+/// A recovery point as a list shows it.
+pub(crate) fn listed_point(
     etcd_cluster: &EtcdClusterId,
     point: &RecoveryPoint,
     max_skew: SignedDuration,
@@ -71,21 +117,14 @@ fn listed(
 ) -> ListedPoint {
     let skew = point.skew();
     let chosen = point.chosen();
-    let member = |member: &Member| {
-        let of_member = || {
-            point
-                .snapshots
-                .iter()
-                .filter(|one| one.lineage.member == *member)
-        };
-        let pending = || of_member().find(|one| one.state == SnapshotState::Pending);
+    let mut members = Vec::new();
+    for member in point.expected() {
         let shown = chosen
             .get(member)
             .copied()
-            .or_else(pending)
-            .or_else(|| of_member().next());
-        listed_member(member, shown)
-    };
+            .or_else(|| stand_in(point, member));
+        members.push(listed_member(member, shown));
+    }
     ListedPoint {
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
@@ -99,23 +138,38 @@ fn listed(
         pinned: point.is_pinned(),
         verified: point.verdict(),
         set: SetReport::from(&point.set()),
-        members: point.expected().into_iter().map(member).collect(),
+        members,
     }
+}
+
+/// What a list shows of a member that has no snapshot in the chosen set: a pending one, or else
+/// any.
+fn stand_in<'a>(point: &'a RecoveryPoint, member: &Member) -> Option<&'a OurSnapshot> {
+    let snapshots = || {
+        point
+            .snapshots
+            .iter()
+            .filter(|snapshot| snapshot.lineage.member == *member)
+    };
+    let pending = snapshots().find(|snapshot| snapshot.state == SnapshotState::Pending);
+    pending.or_else(|| snapshots().next())
 }
 
 fn listed_member(member: &Member, shown: Option<&OurSnapshot>) -> ListedMember {
     ListedMember {
         member: member.to_string(),
-        snapshot: shown.map(|one| one.id.to_string()),
-        volume: shown.map(|one| one.volume.id.to_string()),
-        zone: shown.map(|one| one.volume.zone.to_string()),
-        size_gib: shown.map(|one| one.volume.size_gib),
-        state: shown.map_or(ListedState::Missing, |one| state(one.state)),
-        verified: shown.and_then(|one| one.verified.clone()),
+        snapshot: shown.map(|snapshot| snapshot.id.to_string()),
+        volume: shown.map(|snapshot| snapshot.volume.id.to_string()),
+        zone: shown.map(|snapshot| snapshot.volume.zone.to_string()),
+        size_gib: shown.map(|snapshot| snapshot.volume.size_gib),
+        state: shown.map_or(ListedState::Missing, |snapshot| {
+            listed_state(snapshot.state)
+        }),
+        verified: shown.and_then(|snapshot| snapshot.verified.clone()),
     }
 }
 
-fn state(state: SnapshotState) -> ListedState {
+fn listed_state(state: SnapshotState) -> ListedState {
     match state {
         SnapshotState::Completed => ListedState::Completed,
         SnapshotState::Pending => ListedState::Pending,

@@ -84,82 +84,86 @@ impl OwnAndDoubtful {
         let doubtful = self
             .doubtful
             .iter()
-            .filter_map(|one| one.etcd_cluster.as_ref());
+            .filter_map(|snapshot| snapshot.etcd_cluster.as_ref());
         ours.chain(doubtful)
-            .chain(self.others.iter().map(|one| &*one.etcd_cluster))
+            .chain(self.others.iter().map(|other| &*other.etcd_cluster))
             .collect()
     }
 
-    /// Our snapshots of these etcd clusters, and warnings about the doubtful ones that may be of
-    /// them. Those of version 0.1 are told together.
+    /// Our snapshots of these etcd clusters, and [warnings](Self::doubtful_warnings) about the
+    /// doubtful ones.
     pub(crate) fn within(
         self,
         is_meant: impl Fn(&EtcdClusterId) -> bool,
     ) -> (Vec<OurSnapshot>, Vec<Warning>) {
-        let Self {
-            mut ours,
-            mut doubtful,
-            ..
-        } = self;
-        ours.retain(|one| is_meant(&one.lineage.etcd_cluster));
-        let mut warnings = waiting(&doubtful, &is_meant);
-        doubtful.retain(|one| {
-            one.doubt != Doubt::Former && one.etcd_cluster.as_ref().is_none_or(&is_meant)
-        });
-        warnings.extend(doubtful.iter().map(Doubtful::warning));
+        let warnings = self.doubtful_warnings(&is_meant);
+        let mut ours = self.ours;
+        ours.retain(|snapshot| is_meant(&snapshot.lineage.etcd_cluster));
         (ours, warnings)
     }
 
-    fn add(&mut self, snapshot: &Snapshot) {
-        let is_marked = match provenance(snapshot) {
-            Provenance::Ours(mut one) => {
-                self.common.share(&mut one);
-                self.ours.push(*one);
-                self.recoveries.extend(Record::on(snapshot));
-                return;
+    /// Warnings about the doubtful snapshots that may be of these etcd clusters. Those of version
+    /// 0.1 come first, with one warning for each etcd cluster.
+    pub(crate) fn doubtful_warnings(
+        &self,
+        is_meant: impl Fn(&EtcdClusterId) -> bool,
+    ) -> Vec<Warning> {
+        let mut warnings = waiting(&self.doubtful, &is_meant);
+        for snapshot in &self.doubtful {
+            let may_be_meant = snapshot.etcd_cluster.as_ref().is_none_or(&is_meant);
+            if snapshot.doubt != Doubt::Former && may_be_meant {
+                warnings.push(snapshot.warning());
             }
-            Provenance::Doubtful(mut one) => {
-                if let Some(keys) = &mut one.only_kops_tags {
+        }
+        warnings
+    }
+
+    fn add(&mut self, snapshot: &Snapshot) {
+        match provenance(snapshot) {
+            Provenance::Ours(mut ours) => {
+                self.common.share(&mut ours);
+                self.ours.push(*ours);
+                self.recoveries.extend(Record::on(snapshot));
+            }
+            Provenance::Doubtful(mut doubtful) => {
+                if let Some(keys) = &mut doubtful.only_kops_tags {
                     share(&mut self.common.kops_tags, keys);
                 }
-                self.doubtful.push(one);
-                return;
+                self.doubtful.push(doubtful);
             }
-            Provenance::Copy => true,
-            Provenance::Foreign => false,
-        };
-        self.others
-            .extend(
-                Named::by(&snapshot.tags)
-                    .and_then(Named::etcd_cluster)
-                    .map(|etcd_cluster| {
-                        let mut etcd_cluster = Arc::new(etcd_cluster);
-                        share(&mut self.common.etcd_clusters, &mut etcd_cluster);
-                        let member = Named::by(&snapshot.tags)
-                            .and_then(|named| Membership::parse(named.member?).ok());
-                        let slot = snapshot
-                            .tags
-                            .get(tags::RECOVERY_POINT)
-                            .and_then(|slot| Slot::parse(slot));
-                        Other {
-                            snapshot: snapshot.id.clone(),
-                            started: snapshot.started,
-                            etcd_cluster,
-                            member: member.map(|membership| membership.member),
-                            slot,
-                            is_copy: snapshot.is_copy(),
-                            is_marked,
-                        }
-                    }),
-            );
+            provenance @ (Provenance::Copy | Provenance::Foreign) => {
+                if let Some(mut other) = Other::read(snapshot, &provenance) {
+                    share(&mut self.common.etcd_clusters, &mut other.etcd_cluster);
+                    self.others.push(other);
+                }
+            }
+        }
+    }
+}
+
+impl Other {
+    /// `None` if the snapshot's tags name no etcd cluster.
+    fn read(snapshot: &Snapshot, provenance: &Provenance) -> Option<Self> {
+        let named = Named::by(&snapshot.tags)?;
+        let membership = named.member.and_then(|value| Membership::parse(value).ok());
+        let slot = snapshot.tags.get(tags::RECOVERY_POINT);
+        Some(Self {
+            snapshot: snapshot.id.clone(),
+            started: snapshot.started,
+            etcd_cluster: Arc::new(named.etcd_cluster()?),
+            member: membership.map(|membership| membership.member),
+            slot: slot.and_then(|slot| Slot::parse(slot)),
+            is_copy: snapshot.is_copy(),
+            is_marked: matches!(provenance, Provenance::Copy),
+        })
     }
 }
 
 impl<S: Borrow<Snapshot>> Extend<S> for OwnAndDoubtful {
     fn extend<T: IntoIterator<Item = S>>(&mut self, snapshots: T) {
-        snapshots
-            .into_iter()
-            .for_each(|snapshot| self.add(snapshot.borrow()));
+        for snapshot in snapshots {
+            self.add(snapshot.borrow());
+        }
     }
 }
 
@@ -182,18 +186,19 @@ struct Common {
 }
 
 impl Common {
-    fn share(&mut self, one: &mut OurSnapshot) {
-        share(&mut self.lineages, &mut one.lineage);
-        share(&mut self.members, &mut one.members);
-        share(&mut self.volumes, &mut one.volume);
+    fn share(&mut self, snapshot: &mut OurSnapshot) {
+        share(&mut self.lineages, &mut snapshot.lineage);
+        share(&mut self.members, &mut snapshot.members);
+        share(&mut self.volumes, &mut snapshot.volume);
     }
 }
 
-fn share<T: Ord>(known: &mut BTreeSet<Arc<T>>, one: &mut Arc<T>) {
-    if let Some(known) = known.get(one) {
-        *one = Arc::clone(known);
+/// Replaces the value by an equal one that is already stored, or else stores it.
+fn share<T: Ord>(stored: &mut BTreeSet<Arc<T>>, value: &mut Arc<T>) {
+    if let Some(equal) = stored.get(value) {
+        *value = Arc::clone(equal);
     } else {
-        known.insert(Arc::clone(one));
+        stored.insert(Arc::clone(value));
     }
 }
 

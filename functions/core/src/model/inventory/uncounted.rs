@@ -9,6 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::own_and_doubtful::{Other, OwnAndDoubtful};
 use crate::contract::advice::{Remedy, Shell, Text, Tool, valued};
+use crate::contract::links;
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
@@ -53,7 +54,7 @@ enum Reason {
 
 /// A snapshot that does not count.
 #[derive(Debug, Clone, Copy)]
-struct One<'a> {
+struct Entry<'a> {
     reason: Reason,
     snapshot: &'a SnapshotId,
     started: Timestamp,
@@ -64,8 +65,21 @@ struct One<'a> {
 /// Snapshots that do not count for the same reason.
 #[derive(Debug)]
 struct Group<'a> {
-    first: One<'a>,
-    more: Vec<One<'a>>,
+    first: Entry<'a>,
+    more: Vec<Entry<'a>>,
+}
+
+/// The snapshots of one etcd cluster, by the reason why they do not count.
+#[derive(Debug, Default)]
+struct Groups<'a>(BTreeMap<Reason, Group<'a>>);
+
+impl<'a> Groups<'a> {
+    fn add(&mut self, entry: Entry<'a>) {
+        self.0
+            .entry(entry.reason)
+            .and_modify(|group| group.more.push(entry))
+            .or_insert_with(|| Group::from(entry));
+    }
 }
 
 /// What a listing shows besides recovery points.
@@ -84,32 +98,26 @@ impl Existing {
         let names = snapshots.etcd_clusters();
         let by_digest: BTreeMap<String, &EtcdClusterId> = names
             .iter()
-            .map(|one| (etcd_cluster_digest(one), *one))
+            .map(|name| (etcd_cluster_digest(name), *name))
             .collect();
-        // Somebody may have changed the tags, so the description counts too.
-        let taken_of = |one: &Doubtful| by_digest.get(one.etcd_cluster_digest.as_ref()?).copied();
-        let doubtful = snapshots
-            .doubtful
-            .iter()
-            .map(|one| (taken_of(one).or(one.etcd_cluster.as_ref()), One::from(one)));
-        let others = snapshots
-            .others
-            .iter()
-            .map(|one| (Some(&*one.etcd_cluster), One::from(one)));
-        let mut found: BTreeMap<&EtcdClusterId, BTreeMap<Reason, Group<'_>>> = BTreeMap::new();
-        for (etcd_cluster, one) in doubtful.chain(others) {
-            let Some(etcd_cluster) = etcd_cluster else {
-                continue;
-            };
-            let reasons = found.entry(etcd_cluster).or_default();
-            reasons
-                .entry(one.reason)
-                .and_modify(|group| group.more.push(one))
-                .or_insert_with(|| Group::from(one));
+        let mut groups: BTreeMap<&EtcdClusterId, Groups<'_>> = BTreeMap::new();
+        for doubtful in &snapshots.doubtful {
+            // Somebody may have changed the tags, so the description decides first.
+            let digest = doubtful.etcd_cluster_digest.as_ref();
+            let by_description = digest.and_then(|digest| by_digest.get(digest).copied());
+            if let Some(etcd_cluster) = by_description.or(doubtful.etcd_cluster.as_ref()) {
+                groups.entry(etcd_cluster).or_default().add(doubtful.into());
+            }
         }
-        let uncounted = found
+        for other in &snapshots.others {
+            groups
+                .entry(&other.etcd_cluster)
+                .or_default()
+                .add(other.into());
+        }
+        let uncounted = groups
             .into_iter()
-            .map(|(one, reasons)| (one.clone(), Uncounted::of(&reasons)))
+            .map(|(etcd_cluster, groups)| (etcd_cluster.clone(), Uncounted::of(&groups)))
             .collect();
         Self {
             uncounted,
@@ -120,11 +128,10 @@ impl Existing {
     /// What there is of an etcd cluster that lacks the requested recovery point.
     #[must_use]
     pub fn instead(&self, etcd_cluster: &EtcdClusterId) -> Option<Text> {
-        let told = self
-            .uncounted
-            .get(etcd_cluster)
-            .map(|uncounted| uncounted.told.clone());
-        told.or_else(|| self.alike(&Scope::from(etcd_cluster)))
+        match self.uncounted.get(etcd_cluster) {
+            Some(uncounted) => Some(uncounted.told.clone()),
+            None => self.alike(&Scope::from(etcd_cluster)),
+        }
     }
 
     /// Warnings about the etcd clusters of a scope that have no recovery points, and about names of
@@ -134,15 +141,20 @@ impl Existing {
         let message = |what: &dyn fmt::Display, instead: Option<Text>| {
             text!["{what} has no recovery points in this account and region"].and(instead)
         };
-        let uncounted = self.uncounted.keys().filter(|one| scope.contains(one));
-        let missing = scope.missing(&uncounted.clone().chain(found.iter().copied()).collect());
-        let uncounted = uncounted.filter(|one| !found.contains(one));
-        let uncounted = uncounted
-            .map(|one| one.warning(WarningType::NotFound, message(one, self.instead(one))));
-        let missing = missing
-            .iter()
-            .map(|one| one.warning(WarningType::NotFound, message(one, self.alike(one))));
-        uncounted.chain(missing).collect()
+        let mut warnings = Vec::new();
+        let mut with_snapshots = found.clone();
+        for etcd_cluster in self.uncounted.keys() {
+            if scope.contains(etcd_cluster) && !found.contains(etcd_cluster) {
+                let message = message(etcd_cluster, self.instead(etcd_cluster));
+                warnings.push(etcd_cluster.warning(WarningType::NotFound, message));
+                with_snapshots.insert(etcd_cluster);
+            }
+        }
+        for missing in scope.missing(&with_snapshots) {
+            let message = message(&missing, self.alike(&missing));
+            warnings.push(missing.warning(WarningType::NotFound, message));
+        }
+        warnings
     }
 
     /// The advice to name what exists, if a scope may have mistyped it.
@@ -157,64 +169,64 @@ impl Existing {
 #[must_use]
 pub fn remedy(snapshot: &Snapshot) -> Option<Text> {
     let snapshots: OwnAndDoubtful = [snapshot].into_iter().collect();
-    let doubtful = snapshots.doubtful.first().map(One::from);
-    let one = doubtful.or_else(|| snapshots.others.first().map(One::from))?;
-    Some(Group::from(one).remedy())
+    let doubtful = snapshots.doubtful.first().map(Entry::from);
+    let entry = doubtful.or_else(|| snapshots.others.first().map(Entry::from))?;
+    Some(Group::from(entry).remedy())
 }
 
-impl<'a> From<&'a Doubtful> for One<'a> {
-    fn from(one: &'a Doubtful) -> Self {
+impl<'a> From<&'a Doubtful> for Entry<'a> {
+    fn from(doubtful: &'a Doubtful) -> Self {
         // Others may have written the keys. Only those that no shell changes come into a command.
         let is_plain = |key: &String| {
             key.chars()
                 .all(|c| c.is_ascii_alphanumeric() || "./_-".contains(c))
         };
-        let is_mended = one
+        let can_be_mended = doubtful
             .only_kops_tags
             .as_ref()
             .is_some_and(|keys| keys.iter().all(is_plain));
-        let reason = match one.doubt {
+        let reason = match doubtful.doubt {
             Doubt::Former => Reason::Former,
-            _ if is_mended => Reason::KopsTags,
+            _ if can_be_mended => Reason::KopsTags,
             _ => Reason::Doubtful,
         };
         Self {
             reason,
-            snapshot: &one.snapshot,
-            started: one.started,
-            doubtful: Some(one),
+            snapshot: &doubtful.snapshot,
+            started: doubtful.started,
+            doubtful: Some(doubtful),
             other: None,
         }
     }
 }
 
-impl<'a> From<&'a Other> for One<'a> {
-    fn from(one: &'a Other) -> Self {
-        let reason = if one.is_marked {
+impl<'a> From<&'a Other> for Entry<'a> {
+    fn from(other: &'a Other) -> Self {
+        let reason = if other.is_marked {
             Reason::Copy
         } else {
             Reason::Foreign
         };
         Self {
             reason,
-            snapshot: &one.snapshot,
-            started: one.started,
+            snapshot: &other.snapshot,
+            started: other.started,
             doubtful: None,
-            other: Some(one),
+            other: Some(other),
         }
     }
 }
 
 impl Uncounted {
-    fn of(reasons: &BTreeMap<Reason, Group<'_>>) -> Self {
-        let told = Text::join(reasons.values().map(Group::told), ". ");
-        let of_volumes = reasons
+    fn of(Groups(groups): &Groups<'_>) -> Self {
+        let summaries = Text::join(groups.values().map(Group::summary), ". ");
+        let of_volumes = groups
             .values()
             .flat_map(Group::all)
-            .filter(|one| !one.other.is_some_and(|other| other.is_copy));
+            .filter(|entry| !entry.other.is_some_and(|other| other.is_copy));
         Self {
-            told: text!["There are snapshots that do not count. ", told],
-            newest: of_volumes.map(|one| one.started).max(),
+            told: text!["There are snapshots that do not count. ", summaries],
+            newest: of_volumes.map(|entry| entry.started).max(),
         }
     }
 }
@@ -231,8 +243,8 @@ impl Reason {
     }
 }
 
-impl<'a> From<One<'a>> for Group<'a> {
-    fn from(first: One<'a>) -> Self {
+impl<'a> From<Entry<'a>> for Group<'a> {
+    fn from(first: Entry<'a>) -> Self {
         Self {
             first,
             more: Vec::new(),
@@ -242,33 +254,34 @@ impl<'a> From<One<'a>> for Group<'a> {
 
 impl<'a> Group<'a> {
     /// How many there are, the newest, and what to do.
-    fn told(&self) -> Text {
-        let One {
+    fn summary(&self) -> Text {
+        let Entry {
             reason,
             snapshot,
             started,
             ..
         } = self.newest();
-        let (what, count) = (reason.what(), self.all().count());
+        let what = reason.what();
+        let count = self.all().count();
         text![
             "{what}: {count}, the newest is {snapshot} of {started}. ",
             self.remedy()
         ]
     }
 
-    fn all(&self) -> impl Iterator<Item = &One<'a>> {
+    fn all(&self) -> impl Iterator<Item = &Entry<'a>> {
         iter::once(&self.first).chain(&self.more)
     }
 
-    fn newest(&self) -> &One<'a> {
+    fn newest(&self) -> &Entry<'a> {
         self.all()
-            .max_by_key(|one| (one.started, one.snapshot))
+            .max_by_key(|entry| (entry.started, entry.snapshot))
             .unwrap_or(&self.first)
     }
 
     /// What to do about them.
     fn remedy(&self) -> Text {
-        let One {
+        let Entry {
             reason,
             snapshot,
             doubtful,
@@ -280,9 +293,10 @@ impl<'a> Group<'a> {
             Reason::Former => take_them_over(),
             Reason::KopsTags => text![
                 "Perhaps a policy copies the volumes' tags to snapshots: stop it. But a cluster's \
-                 control-plane nodes can forge such snapshots, so look first who took them \
-                 (docs/security.md#snapshots-with-kops-tags). If `backup` did, this makes the \
-                 newest count again (with the guard rails, use a role that `Trusted` names): ",
+                 control-plane nodes can forge such snapshots, so look first who took them (",
+                links::SNAPSHOTS_WITH_KOPS_TAGS,
+                "). If `backup` did, this makes the newest count again (with the guard rails, use \
+                 a role that `Trusted` names): ",
                 self.without_kops_tags(),
             ],
             Reason::Doubtful => {
@@ -324,27 +338,13 @@ impl<'a> Group<'a> {
         let Some(of_newest) = newest.other else {
             return alone;
         };
-        let is_beside = |one: &Other| match of_newest.slot {
-            Some(slot) => one.slot == Some(slot),
-            None => of_newest.started.duration_since(one.started) < SAME_MOMENT,
-        };
-        let others = self
-            .all()
-            .filter_map(|one| one.other)
-            .filter(|one| is_beside(one));
-        let mut members: BTreeMap<&Member, &Other> = BTreeMap::new();
-        for (member, one) in others.filter_map(|one| Some((one.member.as_ref()?, one))) {
-            let newest = members.entry(member).or_insert(one);
-            if newest.started < one.started {
-                *newest = one;
-            }
-        }
+        let members = self.newest_of_each_member_beside(of_newest);
         if members.len() < 2 {
             return alone;
         }
         let snapshots = members
             .iter()
-            .map(|(member, one)| (member.to_string(), one.snapshot.to_string()));
+            .map(|(member, other)| (member.to_string(), other.snapshot.to_string()));
         Event {
             cluster: Some(of_newest.etcd_cluster.cluster.to_string()),
             etcd_cluster: Some(of_newest.etcd_cluster.name.to_string()),
@@ -353,33 +353,43 @@ impl<'a> Group<'a> {
         }
     }
 
+    /// Each member's newest snapshot of the same backup as `newest`.
+    fn newest_of_each_member_beside(&self, newest: &Other) -> BTreeMap<&'a Member, &'a Other> {
+        let mut members: BTreeMap<&Member, &Other> = BTreeMap::new();
+        for other in self.all().filter_map(|entry| entry.other) {
+            let is_of_same_backup = match newest.slot {
+                Some(slot) => other.slot == Some(slot),
+                None => newest.started.duration_since(other.started) < SAME_MOMENT,
+            };
+            if is_of_same_backup && let Some(member) = &other.member {
+                let newest_of_member = members.entry(member).or_insert(other);
+                if newest_of_member.started < other.started {
+                    *newest_of_member = other;
+                }
+            }
+        }
+        members
+    }
+
     /// The command that removes kops' tags from the newest recovery point. It also removes the
     /// verdict, because masters could have changed it without a trace. `verify` then reads the
     /// snapshots again.
     fn without_kops_tags(&self) -> Shell {
         let tagged = || {
-            self.all().filter_map(|one| {
-                let doubtful = one.doubtful?;
-                Some((
-                    one.snapshot,
-                    doubtful.slot,
-                    doubtful.only_kops_tags.as_ref()?,
-                ))
-            })
+            self.all()
+                .filter_map(|entry| entry.doubtful)
+                .filter(|doubtful| doubtful.only_kops_tags.is_some())
         };
-        let newest = tagged().map(|(_, slot, _)| slot).max().flatten();
-        let of_newest = tagged()
-            .filter(|(_, slot, _)| *slot == newest)
-            .take(MOST_NAMED);
-        let (ids, keys): (Vec<&str>, Vec<&BTreeSet<String>>) = of_newest
-            .map(|(id, _, keys)| (id.as_str(), &**keys))
-            .unzip();
-        let keys: BTreeSet<&str> = keys
-            .into_iter()
-            .flatten()
-            .map(String::as_str)
-            .chain([tags::VERIFIED])
-            .collect();
+        let newest = tagged().filter_map(|doubtful| doubtful.slot).max();
+        let of_newest = tagged().filter(|doubtful| doubtful.slot == newest);
+        let mut ids = Vec::new();
+        let mut keys = BTreeSet::from([tags::VERIFIED]);
+        for doubtful in of_newest.take(MOST_NAMED) {
+            ids.push(doubtful.snapshot.as_str());
+            if let Some(kops_tags) = &doubtful.only_kops_tags {
+                keys.extend(kops_tags.iter().map(String::as_str));
+            }
+        }
         let keys: Vec<String> = keys.into_iter().map(|key| format!("Key={key}")).collect();
         let call = ["ec2", "delete-tags", "--resources"]
             .into_iter()

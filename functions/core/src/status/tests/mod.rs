@@ -2,12 +2,12 @@ mod troubles;
 
 use jiff::Timestamp;
 
-use super::{Need, Survey, Surveyed, survey};
-use crate::backup::Observed;
+use super::{Assessment, EtcdClusterDetails, Need, assess};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::fixtures::{MEMBERS, point};
+use crate::model::inventory::listing::Listing;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason;
 use crate::model::settings::BackupSettings;
@@ -27,18 +27,18 @@ fn volumes(members: &[&str]) -> Vec<Volume> {
         .collect()
 }
 
-fn look(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Survey {
-    let observed = Observed {
+fn look(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Assessment {
+    let observed = Listing {
         volumes,
         snapshots: snapshots.into_iter().collect(),
-        ..Observed::default()
+        ..Listing::default()
     };
     let everything = Scope {
         clusters: ClusterSet::All,
         etcd_cluster: None,
     };
     let now: Timestamp = now.parse().expect("a time");
-    survey(
+    assess(
         &observed,
         &everything,
         &BackupSettings::retention("keep-last=1"),
@@ -46,7 +46,7 @@ fn look(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Survey {
     )
 }
 
-fn of_one(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Surveyed {
+fn of_one(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> EtcdClusterDetails {
     let [one] = look(volumes, snapshots, now)
         .etcd_clusters
         .try_into()
@@ -70,7 +70,7 @@ fn what_is_to_be_done_follows_from_what_is_left() {
         (&[], &read, "2026-12-23T02:30:00Z", Need::Deleted),
     ] {
         let found = of_one(volumes(members), snapshots.clone(), now);
-        assert_eq!(found.need, need, "{members:?} at {now}");
+        assert_eq!(found.health.need, need, "{members:?} at {now}");
     }
 }
 
@@ -114,8 +114,9 @@ fn a_volume_that_is_blank_or_being_deleted_has_no_data() {
             read.clone(),
             "2026-11-23T02:30:00Z",
         );
-        assert_eq!(found.need, need, "{:?}", found.members);
+        assert_eq!(found.health.need, need, "{:?}", found.health.members);
         let sound: Vec<_> = found
+            .health
             .members
             .iter()
             .filter(|one| one.wrong.is_none())
@@ -170,8 +171,8 @@ fn a_backup_of_blank_volumes_hides_no_loss_until_they_are_found_to_have_an_etcd(
             .into_iter()
             .chain(lost.iter().map(|member| blank(member)));
         let found = of_one(volumes.collect(), snapshots, "2026-11-23T03:30:00Z");
-        assert_eq!(found.need, need, "{lost:?} {read:?}");
-        assert_eq!(found.told.is_some(), need == Need::Compare);
+        assert_eq!(found.health.need, need, "{lost:?} {read:?}");
+        assert_eq!(found.health.explanation.is_some(), need == Need::Compare);
     }
 }
 
@@ -185,14 +186,17 @@ fn a_cluster_of_which_only_snapshots_are_left_that_do_not_count_is_something_to_
             .collect()
     };
     let found = of_one(Vec::new(), tagged(), "2026-11-23T02:30:00Z");
-    assert_eq!(found.need, Need::Recount);
+    assert_eq!(found.health.need, Need::Recount);
     assert!(
         found
-            .told
+            .health
+            .explanation
             .is_some_and(|told| told.contains("aws ec2 delete-tags"))
     );
     assert_eq!(
-        of_one(Vec::new(), tagged(), "2026-12-23T02:30:00Z").need,
+        of_one(Vec::new(), tagged(), "2026-12-23T02:30:00Z")
+            .health
+            .need,
         Need::Deleted
     );
 }
@@ -206,8 +210,9 @@ fn two_volumes_of_one_member_are_to_be_mended_not_restored() {
         complete(SLOT).verified().observed(),
         "2026-11-23T02:30:00Z",
     );
-    assert_eq!(found.need, Need::Mend);
+    assert_eq!(found.health.need, Need::Mend);
     let wrong = found
+        .health
         .members
         .iter()
         .filter_map(|member| member.wrong.as_deref())
@@ -228,8 +233,8 @@ fn a_restore_that_has_begun_comes_first_and_has_the_event_that_takes_it_back() {
         complete(SLOT).verified().observed(),
         "2026-11-23T02:30:00Z",
     );
-    assert_eq!(found.need, Need::FinishRestore);
-    let [restore] = found.restores.try_into().expect("one restore");
+    assert_eq!(found.health.need, Need::FinishRestore);
+    let [restore] = found.health.restores.try_into().expect("one restore");
     let waiting: Vec<_> = restore
         .waiting
         .iter()
@@ -274,7 +279,7 @@ fn an_undo_names_no_volume_that_only_its_tags_call_a_members() {
         complete(SLOT).verified().observed(),
         "2026-11-23T02:30:00Z",
     );
-    let [restore] = found.finished.try_into().expect("one restore");
+    let [restore] = found.health.finished.try_into().expect("one restore");
     assert!(!restore.is_undo_begun);
     assert!(
         restore
@@ -296,8 +301,8 @@ fn an_undo_that_was_interrupted_is_to_be_finished_before_anything_is_restored() 
         complete(SLOT).verified().observed(),
         "2026-11-23T02:30:00Z",
     );
-    assert_eq!(found.need, Need::FinishRestore);
-    let [restore] = found.finished.try_into().expect("one restore");
+    assert_eq!(found.health.need, Need::FinishRestore);
+    let [restore] = found.health.finished.try_into().expect("one restore");
     assert!(restore.is_undo_begun);
     assert!(
         restore
@@ -329,8 +334,11 @@ fn each_point_says_why_it_stays() {
     );
     assert_eq!(why(1), [KeepReason::Pinned]);
     assert_eq!(
-        (found.newest.map(Slot::time), found.verified),
-        (Some(found.points[0].listed.recovery_point), found.newest)
+        (found.health.newest.map(Slot::time), found.health.verified),
+        (
+            Some(found.points[0].listed.recovery_point),
+            found.health.newest
+        )
     );
 }
 

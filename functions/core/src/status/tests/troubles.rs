@@ -14,30 +14,30 @@ fn node(member: &str) -> InstanceId {
 }
 
 /// These members run on their volumes, and both points were found sound.
-fn running(members: &[&str]) -> Observed {
+fn running(members: &[&str]) -> Listing {
     let attached = |member: &&str| Volume {
         attached_to: [node(member)].into(),
         ..Volume::of_member(member).in_state(VolumeState::InUse)
     };
     let volumes = members.iter().map(attached).collect();
     with_newest(
-        Observed {
+        Listing {
             volumes,
-            ..Observed::default()
+            ..Listing::default()
         },
         &complete(SLOT).verified(),
     )
 }
 
-fn with_newest(observed: Observed, newest: &RecoveryPoint) -> Observed {
+fn with_newest(observed: Listing, newest: &RecoveryPoint) -> Listing {
     let snapshots = [complete(BEFORE).verified().observed(), newest.observed()].concat();
-    Observed {
+    Listing {
         snapshots: snapshots.into_iter().collect(),
         ..observed
     }
 }
 
-fn with_checks(members: &[&str], volumes: &[(&str, VolumeFault)], bad_hosts: &[&str]) -> Observed {
+fn with_checks(members: &[&str], volumes: &[(&str, VolumeFault)], bad_hosts: &[&str]) -> Listing {
     let volume = |member: &str| VolumeId::parse(&format!("vol-{member}")).expect("an id");
     let status_checks = StatusChecks {
         volumes: volumes
@@ -47,18 +47,18 @@ fn with_checks(members: &[&str], volumes: &[(&str, VolumeFault)], bad_hosts: &[&
         bad_hosts: bad_hosts.iter().map(|member| node(member)).collect(),
         ..StatusChecks::default()
     };
-    Observed {
+    Listing {
         status_checks,
         ..running(members)
     }
 }
 
-fn surveyed(observed: &Observed) -> Survey {
+fn assessed(observed: &Listing) -> Assessment {
     let everything = Scope {
         clusters: ClusterSet::All,
         etcd_cluster: None,
     };
-    survey(
+    assess(
         observed,
         &everything,
         &BackupSettings::retention("keep-last=5"),
@@ -67,8 +67,8 @@ fn surveyed(observed: &Observed) -> Survey {
 }
 
 /// What is needed, and the steps, one on each line.
-fn advice(observed: &Observed) -> (Need, String) {
-    let status = surveyed(observed).status(NOW.parse().expect("a time"));
+fn advice(observed: &Listing) -> (Need, String) {
+    let status = assessed(observed).status(NOW.parse().expect("a time"));
     let steps: Vec<&str> = status.etcd_clusters[0]
         .next_steps
         .iter()
@@ -140,9 +140,12 @@ fn an_impaired_member_does_not_count_and_is_never_lost() {
 fn without_the_status_checks_it_says_what_it_could_not_see() {
     let mut observed = running(&MEMBERS);
     observed.status_checks.unknown = Some("It lacks ec2:DescribeVolumeStatus".to_owned());
-    let survey = surveyed(&observed);
-    assert_eq!(survey.etcd_clusters[0].need, Need::Nothing);
-    assert_eq!(survey.warnings[0].kind, WarningType::StatusChecksUnknown);
+    let assessment = assessed(&observed);
+    assert_eq!(assessment.etcd_clusters[0].health.need, Need::Nothing);
+    assert_eq!(
+        assessment.warnings[0].kind,
+        WarningType::StatusChecksUnknown
+    );
 }
 
 /// kops finds a volume by its tags in any state, and then makes no blank one (kops#6392). A node
@@ -181,7 +184,7 @@ fn a_useless_volume_loses_its_tags_before_kops_runs_and_then_its_node_ends() {
 fn a_full_volume_is_enlarged_and_its_node_is_rebooted() {
     let full = stood("b", 100, 100).replacen("ok", "degraded full=yes", 1);
     let only_point = complete(SLOT).verified().found("b", &full).observed();
-    let (need, said) = advice(&Observed {
+    let (need, said) = advice(&Listing {
         snapshots: only_point.into_iter().collect(),
         ..running(&MEMBERS)
     });

@@ -9,8 +9,9 @@ use etcd_backup_core::contract::backup::{
     Action, Answer, BackupResult, Event, MigrationAnswer, Outcome, PointReport,
 };
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::warning::WarningType;
-use etcd_backup_core::text;
+use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_core::{field, text};
+use jiff::Timestamp;
 
 use super::Command;
 use crate::aws::config::BackupConfig;
@@ -23,7 +24,11 @@ use crate::cli::screen::{Screen, Tone, age, count, moment};
 use crate::cli::session::{Answered, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Done, Stopped};
-use etcd_backup_core::field;
+
+const POINT_COLUMNS: [&str; 5] = ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE", "WHY"];
+
+/// The most etcd clusters that are named with one reason for a failure.
+const MOST_NAMED: usize = 3;
 
 const RARE: &str = "Pruning, and rare cases";
 
@@ -90,10 +95,9 @@ impl Command for Backup {
             ..
         } = self;
         session.must_judge = exit_code;
-        let (cluster, etcd_cluster) = (text(only.cluster), text(only.etcd_cluster));
         let event = Event {
-            cluster,
-            etcd_cluster,
+            cluster: text(only.cluster),
+            etcd_cluster: text(only.etcd_cluster),
             keep,
             prune,
             only_prune,
@@ -122,13 +126,11 @@ impl Command for Backup {
             Answer::Migration(result) => (migrated(result, for_real), false),
             Answer::Backup(result) => {
                 // A script must not go on after a mistyped name.
-                if let ([], [only], Some(_)) = (
-                    &result.recovery_points[..],
-                    &result.warnings[..],
-                    &event.cluster,
-                ) && only.kind == WarningType::NotFound
+                if event.cluster.is_some()
+                    && let Some(not_found) = only_not_found(result)
                 {
-                    let unknown = Refusal::new(RefusalKind::NoSuchRecoveryPoint, &only.message);
+                    let unknown =
+                        Refusal::new(RefusalKind::NoSuchRecoveryPoint, &not_found.message);
                     return Err(Stopped::from(unknown).after(Done::Other(json)));
                 }
                 let is_idle = result.recovery_points.is_empty() && event.only_prune != Some(true);
@@ -162,116 +164,131 @@ fn misses_cluster(result: &BackupResult) -> bool {
         .any(|warning| warning.kind == WarningType::NotFound)
 }
 
+/// The warning that a name was not found, if the result has nothing else.
+fn only_not_found(result: &BackupResult) -> Option<&Warning> {
+    match &result.warnings[..] {
+        [only] if only.kind == WarningType::NotFound && result.recovery_points.is_empty() => {
+            Some(only)
+        }
+        _ => None,
+    }
+}
+
+/// `is_idle`: there was nothing to back up. `for_real` is the same command without `--dry-run`.
 fn screen(result: &BackupResult, is_idle: bool, for_real: Line, session: &Session) -> Screen {
-    let (is_dry, now) = (result.outcome == Outcome::Planned, time::now());
-    let snapshots = |number| count(number, "snapshot");
-    let (failed, deleted) = (
-        members(result, Action::Failed),
-        snapshots(result.pruned.len()),
-    );
-    let mut screen = match (is_dry, result.pruned.is_empty()) {
-        _ if is_idle => Screen::new(
+    let now = time::now();
+    let mut screen = if is_idle {
+        Screen::new(
             Tone::Bad,
             "There is nothing to back up. Check --region and --profile",
-        ),
-        _ if failed > 0 => Screen::new(
+        )
+    } else {
+        verdict(result, now)
+    };
+    points(&mut screen, result);
+    pruned_points(&mut screen, result, now);
+    if session.options.verbose {
+        kept_points(&mut screen, result, now);
+    }
+    screen.warn(&result.warnings);
+    if !is_idle {
+        next_command(&mut screen, result, for_real, session);
+    }
+    screen
+}
+
+/// A screen that begins with what the run did, or would do.
+fn verdict(result: &BackupResult, now: Timestamp) -> Screen {
+    let failed = members(result, Action::Failed);
+    if failed > 0 {
+        let failed = count(failed, "member");
+        return Screen::new(
             Tone::Bad,
-            format!(
-                "A backup would fail for {}. Nothing was changed",
-                count(failed, "member")
-            ),
-        ),
-        (true, _) if misses_cluster(result) => Screen::new(
-            Tone::Bad,
-            "A backup would miss a cluster. Nothing was changed",
-        ),
-        (true, is_kept) => {
-            let (taken, deleted) = (
-                snapshots(members(result, Action::Planned)),
-                (!is_kept).then(|| format!(", and delete {deleted}")),
-            );
-            Screen::new(
-                Tone::Good,
-                format!(
-                    "A backup would take {taken}{}. Nothing was changed",
-                    deleted.unwrap_or_default()
-                ),
-            )
-        }
-        (false, _) if result.recovery_points.is_empty() => {
-            Screen::new(Tone::Good, format!("Pruned: {deleted} deleted"))
-        }
-        (false, _) => Screen::new(
-            Tone::Good,
+            format!("A backup would fail for {failed}. Nothing was changed"),
+        );
+    }
+    let deleted = count(result.pruned.len(), "snapshot");
+    if result.outcome != Outcome::Planned {
+        let done = if result.recovery_points.is_empty() {
+            format!("Pruned: {deleted} deleted")
+        } else {
             format!(
                 "Backed up: the recovery point is {}",
                 moment(result.slot, now)
-            ),
-        ),
+            )
+        };
+        return Screen::new(Tone::Good, done);
+    }
+    if misses_cluster(result) {
+        return Screen::new(
+            Tone::Bad,
+            "A backup would miss a cluster. Nothing was changed",
+        );
+    }
+    let taken = count(members(result, Action::Planned), "snapshot");
+    let planned = if result.pruned.is_empty() {
+        format!("A backup would take {taken}. Nothing was changed")
+    } else {
+        format!("A backup would take {taken}, and delete {deleted}. Nothing was changed")
     };
-    points(&mut screen, result);
-    let mut pruned: Vec<[String; 5]> = Vec::new();
-    for one in &result.pruned {
-        let (time, reason) = (one.recovery_point, one.reason.clone());
-        pruned.push([
-            one.cluster.clone(),
-            one.etcd_cluster.clone(),
-            time.to_string(),
-            age(time, now),
-            reason,
+    Screen::new(Tone::Good, planned)
+}
+
+fn pruned_points(screen: &mut Screen, result: &BackupResult, now: Timestamp) {
+    let mut rows = Vec::new();
+    for pruned in &result.pruned {
+        rows.push([
+            pruned.cluster.clone(),
+            pruned.etcd_cluster.clone(),
+            pruned.recovery_point.to_string(),
+            age(pruned.recovery_point, now),
+            pruned.reason.clone(),
         ]);
     }
-    pruned.dedup();
-    let title = if is_dry {
+    // The result has an entry for each snapshot.
+    rows.dedup();
+    let title = if result.outcome == Outcome::Planned {
         "It would delete:"
     } else {
         "Deleted:"
     };
-    screen.table(
-        Some(title.to_owned()),
-        ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE", "WHY"],
-        pruned,
-    );
-    let kept = result
-        .kept_points
-        .iter()
-        .flatten()
-        .filter(|_| session.options.verbose)
-        .map(|one| {
-            let reasons: Vec<&str> = one.reasons.iter().map(|reason| reason.name()).collect();
-            let time = one.recovery_point;
-            [
-                one.cluster.clone(),
-                one.etcd_cluster.clone(),
-                time.to_string(),
-                age(time, now),
-                reasons.join(", "),
-            ]
-        });
-    screen.table(
-        Some("It would keep:".to_owned()),
-        ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE", "WHY"],
-        kept,
-    );
-    screen.warn(&result.warnings);
-    let status = Line::status(for_real.value("cluster"));
-    match (is_idle, failed, is_dry) {
-        (true, ..) => {}
-        (_, 1.., _) => screen.command("To see what to do", status),
-        (_, 0, true) if for_real.stack == Stack::Always && !session.options.invoke => {
-            let purpose = "Only a deployed stack deletes snapshots, by its own settings. To see \
-                           what it would delete";
-            screen.command(purpose, for_real.switch("dry_run"));
-        }
-        (_, 0, true) => screen.command("To do it", for_real),
-        (_, 0, false) => {
-            screen.command(
-                "EBS copies the snapshots in the background. To see when they are complete",
-                status,
-            );
-        }
+    screen.table(Some(title.to_owned()), POINT_COLUMNS, rows);
+}
+
+fn kept_points(screen: &mut Screen, result: &BackupResult, now: Timestamp) {
+    let mut rows = Vec::new();
+    for kept in result.kept_points.iter().flatten() {
+        let reasons: Vec<&str> = kept.reasons.iter().map(|reason| reason.name()).collect();
+        rows.push([
+            kept.cluster.clone(),
+            kept.etcd_cluster.clone(),
+            kept.recovery_point.to_string(),
+            age(kept.recovery_point, now),
+            reasons.join(", "),
+        ]);
     }
-    screen
+    screen.table(Some("It would keep:".to_owned()), POINT_COLUMNS, rows);
+}
+
+fn next_command(screen: &mut Screen, result: &BackupResult, for_real: Line, session: &Session) {
+    let status = status_after(&for_real);
+    if members(result, Action::Failed) > 0 {
+        screen.command("To see what to do", status);
+    } else if result.outcome != Outcome::Planned {
+        let purpose = "EBS copies the snapshots in the background. To see when they are complete";
+        screen.command(purpose, status);
+    } else if for_real.stack == Stack::Always && !session.options.invoke {
+        let purpose = "Only a deployed stack deletes snapshots, by its own settings. To see what \
+                       it would delete";
+        screen.command(purpose, for_real.switch(field!(backup.dry_run).as_str()));
+    } else {
+        screen.command("To do it", for_real);
+    }
+}
+
+/// The command `status` for the cluster that this command names, if any.
+fn status_after(backup: &Line) -> Line {
+    Line::status(backup.value(field!(backup.cluster).as_str()))
 }
 
 /// The screen of a backup that left a member without a snapshot.
@@ -291,7 +308,7 @@ pub(crate) fn failed(result: &BackupResult, why: &Text, asked: &Line) -> Screen 
             .iter()
             .filter(|warning| failed > 0 || warning.kind != WarningType::NotFound),
     );
-    let status = Line::status(asked.value("cluster"));
+    let status = status_after(asked);
     if failed == 0 {
         screen.otherwise("To see how things stand", status);
     } else {
@@ -302,22 +319,22 @@ pub(crate) fn failed(result: &BackupResult, why: &Text, asked: &Line) -> Screen 
 
 /// The members of each etcd cluster, and then each reason for a failure once.
 fn points(screen: &mut Screen, result: &BackupResult) {
-    let names = |point: &PointReport, has_failed: bool| {
-        let members = point
-            .members
-            .iter()
-            .filter(|one| (one.action == Action::Failed) == has_failed);
-        members
-            .map(|one| one.member.as_deref().unwrap_or("?"))
-            .collect::<Vec<_>>()
-            .join(", ")
-    };
     let row = |point: &PointReport| {
+        let mut sound = Vec::new();
+        let mut failed = Vec::new();
+        for member in &point.members {
+            let name = member.member.as_deref().unwrap_or("?");
+            if member.action == Action::Failed {
+                failed.push(name);
+            } else {
+                sound.push(name);
+            }
+        }
         [
             point.cluster.clone(),
             point.etcd_cluster.clone(),
-            names(point, false),
-            names(point, true),
+            sound.join(", "),
+            failed.join(", "),
         ]
     };
     screen.table(
@@ -332,36 +349,33 @@ fn points(screen: &mut Screen, result: &BackupResult) {
             .iter()
             .filter_map(|member| member.error.as_ref())
         {
-            let (of, name) = (
-                reasons.entry(why).or_default(),
-                format!("{} of {}", point.etcd_cluster, point.cluster),
-            );
-            of.push(name.into());
-            of.dedup();
+            let etcd_clusters = reasons.entry(why).or_default();
+            etcd_clusters.push(format!("{} of {}", point.etcd_cluster, point.cluster).into());
+            etcd_clusters.dedup();
         }
     }
-    for (why, of) in reasons {
-        screen.say(text!["In ", Text::first_of(&of, 3, ", "), ": ", why]);
+    for (why, etcd_clusters) in reasons {
+        let names = Text::first_of(&etcd_clusters, MOST_NAMED, ", ");
+        screen.say(text!["In ", names, ": ", why]);
     }
 }
 
+/// The screen of a migration.
 fn migrated(result: &MigrationAnswer, for_real: Line) -> Screen {
-    let (is_dry, points) = (
-        result.outcome == Outcome::Planned,
-        count(result.recovery_points.len(), "recovery point"),
-    );
+    let is_dry = result.outcome == Outcome::Planned;
+    let points = count(result.recovery_points.len(), "recovery point");
     let verdict = if is_dry {
         format!("It would take over {points}. Nothing was changed")
     } else {
         format!("Took over {points}")
     };
     let mut screen = Screen::new(Tone::Good, verdict);
-    let rows = result.recovery_points.iter().map(|one| {
+    let rows = result.recovery_points.iter().map(|point| {
         [
-            one.cluster.clone(),
-            one.etcd_cluster.clone(),
-            one.recovery_point.to_string(),
-            age(one.recovery_point, time::now()),
+            point.cluster.clone(),
+            point.etcd_cluster.clone(),
+            point.recovery_point.to_string(),
+            age(point.recovery_point, time::now()),
         ]
     });
     screen.table(None, ["CLUSTER", "ETCD", "RECOVERY POINT", "AGE"], rows);
@@ -369,10 +383,7 @@ fn migrated(result: &MigrationAnswer, for_real: Line) -> Screen {
     if is_dry {
         screen.command("To do it", for_real);
     } else {
-        screen.command(
-            "To see how things stand",
-            Line::status(for_real.value("cluster")),
-        );
+        screen.command("To see how things stand", status_after(&for_real));
     }
     screen
 }

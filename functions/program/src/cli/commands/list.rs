@@ -5,9 +5,11 @@ use std::path::Path;
 use clap::Args;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::restore::{Event, ListResult, ListedPoint, ListedState, Mode};
-use etcd_backup_core::contract::status::Need;
+use etcd_backup_core::contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_core::contract::warning::WarningType;
+use etcd_backup_core::field;
 use etcd_backup_core::model::point::at::is_usable;
+use jiff::Timestamp;
 
 use super::{Command, status};
 use crate::aws::config::RestoreConfig;
@@ -54,11 +56,10 @@ impl Command for List {
     }
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
-        let (cluster, etcd_cluster) = (text(self.only.cluster), text(self.only.etcd_cluster));
         let event = Event {
             mode: Some(Mode::List),
-            cluster,
-            etcd_cluster,
+            cluster: text(self.only.cluster),
+            etcd_cluster: text(self.only.etcd_cluster),
             limit: self.limit,
             ..Event::default()
         };
@@ -86,121 +87,150 @@ impl Command for List {
     }
 }
 
-fn screen(
-    ListResult {
+fn screen(result: &ListResult, session: &Session) -> Screen {
+    let ListResult {
         recovery_points,
         etcd_clusters,
         warnings,
         ..
-    }: &ListResult,
-    session: &Session,
-) -> Screen {
-    let asked = &session.related.asked;
+    } = result;
     let now = recovery_points.first().map_or_else(time::now, now_of);
-    let Some(mut screen) = status::verdict(etcd_clusters, warnings, now).or_else(|| {
-        let found = format!(
-            "{} found. The volumes were not checked",
-            count(recovery_points.len(), "recovery point")
-        );
-        (!recovery_points.is_empty()).then(|| Screen::new(Tone::Attention, found))
-    }) else {
-        let mut screen = status::nothing(warnings);
-        screen.warn(
-            warnings
-                .iter()
-                .filter(|warning| warning.kind != WarningType::NotFound),
-        );
-        return screen;
-    };
-    let mut all = None;
-    for points in recovery_points
-        .chunk_by(|a, b| (&a.cluster, &a.etcd_cluster) == (&b.cluster, &b.etcd_cluster))
-    {
-        let ListedPoint {
-            cluster,
-            etcd_cluster,
-            ..
-        } = &points[0];
-        let state = etcd_clusters
-            .iter()
-            .find(|one| (&one.cluster, &one.etcd_cluster) == (cluster, etcd_cluster));
-        let title = state.map_or_else(String::new, |state| {
-            let cut =
-                (state.points > points.len()).then(|| format!("the newest {} of ", points.len()));
-            all = all.max(cut.as_ref().map(|_| state.points));
-            format!(
-                ": volumes {}, {}{}",
-                status::volumes(state),
-                cut.unwrap_or_default(),
-                count(state.points, "point")
+    let mut screen = match status::verdict(etcd_clusters, warnings, now) {
+        Some(screen) => screen,
+        None if recovery_points.is_empty() => {
+            let mut screen = status::nothing(warnings);
+            screen.warn(
+                warnings
+                    .iter()
+                    .filter(|warning| warning.kind != WarningType::NotFound),
+            );
+            return screen;
+        }
+        None => {
+            let points = count(recovery_points.len(), "recovery point");
+            Screen::new(
+                Tone::Attention,
+                format!("{points} found. The volumes were not checked"),
             )
+        }
+    };
+
+    let mut limit_for_all = None;
+    for points in
+        recovery_points.chunk_by(|a, b| a.cluster == b.cluster && a.etcd_cluster == b.etcd_cluster)
+    {
+        let state = etcd_clusters.iter().find(|state| {
+            state.cluster == points[0].cluster && state.etcd_cluster == points[0].etcd_cluster
         });
-        let row = |point: &ListedPoint| {
-            let verified = point
-                .verified
-                .map_or("not yet".to_owned(), |verdict| verdict.to_string());
-            [
-                point.recovery_point.to_string(),
-                age(point.recovery_point, now),
-                point.state.to_string(),
-                verified,
-                notes(point),
-            ]
-        };
-        let columns = ["RECOVERY POINT", "AGE", "STATE", "VERIFIED", "NOTES"];
-        screen.table(
-            Some(format!("{etcd_cluster} of {cluster}{title}")),
-            columns,
-            points.iter().map(row),
-        );
-        for (point, flaw) in points
-            .iter()
-            .filter_map(|point| Some((point.recovery_point, point.flaw.as_ref()?)))
+        add_points(&mut screen, points, state, now);
+        if let Some(state) = state
+            && state.points > points.len()
         {
-            screen.say(format!("The flaw of {point}: {flaw}"));
+            limit_for_all = limit_for_all.max(Some(state.points));
         }
     }
-    if let Some(all) = all {
+    if limit_for_all.is_some() {
+        let asked = session.related.asked.clone();
         screen.command(
             "To see all recovery points",
-            asked.clone().flag("limit", Some(all)),
+            asked.flag(field!(restore.limit).as_str(), limit_for_all),
         );
     }
     screen.warn(warnings);
-    // The warning about an unfinished restore has its commands.
-    let is_told = etcd_clusters
-        .first()
-        .is_some_and(|first| first.need == Need::FinishRestore)
-        && warnings
-            .iter()
-            .any(|warning| warning.kind == WarningType::RestoreUnderWay);
-    if !is_told && !status::next_step(&mut screen, etcd_clusters, session) {
-        let is_alone = recovery_points
-            .iter()
-            .all(|point| point.cluster == recovery_points[0].cluster);
-        let newest = recovery_points
-            .iter()
-            .filter(|point| is_usable(point))
-            .min_by_key(|point| point.etcd_cluster != "main");
-        if let Some(point) = newest.filter(|_| is_alone) {
-            plan_of(
-                &mut screen,
-                &point.cluster,
-                &point.etcd_cluster,
-                point.recovery_point,
-            );
-        }
-    }
+    add_next_step(&mut screen, result, session);
     screen
 }
 
-/// Ends the screen with the command that plans the restore of a point.
-pub(super) fn plan_of(
+/// The table of one etcd cluster's points, and their flaws. There is at least one point.
+fn add_points(
     screen: &mut Screen,
-    cluster: &str,
-    etcd_cluster: &str,
-    point: jiff::Timestamp,
+    points: &[ListedPoint],
+    state: Option<&EtcdClusterStatus>,
+    now: Timestamp,
 ) {
+    let ListedPoint {
+        cluster,
+        etcd_cluster,
+        ..
+    } = &points[0];
+    let title = match state {
+        None => format!("{etcd_cluster} of {cluster}"),
+        Some(state) => {
+            let volumes = status::volumes(state);
+            let mut shown = count(state.points, "point");
+            if state.points > points.len() {
+                shown = format!("the newest {} of {shown}", points.len());
+            }
+            format!("{etcd_cluster} of {cluster}: volumes {volumes}, {shown}")
+        }
+    };
+    let rows = points.iter().map(|point| {
+        let verified = point
+            .verified
+            .map_or("not yet".to_owned(), |verdict| verdict.to_string());
+        [
+            point.recovery_point.to_string(),
+            age(point.recovery_point, now),
+            point.state.to_string(),
+            verified,
+            notes(point),
+        ]
+    });
+    screen.table(
+        Some(title),
+        ["RECOVERY POINT", "AGE", "STATE", "VERIFIED", "NOTES"],
+        rows,
+    );
+    for point in points {
+        if let Some(flaw) = &point.flaw {
+            screen.say(format!("The flaw of {}: {flaw}", point.recovery_point));
+        }
+    }
+}
+
+/// Ends the screen with what is most urgent. If nothing is, and all points are of one cluster, it
+/// offers to plan a restore, of `main` if possible.
+fn add_next_step(screen: &mut Screen, result: &ListResult, session: &Session) {
+    let ListResult {
+        recovery_points,
+        etcd_clusters,
+        warnings,
+        ..
+    } = result;
+    // The warning about an unfinished restore has its commands.
+    let is_restoring = etcd_clusters
+        .first()
+        .is_some_and(|first| first.need == Need::FinishRestore);
+    if is_restoring
+        && warnings
+            .iter()
+            .any(|warning| warning.kind == WarningType::RestoreUnderWay)
+    {
+        return;
+    }
+    let has_step = status::next_step(screen, etcd_clusters, session);
+    let has_several_clusters = recovery_points
+        .iter()
+        .any(|point| point.cluster != recovery_points[0].cluster);
+    if has_step || has_several_clusters {
+        return;
+    }
+    let newest = recovery_points
+        .iter()
+        .filter(|point| is_usable(point))
+        .min_by_key(|point| point.etcd_cluster != "main");
+    if let Some(point) = newest {
+        plan_of(
+            screen,
+            &point.cluster,
+            &point.etcd_cluster,
+            point.recovery_point,
+        );
+    }
+}
+
+/// Ends the screen with the command that plans the restore of a point.
+pub(super) fn plan_of(screen: &mut Screen, cluster: &str, etcd_cluster: &str, point: Timestamp) {
     let plan = Line::of(Event {
         cluster: Some(cluster.to_owned()),
         etcd_cluster: Some(etcd_cluster.to_owned()),
@@ -219,22 +249,24 @@ fn notes(point: &ListedPoint) -> String {
     let missing: Vec<&str> = point
         .members
         .iter()
-        .filter(|one| is_missing(one.state))
-        .map(|one| &*one.member)
+        .filter(|member| is_missing(member.state))
+        .map(|member| member.member.as_str())
         .collect();
-    let notes = [
-        (point.flaw.is_some(), "FLAWED".to_owned()),
-        (
-            point.set.set.as_ref().is_some_and(|set| set.contradicts),
-            "members disagree".to_owned(),
-        ),
-        (!missing.is_empty(), format!("lacks {}", missing.join(", "))),
-        (point.skewed, "skewed".to_owned()),
-        (point.pinned, "pinned".to_owned()),
-    ];
-    notes
-        .into_iter()
-        .filter_map(|(applies, note)| applies.then_some(note))
-        .collect::<Vec<_>>()
-        .join("; ")
+    let mut notes = Vec::new();
+    if point.flaw.is_some() {
+        notes.push("FLAWED".to_owned());
+    }
+    if point.set.set.as_ref().is_some_and(|set| set.contradicts) {
+        notes.push("members disagree".to_owned());
+    }
+    if !missing.is_empty() {
+        notes.push(format!("lacks {}", missing.join(", ")));
+    }
+    if point.skewed {
+        notes.push("skewed".to_owned());
+    }
+    if point.pinned {
+        notes.push("pinned".to_owned());
+    }
+    notes.join("; ")
 }

@@ -9,7 +9,6 @@ use etcd_backup_core::contract::status::{self, EtcdClusterStatus, Need, TroubleK
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::text;
 use jiff::Timestamp;
-use serde_json::Value;
 
 use super::Command;
 use crate::aws::config::BackupConfig;
@@ -54,10 +53,9 @@ impl Command for Status {
 
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
         session.must_judge = true;
-        let (cluster, etcd_cluster) = (text(self.only.cluster), text(self.only.etcd_cluster));
         let event = Event {
-            cluster,
-            etcd_cluster,
+            cluster: text(self.only.cluster),
+            etcd_cluster: text(self.only.etcd_cluster),
             ..Event::default()
         };
         session.related.asked = Line::new("status").with(&fields(&event));
@@ -78,31 +76,24 @@ impl Command for Status {
 /// It lists while it fetches the settings, and so takes one round of calls, as the dashboard does.
 async fn ask(session: &Session, event: Event) -> Result<Answered<status::Status>, Stopped> {
     if session.options.invoke {
-        match session
-            .invoke(
-                "console",
-                &Event {
-                    status: Some(true),
-                    ..event.clone()
-                },
-            )
-            .await?
-        {
-            // Up to version 0.3, the function has only views.
-            Value::String(_) => {
-                session
-                    .spinner
-                    .note("The stack is too old for this, so your own permissions are used.");
-            }
-            json => {
-                return Ok(Answered {
-                    answer: read_answer(&json)?,
-                    json,
-                });
-            }
+        let event = Event {
+            status: Some(true),
+            ..event.clone()
+        };
+        let json = session.invoke("console", &event).await?;
+        // Up to version 0.3, the function has only views, and answers with a text.
+        if !json.is_string() {
+            return Ok(Answered {
+                answer: read_answer(&json)?,
+                json,
+            });
         }
+        session
+            .spinner
+            .note("The stack is too old for this, so your own permissions are used.");
     }
-    let (ec2, run) = (Ec2::new(session.sdk().await?, CALLS_AT_ONCE), session.run());
+    let ec2 = Ec2::new(session.sdk().await?, CALLS_AT_ONCE);
+    let run = session.run();
     let (config, observed) =
         tokio::try_join!(biased; session.config("backup", true), observe(&ec2, run))?;
     let overview = Overview { config, ec2 };
@@ -110,90 +101,98 @@ async fn ask(session: &Session, event: Event) -> Result<Answered<status::Status>
     Ok(overview.judge(&observed, &scope).into())
 }
 
-fn screen(
-    status::Status {
-        at,
-        etcd_clusters,
-        warnings,
-    }: &status::Status,
-    session: &Session,
-) -> Screen {
-    let (asked, in_full) = (&session.related.asked, session.options.verbose);
-    let Some(mut screen) = verdict(etcd_clusters, warnings, *at) else {
-        return nothing(warnings);
-    };
-    let row = |one: &EtcdClusterStatus| {
-        let age = |time: Option<Timestamp>| time.map_or("none".to_owned(), |time| age(time, *at));
-        let is_told = matches!(one.need, Need::Restore | Need::Rejoin | Need::Nothing);
-        let wrong = if is_told { "" } else { one.need.in_words() };
-        [
-            one.cluster.clone(),
-            one.etcd_cluster.clone(),
-            volumes(one),
-            age(one.newest),
-            age(one.verified),
-            wrong.into(),
-        ]
+fn screen(status: &status::Status, session: &Session) -> Screen {
+    let Some(mut screen) = verdict(&status.etcd_clusters, &status.warnings, status.at) else {
+        return nothing(&status.warnings);
     };
     screen.table(
         None,
         [
             "CLUSTER", "ETCD", "VOLUMES", "NEWEST", "VERIFIED", "PROBLEM",
         ],
-        etcd_clusters.iter().map(row),
-    );
-    if in_full {
-        screen.warn(
-            warnings
-                .iter()
-                .filter(|warning| !etcd_clusters.iter().any(|one| is_told_by(one, warning))),
-        );
-        // The most urgent comes last, where the eye is.
-        for one in etcd_clusters
+        status
+            .etcd_clusters
             .iter()
-            .rev()
-            .filter(|one| !one.next_steps.is_empty())
-        {
-            screen.steps(
-                format!("For {} of {}", one.etcd_cluster, one.cluster),
-                &one.next_steps,
-                true,
-            );
-        }
-        if etcd_clusters.iter().any(|one| one.need.is_any()) {
-            screen.otherwise("Then look again", asked.clone());
-        }
-        return screen;
-    }
-    // Without EC2's status checks, the verdict is worth less. So this warning needs no --verbose.
-    let (unseen, others): (Vec<&Warning>, Vec<&Warning>) = warnings
-        .iter()
-        .partition(|warning| warning.kind == WarningType::StatusChecksUnknown);
-    screen.warn(unseen);
-    if !next_step(&mut screen, etcd_clusters, session) {
-        match others.len() {
-            0 => screen.command(
-                "To see the recovery points",
-                Line {
-                    command: "list".into(),
-                    ..asked.clone()
-                },
-            ),
-            some => screen.command(
-                format!("To see {}", count(some, "warning")),
-                asked.clone().switch("verbose"),
-            ),
-        }
+            .map(|state| row(state, status.at)),
+    );
+    if session.options.verbose {
+        add_all_steps(&mut screen, status, &session.related.asked);
+    } else {
+        add_first_step(&mut screen, status, session);
     }
     screen
 }
 
+fn row(state: &EtcdClusterStatus, now: Timestamp) -> [String; 6] {
+    let age = |time: Option<Timestamp>| time.map_or("none".to_owned(), |time| age(time, now));
+    let problem = match state.need {
+        // The column of the volumes shows a loss.
+        Need::Restore | Need::Rejoin | Need::Nothing => "",
+        need => need.in_words(),
+    };
+    [
+        state.cluster.clone(),
+        state.etcd_cluster.clone(),
+        volumes(state),
+        age(state.newest),
+        age(state.verified),
+        problem.into(),
+    ]
+}
+
+/// Adds the warnings, and all steps of each etcd cluster.
+fn add_all_steps(screen: &mut Screen, status: &status::Status, asked: &Line) {
+    let all = &status.etcd_clusters;
+    let is_repeated = |warning: &Warning| all.iter().any(|state| steps_repeat(state, warning));
+    screen.warn(
+        status
+            .warnings
+            .iter()
+            .filter(|warning| !is_repeated(warning)),
+    );
+    // The most urgent comes last, where the eye is.
+    for state in all.iter().rev() {
+        if !state.next_steps.is_empty() {
+            let title = format!("For {} of {}", state.etcd_cluster, state.cluster);
+            let in_full = true;
+            screen.steps(title, &state.next_steps, in_full);
+        }
+    }
+    if all.iter().any(|state| state.need.is_any()) {
+        screen.otherwise("Then look again", asked.clone());
+    }
+}
+
+/// Adds the most urgent step. If there is none, it says how to see more.
+fn add_first_step(screen: &mut Screen, status: &status::Status, session: &Session) {
+    // Without EC2's status checks, the verdict is worth less. So this warning needs no --verbose.
+    let (shown, hidden): (Vec<&Warning>, Vec<&Warning>) = status
+        .warnings
+        .iter()
+        .partition(|warning| warning.kind == WarningType::StatusChecksUnknown);
+    screen.warn(shown);
+    if next_step(screen, &status.etcd_clusters, session) {
+        return;
+    }
+    let asked = session.related.asked.clone();
+    if hidden.is_empty() {
+        let list = Line {
+            command: "list".into(),
+            ..asked
+        };
+        screen.command("To see the recovery points", list);
+    } else {
+        let purpose = format!("To see {}", count(hidden.len(), "warning"));
+        screen.command(purpose, asked.switch("verbose"));
+    }
+}
+
 /// Whether the steps of this etcd cluster have the words of the warning.
-fn is_told_by(one: &EtcdClusterStatus, warning: &Warning) -> bool {
+fn steps_repeat(state: &EtcdClusterStatus, warning: &Warning) -> bool {
     (warning.cluster.as_ref(), warning.etcd_cluster.as_ref())
-        == (Some(&one.cluster), Some(&one.etcd_cluster))
+        == (Some(&state.cluster), Some(&state.etcd_cluster))
         && matches!(
-            (one.need, warning.kind),
+            (state.need, warning.kind),
             (Need::Migrate, WarningType::MigrationNeeded)
                 | (Need::Compare, WarningType::DataReplaced)
         )
@@ -211,10 +210,10 @@ fn not_found(warnings: &[Warning]) -> Option<&Warning> {
 pub(super) fn nothing(warnings: &[Warning]) -> Screen {
     let at_all = "Nothing is backed up: this account and region has no etcd volumes and no \
                   recovery points. Check --region and --profile";
-    Screen::new(
-        Tone::Bad,
-        not_found(warnings).map_or_else(|| at_all.into(), |one| text!["Not found: ", &one.message]),
-    )
+    match not_found(warnings) {
+        Some(warning) => Screen::new(Tone::Bad, text!["Not found: ", &warning.message]),
+        None => Screen::new(Tone::Bad, at_all),
+    }
 }
 
 /// A screen that begins with what is most urgent. `None` if there is no etcd cluster.
@@ -223,99 +222,119 @@ pub(super) fn verdict(
     warnings: &[Warning],
     now: Timestamp,
 ) -> Option<Screen> {
-    let EtcdClusterStatus {
-        cluster,
-        etcd_cluster,
-        need,
-        newest,
-        troubles,
-        ..
-    } = all.first()?;
-    let impaired = troubles
-        .iter()
-        .filter(|one| one.trouble == TroubleKind::Impaired)
-        .map(|one| one.zone.as_str());
-    let zones = Vec::from_iter(impaired.collect::<BTreeSet<_>>()).join(" and ");
-    let clusters = |counts: fn(Need) -> bool| {
-        all.iter()
-            .filter(|one| counts(one.need))
-            .map(|one| one.cluster.as_str())
-            .collect::<BTreeSet<_>>()
-    };
-    let what = match (need, newest) {
-        (Need::FinishRestore, _) => format!("{cluster} has a restore that is not finished."),
-        (Need::Restore, _) => match all
-            .iter()
-            .filter(|one| (&one.cluster, &one.need) == (cluster, need))
-            .count()
-        {
-            1 => format!("{cluster} has lost etcd."),
-            lost => format!("{cluster} has lost {lost} etcd clusters."),
-        },
-        (Need::Outage, _) if zones.is_empty() => {
-            format!("{cluster} has too few working members of {etcd_cluster}.")
-        }
-        (Need::Outage, _) => format!("{cluster} has no quorum of etcd, with a fault in {zones}."),
-        (Need::Enlarge, _) => format!("{cluster} has a full volume of etcd."),
-        (Need::Impaired, _) => format!("{cluster} has a fault in {zones}, but still has a quorum."),
-        (Need::Repair, _) => format!("{cluster} has a member of etcd that does not work."),
-        (Need::Rejoin, _) => format!("{cluster} has lost a part of etcd, but still has a quorum."),
-        (Need::Mend, _) => format!("{cluster} cannot be backed up completely."),
-        (Need::Backup, None) => {
-            format!("{cluster} has no usable recovery point of {etcd_cluster}.")
-        }
-        (Need::Backup, Some(time)) => format!("{cluster} was last backed up {}.", age(*time, now)),
-        (Need::Verify, _) => format!("{cluster} is backed up, but no recent point is verified."),
-        (Need::Migrate, _) => {
-            format!("{cluster} has recovery points of version 0.1, which do not count.")
-        }
-        (Need::Compare, _) => format!("{cluster} has other data in etcd than before."),
-        (Need::Recount, _) => format!("{cluster} has lost etcd, and none of its snapshots counts."),
-        (Need::Nothing | Need::Deleted, _) if not_found(warnings).is_some() => {
+    let most_urgent = all.first()?;
+    let Some(what) = what_is_wrong(most_urgent, all, now) else {
+        if not_found(warnings).is_some() {
             return Some(nothing(warnings));
         }
-        (Need::Nothing | Need::Deleted, _) => {
-            let gone = clusters(|need| need == Need::Deleted);
-            let sentence = |names: Vec<&&str>, one: &str, several: &str| match names[..] {
-                [] => None,
-                [name] => Some(format!("{name} {one}.")),
-                _ => Some(format!("{} clusters {several}.", names.len())),
-            };
-            let well = sentence(
-                clusters(|_| true).difference(&gone).collect(),
-                "is backed up",
-                "are backed up",
-            );
-            let without = "an etcd without volumes, whose last backup is over a week old";
-            let others = sentence(
-                gone.iter().collect(),
-                &format!("has {without}"),
-                &format!("have {without}"),
-            );
-            let tone = if gone.is_empty() {
-                Tone::Good
-            } else {
-                Tone::Attention
-            };
-            return Some(Screen::new(
-                tone,
-                Text::join(well.into_iter().chain(others), " "),
-            ));
-        }
+        return Some(nothing_to_do(all));
     };
-    let more = match clusters(Need::is_any).len() - 1 {
+    let more = match clusters_that(all, Need::is_any).len() - 1 {
         0 => String::new(),
         1 => " 1 more cluster needs attention.".to_owned(),
         more => format!(" {more} more clusters need attention."),
     };
-    Some(Screen::new(
-        if need.is_urgent() {
-            Tone::Bad
-        } else {
-            Tone::Attention
+    let tone = if most_urgent.need.is_urgent() {
+        Tone::Bad
+    } else {
+        Tone::Attention
+    };
+    Some(Screen::new(tone, what + &more))
+}
+
+/// One sentence about an etcd cluster. `None` if nobody has to act.
+fn what_is_wrong(
+    state: &EtcdClusterStatus,
+    all: &[EtcdClusterStatus],
+    now: Timestamp,
+) -> Option<String> {
+    let EtcdClusterStatus {
+        cluster,
+        etcd_cluster,
+        ..
+    } = state;
+    let zones = impaired_zones(state);
+    Some(match state.need {
+        Need::FinishRestore => format!("{cluster} has a restore that is not finished."),
+        Need::Restore => {
+            let lost = all
+                .iter()
+                .filter(|other| other.cluster == *cluster && other.need == Need::Restore);
+            match lost.count() {
+                1 => format!("{cluster} has lost etcd."),
+                lost => format!("{cluster} has lost {lost} etcd clusters."),
+            }
+        }
+        Need::Outage if zones.is_empty() => {
+            format!("{cluster} has too few working members of {etcd_cluster}.")
+        }
+        Need::Outage => format!("{cluster} has no quorum of etcd, with a fault in {zones}."),
+        Need::Enlarge => format!("{cluster} has a full volume of etcd."),
+        Need::Impaired => format!("{cluster} has a fault in {zones}, but still has a quorum."),
+        Need::Repair => format!("{cluster} has a member of etcd that does not work."),
+        Need::Rejoin => format!("{cluster} has lost a part of etcd, but still has a quorum."),
+        Need::Mend => format!("{cluster} cannot be backed up completely."),
+        Need::Backup => match state.newest {
+            None => format!("{cluster} has no usable recovery point of {etcd_cluster}."),
+            Some(time) => format!("{cluster} was last backed up {}.", age(time, now)),
         },
-        what + &more,
-    ))
+        Need::Verify => format!("{cluster} is backed up, but no recent point is verified."),
+        Need::Migrate => {
+            format!("{cluster} has recovery points of version 0.1, which do not count.")
+        }
+        Need::Compare => format!("{cluster} has other data in etcd than before."),
+        Need::Recount => format!("{cluster} has lost etcd, and none of its snapshots counts."),
+        Need::Nothing | Need::Deleted => return None,
+    })
+}
+
+/// `eu-central-1a and eu-central-1b`.
+fn impaired_zones(state: &EtcdClusterStatus) -> String {
+    let zones: BTreeSet<&str> = state
+        .troubles
+        .iter()
+        .filter(|member| member.trouble == TroubleKind::Impaired)
+        .map(|member| member.zone.as_str())
+        .collect();
+    Vec::from_iter(zones).join(" and ")
+}
+
+/// The screen if every etcd cluster is backed up, or was deleted long ago.
+fn nothing_to_do(all: &[EtcdClusterStatus]) -> Screen {
+    const WITHOUT_VOLUMES: &str = "an etcd without volumes, whose last backup is over a week old";
+
+    let (gone, well): (Vec<&str>, Vec<&str>) = {
+        let with_deleted = clusters_that(all, |need| need == Need::Deleted);
+        let names: BTreeSet<&str> = all.iter().map(|state| state.cluster.as_str()).collect();
+        names
+            .into_iter()
+            .partition(|name| with_deleted.contains(name))
+    };
+    let mut sentences = Vec::new();
+    match well[..] {
+        [] => {}
+        [name] => sentences.push(format!("{name} is backed up.")),
+        _ => sentences.push(format!("{} clusters are backed up.", well.len())),
+    }
+    match gone[..] {
+        [] => {}
+        [name] => sentences.push(format!("{name} has {WITHOUT_VOLUMES}.")),
+        _ => sentences.push(format!("{} clusters have {WITHOUT_VOLUMES}.", gone.len())),
+    }
+    let tone = if gone.is_empty() {
+        Tone::Good
+    } else {
+        Tone::Attention
+    };
+    Screen::new(tone, Text::join(sentences, " "))
+}
+
+/// The clusters that have an etcd cluster with such a need.
+fn clusters_that(all: &[EtcdClusterStatus], has_need: fn(Need) -> bool) -> BTreeSet<&str> {
+    all.iter()
+        .filter(|state| has_need(state.need))
+        .map(|state| state.cluster.as_str())
+        .collect()
 }
 
 /// `3 of 3`.
@@ -337,24 +356,22 @@ pub(super) fn volumes(
 /// Ends the screen with the first step of the most urgent etcd cluster. `false` if nobody has to
 /// act.
 pub(super) fn next_step(screen: &mut Screen, all: &[EtcdClusterStatus], session: &Session) -> bool {
-    let is_due = |one: &&EtcdClusterStatus| {
-        one.need.is_any() || all.iter().all(|one| one.need == Need::Deleted)
-    };
-    let Some((one, step)) = all
+    let all_deleted = all.iter().all(|state| state.need == Need::Deleted);
+    let Some((state, step)) = all
         .iter()
-        .filter(is_due)
-        .find_map(|one| Some((one, one.next_steps.first()?)))
+        .filter(|state| state.need.is_any() || all_deleted)
+        .find_map(|state| Some((state, state.next_steps.first()?)))
     else {
         return false;
     };
     // Who may only invoke functions cannot run `recover`, and needs the way by hand.
-    screen.say(if session.options.invoke && one.need == Need::Restore {
+    screen.say(if session.options.invoke && state.need == Need::Restore {
         step.whole()
     } else {
         step.what.clone()
     });
-    let status = Line::status(Some(&one.cluster));
-    if one.next_steps.len() > 1 || !step.details.is_empty() {
+    let status = Line::status(Some(&state.cluster));
+    if state.next_steps.len() > 1 || !step.details.is_empty() {
         screen.otherwise("To see how", status.switch("verbose"));
     } else {
         screen.otherwise("Then look again", status);

@@ -35,11 +35,9 @@ pub(crate) fn run(request: &Request, report: &Report, took: Duration) {
         .iter()
         .filter_map(|point| point.skew_ms)
         .max();
-    let (created, existing, failed) = (
-        count(Action::Created),
-        count(Action::Existing),
-        count(Action::Failed),
-    );
+    let created = count(Action::Created);
+    let existing = count(Action::Existing);
+    let failed = count(Action::Failed);
     info!(
         outcome = ?result.outcome,
         failure = report.failure.as_deref(),

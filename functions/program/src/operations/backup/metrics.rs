@@ -21,9 +21,9 @@ pub(crate) fn emit(
     sink: &dyn Sink,
 ) -> Result<(), Warning> {
     let metrics = &report.metrics;
-    let own = |one: &EtcdClusterMetrics| Record {
-        figures: one.own(),
-        etcd_cluster: Some(one.etcd_cluster.clone()),
+    let own = |metrics: &EtcdClusterMetrics| Record {
+        figures: metrics.own(),
+        etcd_cluster: Some(metrics.etcd_cluster.clone()),
     };
     let mut records: Vec<Record> = metrics
         .iter()

@@ -3,12 +3,12 @@
 
 use std::future::Future;
 
-use etcd_backup_core::backup::Observed;
 use etcd_backup_core::backup::migration::{self, Change, FormerPoint, MigrationPlan};
 use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::backup::{MigrationAnswer, Outcome};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::inventory::listing::Listing;
 use etcd_backup_core::text;
 use futures::future::try_join_all;
 use tokio::time::{Instant, timeout_at};
@@ -21,7 +21,7 @@ use crate::operations::{Done, Run, Stopped};
 /// Plans the migration, and carries it out unless it is a dry run.
 pub(crate) async fn migrate(
     ec2: &Ec2,
-    observe: impl Future<Output = Result<Observed, Text>>,
+    observe: impl Future<Output = Result<Listing, Text>>,
     scope: &Scope,
     dry_run: bool,
     Run { deadline, sink, .. }: Run<'_>,
@@ -42,8 +42,9 @@ pub(crate) async fn migrate(
     if dry_run {
         return Ok(plan.answer(Outcome::Planned));
     }
-    let (mut done, mut failures, waiting) =
-        (Vec::new(), Vec::new(), std::mem::take(&mut plan.points));
+    let waiting = std::mem::take(&mut plan.points);
+    let mut done = Vec::new();
+    let mut failures = Vec::new();
     let all = waiting.len();
     for point in waiting {
         if Instant::now() >= deadline.stop_starting {
@@ -109,7 +110,7 @@ async fn untag(change: &Change, ec2: &Ec2) -> Result<(), Failure> {
     let (now, _) = ec2.account_snapshot(&change.snapshot, &permit).await?;
     let is_left = now
         .iter()
-        .any(|one| one.tags.keys().any(|key| change.remove.contains(key)));
+        .any(|snapshot| snapshot.tags.keys().any(|key| change.remove.contains(key)));
     if now.is_empty() || is_left {
         Err(failure)
     } else {

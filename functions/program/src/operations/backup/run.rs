@@ -1,15 +1,16 @@
 //! Observe, plan, execute, report.
 
-use etcd_backup_core::backup::{self, Observed, Report, Request};
+use etcd_backup_core::backup::{self, Report, Request};
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::backup::{Answer, Event};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::notification::DetailType;
 use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::inventory::listing::Listing;
 use etcd_backup_core::text;
 use tokio::time::{Instant, timeout_at};
 
-use super::execute::{self, Backoff};
+use super::execute::{self, Backoff, gives_up_early};
 use super::migrate::migrate;
 use super::{fit, log, metrics};
 use crate::aws::clients::SdkConfig;
@@ -94,9 +95,10 @@ impl Operation for Backup {
 
 /// Lists again if EC2 refuses for now, because nothing is backed up without a list. After a fifth
 /// of its time the function gives up, so that the alarm comes early. Lambda's retries go on.
-async fn observe(ec2: &Ec2, Run { deadline, sink, .. }: Run<'_>) -> Result<Observed, Text> {
+async fn observe(ec2: &Ec2, Run { deadline, sink, .. }: Run<'_>) -> Result<Listing, Text> {
     sink.progress(Progress::LISTING);
-    let (mut backoff, tried_until) = (Backoff::new(), deadline.at_most(deadline.left() / 5));
+    let mut backoff = Backoff::new();
+    let tried_until = gives_up_early(deadline);
     loop {
         match timeout_at(deadline.stop_waiting, Box::pin(ec2.list_for_backup())).await {
             Ok(Ok(observed)) => return Ok(observed),
@@ -132,7 +134,7 @@ impl Backup {
             let snapshots: usize = plan
                 .etcd_clusters
                 .iter()
-                .map(|one| one.new_snapshots().count())
+                .map(|planned| planned.new_snapshots().count())
                 .sum();
             let why = format!("EC2 takes {snapshots} snapshots, as fast as its limits allow");
             run.sink.progress(Progress::Waiting(&why));

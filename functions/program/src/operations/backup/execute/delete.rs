@@ -26,7 +26,8 @@ pub(super) async fn delete(
         reason,
         ..
     } = deletion;
-    let (mut backoff, mut tries) = (Backoff::new(), 1);
+    let mut backoff = Backoff::new();
+    let mut tries = 1;
     loop {
         let start = async {
             let _turn = pace.turn().await;

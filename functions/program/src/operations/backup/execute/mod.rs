@@ -11,7 +11,8 @@ use delete::delete;
 use etcd_backup_core::backup::{
     BackupPlan, CallRate, EtcdClusterOutcome, EtcdClusterPlan, MemberOutcome,
 };
-use etcd_backup_core::contract::warning::WarningType;
+use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_core::model::ec2::ids::Lineage;
 use futures::future::join_all;
 use labels::RefusedLabels;
 use pace::Pace;
@@ -19,8 +20,9 @@ use pending::Pending;
 use tokio::time::timeout_at;
 
 use crate::aws::ec2::{Ec2, Permit};
+use crate::aws::failure::Failure;
 use crate::operations::Deadline;
-pub(crate) use wait::Backoff;
+pub(crate) use wait::{Backoff, gives_up_early};
 
 /// EC2, and the pace at which a run may call it. Each kind of call has its own limit.
 struct Paced<'a> {
@@ -31,8 +33,8 @@ struct Paced<'a> {
     refused_labels: RefusedLabels,
 }
 
-/// Executes the plans of all etcd clusters, in the order of their turns. The outcomes are in the
-/// plan's order.
+/// Executes the plans of all etcd clusters, in the plan's [order for
+/// snapshots](BackupPlan::snapshot_order). The outcomes are in the order of the plan's list.
 pub(crate) async fn execute(
     plan: &BackupPlan,
     ec2: &Ec2,
@@ -53,15 +55,12 @@ pub(crate) async fn execute(
         deletions: Pace::new(rate),
         refused_labels: RefusedLabels::default(),
     };
-    let turns = plan.turns().into_iter();
-    let turns = turns.map(|n| async move {
-        (
-            n,
-            etcd_cluster(&plan.etcd_clusters[n], paced, deadline).await,
-        )
+    let running = plan.snapshot_order().into_iter().map(|index| async move {
+        let outcome = etcd_cluster(&plan.etcd_clusters[index], paced, deadline).await;
+        (index, outcome)
     });
-    let mut outcomes = join_all(turns).await;
-    outcomes.sort_unstable_by_key(|(n, _)| *n);
+    let mut outcomes = join_all(running).await;
+    outcomes.sort_unstable_by_key(|(index, _)| *index);
     outcomes.into_iter().map(|(_, outcome)| outcome).collect()
 }
 
@@ -86,34 +85,30 @@ async fn etcd_cluster(
             .await
             .unwrap_or_default(),
     };
-    let permits = permits
-        .into_iter()
-        .map(Some)
-        .chain(std::iter::repeat_with(|| None));
-    let taking =
-        new.into_iter()
-            .zip(permits)
-            .map(|((n, new), permit): (_, Option<Permit>)| async move {
-                let (taken, denied) = snapshot::take(new, permit, paced, deadline).await;
-                pending.ended(&taken);
-                (n, &new.lineage, taken, denied)
-            });
-    for (n, lineage, taken, denied) in join_all(taking).await {
-        outcome.warnings.extend(denied.map(|denied| {
-            let message = format!(
-                "{}: member {}: a policy refused the volume's custom tags, so its snapshot lacks \
-                 them. They are saved in its marks, and a restore gives them back: {denied}",
-                plan.etcd_cluster, lineage.member
-            );
-            lineage.warning(WarningType::LabelsRefused, message)
-        }));
-        outcome.members[n] = taken;
+    // There may be fewer permits than snapshots. A snapshot without one waits for its own.
+    let mut permits = permits.into_iter();
+    let mut taking = Vec::new();
+    for &(_, snapshot) in &new {
+        let permit = permits.next();
+        taking.push(async move {
+            let taken = snapshot::take(snapshot, permit, paced, deadline).await;
+            pending.ended(&taken.outcome);
+            taken
+        });
     }
-    if !outcome
+    for ((index, snapshot), taken) in new.into_iter().zip(join_all(taking).await) {
+        if let Some(denied) = &taken.labels_denied {
+            outcome
+                .warnings
+                .push(labels_warning(&snapshot.lineage, denied));
+        }
+        outcome.members[index] = taken.outcome;
+    }
+    let has_failed = outcome
         .members
         .iter()
-        .any(|member| matches!(member, MemberOutcome::Failed(_)))
-    {
+        .any(|member| matches!(member, MemberOutcome::Failed(_)));
+    if !has_failed {
         let deleting = plan
             .prune
             .deletions
@@ -122,6 +117,18 @@ async fn etcd_cluster(
         outcome.deletions = join_all(deleting).await;
     }
     outcome
+}
+
+fn labels_warning(lineage: &Lineage, denied: &Failure) -> Warning {
+    let Lineage {
+        etcd_cluster,
+        member,
+    } = lineage;
+    let message = format!(
+        "{etcd_cluster}: member {member}: a policy refused the volume's custom tags, so its \
+         snapshot lacks them. They are saved in its marks, and a restore gives them back: {denied}"
+    );
+    lineage.warning(WarningType::LabelsRefused, message)
 }
 
 /// Waits until EC2 should accept this many snapshots at the same moment. Returns the permits of

@@ -94,7 +94,9 @@ impl Pending {
             run.started + run.pending.len(),
             self.begun.elapsed(),
         );
-        run.started += if has_room { snapshots } else { 0 };
+        if has_room {
+            run.started += snapshots;
+        }
         has_room
     }
 

@@ -6,14 +6,15 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::backup::{MemberOutcome, NewSnapshot};
+use etcd_backup_core::backup::MemberOutcome;
 use etcd_backup_core::model::ec2::tags::Tags;
+use etcd_backup_core::model::inventory::new_snapshot::NewSnapshot;
 use etcd_backup_core::text;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Paced;
 use super::pending::{self, Pending};
-use super::wait::Backoff;
+use super::wait::{Backoff, gives_up_early};
 use crate::aws::ec2::{Ec2, Permit};
 use crate::aws::failure::{Failure, Meaning};
 use crate::operations::Deadline;
@@ -21,48 +22,73 @@ use crate::operations::Deadline;
 /// How long the function looks for a snapshot after its answer was lost. EC2's listings lag behind.
 const LOOKED_FOR: Duration = Duration::from_secs(30);
 
-/// Takes a snapshot. `permit` is the one reserved for its first attempt, if there was one. If the
-/// snapshot was taken without the volume's labels, the result also says why.
+/// What became of a snapshot.
+pub(super) struct SnapshotOutcome {
+    pub outcome: MemberOutcome,
+    /// EC2's answer, if the snapshot was taken without the volume's labels.
+    pub labels_denied: Option<Failure>,
+}
+
+impl From<MemberOutcome> for SnapshotOutcome {
+    fn from(outcome: MemberOutcome) -> Self {
+        Self {
+            outcome,
+            labels_denied: None,
+        }
+    }
+}
+
+/// A policy has denied a call.
+struct Denied {
+    failure: Failure,
+    /// The call's permit, for another attempt.
+    permit: Permit,
+}
+
+/// Takes a snapshot. `permit` is the one reserved for its first attempt, if there was one.
 pub(super) async fn take(
     new: &NewSnapshot,
-    permit: Option<Permit>,
+    mut permit: Option<Permit>,
     paced: &Paced<'_>,
     deadline: Deadline,
-) -> (MemberOutcome, Option<Failure>) {
-    let Paced {
-        snapshots: pace,
-        refused_labels,
-        ..
-    } = paced;
+) -> SnapshotOutcome {
     let without_labels = new.tags_without_labels();
-    let (refused, permit) = match refused_labels.find(&new.labels()) {
-        Some(refused) => (refused, permit),
-        None => match attempts(new, &new.tags, permit, paced, deadline).await {
-            Ok(outcome) => return (outcome, None),
-            // A policy of the organisation may refuse a label, but the snapshot is more important.
-            // It is taken again without labels, with the same permit, so that the members'
-            // snapshots stay close together. EC2 counts the refused call too.
-            Err((refused, held)) if without_labels != new.tags => {
-                if timeout_at(deadline.stop_starting, pace.repeat())
-                    .await
-                    .is_err()
-                {
-                    let why = "a policy refused the volume's custom tags, and there was no time \
-                               to take the snapshot without them; a retry takes the snapshot";
-                    return (MemberOutcome::Failed(why.into()), None);
-                }
-                (refused, Some(held))
-            }
-            Err((denied, _)) => return (MemberOutcome::Failed(denied.message), None),
-        },
+    let labels_denied = if let Some(earlier) = paced.refused_labels.find(&new.labels()) {
+        earlier
+    } else {
+        let denied = match attempts(new, &new.tags, permit, paced, deadline).await {
+            Ok(outcome) => return outcome.into(),
+            Err(denied) => denied,
+        };
+        if without_labels == new.tags {
+            return MemberOutcome::Failed(denied.failure.message).into();
+        }
+        // A policy of the organisation may refuse a label, but the snapshot is more important. It
+        // is taken again without labels, with the same permit, so that the members' snapshots stay
+        // close together. EC2 counts the refused call too.
+        if timeout_at(deadline.stop_starting, paced.snapshots.repeat())
+            .await
+            .is_err()
+        {
+            let why = "a policy refused the volume's custom tags, and there was no time to take \
+                       the snapshot without them; a retry takes the snapshot";
+            return MemberOutcome::Failed(why.into()).into();
+        }
+        permit = Some(denied.permit);
+        denied.failure
     };
     match attempts(new, &without_labels, permit, paced, deadline).await {
         Ok(outcome @ MemberOutcome::Created(_)) => {
-            refused_labels.add(new.labels(), refused.clone());
-            (outcome, Some(refused))
+            paced
+                .refused_labels
+                .add(new.labels(), labels_denied.clone());
+            SnapshotOutcome {
+                outcome,
+                labels_denied: Some(labels_denied),
+            }
         }
-        Ok(outcome) => (outcome, None),
-        Err((denied, _)) => (MemberOutcome::Failed(denied.message), None),
+        Ok(outcome) => outcome.into(),
+        Err(denied) => MemberOutcome::Failed(denied.failure.message).into(),
     }
 }
 
@@ -78,7 +104,7 @@ async fn attempts(
         ..
     }: &Paced<'_>,
     deadline: Deadline,
-) -> Result<MemberOutcome, (Failure, Permit)> {
+) -> Result<MemberOutcome, Denied> {
     let mut backoff = Backoff::new();
     let mut refused: Option<Failure> = None;
     let mut at_limit: Option<Deadline> = None;
@@ -142,7 +168,12 @@ async fn attempts(
                 drop(held);
                 return Ok(reconcile(new, &failure, ec2, deadline).await);
             }
-            Meaning::Denied => return Err((failure, held)),
+            Meaning::Denied => {
+                return Err(Denied {
+                    failure,
+                    permit: held,
+                });
+            }
             Meaning::NotFound
             | Meaning::Exists
             | Meaning::DryRunAccepted
@@ -152,7 +183,7 @@ async fn attempts(
             }
         }
         tracing::warn!(volume = %new.volume, "Waiting to take the snapshot again: {failure}");
-        let is_rested = match failure.meaning {
+        let has_paused = match failure.meaning {
             Meaning::Throttled => true,
             Meaning::PendingAtLimit => timeout_at(deadline.stop_starting, sleep(pending::PAUSE))
                 .await
@@ -160,13 +191,12 @@ async fn attempts(
             // This may pass soon, or only when somebody acts, for example deletes failed snapshots.
             // So the function gives up after a fifth of its time, and the alarm comes early.
             _ => {
-                let at_limit =
-                    at_limit.get_or_insert_with(|| deadline.at_most(deadline.left() / 5));
+                let at_limit = at_limit.get_or_insert_with(|| gives_up_early(deadline));
                 let _lent = pending.lend_place();
                 backoff.pause(*at_limit).await
             }
         };
-        if !is_rested
+        if !has_paused
             || timeout_at(deadline.stop_starting, pace.repeat())
                 .await
                 .is_err()

@@ -1,6 +1,6 @@
 //! Which etcd cluster is snapshotted first if EC2 does not accept all calls at once.
 
-use super::super::BackupPlan;
+use super::super::{BackupPlan, LastTaken};
 use super::plans::{scheduled, three_volumes};
 use crate::model::ec2::ids::Cluster;
 use crate::model::ec2::slot::Slot;
@@ -15,11 +15,9 @@ fn plan_after(last_taken: &[Option<(&str, &str)>]) -> BackupPlan {
         .iter()
         .map(|last| {
             let mut etcd_cluster = etcd_cluster.clone();
-            etcd_cluster.last_taken = last.map(|(slot, at)| {
-                (
-                    Slot::parse(slot).expect("a slot"),
-                    at.parse().expect("a time"),
-                )
+            etcd_cluster.last_taken = last.map(|(slot, at)| LastTaken {
+                slot: Slot::parse(slot).expect("a slot"),
+                at: at.parse().expect("a time"),
             });
             etcd_cluster
         })
@@ -36,7 +34,7 @@ fn one_that_was_left_out_comes_first_and_none_is_last_twice_in_a_row() {
         Some((one, "2026-11-23T00:03:00Z")),
         None,
     ]);
-    assert_eq!(plan.turns(), [3, 2, 1, 0]);
+    assert_eq!(plan.snapshot_order(), [3, 2, 1, 0]);
 }
 
 #[test]
@@ -47,7 +45,7 @@ fn what_this_slot_already_has_does_not_count_as_last_time() {
         three_volumes(),
         [before.observed(), now.observed()].concat(),
     );
-    let (slot, _) = plan.etcd_clusters[0].last_taken.expect("it has a point");
+    let LastTaken { slot, .. } = plan.etcd_clusters[0].last_taken.expect("it has a point");
     assert_eq!(slot, before.slot);
 }
 
@@ -59,5 +57,5 @@ fn a_kubernetes_cluster_with_fifty_etcd_clusters_comes_after_the_others() {
     for etcd_cluster in &mut plan.etcd_clusters {
         etcd_cluster.members.truncate(1);
     }
-    assert_eq!(plan.turns()[49..], [49, 51, 50]);
+    assert_eq!(plan.snapshot_order()[49..], [49, 51, 50]);
 }

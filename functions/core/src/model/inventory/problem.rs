@@ -96,10 +96,8 @@ impl MemberProblem {
                 ]
             }
             Self::LacksCluster { volume, cluster } => {
-                let (key, tag) = (
-                    tags::CLUSTER,
-                    format!("Key={},Value={cluster}", tags::CLUSTER),
-                );
+                let key = tags::CLUSTER;
+                let tag = format!("Key={key},Value={cluster}");
                 text![
                     "volume {volume} has kops' tags of this member, but lacks `{key}`, by which \
                      this tool finds volumes. Add it: ",
@@ -152,20 +150,6 @@ impl MemberProblem {
                      each. Remove all but one `{prefix}<name>`"
                 ]
             }
-        }
-    }
-
-    /// The lowest rank is reported first: a lost member comes before problems that anybody can
-    /// cause with one more tag.
-    pub(super) fn rank(&self) -> u8 {
-        match self {
-            Self::NoVolume | Self::MembersShrunk | Self::VolumesGone => 0,
-            Self::BeingRestored { .. }
-            | Self::NotReady { .. }
-            | Self::OtherTime
-            | Self::TooManyTags { .. } => 1,
-            Self::SharedLineage { .. } | Self::LacksCluster { .. } => 2,
-            Self::Unreadable { .. } | Self::SeveralEtcdTags { .. } => 3,
         }
     }
 }

@@ -1,0 +1,261 @@
+//! Checks the snapshots of version 0.1 against each other, and against newer snapshots and volumes.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::contract::point::PointState;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags::{self, Membership};
+use crate::model::ec2::volume::Volume;
+use crate::model::inventory::listing::Listing;
+use crate::model::point::recovery_point::{Flaw, RecoveryPoint};
+use crate::model::snapshot::OurSnapshot;
+use crate::model::snapshot::marks::Named;
+
+/// When the first and the last snapshot of a volume were taken.
+#[derive(Debug, Clone, Copy)]
+struct Span {
+    first: Timestamp,
+    last: Timestamp,
+}
+
+/// What the snapshots say about each other.
+pub(super) struct History<'a> {
+    /// The slot of each run.
+    slots: BTreeMap<&'a str, Slot>,
+    /// The member that each volume belongs to. Newer snapshots decide before those of version 0.1.
+    members: BTreeMap<&'a VolumeId, &'a Lineage>,
+    /// The zone of each volume, which never changes. The volumes themselves decide first.
+    zones: BTreeMap<&'a VolumeId, &'a Zone>,
+    /// The first and the last snapshot of each volume, by member.
+    spans: BTreeMap<&'a Lineage, BTreeMap<&'a VolumeId, Span>>,
+    /// Volumes that certainly are the member's own: those of newer snapshots, and live ones without
+    /// a rival.
+    believed: BTreeSet<&'a VolumeId>,
+}
+
+impl<'a> History<'a> {
+    /// `all` are our snapshots as they would be after the migration.
+    pub(super) fn of(all: &'a [OurSnapshot], listing: &'a Listing) -> Self {
+        let mut spans: BTreeMap<&Lineage, BTreeMap<&VolumeId, Span>> = BTreeMap::new();
+        for snapshot in all {
+            let started = snapshot.started;
+            let span = spans
+                .entry(&snapshot.lineage)
+                .or_default()
+                .entry(&snapshot.volume.id)
+                .or_insert(Span {
+                    first: started,
+                    last: started,
+                });
+            span.first = span.first.min(started);
+            span.last = span.last.max(started);
+        }
+        let newer = &listing.snapshots.ours;
+        let members = |of: &'a [OurSnapshot]| {
+            agreed(
+                of.iter()
+                    .map(|snapshot| (&snapshot.volume.id, &*snapshot.lineage)),
+            )
+        };
+        let zones = |of: &'a [OurSnapshot]| {
+            agreed(
+                of.iter()
+                    .map(|snapshot| (&snapshot.volume.id, &snapshot.volume.zone)),
+            )
+        };
+        let living = listing
+            .volumes
+            .iter()
+            .map(|volume| (&volume.id, &volume.zone));
+        Self {
+            slots: agreed(
+                all.iter()
+                    .map(|snapshot| (snapshot.request.as_str(), snapshot.slot)),
+            ),
+            members: members(all).into_iter().chain(members(newer)).collect(),
+            zones: zones(all)
+                .into_iter()
+                .chain(zones(newer))
+                .chain(living)
+                .collect(),
+            spans,
+            believed: newer
+                .iter()
+                .map(|snapshot| &snapshot.volume.id)
+                .chain(without_rival(&listing.volumes))
+                .collect(),
+        }
+    }
+
+    /// The snapshots of the first run that made a whole point. Masters can add snapshots of another
+    /// run. The error says why there is no such run.
+    pub(super) fn genuine<'p>(
+        &self,
+        point: &'p RecoveryPoint,
+    ) -> Result<BTreeSet<&'p SnapshotId>, String> {
+        let mut runs: BTreeMap<&str, Vec<&OurSnapshot>> = BTreeMap::new();
+        for snapshot in &point.snapshots {
+            runs.entry(&snapshot.request).or_default().push(snapshot);
+        }
+        let mut runs: Vec<Vec<&OurSnapshot>> = runs.into_values().collect();
+        runs.sort_by_key(|run| run.iter().map(|snapshot| snapshot.started).min());
+        let mut doubts = Vec::new();
+        for run in runs {
+            let snapshots = run.iter().copied().cloned().collect();
+            match self.doubt(&RecoveryPoint::new(point.slot, snapshots)) {
+                None => return Ok(run.iter().map(|snapshot| &snapshot.id).collect()),
+                Some(why) => doubts.push(why),
+            }
+        }
+        Err(doubts.join("; "))
+    }
+
+    /// Why the snapshots of a run must not be taken over, if there is a reason.
+    fn doubt(&self, point: &RecoveryPoint) -> Option<String> {
+        if let Some(flaw @ (Flaw::Contested(_) | Flaw::Crowded(_))) = point.flaw() {
+            return Some(flaw.to_string());
+        }
+        if let Some(why) = point
+            .snapshots
+            .iter()
+            .find_map(|snapshot| self.contradiction(snapshot))
+        {
+            return Some(why);
+        }
+        if point.state() == PointState::Partial {
+            return Some("not every member has a snapshot that counts".to_owned());
+        }
+        None
+    }
+
+    /// What the snapshot says against the others, if anything.
+    fn contradiction(&self, snapshot: &OurSnapshot) -> Option<String> {
+        let OurSnapshot {
+            id,
+            slot,
+            lineage,
+            volume,
+            ..
+        } = snapshot;
+        if self.slots.get(snapshot.request.as_str()) != Some(slot) {
+            return Some(format!(
+                "the tag `{}` of {id} contradicts the other snapshots of its run",
+                tags::RECOVERY_POINT
+            ));
+        }
+        if self.members.get(&volume.id) != Some(&&**lineage) {
+            return Some(format!(
+                "{id} says that {} is of {lineage}, but other snapshots of it do not",
+                volume.id
+            ));
+        }
+        if self.zones.get(&volume.id) != Some(&&volume.zone) {
+            return Some(format!(
+                "the tag `{}` of {id} names another zone than that of {}",
+                tags::VOLUME,
+                volume.id
+            ));
+        }
+        let other = self.volume_in_use_before(lineage, &volume.id)?;
+        Some(format!(
+            "{id} is of {}, but {lineage} still had {other} when that one appeared",
+            volume.id
+        ))
+    }
+
+    /// Another volume that the member still had when this one got its first snapshot. `None` also
+    /// if this one certainly is the member's own.
+    fn volume_in_use_before(&self, lineage: &Lineage, volume: &VolumeId) -> Option<&'a VolumeId> {
+        if self.believed.contains(volume) {
+            return None;
+        }
+        let spans = self.spans.get(lineage)?;
+        let appeared = spans.get(volume)?.first;
+        for (&other, span) in spans {
+            let went_on = appeared < span.last || self.believed.contains(other);
+            if span.first < appeared && went_on {
+                return Some(other);
+            }
+        }
+        None
+    }
+
+    /// Warnings about members that had several volumes. Nothing but the operator's memory proves
+    /// that the later ones are genuine.
+    pub(super) fn replacements(&self, etcd_clusters: &BTreeSet<&EtcdClusterId>) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for (lineage, volumes) in &self.spans {
+            if !etcd_clusters.contains(&lineage.etcd_cluster) {
+                continue;
+            }
+            let Some(oldest) = volumes.values().map(|span| span.first).min() else {
+                continue;
+            };
+            for (&volume, &Span { first, .. }) in volumes {
+                if first == oldest || self.believed.contains(volume) {
+                    continue;
+                }
+                let message = format!(
+                    "{lineage} has snapshots of {volume} since {first}, and of another volume \
+                     before. If nobody replaced its volume then, somebody has forged them: do not \
+                     restore them"
+                );
+                warnings.push(lineage.warning(WarningType::VolumeReplaced, message));
+            }
+        }
+        warnings
+    }
+}
+
+/// What most say about each key. Where two values are equally frequent, nothing is agreed.
+fn agreed<K: Ord, V: Ord>(said: impl Iterator<Item = (K, V)>) -> BTreeMap<K, V> {
+    let mut counts: BTreeMap<K, BTreeMap<V, usize>> = BTreeMap::new();
+    for (key, value) in said {
+        *counts.entry(key).or_default().entry(value).or_default() += 1;
+    }
+    let mut agreed = BTreeMap::new();
+    for (key, counts) in counts {
+        let highest = counts.values().max().copied();
+        let mut most_frequent = counts
+            .into_iter()
+            .filter(|(_, count)| Some(*count) == highest);
+        if let Some((value, _)) = most_frequent.next()
+            && most_frequent.next().is_none()
+        {
+            agreed.insert(key, value);
+        }
+    }
+    agreed
+}
+
+/// The volumes that alone claim their member.
+fn without_rival(volumes: &[Volume]) -> Vec<&VolumeId> {
+    let mut claims: BTreeMap<Lineage, Vec<&VolumeId>> = BTreeMap::new();
+    for volume in volumes.iter().filter(|volume| !volume.is_leaving()) {
+        let Some(named) = Named::by(&volume.tags) else {
+            continue;
+        };
+        let Some(Ok(Membership { member, .. })) = named.member.map(Membership::parse) else {
+            continue;
+        };
+        let Some(etcd_cluster) = named.etcd_cluster() else {
+            continue;
+        };
+        claims
+            .entry(Lineage {
+                etcd_cluster,
+                member,
+            })
+            .or_default()
+            .push(&volume.id);
+    }
+    claims
+        .into_values()
+        .filter(|volumes| volumes.len() == 1)
+        .flatten()
+        .collect()
+}

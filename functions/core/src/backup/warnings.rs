@@ -1,0 +1,185 @@
+//! The words of a plan's warnings.
+
+use crate::contract::advice::Text;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId};
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::{printable, tags};
+use crate::model::inventory::account::Inventory;
+use crate::model::inventory::former::waiting;
+use crate::model::inventory::member::{MemberState, ReplacedVolume};
+use crate::model::inventory::new_snapshot::Prepared;
+use crate::model::inventory::state::EtcdClusterState;
+use crate::model::inventory::uncounted::Existing;
+use crate::model::point::ailment::Ailment;
+use crate::model::snapshot::provenance::Doubtful;
+use crate::model::snapshot::{OurSnapshot, SnapshotState};
+use crate::text;
+
+/// How many doubtful snapshots get a warning each.
+const MOST_DOUBTFUL: usize = 10;
+
+/// The warnings that do not depend on what the run does: about snapshots, then about the volumes'
+/// tags, then about unfinished recoveries and restores.
+pub(super) fn about_inventory(inventory: &Inventory<'_>, scope: &Scope) -> Vec<Warning> {
+    let mut warnings = waiting(&inventory.doubts.former, |etcd_cluster| {
+        scope.contains(etcd_cluster)
+    });
+    warnings.extend(doubtful_snapshots(&inventory.doubts.in_scope));
+    for snapshot in &inventory.ours {
+        if snapshot.state == SnapshotState::Error {
+            warnings.push(failed_snapshot(snapshot));
+        }
+    }
+    warnings.extend_from_slice(&inventory.discovery.warnings);
+    for (etcd_cluster, recovery) in &inventory.recoveries {
+        warnings.push(recovery.warning(etcd_cluster));
+    }
+    for restore in &inventory.restores {
+        if restore.is_by_hand(&inventory.recoveries) {
+            warnings.push(restore.warning(inventory.volumes, &inventory.ours));
+        }
+    }
+    warnings
+}
+
+fn doubtful_snapshots(doubtful: &[Doubtful]) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for snapshot in doubtful.iter().take(MOST_DOUBTFUL) {
+        let message = text![
+            "{snapshot}. CloudTrail shows who made or changed it: look for CreateSnapshot, \
+             CreateTags and DeleteTags"
+        ];
+        warnings.push(Warning {
+            message,
+            ..snapshot.warning()
+        });
+    }
+    if doubtful.len() > MOST_DOUBTFUL {
+        let more = doubtful.len() - MOST_DOUBTFUL;
+        let message = format!("there are more doubtful snapshots: {more}");
+        warnings.push(Warning::new(WarningType::SnapshotDoubtful, message));
+    }
+    warnings
+}
+
+fn failed_snapshot(snapshot: &OurSnapshot) -> Warning {
+    let OurSnapshot {
+        id,
+        lineage,
+        slot,
+        state_message,
+        ..
+    } = snapshot;
+    let why = printable::sentence(state_message.as_deref().unwrap_or("EC2 does not say why"));
+    let message = format!(
+        "snapshot {id} ({lineage}, {slot}) failed: {why}. It counts towards EC2's limit on \
+         concurrent snapshots of a volume: if EC2 refuses new ones, delete it"
+    );
+    lineage.warning(WarningType::SnapshotFailed, message)
+}
+
+/// Warnings about named clusters for which nothing was found.
+pub(super) fn not_found(
+    found: &[EtcdClusterState<'_>],
+    existing: &Existing,
+    scope: &Scope,
+) -> Vec<Warning> {
+    let found = found.iter().map(|state| &state.etcd_cluster).collect();
+    let mut warnings = Vec::new();
+    for missing in scope.missing(&found) {
+        let (what, tag) = match &missing.etcd_cluster {
+            Some(_) => (
+                "volumes of an etcd cluster",
+                format!("{}<name>", tags::ETCD_PREFIX),
+            ),
+            None => ("etcd volumes of a cluster", tags::CLUSTER.to_owned()),
+        };
+        let message =
+            text!["there are no {what} {missing}. Give the name that the tag `{tag}` has"];
+        let message = message.and(existing.alike(&missing));
+        warnings.push(missing.warning(WarningType::NotFound, message));
+    }
+    warnings
+}
+
+pub(super) fn nothing_to_back_up() -> Warning {
+    let message = format!(
+        "no volume has both the tag `{}` and a tag `{}<name>`: there is nothing to back up",
+        tags::CLUSTER,
+        tags::ETCD_PREFIX
+    );
+    Warning::new(WarningType::NotFound, message)
+}
+
+pub(super) fn paused_by_doubtful_snapshots(etcd_cluster: &EtcdClusterId) -> Warning {
+    let message = format!(
+        "{etcd_cluster}: nothing is pruned, because snapshots that do not count may be backups of \
+         this etcd cluster. Undo the changes that the warnings name. If a migration stopped \
+         half-way, repeat it. Delete a snapshot only if you know that it is no backup of yours"
+    );
+    etcd_cluster.warning(WarningType::PruningPaused, message)
+}
+
+/// A warning if the member has another volume than in the newest point that counts, or one without
+/// its data.
+pub(super) fn replaced_volume(
+    state: &EtcdClusterState<'_>,
+    member: &MemberState<'_>,
+) -> Option<Warning> {
+    let ReplacedVolume {
+        volume: before,
+        point,
+    } = member.replaced.as_ref()?;
+    let present = &member.volume?.id;
+    let lineage = Lineage {
+        etcd_cluster: state.etcd_cluster.clone(),
+        member: member.member.clone()?,
+    };
+    let mut message = Text::from(format!(
+        "{lineage}: volume {before} was replaced by {present}. kops makes a blank volume when it \
+         finds none, so check that the new one has etcd's data. The recovery point {point} is \
+         kept for 30 days"
+    ));
+    if let Some(lost) = &state.lost
+        && lost.members.contains(&lineage.member)
+    {
+        let advice = lost.advice(Some(&state.etcd_cluster.cluster));
+        message.push(text![". If its data is lost, ", advice]);
+    }
+    Some(lineage.warning(WarningType::VolumeReplaced, message))
+}
+
+pub(super) fn stalled(lineage: &Lineage, ailment: Ailment) -> Warning {
+    let message = format!("{lineage}: {ailment}. `etcd-backup status --verbose` says what to do");
+    lineage.warning(WarningType::MemberStalled, message)
+}
+
+/// The run was asked to pin its point, but another run has taken this snapshot.
+pub(super) fn not_pinned(lineage: &Lineage, snapshot: &SnapshotId) -> Warning {
+    let message = format!(
+        "snapshot {snapshot} of this slot already existed and is not pinned. To pin it, add the \
+         tag `{}`",
+        tags::KEEP
+    );
+    lineage.warning(WarningType::SnapshotNotPinned, message)
+}
+
+/// Warnings about the volume's labels that do not fit on the snapshot.
+pub(super) fn labels_left_out(prepared: &Prepared) -> Vec<Warning> {
+    let lineage = &prepared.snapshot.lineage;
+    let mut warnings = Vec::new();
+    for (labels, what) in [
+        (&prepared.left_out, "not copied to the snapshot"),
+        (&prepared.lost, "not copied back by a restore"),
+    ] {
+        if !labels.is_empty() {
+            let labels = printable::list(labels);
+            let message = format!(
+                "{lineage}: there are too many tags. These custom tags are {what}: {labels}"
+            );
+            warnings.push(lineage.warning(WarningType::LabelsLeftOut, message));
+        }
+    }
+    warnings
+}

@@ -1,0 +1,134 @@
+//! What the viewer has to confirm before a button changes something.
+
+use serde_json::Value;
+
+use super::functions::Function;
+use super::words::list;
+use crate::contract::restore::{Event, Mode};
+
+/// What `verify` will do with a recovery point.
+pub(crate) const READ: &str = "Reads the snapshots of this point and stores the result in the \
+                               tags of each. No volume is touched.";
+
+/// Describes what happens if the viewer sends this event to the same function again. `None` if that
+/// changes nothing.
+pub(crate) fn again(called: Function, event: &Value) -> Option<String> {
+    if called == Function::Verify {
+        return Some(READ.to_owned());
+    }
+    let event: Event = serde_json::from_value(event.clone()).ok()?;
+    let what = match event.mode {
+        Some(Mode::Apply) => match later_stage(&event) {
+            Some(volumes) => joined(&volumes, &event),
+            None => applied(&event),
+        },
+        Some(Mode::Undo) => undone(&event),
+        _ => return None,
+    };
+    Some(format!(
+        "{what} What has been done already is not repeated."
+    ))
+}
+
+/// The volumes of the stage that the event is for, unless that is the first one. The event only
+/// names their members.
+fn later_stage(event: &Event) -> Option<String> {
+    let stage = usize::try_from(event.stage?).ok()?;
+    if stage <= 1 {
+        return None;
+    }
+    let members = event.stages.as_ref()?.get(stage - 1)?;
+    Some(list(
+        members
+            .iter()
+            .map(|member| format!("{member}'s new volume")),
+    ))
+}
+
+/// What an apply will do, with its volumes.
+pub(crate) fn applied(apply: &Event) -> String {
+    let made = list(apply.snapshots.iter().flatten().map(|(member, _)| member));
+    let etcd_cluster = etcd_cluster(apply);
+    if apply.cut_over == Some(false) {
+        return format!(
+            "This makes new volumes for {made} of {etcd_cluster}, and retires no volume. No \
+             member uses them. Delete them by hand when you are done."
+        );
+    }
+    let retired = match apply.retire.as_deref() {
+        None | Some([]) => "no volume".to_owned(),
+        Some(volumes) => list(volumes),
+    };
+    format!(
+        "This makes new volumes for {made} of {etcd_cluster}, and retires {retired}. Nothing is \
+         deleted, and it can be undone."
+    )
+}
+
+/// What the next stage will do. `waiting`: its volumes.
+pub(crate) fn joined(waiting: &str, then: &Event) -> String {
+    format!(
+        "{} also gets {waiting}. Only do this when the members of the first stage are healthy.",
+        etcd_cluster(then)
+    )
+}
+
+/// What an undo will do, with its volumes.
+pub(crate) fn undone(undo: &Event) -> String {
+    let new = list(undo.volumes.iter().flatten().map(|(_, volume)| volume));
+    let given_back = match undo.old_volumes.as_deref() {
+        None | Some([]) => "gives no old volume back".to_owned(),
+        Some(old) => format!("gives {} all tags back", list(old)),
+    };
+    format!(
+        "This retires {new}, and {given_back}. What etcd has written since the restore is lost. \
+         The control-plane nodes must be down."
+    )
+}
+
+fn etcd_cluster(event: &Event) -> String {
+    match (&event.etcd_cluster, &event.cluster) {
+        (Some(etcd_cluster), Some(cluster)) => format!("etcd {etcd_cluster} ({cluster})"),
+        // A restore of a single snapshot: its tags say it.
+        _ => "the snapshot's etcd".to_owned(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_event_that_is_sent_again_says_what_happens_to_which_volumes() {
+        let apply = json!({"mode": "apply", "cluster": "k8s.example.com", "etcd_cluster": "main", "retire": ["vol-1", "vol-2"],
+            "snapshots": {"a": "snap-1", "b": "snap-2", "c": "snap-3"}, "stages": [["a", "b"], ["c"]]});
+        let mut then = apply.clone();
+        then["stage"] = json!(2);
+        let undo = json!({"mode": "undo", "volumes": {"a": "vol-3"}, "old_volumes": ["vol-1"]});
+        for (event, what) in [
+            (
+                &apply,
+                "This makes new volumes for a, b and c of etcd main (k8s.example.com), and \
+                 retires vol-1 and vol-2.",
+            ),
+            (
+                &then,
+                "etcd main (k8s.example.com) also gets c's new volume.",
+            ),
+            (&undo, "This retires vol-3, and gives vol-1 all tags back."),
+        ] {
+            let told = again(Function::Restore, event).expect("a confirmation");
+            assert!(
+                told.starts_with(what) && told.ends_with("is not repeated."),
+                "{told}"
+            );
+        }
+        assert_eq!(
+            again(Function::Verify, &json!({"recovery_point": "latest"})).as_deref(),
+            Some(READ)
+        );
+        assert_eq!(again(Function::Plan, &json!({"mode": "plan"})), None);
+    }
+}

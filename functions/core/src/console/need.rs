@@ -1,0 +1,83 @@
+//! Says what an etcd cluster needs.
+
+use maud::{Markup, html};
+
+use super::mark::Mark;
+use super::words::{list, prose};
+use crate::status::{Health, Need};
+
+/// Two or three words, with a shape.
+pub(crate) fn in_words(need: Need) -> Markup {
+    let (shape, tone) = match need {
+        Need::FinishRestore => (Mark::Pending, "bad"),
+        Need::Restore | Need::Outage => (Mark::Corrupt, "bad"),
+        Need::Rejoin | Need::Enlarge | Need::Impaired | Need::Repair => (Mark::Partial, "bad"),
+        Need::Mend | Need::Backup | Need::Migrate | Need::Compare | Need::Recount => {
+            (Mark::Doubtful, "warn")
+        }
+        Need::Verify => (Mark::Unread, "wait"),
+        Need::Nothing => (Mark::Sound, "good"),
+        Need::Deleted => (Mark::Flawed, "plain"),
+    };
+    html! {
+        span class={ "state " (tone) } {
+            svg class="mark" viewBox="0 0 16 16" aria-hidden="true" { (shape.drawn()) }
+            span { (need.in_words()) }
+        }
+    }
+}
+
+/// One or two sentences that say what to do.
+pub(crate) fn advice(health: &Health) -> Markup {
+    match health.need {
+        Need::FinishRestore if let Some(recovery) = &health.recovery => {
+            html! { (prose(&recovery.advice())) "." }
+        }
+        Need::FinishRestore => {
+            let waiting = list(
+                health
+                    .restores
+                    .iter()
+                    .flat_map(|restore| restore.waiting.keys()),
+            );
+            html! {
+                @if waiting.is_empty() { "An undo is not finished. Open this etcd cluster to continue it." }
+                @else { "The volumes of " (waiting) " wait. Open this etcd cluster to continue or undo the restore." }
+            }
+        }
+        Need::Restore | Need::Rejoin => html! {
+            @if let Some(lost) = &health.lost {
+                "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(&lost.advice(Some(&health.etcd_cluster.cluster)))) "."
+            }
+        },
+        Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => html! {
+            @for step in &health.against_troubles { (prose(step)) ". " }
+        },
+        Need::Mend => {
+            let wrong = health
+                .members
+                .iter()
+                .find_map(|member| member.wrong.as_deref())
+                .unwrap_or_default();
+            prose(wrong)
+        }
+        Need::Backup => {
+            html! { "Look at the alarms, and at the last errors of " code { "backup" } " on this dashboard." }
+        }
+        Need::Verify => {
+            let sound = if health.verified.is_some() {
+                "The newest sound point is more than a day old"
+            } else {
+                "No point was found sound yet"
+            };
+            html! { (sound) ". Open the newest point, and have it read." }
+        }
+        Need::Migrate | Need::Compare | Need::Recount => {
+            prose(health.explanation.as_deref().unwrap_or_default())
+        }
+        Need::Nothing => html! { "Nothing to do." },
+        Need::Deleted => {
+            html! { "If the cluster was deleted on purpose, delete its snapshots by hand." }
+        }
+    }
+}

@@ -1,0 +1,36 @@
+//! The lists of warnings and of doubtful snapshots, which several views have.
+
+use maud::{Markup, html};
+
+use super::words::{at, count, prose};
+use crate::contract::warning::Warning;
+use crate::status::DoubtfulSnapshot;
+
+/// The most warnings that are shown.
+const MOST_WARNINGS: usize = 10;
+
+pub(crate) fn warnings(warnings: &[Warning]) -> Markup {
+    html! {
+        @if !warnings.is_empty() {
+            h3 { "Warnings" }
+            ul class="notes" { @for warning in warnings.iter().take(MOST_WARNINGS) { li { (prose(&warning.message)) } } }
+            @if warnings.len() > MOST_WARNINGS {
+                p class="soft" {
+                    (count(warnings.len() - MOST_WARNINGS, "more warning")) ". To see them all, send " code { "{}" }
+                    " to the function " code { "plan" } "."
+                }
+            }
+        }
+    }
+}
+
+/// Snapshots, each with the reason why it does not count.
+pub(super) fn doubtful_snapshots(doubtful: &[&DoubtfulSnapshot]) -> Markup {
+    html! {
+        ul class="notes" {
+            @for snapshot in doubtful {
+                li { span class="id" { (snapshot.snapshot) } ", of " (at(snapshot.started)) ": " (prose(&snapshot.why)) }
+            }
+        }
+    }
+}

@@ -1,0 +1,140 @@
+//! Sorts the volumes and snapshots of an account by etcd cluster.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::discovery::{Discovery, discover};
+use super::doubts::Doubts;
+use super::missed::is_recent;
+use super::own_and_doubtful::OwnAndDoubtful;
+use super::state::{EtcdClusterState, Evidence, Surroundings};
+use super::uncounted::Existing;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::group;
+use crate::model::recovery::history::{self, Unfinished};
+use crate::model::recovery::record::Record;
+use crate::model::restores::under_way::{UnderWay, under_way};
+use crate::model::snapshot::OurSnapshot;
+use crate::model::snapshot::marks::Named;
+
+/// What an account has of the etcd clusters of a scope.
+#[derive(Debug)]
+pub(crate) struct Inventory<'a> {
+    /// The volumes of all etcd clusters, also of those outside the scope.
+    pub volumes: &'a [Volume],
+    /// The members that the volumes' tags name.
+    pub discovery: Discovery<'a>,
+    /// The snapshots that count.
+    pub ours: Vec<OurSnapshot>,
+    pub doubts: Doubts,
+    /// The snapshots that do not count, if somebody may miss their etcd cluster. Also the names of
+    /// all etcd clusters that have a snapshot or a volume.
+    pub existing: Existing,
+    /// The unfinished recoveries.
+    pub recoveries: BTreeMap<EtcdClusterId, Unfinished>,
+    /// The unfinished restores, also those that are part of a recovery.
+    pub restores: Vec<UnderWay>,
+    /// The records of all recoveries.
+    records: Vec<Record>,
+    scope: &'a Scope,
+    now: Timestamp,
+}
+
+impl<'a> Inventory<'a> {
+    pub(crate) fn of(
+        volumes: &'a [Volume],
+        snapshots: OwnAndDoubtful,
+        scope: &'a Scope,
+        now: Timestamp,
+    ) -> Self {
+        let discovery = discover(volumes, scope);
+
+        let mut existing = Existing::of(&snapshots);
+        let with_volumes = volumes
+            .iter()
+            .filter_map(|volume| Named::by(&volume.tags)?.etcd_cluster());
+        existing.names.extend(with_volumes);
+        existing.uncounted.retain(|etcd_cluster, uncounted| {
+            // If others of its cluster have volumes, nobody misses an etcd cluster that was removed
+            // long ago.
+            let has_recent = uncounted
+                .newest
+                .is_some_and(|newest| is_recent(newest, now));
+            scope.contains(etcd_cluster)
+                && (has_recent || !discovery.has_volumes_of(&etcd_cluster.cluster))
+        });
+
+        let OwnAndDoubtful {
+            mut ours,
+            doubtful,
+            recoveries: records,
+            ..
+        } = snapshots;
+        // First the doubts: our snapshots outside the scope show which doubtful ones are outside
+        // it too.
+        let doubts = Doubts::sort(doubtful, &ours, scope);
+        ours.retain(|snapshot| scope.contains(&snapshot.lineage.etcd_cluster));
+
+        let mut recoveries = history::unfinished(&records, volumes);
+        recoveries.retain(|etcd_cluster, _| scope.contains(etcd_cluster));
+        let mut restores = under_way(volumes);
+        restores.retain(|restore| scope.contains(&restore.etcd_cluster));
+
+        Self {
+            volumes,
+            discovery,
+            ours,
+            doubts,
+            existing,
+            recoveries,
+            restores,
+            records,
+            scope,
+            now,
+        }
+    }
+
+    /// The state at this slot of each etcd cluster that has volumes or snapshots, in the order of
+    /// their names. It uses up the inventory, so that no snapshot is copied.
+    pub(crate) fn into_states(mut self, slot: Slot) -> Vec<EtcdClusterState<'a>> {
+        let mut points = group(self.ours);
+        let mut restores: BTreeMap<EtcdClusterId, Vec<UnderWay>> = BTreeMap::new();
+        for restore in self.restores {
+            let etcd_cluster = restore.etcd_cluster.clone();
+            restores.entry(etcd_cluster).or_default().push(restore);
+        }
+        let etcd_clusters: BTreeSet<EtcdClusterId> = self
+            .discovery
+            .etcd_clusters
+            .keys()
+            .chain(points.keys())
+            .chain(self.existing.uncounted.keys())
+            .cloned()
+            .collect();
+        let surroundings = Surroundings {
+            volumes: self.volumes,
+            records: &self.records,
+            scope: self.scope,
+            slot,
+            now: self.now,
+        };
+
+        let mut states = Vec::new();
+        for etcd_cluster in etcd_clusters {
+            let evidence = Evidence {
+                found: self.discovery.etcd_clusters.remove(&etcd_cluster),
+                points: points.remove(&etcd_cluster).unwrap_or_default(),
+                uncounted: self.existing.uncounted.remove(&etcd_cluster),
+                restores: restores.remove(&etcd_cluster).unwrap_or_default(),
+                recovery: self.recoveries.remove(&etcd_cluster),
+                is_touched: self.doubts.is_touched(&etcd_cluster),
+            };
+            states.push(EtcdClusterState::of(etcd_cluster, evidence, &surroundings));
+        }
+        states
+    }
+}

@@ -1,0 +1,366 @@
+//! Finds each member's volume by its tags, and problems with these tags.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::problem::MemberProblem;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member};
+use crate::model::ec2::printable;
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::tags::{self, Membership};
+use crate::model::ec2::volume::Volume;
+use crate::text;
+
+/// What the tags of all volumes say.
+#[derive(Debug, Default)]
+pub(crate) struct Discovery<'a> {
+    pub etcd_clusters: BTreeMap<EtcdClusterId, FoundEtcdCluster<'a>>,
+    /// About tags that are unclear.
+    pub warnings: Vec<Warning>,
+}
+
+impl Discovery<'_> {
+    /// Whether any etcd cluster of this cluster has volumes.
+    pub(super) fn has_volumes_of(&self, cluster: &Cluster) -> bool {
+        self.etcd_clusters
+            .keys()
+            .any(|etcd_cluster| etcd_cluster.cluster == *cluster)
+    }
+}
+
+/// An etcd cluster's volumes.
+#[derive(Debug)]
+pub(crate) struct FoundEtcdCluster<'a> {
+    pub members: Vec<FoundMember<'a>>,
+    pub oldest_volume: Option<Timestamp>,
+}
+
+/// One member of an etcd cluster, with its volume. If several volumes claim it, each has an entry.
+#[derive(Debug)]
+pub(crate) struct FoundMember<'a> {
+    /// `None` if the volume's tag cannot be read.
+    pub member: Option<Member>,
+    /// The volume that the answer names.
+    pub volume: Option<&'a Volume>,
+    /// Whether to snapshot the volume, even if there is a problem.
+    take_snapshot: bool,
+    pub problem: Option<MemberProblem>,
+}
+
+/// A member, and a volume of its that can be snapshotted.
+#[derive(Debug)]
+pub(crate) struct MemberVolume<'a> {
+    pub member: Member,
+    pub volume: &'a Volume,
+}
+
+impl<'a> FoundMember<'a> {
+    pub(super) fn without_volume(member: &Member, problem: MemberProblem) -> Self {
+        Self {
+            member: Some(member.clone()),
+            volume: None,
+            take_snapshot: false,
+            problem: Some(problem),
+        }
+    }
+
+    /// What to take a snapshot of, if anything.
+    pub(crate) fn to_snapshot(&self) -> Option<MemberVolume<'a>> {
+        if !self.take_snapshot {
+            return None;
+        }
+        Some(MemberVolume {
+            member: self.member.clone()?,
+            volume: self.volume?,
+        })
+    }
+}
+
+/// Reads the volumes' tags.
+pub(crate) fn discover<'a>(volumes: &'a [Volume], scope: &Scope) -> Discovery<'a> {
+    let mut warnings = Vec::new();
+    let mut claims: BTreeMap<EtcdClusterId, Vec<Claim<'a>>> = BTreeMap::new();
+    let mut put_aside = Vec::new();
+    for volume in volumes {
+        for claim in claims_of(volume, scope, &mut warnings) {
+            if claim.lacks_cluster() && !volume.is_attached() {
+                put_aside.push(claim);
+            } else {
+                claims
+                    .entry(claim.etcd_cluster.clone())
+                    .or_default()
+                    .push(claim);
+            }
+        }
+    }
+
+    // Perhaps somebody has put such a volume aside. It counts only if the other volumes miss it, so
+    // those come first.
+    for claim in put_aside {
+        if let Some(others) = claims.get_mut(&claim.etcd_cluster)
+            && claim.is_missed_by(others)
+        {
+            others.push(claim);
+        } else if let Some(problem) = &claim.problem {
+            let etcd_cluster = &claim.etcd_cluster;
+            let message = text!["{etcd_cluster}: ", problem.message()];
+            warnings.push(etcd_cluster.warning(WarningType::VolumeTagsUnclear, message));
+        }
+    }
+
+    let mut etcd_clusters = BTreeMap::new();
+    for (etcd_cluster, claims) in claims {
+        let found = find_members(&etcd_cluster, &claims, &mut warnings);
+        etcd_clusters.insert(etcd_cluster, found);
+    }
+    Discovery {
+        etcd_clusters,
+        warnings,
+    }
+}
+
+/// A volume's etcd tag.
+struct Claim<'a> {
+    etcd_cluster: EtcdClusterId,
+    volume: &'a Volume,
+    /// `None` if the tag's value cannot be read.
+    membership: Option<Membership>,
+    problem: Option<MemberProblem>,
+}
+
+impl<'a> Claim<'a> {
+    fn read(etcd_cluster: EtcdClusterId, volume: &'a Volume, name: &str, value: &str) -> Self {
+        let membership = Membership::parse(value);
+        let problem = if !volume.tags.contains_key(tags::CLUSTER) {
+            Some(lacks_cluster(volume))
+        } else if tags::etcd_tags(&volume.tags).count() > 1 {
+            Some(several_etcd_tags(volume))
+        } else if let Err(why) = &membership {
+            Some(MemberProblem::Unreadable {
+                volume: volume.id.clone(),
+                key: format!("{}{name}", tags::ETCD_PREFIX),
+                why: why.to_string(),
+            })
+        } else {
+            None
+        };
+        Self {
+            etcd_cluster,
+            volume,
+            membership: membership.ok(),
+            problem,
+        }
+    }
+
+    fn lacks_cluster(&self) -> bool {
+        matches!(self.problem, Some(MemberProblem::LacksCluster { .. }))
+    }
+
+    fn is_of(&self, member: &Member) -> bool {
+        self.membership
+            .as_ref()
+            .is_some_and(|membership| membership.member == *member)
+    }
+
+    /// Whether the other volumes' tags list this volume's member, and none of these volumes is that
+    /// member's.
+    fn is_missed_by(&self, others: &[Self]) -> bool {
+        let Some(Membership { member, .. }) = &self.membership else {
+            return false;
+        };
+        let is_listed = others
+            .iter()
+            .filter_map(|other| other.membership.as_ref())
+            .any(|other| other.members.contains(member));
+        is_listed && !others.iter().any(|other| other.is_of(member))
+    }
+}
+
+/// The volume's claims within the scope. It warns of a tag that names no valid etcd cluster.
+fn claims_of<'a>(volume: &'a Volume, scope: &Scope, warnings: &mut Vec<Warning>) -> Vec<Claim<'a>> {
+    let tagged = volume.tags.get(tags::CLUSTER).map(String::as_str);
+    let Some(cluster) = tagged.or_else(|| owner(volume)) else {
+        return Vec::new();
+    };
+    let mut claims = Vec::new();
+    for (name, value) in tags::etcd_tags(&volume.tags) {
+        match (Cluster::parse(cluster), EtcdCluster::parse(name)) {
+            (Ok(cluster), Ok(parsed_name)) => {
+                let etcd_cluster = EtcdClusterId {
+                    cluster,
+                    name: parsed_name,
+                };
+                if scope.contains(&etcd_cluster) {
+                    claims.push(Claim::read(etcd_cluster, volume, name, value));
+                }
+            }
+            (Err(why), _) | (_, Err(why)) => {
+                let message = format!("volume {} is ignored: {why}", volume.id);
+                warnings.push(Warning::new(WarningType::VolumeTagsUnclear, message));
+            }
+        }
+    }
+    claims
+}
+
+/// The cluster for which etcd-manager finds the volume, in case kops' older tag is missing.
+fn owner(volume: &Volume) -> Option<&str> {
+    volume
+        .tags
+        .iter()
+        .filter(|(_, value)| *value == tags::OWNED)
+        .find_map(|(key, _)| key.strip_prefix(tags::OWNED_PREFIX))
+}
+
+/// The members that the claims of one etcd cluster list, each with its volumes. Volumes whose tag
+/// cannot be read come last.
+fn find_members<'a>(
+    etcd_cluster: &EtcdClusterId,
+    claims: &[Claim<'a>],
+    warnings: &mut Vec<Warning>,
+) -> FoundEtcdCluster<'a> {
+    // A volume that is being deleted still has its tags. It is no rival of the volume that replaces
+    // it.
+    let has_live_volume = claims.iter().any(|claim| !claim.volume.is_leaving());
+    let deciding: Vec<&Claim<'a>> = claims
+        .iter()
+        .filter(|claim| !has_live_volume || !claim.volume.is_leaving())
+        .collect();
+
+    let mut members = Vec::new();
+    for member in expected_members(etcd_cluster, &deciding, warnings) {
+        members.extend(volumes_of_member(member, claims));
+    }
+    for claim in deciding {
+        if claim.membership.is_none() {
+            members.push(FoundMember {
+                member: None,
+                volume: Some(claim.volume),
+                take_snapshot: false,
+                problem: claim.problem.clone(),
+            });
+        }
+    }
+    FoundEtcdCluster {
+        members,
+        oldest_volume: claims.iter().map(|claim| claim.volume.created).min(),
+    }
+}
+
+/// Every member that any of the claims lists. It warns if their lists differ.
+fn expected_members<'c>(
+    etcd_cluster: &EtcdClusterId,
+    claims: &[&'c Claim<'_>],
+    warnings: &mut Vec<Warning>,
+) -> BTreeSet<&'c Member> {
+    let lists: BTreeSet<&'c BTreeSet<Member>> = claims
+        .iter()
+        .filter_map(|&claim| Some(&claim.membership.as_ref()?.members))
+        .collect();
+    if lists.len() > 1 {
+        let lists: Vec<String> = lists.iter().map(|list| names(list)).collect();
+        let message = format!(
+            "{etcd_cluster}: the volumes' tags list different members ({}). The backup expects \
+             every member that any of them lists",
+            lists.join(" / ")
+        );
+        warnings.push(etcd_cluster.warning(WarningType::VolumeTagsUnclear, message));
+    }
+    lists.into_iter().flatten().collect()
+}
+
+/// If several volumes claim one member, each of them is snapshotted. Their tags do not show which
+/// one has the member's etcd, nor which one the next boot uses, and the masters may change the
+/// tags.
+fn volumes_of_member<'a>(member: &Member, claims: &[Claim<'a>]) -> Vec<FoundMember<'a>> {
+    let (leaving, live): (Vec<&Claim<'a>>, Vec<&Claim<'a>>) = claims
+        .iter()
+        .filter(|claim| claim.is_of(member))
+        .partition(|claim| claim.volume.is_leaving());
+    if live.is_empty() {
+        let Some(claim) = leaving.first() else {
+            return vec![FoundMember::without_volume(member, MemberProblem::NoVolume)];
+        };
+        return vec![FoundMember {
+            member: Some(member.clone()),
+            volume: Some(claim.volume),
+            take_snapshot: false,
+            problem: Some(not_ready(claim.volume)),
+        }];
+    }
+
+    let shared = shared_lineage(&live);
+    let mut found = Vec::new();
+    for claim in live {
+        let is_ready = claim.volume.state.can_be_snapshotted();
+        let mut problem = shared.clone().or_else(|| claim.problem.clone());
+        if problem.is_none() && !is_ready {
+            problem = Some(not_ready(claim.volume));
+        }
+        found.push(FoundMember {
+            member: Some(member.clone()),
+            volume: Some(claim.volume),
+            take_snapshot: is_ready && !claim.lacks_cluster(),
+            problem,
+        });
+    }
+    found
+}
+
+fn lacks_cluster(volume: &Volume) -> MemberProblem {
+    // The error has the name in a command, so it must be whole and harmless.
+    let cluster = match owner(volume).map(Cluster::parse) {
+        Some(Ok(cluster)) => cluster.to_string(),
+        Some(Err(_)) | None => "<cluster>".to_owned(),
+    };
+    MemberProblem::LacksCluster {
+        volume: volume.id.clone(),
+        cluster,
+    }
+}
+
+fn several_etcd_tags(volume: &Volume) -> MemberProblem {
+    let keys: Vec<String> = tags::etcd_tags(&volume.tags)
+        .map(|(name, _)| format!("{}{}", tags::ETCD_PREFIX, printable::value(name)))
+        .collect();
+    MemberProblem::SeveralEtcdTags {
+        volume: volume.id.clone(),
+        keys: keys.join(", "),
+    }
+}
+
+/// The problem, if there are several claims of one member.
+fn shared_lineage(claims: &[&Claim<'_>]) -> Option<MemberProblem> {
+    if claims.len() < 2 {
+        return None;
+    }
+    let volumes: Vec<String> = claims
+        .iter()
+        .map(|claim| with_instance(claim.volume))
+        .collect();
+    Some(MemberProblem::SharedLineage {
+        volumes: printable::list(&volumes),
+    })
+}
+
+/// The volume, and the instance that uses it.
+fn with_instance(volume: &Volume) -> String {
+    match volume.attached_to.first() {
+        Some(instance) => format!("{} (attached to {instance})", volume.id),
+        None => volume.id.to_string(),
+    }
+}
+
+fn not_ready(volume: &Volume) -> MemberProblem {
+    MemberProblem::NotReady {
+        volume: volume.id.clone(),
+        state: volume.state,
+    }
+}
+
+fn names(members: &BTreeSet<Member>) -> String {
+    let names: Vec<String> = members.iter().map(ToString::to_string).collect();
+    names.join(", ")
+}

@@ -1,0 +1,38 @@
+//! What EC2 lists of an account's etcd clusters.
+
+use std::collections::BTreeSet;
+
+use super::own_and_doubtful::OwnAndDoubtful;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::status_checks::StatusChecks;
+use crate::model::ec2::volume::Volume;
+
+/// What EC2 listed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Listing {
+    /// Volumes that have an etcd tag.
+    pub volumes: Vec<Volume>,
+    /// This account's snapshots with the tag `etcd-backup/recovery-point`, or with a description of
+    /// this tool.
+    pub snapshots: OwnAndDoubtful,
+    /// Locked snapshots. Nobody can delete them before the lock expires.
+    pub locked: BTreeSet<SnapshotId>,
+    /// Why the locked snapshots could not be listed, if so.
+    pub locks_unknown: Option<String>,
+    /// Warnings about unreadable entries of EC2's lists.
+    pub unreadable: Vec<Warning>,
+    /// What EC2 finds impaired. Only `status` and the dashboard ask for that.
+    pub status_checks: StatusChecks,
+}
+
+impl Listing {
+    /// The warning that the locked snapshots could not be listed. If one snapshot of a point is
+    /// locked, the others must stay too.
+    pub(crate) fn locks_warning(&self) -> Option<Warning> {
+        let why = self.locks_unknown.as_ref()?;
+        let message =
+            format!("nothing is pruned, because the locked snapshots could not be listed: {why}");
+        Some(Warning::new(WarningType::PruningPaused, message))
+    }
+}

@@ -1,0 +1,145 @@
+//! The state of one member: what its volume's tags say, compared with the recovery points.
+
+use super::discovery::{FoundMember, MemberVolume};
+use super::problem::MemberProblem;
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::ailment::{Ailment, ailment};
+use crate::model::point::lost::{Lost, with_data};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::Record;
+use crate::model::restores::under_way::UnderWay;
+
+/// One member of an etcd cluster. If several volumes claim it, each has an entry.
+#[derive(Debug)]
+pub(crate) struct MemberState<'a> {
+    /// `None` if the volume's tag cannot be read.
+    pub member: Option<Member>,
+    pub volume: Option<&'a Volume>,
+    /// What a backup takes a snapshot of, even if there is a problem.
+    pub to_snapshot: Option<MemberVolume<'a>>,
+    /// Whether a recovery point has this member. If not, only a volume's tag names it.
+    pub is_known: bool,
+    /// What the recovery points show to be wrong with its etcd.
+    pub ailment: Option<Ailment>,
+    /// What is wrong with its volume or its tags.
+    pub problem: Option<MemberProblem>,
+    /// The volume that it had before, unless a restore explains the new one.
+    pub replaced: Option<ReplacedVolume>,
+}
+
+/// A volume that a member had before its present one.
+#[derive(Debug)]
+pub(crate) struct ReplacedVolume {
+    pub volume: VolumeId,
+    /// The recovery point that shows it.
+    pub point: Slot,
+}
+
+impl MemberState<'_> {
+    /// A member of a recovery point, whose etcd cluster has no volumes any more.
+    pub(super) fn gone(member: &Member) -> Self {
+        Self {
+            member: Some(member.clone()),
+            volume: None,
+            to_snapshot: None,
+            is_known: true,
+            ailment: None,
+            problem: Some(MemberProblem::VolumesGone),
+            replaced: None,
+        }
+    }
+}
+
+/// What is known of an etcd cluster beyond its volumes' tags.
+pub(super) struct MemberHistory<'a> {
+    /// Newest first.
+    pub points: &'a [RecoveryPoint],
+    pub restores: &'a [UnderWay],
+    /// The records of all recoveries.
+    pub records: &'a [Record],
+    pub lost: Option<&'a Lost>,
+}
+
+impl MemberHistory<'_> {
+    pub(super) fn state_of<'v>(&self, found: FoundMember<'v>) -> MemberState<'v> {
+        let mut state = MemberState {
+            to_snapshot: found.to_snapshot(),
+            member: found.member,
+            volume: found.volume,
+            is_known: false,
+            ailment: None,
+            problem: found.problem,
+            replaced: None,
+        };
+        let Some(member) = &state.member else {
+            return state;
+        };
+        state.is_known = self
+            .newest_that_counts()
+            .is_some_and(|point| point.expected().contains(member));
+        if state.problem == Some(MemberProblem::NoVolume)
+            && let Some(being_restored) = self.being_restored(member)
+        {
+            state.problem = Some(being_restored);
+        }
+        if let Some(volume) = state.volume {
+            state.ailment = ailment(self.points, member, &volume.id);
+            state.replaced = self.replaced_volume(member, volume);
+        }
+        state
+    }
+
+    fn newest_that_counts(&self) -> Option<&RecoveryPoint> {
+        self.points.iter().find(|point| point.counts())
+    }
+
+    /// A restore may be making the volume that a member lacks.
+    fn being_restored(&self, member: &Member) -> Option<MemberProblem> {
+        self.restores.iter().find_map(|restore| {
+            let (volume, _) = restore.waiting.get(member)?;
+            Some(MemberProblem::BeingRestored {
+                volume: volume.clone(),
+                restore: restore.id.clone(),
+            })
+        })
+    }
+
+    /// The member's volume in the newest point that counts, if that is another one. A member that
+    /// has lost its data is compared with the point that still has them.
+    fn replaced_volume(&self, member: &Member, volume: &Volume) -> Option<ReplacedVolume> {
+        let is_lost = self.lost.is_some_and(|lost| lost.members.contains(member));
+        let point = if is_lost {
+            with_data(self.points)?
+        } else if self.is_restored(member, volume) {
+            return None;
+        } else {
+            self.newest_that_counts()?
+        };
+        let before = &point.chosen().get(member)?.volume.id;
+        if *before == volume.id {
+            return None;
+        }
+        Some(ReplacedVolume {
+            volume: before.clone(),
+            point: point.slot,
+        })
+    }
+
+    /// Whether the member's volume was made from one of its own snapshots, or a recovery or its
+    /// undo gave it this volume.
+    fn is_restored(&self, member: &Member, volume: &Volume) -> bool {
+        let is_from_own_snapshot = self
+            .points
+            .iter()
+            .flat_map(|point| &point.snapshots)
+            .filter(|snapshot| snapshot.lineage.member == *member)
+            .any(|snapshot| volume.snapshot.as_ref() == Some(&snapshot.id));
+        is_from_own_snapshot
+            || self
+                .records
+                .iter()
+                .any(|record| record.has_given_back(&volume.id))
+    }
+}

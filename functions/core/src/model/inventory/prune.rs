@@ -1,0 +1,326 @@
+//! Decides what is deleted, and why the rest is kept.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use jiff::SignedDuration;
+
+use crate::model::ec2::ids::{Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
+use crate::model::point::retention::{KeepReason, judge};
+use crate::model::settings::BackupSettings;
+use crate::model::snapshot::SnapshotState;
+
+/// A partial point is deleted when it is this much older than the newest point that counts.
+const PARTIAL_GOES_AFTER: SignedDuration = SignedDuration::from_hours(24);
+
+/// Why a snapshot is deleted.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PruneReason {
+    /// No rule keeps its complete point.
+    NoRuleKeepsIt,
+    /// Its point has a better snapshot of the same member.
+    Surplus,
+    /// It failed, and there is a newer point that counts.
+    Failed,
+    /// Its point never became complete.
+    Partial,
+}
+
+impl fmt::Display for PruneReason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::NoRuleKeepsIt => "no rule keeps it",
+            Self::Surplus => "surplus: its recovery point has a set of snapshots with less skew",
+            Self::Failed => "the snapshot failed, and a newer recovery point is complete",
+            Self::Partial => {
+                "its recovery point never became complete, and is a day older than a complete one"
+            }
+        })
+    }
+}
+
+/// One snapshot to delete.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Deletion {
+    /// The snapshot.
+    pub snapshot: SnapshotId,
+    /// Its recovery point.
+    pub slot: Slot,
+    /// Its member.
+    pub member: Member,
+    /// Why it is deleted.
+    pub reason: PruneReason,
+}
+
+/// One recovery point, and why its remaining snapshots are kept.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlannedPoint {
+    /// The point's time.
+    pub slot: Slot,
+    /// How many good snapshots it has now.
+    pub snapshots: usize,
+    /// Why it is kept. Empty if it is deleted.
+    pub reasons: BTreeSet<KeepReason>,
+}
+
+/// The pruning of one etcd cluster.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct PrunePlan {
+    /// The snapshots to delete, oldest point first.
+    pub deletions: Vec<Deletion>,
+    /// How many due snapshots stay because of `MAX_PRUNE`, doubtful snapshots or unknown locks.
+    pub backlog: usize,
+    /// All points, newest first.
+    pub points: Vec<PlannedPoint>,
+    /// Why due snapshots cannot be deleted, if there is a reason.
+    pub stuck: Option<String>,
+}
+
+/// What prevents deletions.
+#[derive(Debug, Default)]
+pub(crate) struct Protections<'a> {
+    /// The reason to delete nothing at all.
+    pub paused: Option<KeepReason>,
+    /// The snapshots from which an unfinished restore has made volumes. Nothing of their points is
+    /// deleted.
+    pub restored_from: BTreeSet<&'a SnapshotId>,
+    /// The points that a recovery has used.
+    pub recovered: BTreeSet<Slot>,
+    /// Locked snapshots. Nothing of their points is deleted.
+    pub locked: BTreeSet<&'a SnapshotId>,
+}
+
+/// Plans the pruning of one etcd cluster's points, sorted newest first. `this_run` is the slot that
+/// the run works on.
+pub(crate) fn plan_prune(
+    points: &[RecoveryPoint],
+    this_run: Slot,
+    settings: &BackupSettings,
+    protections: &Protections<'_>,
+) -> PrunePlan {
+    let complete: Vec<&RecoveryPoint> = points
+        .iter()
+        .filter(|point| point.state() == PointState::Complete)
+        .collect();
+    let newest_complete = complete
+        .iter()
+        .find(|point| point.counts())
+        .map(|point| point.slot);
+    let judgements = judge(&complete, &settings.policy);
+
+    let mut plan = PrunePlan::default();
+    let mut judged = Vec::new();
+    for point in points {
+        let judgement = judgements
+            .iter()
+            .find(|judgement| judgement.slot == point.slot);
+        let mut reasons = match judgement {
+            Some(judgement) => judgement.reasons.clone(),
+            None => why_incomplete_stays(point, newest_complete)
+                .into_iter()
+                .collect(),
+        };
+        if point.slot == this_run {
+            reasons.insert(KeepReason::ThisRun);
+        }
+        if is_acceptance(point, points) {
+            reasons.insert(KeepReason::AcceptsMembers);
+        }
+        protections.add_reasons(point, &mut reasons);
+
+        let mut due = due_snapshots(point, &reasons, newest_complete);
+        if let Some(paused) = protections.paused
+            && !due.is_empty()
+        {
+            // Somebody may have caused this pause. It must not stay unnoticed, and the backlog has
+            // an alarm.
+            if matches!(
+                paused,
+                KeepReason::DoubtfulSnapshots | KeepReason::LocksUnknown
+            ) {
+                plan.backlog += due.len();
+            }
+            due.clear();
+            reasons.insert(paused);
+        }
+        if due.is_empty() && reasons.is_empty() {
+            reasons.insert(KeepReason::NotDeletable);
+        }
+        let good = point
+            .snapshots
+            .iter()
+            .filter(|snapshot| snapshot.state.is_good());
+        let point = PlannedPoint {
+            slot: point.slot,
+            snapshots: good.count(),
+            reasons,
+        };
+        judged.push(JudgedPoint { point, due });
+    }
+    plan.delete_oldest_first(&mut judged, settings.max_prune);
+    plan.points = judged.into_iter().map(|judged| judged.point).collect();
+    plan
+}
+
+/// A point, and what would be deleted of it without `MAX_PRUNE`.
+struct JudgedPoint {
+    point: PlannedPoint,
+    due: Vec<Deletion>,
+}
+
+impl PrunePlan {
+    /// Takes whole points, oldest first, up to `MAX_PRUNE`. It stops at the first one that does not
+    /// fit, so that older points are always deleted first.
+    fn delete_oldest_first(&mut self, newest_first: &mut [JudgedPoint], max_prune: usize) {
+        for JudgedPoint { point, due } in newest_first.iter_mut().rev() {
+            if due.is_empty() {
+                continue;
+            }
+            let has_stopped = self.backlog > 0;
+            if !has_stopped && self.deletions.len() + due.len() <= max_prune {
+                self.deletions.append(due);
+                continue;
+            }
+            if !has_stopped && self.deletions.is_empty() {
+                self.stuck = Some(format!(
+                    "the recovery point of {} alone has {} snapshots to delete, more than \
+                     MAX_PRUNE={max_prune}. Raise MAX_PRUNE",
+                    point.slot,
+                    due.len()
+                ));
+            }
+            self.backlog += due.len();
+            point.reasons.insert(KeepReason::MaxPrune);
+        }
+    }
+}
+
+impl Protections<'_> {
+    /// Adds what protects this point, whatever the policy says.
+    fn add_reasons(&self, point: &RecoveryPoint, reasons: &mut BTreeSet<KeepReason>) {
+        if point.is_pinned() {
+            reasons.insert(KeepReason::Pinned);
+        }
+        if self.recovered.contains(&point.slot) {
+            reasons.insert(KeepReason::Recovery);
+        }
+        for snapshot in &point.snapshots {
+            if self.restored_from.contains(&snapshot.id) {
+                reasons.insert(KeepReason::RestoreUnderWay);
+            }
+            if self.locked.contains(&snapshot.id) {
+                reasons.insert(KeepReason::Locked);
+            }
+        }
+    }
+}
+
+/// Whether this point proves that the etcd cluster became smaller on purpose. Without it, later
+/// points would count as [shrunk](RecoveryPoint::shrunk) for seven days.
+fn is_acceptance(point: &RecoveryPoint, points: &[RecoveryPoint]) -> bool {
+    let accepts = point
+        .snapshots
+        .iter()
+        .any(|snapshot| snapshot.accepts_members);
+    if !accepts || point.state() != PointState::Complete {
+        return false;
+    }
+    let members = point.expected().len();
+    points
+        .iter()
+        .filter(|other| other.slot < point.slot && point.slot.since(other.slot) < SHRUNK_FOR)
+        .any(|earlier| earlier.expected().len() > members)
+}
+
+fn why_incomplete_stays(
+    point: &RecoveryPoint,
+    newest_complete: Option<Slot>,
+) -> Option<KeepReason> {
+    if point.state() == PointState::Pending {
+        return Some(KeepReason::Pending);
+    }
+    match newest_complete {
+        None => Some(KeepReason::NoCompletePoint),
+        Some(newest) if newest.since(point.slot) < PARTIAL_GOES_AFTER => {
+            Some(KeepReason::RecentPartial)
+        }
+        Some(_) => None,
+    }
+}
+
+/// These reasons keep every snapshot of a point, also the surplus and the failed ones.
+const KEEP_EVERY_SNAPSHOT: [KeepReason; 6] = [
+    KeepReason::Pinned,
+    KeepReason::Locked,
+    KeepReason::ThisRun,
+    KeepReason::RestoreUnderWay,
+    KeepReason::Recovery,
+    KeepReason::AcceptsMembers,
+];
+
+/// The snapshots of one point to delete, never pending ones. `reasons` say why the point is kept.
+fn due_snapshots(
+    point: &RecoveryPoint,
+    reasons: &BTreeSet<KeepReason>,
+    newest_complete: Option<Slot>,
+) -> Vec<Deletion> {
+    if KEEP_EVERY_SNAPSHOT
+        .iter()
+        .any(|reason| reasons.contains(reason))
+    {
+        return Vec::new();
+    }
+    let is_kept = !reasons.is_empty();
+    let is_complete = point.state() == PointState::Complete;
+    let is_superseded = newest_complete.is_some_and(|newest| newest > point.slot);
+    let keeps_failed = is_kept && state_depends_on_failed_snapshots(point);
+    let is_settled = is_settled(point);
+    let chosen: BTreeSet<&SnapshotId> = point
+        .chosen()
+        .values()
+        .map(|snapshot| &snapshot.id)
+        .collect();
+
+    let mut due = Vec::new();
+    for snapshot in &point.snapshots {
+        let is_surplus = is_settled && !chosen.contains(&snapshot.id);
+        let reason = match snapshot.state {
+            SnapshotState::Error if is_superseded && !keeps_failed => PruneReason::Failed,
+            SnapshotState::Completed if is_kept && is_surplus => PruneReason::Surplus,
+            SnapshotState::Completed if is_kept => continue,
+            SnapshotState::Completed if is_complete => PruneReason::NoRuleKeepsIt,
+            SnapshotState::Completed => PruneReason::Partial,
+            SnapshotState::Error | SnapshotState::Pending | SnapshotState::Other => continue,
+        };
+        due.push(Deletion {
+            snapshot: snapshot.id.clone(),
+            slot: point.slot,
+            member: snapshot.lineage.member.clone(),
+            reason,
+        });
+    }
+    due
+}
+
+/// Whether the snapshots outside the point's chosen set are of no use. A pending snapshot may still
+/// become part of a closer set. If the set is corrupt, or of several volumes, the surplus snapshots
+/// may be the sound ones.
+fn is_settled(point: &RecoveryPoint) -> bool {
+    point.counts()
+        && point
+            .snapshots
+            .iter()
+            .all(|snapshot| snapshot.state != SnapshotState::Pending)
+}
+
+/// Perhaps only the failed snapshots' tags list certain members. Without them, the point could look
+/// complete.
+fn state_depends_on_failed_snapshots(point: &RecoveryPoint) -> bool {
+    let mut without_failed = point.clone();
+    without_failed
+        .snapshots
+        .retain(|snapshot| snapshot.state != SnapshotState::Error);
+    !without_failed.snapshots.is_empty() && without_failed.state() != point.state()
+}

@@ -1,0 +1,158 @@
+//! Everything that the dashboard shows: each etcd cluster's health, points and doubtful snapshots.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::health::{Examiner, Health};
+use super::report::statuses;
+use crate::contract::restore::ListedPoint;
+use crate::contract::status::Status;
+use crate::contract::warning::Warning;
+use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::Slot;
+use crate::model::inventory::list::{listed_point, replaced_data_warning};
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::state::{EtcdClusterState, PruneConditions};
+use crate::model::inventory::uncounted::Existing;
+use crate::model::point::retention::KeepReason;
+use crate::model::settings::BackupSettings;
+use crate::model::snapshot::marks::etcd_cluster_digest;
+use crate::model::snapshot::provenance::Doubtful;
+
+/// All etcd clusters of a scope, the most urgent first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Assessment {
+    /// The etcd clusters.
+    pub etcd_clusters: Vec<EtcdClusterDetails>,
+    /// Other warnings for the operator, as `plan` reports them.
+    pub warnings: Vec<Warning>,
+}
+
+/// One etcd cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct EtcdClusterDetails {
+    /// Which one it is, and what is wrong with it.
+    pub health: Health,
+    /// Its recovery points, newest first.
+    pub points: Vec<PointDetails>,
+    /// Snapshots with this tool's marks that cannot be trusted.
+    pub doubtful: Vec<DoubtfulSnapshot>,
+}
+
+/// A recovery point.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PointDetails {
+    /// As `plan` lists it.
+    pub listed: ListedPoint,
+    /// Why the next backup keeps it. Empty if the next backup deletes it.
+    pub kept: BTreeSet<KeepReason>,
+}
+
+/// A snapshot that has this tool's marks, but is not one of ours.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DoubtfulSnapshot {
+    /// The snapshot.
+    pub snapshot: SnapshotId,
+    /// When it was taken, according to EC2.
+    pub started: Timestamp,
+    /// What is wrong.
+    pub why: String,
+}
+
+/// Judges all etcd clusters of a scope. Finished restores can only be found among the volumes that
+/// they retired, so the listing must contain those too.
+#[must_use]
+pub fn assess(
+    listing: &Listing,
+    scope: &Scope,
+    settings: &BackupSettings,
+    now: Timestamp,
+) -> Assessment {
+    let examiner = Examiner::new(listing, scope, settings.period, now)
+        .with_required_tags(&settings.required_tags);
+    let states = examiner.states();
+    let mut etcd_clusters = Vec::new();
+    for state in &states {
+        let health = examiner.health(state);
+        let paused = state.why_pruning_pauses(PruneConditions {
+            is_on: settings.prune,
+            has_member_problem: health.has_member_problem,
+            locks_unknown: listing.locks_unknown.is_some(),
+        });
+        let mut reasons: BTreeMap<Slot, BTreeSet<KeepReason>> = state
+            .prune(paused, &listing.locked, settings)
+            .points
+            .into_iter()
+            .map(|point| (point.slot, point.reasons))
+            .collect();
+        let mut points = Vec::new();
+        for point in &state.points {
+            points.push(PointDetails {
+                listed: listed_point(&state.etcd_cluster, point, settings.max_skew, now),
+                kept: reasons.remove(&point.slot).unwrap_or_default(),
+            });
+        }
+        let doubtful = doubtful_snapshots(&listing.snapshots.doubtful, &state.etcd_cluster);
+        etcd_clusters.push(EtcdClusterDetails {
+            health,
+            points,
+            doubtful,
+        });
+    }
+    etcd_clusters.sort_by_key(|details| details.health.need);
+    Assessment {
+        etcd_clusters,
+        warnings: warnings(listing, scope, &states),
+    }
+}
+
+impl Assessment {
+    /// The same in a few figures, with the operator's next steps.
+    #[must_use]
+    pub fn status(self, now: Timestamp) -> Status {
+        let healths = self.etcd_clusters.into_iter().map(|details| details.health);
+        Status {
+            at: now,
+            etcd_clusters: statuses(healths.collect()),
+            warnings: self.warnings,
+        }
+    }
+}
+
+/// The warnings of a list, in its order, and then what EC2 did not say. There are none about
+/// restores: each restore is shown with its etcd cluster instead.
+fn warnings(listing: &Listing, scope: &Scope, states: &[EtcdClusterState<'_>]) -> Vec<Warning> {
+    let with_points: BTreeSet<&EtcdClusterId> = states
+        .iter()
+        .filter(|state| !state.points.is_empty())
+        .map(|state| &state.etcd_cluster)
+        .collect();
+    let snapshots = &listing.snapshots;
+    let mut warnings = listing.unreadable.clone();
+    warnings.extend(Existing::of(snapshots).warnings(scope, &with_points));
+    for state in states {
+        warnings.extend(replaced_data_warning(&state.etcd_cluster, &state.points));
+    }
+    warnings.extend(snapshots.doubtful_warnings(|etcd_cluster| scope.contains(etcd_cluster)));
+    warnings.extend(listing.locks_warning());
+    warnings.extend(listing.status_checks.warning());
+    warnings
+}
+
+/// The doubtful snapshots whose tags or description name this etcd cluster.
+fn doubtful_snapshots(all: &[Doubtful], etcd_cluster: &EtcdClusterId) -> Vec<DoubtfulSnapshot> {
+    let digest = etcd_cluster_digest(etcd_cluster);
+    all.iter()
+        .filter(|doubtful| {
+            doubtful.etcd_cluster.as_ref() == Some(etcd_cluster)
+                || doubtful.etcd_cluster_digest.as_ref() == Some(&digest)
+        })
+        .map(|doubtful| DoubtfulSnapshot {
+            snapshot: doubtful.snapshot.clone(),
+            started: doubtful.started,
+            why: doubtful.doubt.to_string(),
+        })
+        .collect()
+}

@@ -1,0 +1,223 @@
+//! The health of one etcd cluster: what is wrong with it and its members, and what is most urgent.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::need::Symptoms;
+use super::restores::{Restores, UnfinishedRestore};
+use super::trouble::Trouble;
+use super::trouble_steps;
+use crate::contract::advice::Text;
+use crate::contract::point::PointState;
+use crate::contract::status::Need;
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId, Zone};
+use crate::model::ec2::scope::Scope;
+use crate::model::ec2::slot::{Period, Slot};
+use crate::model::ec2::tags::Tags;
+use crate::model::inventory::account::Inventory;
+use crate::model::inventory::former;
+use crate::model::inventory::list::replaced_data_warning;
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::member::MemberState;
+use crate::model::inventory::problem::MemberProblem;
+use crate::model::inventory::snapshot_tags::too_many_tags;
+use crate::model::inventory::state::EtcdClusterState;
+use crate::model::point::lost::Lost;
+use crate::model::recovery::history::Unfinished;
+use crate::model::restores::finished::Finished;
+
+/// A point that has been pending for longer may be stuck.
+const COPIED_WITHIN: SignedDuration = SignedDuration::from_hours(1);
+
+/// The health of one etcd cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Health {
+    /// Which one.
+    pub etcd_cluster: EtcdClusterId,
+    /// The most urgent thing to do.
+    pub need: Need,
+    /// The newest complete point that counts.
+    pub newest: Option<Slot>,
+    /// The newest point that `verify` found sound, and that can be restored.
+    pub verified: Option<Slot>,
+    /// What is wrong and what to do, in the words of a warning: for [`Need::Migrate`],
+    /// [`Need::Compare`] and [`Need::Recount`].
+    pub explanation: Option<Text>,
+    /// The members that it should have.
+    pub members: Vec<MemberHealth>,
+    /// Those that have lost their data, with what to do about them.
+    pub lost: Option<Lost>,
+    /// Those that have their volumes, and are in trouble all the same.
+    pub troubles: Vec<Trouble>,
+    /// What to do about them, if they are the most urgent thing.
+    pub against_troubles: Vec<Text>,
+    /// The recovery that is restoring it.
+    pub recovery: Option<Unfinished>,
+    /// Unfinished restores, except for that.
+    pub restores: Vec<UnfinishedRestore>,
+    /// Finished restores that can still be undone.
+    pub finished: Vec<Finished>,
+    /// Whether a backup would fail for one of its members.
+    pub(super) has_member_problem: bool,
+    /// How many recovery points it has.
+    pub(super) point_count: usize,
+    /// Whether EBS still copies the newest of them, and is not late with it.
+    pub(super) is_being_copied: bool,
+}
+
+/// A member's current state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MemberHealth {
+    /// The member, if its volume's tag names one.
+    pub member: Option<Member>,
+    /// Its volume.
+    pub volume: Option<VolumeId>,
+    /// That volume's zone.
+    pub zone: Option<Zone>,
+    /// What is wrong with it.
+    pub wrong: Option<Text>,
+}
+
+/// Finds the health of a listing's etcd clusters.
+pub(super) struct Examiner<'a> {
+    listing: &'a Listing,
+    scope: &'a Scope,
+    period: Period,
+    /// The tags that every snapshot must have room for, as far as they are known.
+    required_tags: Tags,
+    now: Timestamp,
+    restores: Restores<'a>,
+    /// What to do about each etcd cluster's recovery points of version 0.1.
+    migrations: BTreeMap<&'a EtcdClusterId, Text>,
+}
+
+impl<'a> Examiner<'a> {
+    pub(super) fn new(
+        listing: &'a Listing,
+        scope: &'a Scope,
+        period: Period,
+        now: Timestamp,
+    ) -> Self {
+        let in_scope = |etcd_cluster: &EtcdClusterId| scope.contains(etcd_cluster);
+        Self {
+            listing,
+            scope,
+            period,
+            required_tags: Tags::new(),
+            now,
+            restores: Restores::of(listing),
+            migrations: former::advice_by_etcd_cluster(&listing.snapshots.doubtful, in_scope),
+        }
+    }
+
+    pub(super) fn with_required_tags(mut self, required_tags: &Tags) -> Self {
+        self.required_tags.clone_from(required_tags);
+        self
+    }
+
+    /// The state of each etcd cluster of the scope at this moment.
+    pub(super) fn states(&self) -> Vec<EtcdClusterState<'a>> {
+        let Listing {
+            volumes, snapshots, ..
+        } = self.listing;
+        Inventory::of(volumes, snapshots.clone(), self.scope, self.now)
+            .into_states(Slot::at(self.now))
+    }
+
+    pub(super) fn health(&self, state: &EtcdClusterState<'_>) -> Health {
+        let troubles = Trouble::all(state, self.listing);
+        let mut members = Vec::new();
+        let mut has_member_problem = false;
+        for member in &state.members {
+            let problem = self.problem(state, member);
+            has_member_problem |= problem.is_some();
+            members.push(MemberHealth {
+                member: member.member.clone(),
+                volume: member.volume.map(|volume| volume.id.clone()),
+                zone: member.volume.map(|volume| volume.zone.clone()),
+                wrong: match problem {
+                    Some(problem) => Some(problem.message()),
+                    None => why_not_working(member, state.lost.as_ref(), &troubles),
+                },
+            });
+        }
+
+        let restores = self.restores.unfinished(state);
+        let finished = self.restores.finished(state);
+        let is_being_undone = finished.iter().any(|restore| restore.is_undo_begun);
+        let migration = self.migrations.get(&state.etcd_cluster);
+        let replaced_data = replaced_data_warning(&state.etcd_cluster, &state.points);
+        let symptoms = Symptoms {
+            troubles: &troubles,
+            has_member_problem,
+            is_being_restored: state.recovery.is_some() || !restores.is_empty() || is_being_undone,
+            migration,
+            replaced_data: replaced_data.as_ref().map(|warning| &warning.message),
+        };
+        let need = Need::of(state, &symptoms, self.period, self.now);
+        let explanation = match need {
+            Need::Migrate => symptoms.migration.cloned(),
+            Need::Compare => symptoms.replaced_data.cloned(),
+            Need::Recount => state.only_uncounted(),
+            _ => None,
+        };
+
+        Health {
+            etcd_cluster: state.etcd_cluster.clone(),
+            need,
+            newest: state.newest_complete(),
+            verified: state.newest_verified(),
+            explanation,
+            members,
+            lost: state.lost.clone(),
+            against_troubles: trouble_steps::steps(need, state, &troubles, &self.listing.volumes),
+            troubles,
+            recovery: state.recovery.clone(),
+            restores,
+            finished,
+            has_member_problem,
+            point_count: state.points.len(),
+            is_being_copied: self.is_being_copied(state),
+        }
+    }
+
+    /// The problem that a backup would report for the member now. It would need a new snapshot
+    /// unless the slot has one, and the tags of that must fit.
+    fn problem(
+        &self,
+        state: &EtcdClusterState<'_>,
+        member: &MemberState<'_>,
+    ) -> Option<MemberProblem> {
+        if let Some(source) = &member.to_snapshot
+            && let Some(too_many) = too_many_tags(source.volume, &self.required_tags)
+            && state.slot_snapshots().of_member(source).is_none()
+        {
+            return Some(too_many);
+        }
+        member.problem.clone()
+    }
+
+    fn is_being_copied(&self, state: &EtcdClusterState<'_>) -> bool {
+        state.points.first().is_some_and(|newest| {
+            let age = self.now.duration_since(newest.slot.time());
+            newest.state() == PointState::Pending && age < COPIED_WITHIN
+        })
+    }
+}
+
+/// What is wrong with a member that can be backed up.
+fn why_not_working(
+    state: &MemberState<'_>,
+    lost: Option<&Lost>,
+    troubles: &[Trouble],
+) -> Option<Text> {
+    let member = state.member.as_ref()?;
+    if let Some(trouble) = troubles.iter().find(|trouble| trouble.member == *member) {
+        return Some(trouble.observation().into());
+    }
+    if lost.is_some_and(|lost| lost.members.contains(member)) {
+        return Some("its volume was made blank, and `verify` has found no etcd on it".into());
+    }
+    None
+}

@@ -1,0 +1,154 @@
+//! The operator's next steps for each need.
+
+use super::health::Health;
+use super::trouble_steps::read_a_new_point;
+use crate::contract::advice::{Remedy, Step};
+use crate::contract::recover::Recover;
+use crate::contract::restore::Mode;
+use crate::contract::status::Need;
+use crate::contract::{backup, verify};
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::printable;
+use crate::text;
+
+/// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
+pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) -> Vec<Step> {
+    // Members join on blank volumes, and kops makes those for all etcd clusters at once.
+    if matches!(need, Need::Rejoin | Need::Repair)
+        && let Some(more_urgent) = of_cluster.iter().find(|other| other.need <= Need::Outage)
+    {
+        return vec![wait_for(more_urgent)];
+    }
+    let explained = |what: &str| {
+        let explanation = health.explanation.clone().unwrap_or_default();
+        vec![Step::new(what).with(explanation)]
+    };
+    match need {
+        Need::FinishRestore => finish_restores(health),
+        Need::Restore => vec![restore(health)],
+        Need::Rejoin => replace_lost_members(health),
+        Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => {
+            health.against_troubles.iter().map(Step::new).collect()
+        }
+        Need::Mend => mend_members(health),
+        Need::Backup if health.is_being_copied => {
+            vec![Step::new(
+                "Wait: EBS still copies the newest recovery point",
+            )]
+        }
+        Need::Backup => vec![take_a_point(&health.etcd_cluster)],
+        Need::Verify => vec![read_the_newest_point(&health.etcd_cluster)],
+        Need::Migrate => explained("Take over the recovery points of version 0.1"),
+        Need::Compare => explained(
+            "If nobody wanted etcd to have other data, restore the last recovery point before",
+        ),
+        Need::Recount => {
+            explained("Find out why its snapshots do not count, before you restore one")
+        }
+        Need::Deleted => vec![Step::new(text![
+            "If the cluster was deleted on purpose, delete its snapshots by hand. Otherwise, to \
+             plan the restore, ",
+            Remedy::send(health.etcd_cluster.event(Mode::Plan)),
+        ])],
+        Need::Nothing => Vec::new(),
+    }
+}
+
+fn wait_for(other: &Health) -> Step {
+    let etcd_cluster = &other.etcd_cluster;
+    if other.need == Need::Outage {
+        Step::new(format!(
+            "Do nothing until {etcd_cluster} has a quorum again"
+        ))
+    } else {
+        Step::new(format!("Do nothing until {etcd_cluster} is restored"))
+    }
+}
+
+/// One step for the recovery, for each unfinished restore, and for each undo that has begun.
+fn finish_restores(health: &Health) -> Vec<Step> {
+    let mut steps = Vec::new();
+    if let Some(recovery) = &health.recovery {
+        steps.push(Step::new(recovery.advice()));
+    }
+    for restore in &health.restores {
+        let id = printable::value(&restore.id);
+        let advice = restore.next.clone().advice(restore.waiting.keys());
+        let details = text!["The restore {id} is not finished: ", advice];
+        steps.push(Step::new("Finish the restore, or undo it").with(details));
+    }
+    for restore in &health.finished {
+        if restore.is_undo_begun {
+            let details = text!["To do that, ", Remedy::send(restore.undo.clone())];
+            steps.push(Step::new("Finish the undo that has begun").with(details));
+        }
+    }
+    steps
+}
+
+fn restore(health: &Health) -> Step {
+    let mut plan = health.etcd_cluster.event(Mode::Plan);
+    if health.members.iter().any(|member| member.volume.is_some()) {
+        plan.replace = Some(true);
+    }
+    let step = Step::new(text![
+        "Do not run `kops update cluster`: it would make blank volumes. To see what a recovery \
+         would do, and to confirm it, ",
+        Recover::of(&health.etcd_cluster.cluster),
+    ]);
+    step.with(text!["To restore it by hand instead, ", Remedy::send(plan)])
+}
+
+fn replace_lost_members(health: &Health) -> Vec<Step> {
+    let mut steps = vec![Step::new(
+        "Restore nothing: the other members are a quorum, with newer data than any snapshot. What \
+         is lost must be replaced",
+    )];
+    if let Some(lost) = &health.lost {
+        // The first of these says the same as the step above, as the end of a sentence.
+        let replacement = lost.steps(Some(&health.etcd_cluster.cluster));
+        steps.extend(replacement.into_iter().skip(1).map(Step::new));
+    }
+    steps.push(Step::new(read_a_new_point(&health.etcd_cluster)));
+    steps
+}
+
+fn mend_members(health: &Health) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for member in &health.members {
+        if let Some(wrong) = &member.wrong {
+            let name = member
+                .member
+                .as_ref()
+                .map_or("(unreadable)", Member::as_str);
+            steps.push(Step::new(text!["Member {name}: ", wrong]));
+        }
+    }
+    steps
+}
+
+fn take_a_point(etcd_cluster: &EtcdClusterId) -> Step {
+    let event = backup::Event {
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        ..backup::Event::default()
+    };
+    let step = Step::new(text![
+        "To take a recovery point now, and see what stands in the way, ",
+        Remedy::send(event)
+    ]);
+    step.with(
+        "If a stack should take them, look at its alarms, and at the log of its function `backup`",
+    )
+}
+
+fn read_the_newest_point(etcd_cluster: &EtcdClusterId) -> Step {
+    let event = verify::Event {
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        ..verify::Event::default()
+    };
+    Step::new(text![
+        "To have the newest recovery point read, ",
+        Remedy::send(event)
+    ])
+}

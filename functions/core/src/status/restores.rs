@@ -1,0 +1,95 @@
+//! The restores of an etcd cluster that the operator can still continue or undo.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::state::EtcdClusterState;
+use crate::model::restores::finished::{Finished, finished};
+use crate::model::restores::under_way::{NextEvents, UnderWay, under_way};
+use crate::model::snapshot::OurSnapshot;
+
+/// A restore that is not finished.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnfinishedRestore {
+    /// Its id, as the volumes' tags contain it. Everybody who may write tags can have written it.
+    pub id: String,
+    /// The recovery point that it restores, if its snapshots still exist.
+    pub point: Option<Slot>,
+    /// The volumes that wait, by member.
+    pub waiting: BTreeMap<Member, VolumeId>,
+    /// The events that continue or undo it.
+    pub next: NextEvents,
+}
+
+/// The restores of all etcd clusters.
+pub(super) struct Restores<'a> {
+    /// The volumes that [can be believed](believed_volumes).
+    volumes: Vec<Volume>,
+    under_way: Vec<UnderWay>,
+    ours: &'a [OurSnapshot],
+}
+
+impl<'a> Restores<'a> {
+    pub(super) fn of(listing: &'a Listing) -> Self {
+        let ours = &listing.snapshots.ours;
+        let volumes = believed_volumes(&listing.volumes, ours);
+        Self {
+            under_way: under_way(&volumes),
+            volumes,
+            ours,
+        }
+    }
+
+    /// The etcd cluster's unfinished restores, except for that of its recovery.
+    pub(super) fn unfinished(&self, state: &EtcdClusterState<'_>) -> Vec<UnfinishedRestore> {
+        let recovery = state.recovery.as_ref().map(|recovery| &recovery.id);
+        self.under_way
+            .iter()
+            .filter(|restore| {
+                restore.etcd_cluster == state.etcd_cluster && Some(&restore.id) != recovery
+            })
+            .map(|restore| self.describe(restore))
+            .collect()
+    }
+
+    /// The etcd cluster's finished restores that can still be undone. None during a recovery.
+    pub(super) fn finished(&self, state: &EtcdClusterState<'_>) -> Vec<Finished> {
+        if state.recovery.is_some() {
+            return Vec::new();
+        }
+        finished(&state.etcd_cluster, &self.volumes)
+    }
+
+    fn describe(&self, restore: &UnderWay) -> UnfinishedRestore {
+        let source = self
+            .ours
+            .iter()
+            .find(|snapshot| restore.made_from().any(|id| *id == snapshot.id));
+        UnfinishedRestore {
+            id: restore.id.clone(),
+            point: source.map(|snapshot| snapshot.slot),
+            waiting: restore
+                .waiting
+                .iter()
+                .map(|(member, (volume, _))| (member.clone(), volume.clone()))
+                .collect(),
+            next: restore.next_events(&self.volumes, self.ours),
+        }
+    }
+}
+
+/// The volumes without those that only look like a restore's old volumes because of their tags.
+/// Otherwise somebody who may write tags could make an undo give one of their own volumes to a
+/// member. The member's snapshots show which volumes it really had, because EC2 records them.
+fn believed_volumes(volumes: &[Volume], ours: &[OurSnapshot]) -> Vec<Volume> {
+    let snapshotted: BTreeSet<&VolumeId> =
+        ours.iter().map(|snapshot| &snapshot.volume.id).collect();
+    volumes
+        .iter()
+        .filter(|volume| volume.role().replaced().is_none() || snapshotted.contains(&volume.id))
+        .cloned()
+        .collect()
+}
