@@ -143,7 +143,8 @@ fn finished(viewer: &Viewer, restore: &Finished) -> Markup {
 
 /// A plan with the id of an interrupted restore shows its progress, and can continue it.
 fn plan_again(details: &EtcdClusterDetails, restore: &UnfinishedRestore) -> Option<Value> {
-    let (id, point) = (RestoreId::parse(&restore.id).ok()?, restore.point?);
+    let id = RestoreId::parse(&restore.id).ok()?;
+    let point = restore.point?;
     Some(sent(&Event {
         id: Some(id.to_string()),
         ..plan(&details.health.etcd_cluster, point.to_string())

@@ -228,7 +228,7 @@ fn a_replaced_volume_is_told_until_a_sound_point_has_the_new_one() {
                         2026-11-23T00:00:00Z is kept for 30 days";
         assert_eq!(
             told(&plan.warnings),
-            Vec::from_iter(is_told.then_some(expected))
+            if is_told { vec![expected] } else { Vec::new() }
         );
         assert_eq!(
             plan.etcd_clusters[0].lost, None,

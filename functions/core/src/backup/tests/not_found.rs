@@ -185,7 +185,8 @@ fn volumes_gone_with_only_snapshots_that_do_not_count_fail_for_seven_days() {
         let [warning] = &warnings[..] else {
             panic!("{warnings:?}")
         };
-        assert_eq!(cause.as_ref(), Some(warning).filter(|_| fails));
+        let expected = if fails { Some(warning) } else { None };
+        assert_eq!(cause.as_ref(), expected);
         let said = "main of k8s.example.com has no volumes and no recovery points. There are \
                     snapshots that do not count";
         assert!(warning.starts_with(said), "{warning}");

@@ -12,8 +12,11 @@ const MEMBERS: usize = 3;
 /// minute, and a call is possible ten times a second. Returns the seconds, and how many etcd
 /// clusters were snapshotted in pieces.
 fn run(etcd_clusters: usize, of_others: impl Fn(Duration) -> usize) -> (f64, usize) {
-    let (mut limit, mut complete, mut apart) = (PendingLimit::default(), Vec::<Duration>::new(), 0);
-    let (mut now, mut taken) = (Duration::ZERO, 0);
+    let mut limit = PendingLimit::default();
+    let mut complete = Vec::<Duration>::new();
+    let mut apart = 0;
+    let mut now = Duration::ZERO;
+    let mut taken = 0;
     for _ in 0..etcd_clusters {
         let tick = |now: &mut Duration, complete: &mut Vec<Duration>| {
             *now += Duration::from_millis(100);

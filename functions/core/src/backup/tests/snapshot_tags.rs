@@ -100,7 +100,7 @@ fn a_snapshot_by_hand_says_so_and_may_be_pinned() {
         );
         assert_eq!(
             tags.get(tags::KEEP).map(String::as_str),
-            keep.then_some("true")
+            if keep { Some("true") } else { None }
         );
     }
 }

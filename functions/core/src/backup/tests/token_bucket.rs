@@ -139,7 +139,8 @@ proptest! {
     /// The wait stays short, however often EC2 refuses calls.
     #[test]
     fn it_always_asks_again_within_half_a_minute(refusals in prop::collection::vec(0_u64..5000, 1..60)) {
-        let (mut bucket, mut now) = (Bucket::full(LIMIT), Duration::ZERO);
+        let mut bucket = Bucket::full(LIMIT);
+        let mut now = Duration::ZERO;
         for pause in refusals {
             now += Duration::from_millis(pause);
             bucket.refused(now);

@@ -90,7 +90,8 @@ fn what_others_wrote_is_text_in_every_view() {
     let event = json!({"mode": "plan", "cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": older});
     let mut viewer = viewer("light", &event);
     (viewer.find, viewer.home["cluster"]) = (HOSTILE.to_owned(), json!(sentence()));
-    let (assessment, main) = (account.assessment(), account.one());
+    let assessment = account.assessment();
+    let main = account.one();
     let newest = Slot::at(main.points[0].listed.recovery_point);
     let mut planned = account.planned(&event);
     planned.warnings.push(warning());

@@ -72,9 +72,10 @@ fn one_lost_member_of_three_is_told_to_join_empty_and_not_to_be_restored() {
     let account = account(0).losing(&["b"]);
     let advice = account
         .one()
+        .health
         .lost
         .expect("b is lost")
-        .advice(Some(&account.one().etcd_cluster.cluster));
+        .advice(Some(&account.one().health.etcd_cluster.cluster));
     let advice = prose(&advice).into_string();
     for view in [
         overview(&looking(), &account.assessment()),
@@ -177,7 +178,10 @@ fn no_two_states_of_a_point_look_or_read_alike() {
             assert_ne!(one.drawn().into_string(), other.drawn().into_string());
             assert_ne!(one.word(), other.word());
         }
-        assert_ne!(one.drawn(true).into_string(), one.drawn().into_string());
+        assert_ne!(
+            one.shape_with_pin().into_string(),
+            one.shape().into_string()
+        );
     }
 }
 
@@ -195,7 +199,8 @@ fn nothing_comes_from_outside_and_nothing_is_there_that_cloudwatch_removes() {
 
 #[test]
 fn in_a_file_views_lead_to_each_other_and_nothing_can_be_called() {
-    let (account, viewer) = (account(0), Viewer::of_file(now()));
+    let account = account(0);
+    let viewer = Viewer::of_file(now());
     let main = account.one();
     let views = [
         overview(&viewer, &account.assessment()),

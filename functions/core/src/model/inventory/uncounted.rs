@@ -37,7 +37,7 @@ pub struct Uncounted {
     pub newest: Option<Timestamp>,
 }
 
-/// Why snapshots do not count, in the order in which the reasons are told.
+/// Why snapshots do not count, in the order in which a message gives the reasons.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
     /// Version 0.1 took them.

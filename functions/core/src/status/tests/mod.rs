@@ -371,3 +371,25 @@ fn a_doubtful_snapshot_is_no_point_and_is_shown_with_what_is_wrong() {
         "{whys:?}"
     );
 }
+
+#[test]
+fn a_member_whose_snapshot_could_not_hold_the_required_tags_is_to_be_mended() {
+    let listing = Listing {
+        volumes: volumes(&MEMBERS),
+        snapshots: complete(SLOT).verified().observed().into_iter().collect(),
+        ..Listing::default()
+    };
+    let everything = Scope {
+        clusters: ClusterSet::All,
+        etcd_cluster: None,
+    };
+    let settings = BackupSettings {
+        required_tags: (0..45)
+            .map(|n| (format!("required-{n}"), "yes".to_owned()))
+            .collect(),
+        ..BackupSettings::retention("keep-last=1")
+    };
+    let now = "2026-11-23T02:30:00Z".parse().expect("a time");
+    let assessment = assess(&listing, &everything, &settings, now);
+    assert_eq!(assessment.etcd_clusters[0].health.need, Need::Mend);
+}
