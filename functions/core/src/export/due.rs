@@ -11,11 +11,16 @@ use crate::model::store::contents::Store;
 /// are the names that these would have), or, if one point a day is due, an export of the same day.
 #[must_use]
 pub fn has_due(store: &Store, names: &BTreeSet<String>, slot: Slot, exports: Exports) -> bool {
-    store.newest_first().into_iter().any(|backup| {
+    let day = Period::DAY.slot(slot.time());
+    for backup in store.newest_first() {
+        if names.contains(&backup.name) {
+            return true;
+        }
         let is_ours = backup.maker == Maker::EtcdVolumeBackup;
-        let is_of_day = backup
-            .at
-            .is_some_and(|at| Period::DAY.slot(at) == Period::DAY.slot(slot.time()));
-        names.contains(&backup.name) || (exports == Exports::Daily && is_ours && is_of_day)
-    })
+        let is_of_day = backup.at.is_some_and(|at| Period::DAY.slot(at) == day);
+        if exports == Exports::Daily && is_ours && is_of_day {
+            return true;
+        }
+    }
+    false
 }

@@ -1,5 +1,6 @@
 //! Lists a store's backups together with the recovery points.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
@@ -24,22 +25,19 @@ pub fn list(
     now: Timestamp,
 ) -> ListResult {
     let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
-    let (ours, of_doubtful) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
-    let mut warnings = [observed.unreadable.clone(), of_doubtful].concat();
+    let (ours, about_doubtful) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
+    let mut warnings = observed.unreadable.clone();
+    warnings.extend(about_doubtful);
     let mut points = group(ours);
     let mut listed = Vec::new();
     for (etcd_cluster, store) in stores {
-        let mut all: Vec<(Option<Timestamp>, Listed)> = Vec::new();
+        let mut entries = Vec::new();
         match store {
             Ok(store) => {
-                let newest = store.newest_first().into_iter().take(limit);
-                all.extend(newest.map(|backup| {
-                    (
-                        backup.at,
-                        Listed::Backup(of_store(etcd_cluster, backup, now)),
-                    )
-                }));
-                warnings.extend(unfinished(etcd_cluster, store));
+                for backup in store.newest_first().into_iter().take(limit) {
+                    entries.push(Listed::Backup(listed_backup(etcd_cluster, backup, now)));
+                }
+                warnings.extend(incomplete_backups(etcd_cluster, store));
             }
             Err(why) => {
                 let message = format!("{etcd_cluster}: the store could not be listed: {why}");
@@ -47,15 +45,15 @@ pub fn list(
             }
         }
         let points = points.remove(etcd_cluster).unwrap_or_default();
-        let of_point = |point: &RecoveryPoint| {
-            (
-                Some(point.slot.time()),
-                Listed::RecoveryPoint(listed_point(etcd_cluster, point, now)),
-            )
-        };
-        all.extend(points.iter().take(limit).map(of_point));
-        all.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
-        listed.extend(all.into_iter().map(|(_, listed)| listed));
+        for point in points.iter().take(limit) {
+            entries.push(Listed::RecoveryPoint(listed_point(
+                etcd_cluster,
+                point,
+                now,
+            )));
+        }
+        entries.sort_by_key(|entry| Reverse(time_of(entry)));
+        listed.extend(entries);
     }
     ListResult {
         outcome: Outcome::Listed,
@@ -64,15 +62,26 @@ pub fn list(
     }
 }
 
-fn of_store(etcd_cluster: &EtcdClusterId, backup: &Backup, now: Timestamp) -> ListedBackup {
+/// The moment that an entry captured, if it is known.
+fn time_of(entry: &Listed) -> Option<Timestamp> {
+    match entry {
+        Listed::Backup(backup) => backup.at,
+        Listed::RecoveryPoint(point) => Some(point.recovery_point),
+    }
+}
+
+/// The seconds since a moment, and 0 for one in the future.
+pub(super) fn age_seconds(at: Timestamp, now: Timestamp) -> i64 {
+    now.duration_since(at).max(SignedDuration::ZERO).as_secs()
+}
+
+fn listed_backup(etcd_cluster: &EtcdClusterId, backup: &Backup, now: Timestamp) -> ListedBackup {
     ListedBackup {
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         backup: printable::value(&backup.name).to_string(),
         at: backup.at,
-        age_seconds: backup
-            .at
-            .map(|at| now.duration_since(at).max(SignedDuration::ZERO).as_secs()),
+        age_seconds: backup.at.map(|at| age_seconds(at, now)),
         made_by: backup.maker,
         bytes: backup.bytes,
     }
@@ -87,10 +96,7 @@ fn listed_point(
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: point.slot.time(),
-        age_seconds: now
-            .duration_since(point.slot.time())
-            .max(SignedDuration::ZERO)
-            .as_secs(),
+        age_seconds: age_seconds(point.slot.time(), now),
         state: point.state(),
         verified: point.verdict(),
         members: point
@@ -101,18 +107,20 @@ fn listed_point(
     }
 }
 
-fn unfinished(etcd_cluster: &EtcdClusterId, store: &Store) -> Option<Warning> {
-    let names = store
+/// A warning that names the store's incomplete backups, if it has any.
+fn incomplete_backups(etcd_cluster: &EtcdClusterId, store: &Store) -> Option<Warning> {
+    let names: Vec<String> = store
         .backups
         .iter()
         .filter(|backup| !backup.is_whole)
-        .map(|backup| backup.name.clone());
-    let names: Vec<String> = names.collect();
-    let message = || {
-        format!(
-            "{etcd_cluster}: these backups are incomplete, so etcd-manager ignores them: {}",
-            printable::list(&names)
-        )
-    };
-    (!names.is_empty()).then(|| etcd_cluster.warning(WarningType::StoreBackupUnsound, message()))
+        .map(|backup| backup.name.clone())
+        .collect();
+    if names.is_empty() {
+        return None;
+    }
+    let message = format!(
+        "{etcd_cluster}: these backups are incomplete, so etcd-manager ignores them: {}",
+        printable::list(&names)
+    );
+    Some(etcd_cluster.warning(WarningType::StoreBackupUnsound, message))
 }

@@ -5,10 +5,12 @@
 //! This module knows neither the layout of the store nor how a database is read.
 
 mod due;
+mod judge;
 mod list;
 mod report;
 mod request;
 mod restore;
+mod steps;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -21,9 +23,10 @@ pub use crate::contract::export::{
 
 pub use crate::model::ec2::fields::WhichPoint;
 pub use due::has_due;
+pub use judge::{judge, speaks_of_one_member, time_to_export};
 pub use list::list;
-pub use report::{Exported, judge, needs, report, speaks_of_one_member};
+pub use report::{Exported, report};
 pub use request::{ExportRequest, Exports, Request, RestoreRequest, Settings};
-pub use restore::{RestorePlan, Soundness, pending, plan_restore};
+pub use restore::{ObservedStore, RestorePlan, Soundness, pending_command, plan_restore};
 pub use versions::{label, unrestorable};
-pub use watch::{ContentsDue, WatchReport, watch};
+pub use watch::{ContentsDue, StoreToWatch, WatchReport, watch};

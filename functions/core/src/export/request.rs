@@ -4,6 +4,7 @@ use jiff::Timestamp;
 
 use crate::contract::advice::{Text, about, valued};
 use crate::contract::export::{Event, Mode};
+use crate::contract::fields::FieldName;
 use crate::model::ec2::fields::{self, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
@@ -38,13 +39,28 @@ pub enum Request {
     /// Sent by hand: copy the database of a snapshot into the store.
     Export(ExportRequest),
     /// `verify` has found this recovery point sound.
-    Verified(EtcdClusterId, Slot),
-    /// List the backups and recovery points of a scope, at most this many of each per etcd cluster.
-    List(Scope, usize),
+    Verified {
+        /// Of this etcd cluster.
+        etcd_cluster: EtcdClusterId,
+        /// Which point.
+        slot: Slot,
+    },
+    /// List backups and recovery points.
+    List {
+        /// Of these etcd clusters.
+        scope: Scope,
+        /// At most this many of each per etcd cluster.
+        limit: usize,
+    },
     /// Show the command that would restore a backup.
     Restore(RestoreRequest),
-    /// Write the command that a plan showed, which this digest names.
-    Apply(RestoreRequest, String),
+    /// Write the command that a plan showed.
+    Apply {
+        /// What was planned.
+        request: RestoreRequest,
+        /// The plan's id.
+        plan: String,
+    },
     /// By schedule, at that time: check etcd-manager's own backups.
     Watch(Timestamp),
     /// An event that is not for this function, and why.
@@ -82,131 +98,179 @@ impl Request {
                 which: WhichSnapshot::Point { etcd_cluster, .. },
                 ..
             })
-            | Self::Verified(etcd_cluster, _) => Some(Scope::from(etcd_cluster)),
-            Self::List(scope, _) => Some(scope.clone()),
+            | Self::Verified { etcd_cluster, .. } => Some(Scope::from(etcd_cluster)),
+            Self::List { scope, .. } => Some(scope.clone()),
             Self::Watch(_) => Some(Scope {
                 clusters: settings.clusters.clone(),
                 etcd_cluster: None,
             }),
-            Self::Export(_) | Self::Restore(_) | Self::Apply(..) | Self::Other(_) => None,
+            Self::Export(_) | Self::Restore(_) | Self::Apply { .. } | Self::Other(_) => None,
         }
     }
-}
 
-impl Request {
     /// Checks an event. The empty event `{}` lists. The error names the wrong field and what is
     /// accepted.
     pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
-        let mode = event.mode.unwrap_or(if *event == Event::default() {
-            Mode::List
-        } else {
-            Mode::Export
-        });
-        if let Some(wrong) = event.present().find(|field| !takes(mode).contains(field)) {
-            let implied = if event.mode.is_none() {
-                ", which is the default"
-            } else {
-                ""
-            };
-            return Err(about(
-                wrong,
-                text![
-                    "cannot be combined with ",
-                    valued(field!(export.mode), mode),
-                    "{implied}"
-                ],
-            ));
+        let mode = match event.mode {
+            Some(mode) => mode,
+            None if *event == Event::default() => Mode::List,
+            None => Mode::Export,
+        };
+        if let Some(wrong) = first_field_outside(event, fields_of(mode)) {
+            let mut why = text![
+                "cannot be combined with ",
+                valued(field!(export.mode), mode)
+            ];
+            if event.mode.is_none() {
+                why.push(", which is the default");
+            }
+            return Err(about(wrong, why));
         }
         match mode {
-            Mode::Export => export(event, clusters).map(Self::Export),
-            Mode::List => list(event, clusters),
-            Mode::Restore => restore(event, clusters).map(Self::Restore),
-            Mode::Apply => {
-                let plan = event.plan.clone().ok_or(about(
-                    field!(export.plan),
-                    text![
-                        "is missing. Plan first with ",
-                        valued(field!(export.mode), Mode::Restore),
-                        ", and apply what that returns",
-                    ],
-                ))?;
-                Ok(Self::Apply(restore(event, clusters)?, plan))
-            }
+            Mode::Export => accept_export(event, clusters).map(Self::Export),
+            Mode::List => accept_list(event, clusters),
+            Mode::Restore => accept_restore(event, clusters).map(Self::Restore),
+            Mode::Apply => accept_apply(event, clusters),
         }
     }
 }
 
 /// The fields that a mode accepts.
-fn takes(mode: Mode) -> &'static [&'static str] {
+fn fields_of(mode: Mode) -> &'static [FieldName] {
     match mode {
-        Mode::Export => &[
-            "mode",
-            "cluster",
-            "etcd_cluster",
-            "recovery_point",
-            "member",
-            "snapshot",
-            "allow_degraded",
-        ],
-        Mode::List => &["mode", "cluster", "etcd_cluster", "limit"],
-        Mode::Restore => &[
-            "mode",
-            "cluster",
-            "etcd_cluster",
-            "backup",
-            "allow_unknown_etcd_manager",
-        ],
-        Mode::Apply => &[
-            "mode",
-            "cluster",
-            "etcd_cluster",
-            "backup",
-            "allow_unknown_etcd_manager",
-            "plan",
-        ],
+        Mode::Export => {
+            const {
+                &[
+                    field!(export.mode),
+                    field!(export.cluster),
+                    field!(export.etcd_cluster),
+                    field!(export.recovery_point),
+                    field!(export.member),
+                    field!(export.snapshot),
+                    field!(export.allow_degraded),
+                ]
+            }
+        }
+        Mode::List => {
+            const {
+                &[
+                    field!(export.mode),
+                    field!(export.cluster),
+                    field!(export.etcd_cluster),
+                    field!(export.limit),
+                ]
+            }
+        }
+        Mode::Restore => {
+            const {
+                &[
+                    field!(export.mode),
+                    field!(export.cluster),
+                    field!(export.etcd_cluster),
+                    field!(export.backup),
+                    field!(export.allow_unknown_etcd_manager),
+                ]
+            }
+        }
+        Mode::Apply => {
+            const {
+                &[
+                    field!(export.mode),
+                    field!(export.cluster),
+                    field!(export.etcd_cluster),
+                    field!(export.backup),
+                    field!(export.allow_unknown_etcd_manager),
+                    field!(export.plan),
+                ]
+            }
+        }
     }
 }
 
-fn export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
-    let allow_degraded = event.allow_degraded.unwrap_or_default();
-    if let Some(id) = &event.snapshot {
-        let others = event
-            .present()
-            .find(|field| !["mode", "snapshot", "allow_degraded"].contains(field));
-        if let Some(wrong) = others {
-            return Err(about(
-                wrong,
-                text![
-                    "cannot be combined with ",
-                    field!(export.snapshot),
-                    ", because the snapshot's tags already say it"
-                ],
-            ));
-        }
-        return Ok(ExportRequest {
-            which: WhichSnapshot::Snapshot(parsed(field!(export.snapshot), SnapshotId::parse(id))?),
-            allow_degraded,
-        });
-    }
-    let point = recovery_point(event.recovery_point.as_deref())?;
-    let member = event
-        .member
-        .as_deref()
-        .map(|member| parsed(field!(export.member), Member::parse(member)))
-        .transpose()?;
+/// The first field of the event that is not among the accepted ones.
+fn first_field_outside(event: &Event, accepted: &[FieldName]) -> Option<FieldName> {
+    event
+        .present()
+        .map(FieldName::from)
+        .find(|field| !accepted.contains(field))
+}
+
+fn accept_export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
+    let which = match &event.snapshot {
+        Some(id) => named_snapshot(event, id)?,
+        None => named_point(event, clusters)?,
+    };
     Ok(ExportRequest {
-        which: WhichSnapshot::Point {
-            etcd_cluster: etcd_cluster(event, clusters)?,
-            point,
-            member,
-        },
-        allow_degraded,
+        which,
+        allow_degraded: event.allow_degraded.unwrap_or_default(),
     })
 }
 
-fn list(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
+fn named_snapshot(event: &Event, id: &str) -> Result<WhichSnapshot, Text> {
+    let accepted = [
+        field!(export.mode),
+        field!(export.snapshot),
+        field!(export.allow_degraded),
+    ];
+    if let Some(wrong) = first_field_outside(event, &accepted) {
+        let why = text![
+            "cannot be combined with ",
+            field!(export.snapshot),
+            ", because the snapshot's tags already say it"
+        ];
+        return Err(about(wrong, why));
+    }
+    let id = parsed(field!(export.snapshot), SnapshotId::parse(id))?;
+    Ok(WhichSnapshot::Snapshot(id))
+}
+
+fn named_point(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshot, Text> {
+    let point = recovery_point(event.recovery_point.as_deref())?;
+    let member = match &event.member {
+        Some(member) => Some(parsed(field!(export.member), Member::parse(member))?),
+        None => None,
+    };
+    Ok(WhichSnapshot::Point {
+        etcd_cluster: etcd_cluster(event, clusters)?,
+        point,
+        member,
+    })
+}
+
+fn accept_list(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
     let scope = clusters.narrowed(event.cluster.as_deref(), event.etcd_cluster.as_deref())?;
-    Ok(Request::List(scope, fields::limit(event.limit)?))
+    let limit = fields::limit(event.limit)?;
+    Ok(Request::List { scope, limit })
+}
+
+fn accept_restore(event: &Event, clusters: &ClusterSet) -> Result<RestoreRequest, Text> {
+    let etcd_cluster = etcd_cluster(event, clusters)?;
+    let Some(backup) = event.backup.clone() else {
+        let why = text![
+            "is missing; ",
+            valued(field!(export.mode), Mode::List),
+            " shows their names"
+        ];
+        return Err(about(field!(export.backup), why));
+    };
+    Ok(RestoreRequest {
+        etcd_cluster,
+        backup,
+        allow_unknown_etcd_manager: event.allow_unknown_etcd_manager.unwrap_or_default(),
+    })
+}
+
+fn accept_apply(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
+    let Some(plan) = event.plan.clone() else {
+        let why = text![
+            "is missing. Plan first with ",
+            valued(field!(export.mode), Mode::Restore),
+            ", and apply what that returns"
+        ];
+        return Err(about(field!(export.plan), why));
+    };
+    let request = accept_restore(event, clusters)?;
+    Ok(Request::Apply { request, plan })
 }
 
 fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, Text> {
@@ -216,19 +280,4 @@ fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, T
         clusters,
         "name the kops cluster and the etcd cluster, e.g. `main`",
     )
-}
-
-fn restore(event: &Event, clusters: &ClusterSet) -> Result<RestoreRequest, Text> {
-    Ok(RestoreRequest {
-        etcd_cluster: etcd_cluster(event, clusters)?,
-        backup: event.backup.clone().ok_or(about(
-            field!(export.backup),
-            text![
-                "is missing; ",
-                valued(field!(export.mode), Mode::List),
-                " shows their names"
-            ],
-        ))?,
-        allow_unknown_etcd_manager: event.allow_unknown_etcd_manager.unwrap_or_default(),
-    })
 }

@@ -4,12 +4,13 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::report::{LOSES, restore_event, when};
 use super::request::RestoreRequest;
+use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
 use super::versions::{self, Condition};
-use crate::contract::advice::{Remedy, Shell, Step, Text, Tool, about};
+use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool, about};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::export::{Event, Mode, Outcome, RestoreAnswer};
+use crate::contract::links;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::digest::Digest;
 use crate::model::ec2::ids::EtcdClusterId;
@@ -49,18 +50,37 @@ pub struct RestorePlan {
     pub refusals: Vec<Refusal>,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
-    found: Option<(String, i64, u64)>,
+    /// What the backup contains, if it is sound.
+    contents: Option<Contents>,
+    /// The plan's time, and a digest of what it shows. Only a sound backup has a plan.
     id: Option<String>,
 }
 
-/// Decides about a restore by etcd-manager. `spec` is the etcd cluster's spec that the store
-/// contains, or why it cannot be read. It becomes a part of the command. `shown` is the plan that
-/// an apply names: its time, and a digest of what it showed.
+/// What the answer says about a sound backup.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Contents {
+    etcd_version: String,
+    revision: i64,
+    db_bytes: u64,
+}
+
+/// What was read in the store for a restore.
+#[derive(Debug)]
+pub struct ObservedStore<'a> {
+    /// Its listing.
+    pub store: &'a Store,
+    /// The etcd cluster's spec, or why it cannot be read. It becomes a part of the command.
+    pub spec: Result<Option<Spec<'a>>, String>,
+    /// What was found in the backup. `None` if the store has no complete backup of that name.
+    pub backup: Option<Soundness>,
+}
+
+/// Decides about a restore by etcd-manager. `shown` is the plan that an apply names: its time, and
+/// a digest of what it showed.
 #[must_use]
 pub fn plan_restore(
     request: &RestoreRequest,
-    (store, spec): (&Store, Result<Option<Spec<'_>>, String>),
-    found: Option<Soundness>,
+    observed: ObservedStore<'_>,
     shown: Option<&str>,
     now: Timestamp,
 ) -> RestorePlan {
@@ -69,54 +89,24 @@ pub fn plan_restore(
         backup,
         ..
     } = request;
-    let mut refusals: Vec<Refusal> = pending(store).into_iter().collect();
-    let mut refuse = |kind, message: Text| refusals.push(Refusal::new(kind, message));
-    let (cluster, name) = (
-        Some(etcd_cluster.cluster.to_string()),
-        Some(etcd_cluster.name.to_string()),
-    );
-    let list = Remedy::send(Event {
-        mode: Some(Mode::List),
-        cluster,
-        etcd_cluster: name,
-        ..Event::default()
-    });
-    let has_spec = matches!(spec, Ok(Some(_)));
-    let no_spec = match &spec {
-        Ok(Some(_)) => None,
-        Ok(None) => Some(
-            "the store has no `control/etcd-cluster-spec`. Is it the store of this etcd cluster?"
-                .to_owned(),
-        ),
-        Err(why) => Some(format!(
-            "the store's `control/etcd-cluster-spec` cannot be read: {why}."
-        )),
+    let mut plan = RestorePlan {
+        request: request.clone(),
+        refusals: Vec::new(),
+        warnings: Vec::new(),
+        contents: None,
+        id: None,
     };
-    if let Some(why) = no_spec {
-        let needed = "Every restore command needs this file. `kops update cluster --yes` and a \
-                      start of etcd-manager write it";
-        refuse(RefusalKind::StoreNotEtcdManagers, text!["{why} {needed}"]);
-    }
-    let (mut warnings, mut facts, mut id) = (Vec::new(), None, None);
-    match found {
-        None => refuse(
-            RefusalKind::NoSuchBackup,
-            about(
-                field!(export.backup),
-                text![
-                    "the store has no complete backup `{backup}`. To see all backups, ",
-                    list
-                ],
-            ),
-        ),
-        Some(Soundness::Unsound(why)) => refuse(
-            RefusalKind::UnsoundBackup,
-            text![
-                "{backup}: {why}. If etcd-manager tried to restore it, it would move the live \
-                 etcd cluster's data away before it noticed. Take another backup. To see them, ",
-                list,
-            ],
-        ),
+    plan.refusals.extend(pending_command(observed.store));
+    let spec = match required_spec(observed.spec) {
+        Ok(spec) => Some(spec),
+        Err(refusal) => {
+            plan.refusals.push(refusal);
+            None
+        }
+    };
+    match observed.backup {
+        None => plan.refusals.push(no_such_backup(request)),
+        Some(Soundness::Unsound(why)) => plan.refusals.push(unsound_backup(request, &why)),
         Some(Soundness::Sound {
             etcd_version,
             revision,
@@ -126,81 +116,121 @@ pub fn plan_restore(
             let message = format!(
                 "{etcd_cluster} goes back to revision {revision}: what was written since is lost"
             );
-            warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
-            let spec = spec.ok().flatten().unwrap_or_default();
-            if let Some(condition) =
-                versions::condition(&etcd_version, spec.etcd_version).filter(|_| has_spec)
-            {
-                if request.allow_unknown_etcd_manager {
-                    let message = text![
-                        "allowed by ",
-                        field!(export.allow_unknown_etcd_manager),
-                        format!(": {}", condition.needs)
-                    ];
-                    warnings.push(etcd_cluster.warning(WarningType::RefusalOverridden, message));
-                } else {
-                    refuse(
-                        RefusalKind::EtcdManagerUnknown,
-                        unknown(request, &condition),
-                    );
-                }
+            plan.warn(WarningType::WritesLost, message);
+            if let Some(spec) = spec {
+                plan.check_etcd_manager(&etcd_version, spec);
             }
-            let planned = shown.and_then(time_of).unwrap_or(now);
-            let found = format!(
-                "{planned}-{}",
-                digest_of(etcd_cluster, backup, &fingerprint, spec.bytes)
+            let digest = digest_of(
+                etcd_cluster,
+                backup,
+                &fingerprint,
+                spec.unwrap_or_default().bytes,
             );
-            if shown.is_some_and(|shown| shown != found) {
-                refuse(
-                    RefusalKind::PlanChanged,
-                    text![
-                        "the backup or the etcd cluster's spec has changed since the plan: ",
-                        Remedy::plan_again()
-                    ],
-                );
-            } else if now.duration_since(planned) > APPLICABLE {
-                refuse(
-                    RefusalKind::PlanChanged,
-                    text!["the plan is older than an hour: ", Remedy::plan_again()],
-                );
+            // An apply keeps the time of its plan, so that the ids are equal if nothing has
+            // changed.
+            let planned_at = shown.and_then(time_of).unwrap_or(now);
+            let id = format!("{planned_at}-{digest}");
+            if shown.is_some_and(|shown| shown != id) {
+                plan.refusals.push(outdated(
+                    "the backup or the etcd cluster's spec has changed since the plan",
+                ));
+            } else if now.duration_since(planned_at) > APPLICABLE {
+                plan.refusals
+                    .push(outdated("the plan is older than an hour"));
             }
-            (facts, id) = (Some((etcd_version, revision, db_bytes)), Some(found));
+            plan.contents = Some(Contents {
+                etcd_version,
+                revision,
+                db_bytes,
+            });
+            plan.id = Some(id);
         }
     }
-    if !store.control.has_created {
-        warnings.push(etcd_cluster.warning(
+    if !observed.store.control.has_created {
+        plan.warn(
             WarningType::EtcdManagerNeeds,
             "the store has no `control/etcd-cluster-created`, so etcd-manager assumes that the \
              etcd cluster does not exist yet. Write the command before the control-plane nodes \
              start; otherwise they create a new, empty etcd cluster",
-        ));
+        );
     }
-    RestorePlan {
-        request: request.clone(),
-        refusals,
-        warnings,
-        found: facts,
-        id,
+    plan
+}
+
+/// The spec, or the refusal if the store has none that can be read.
+fn required_spec(spec: Result<Option<Spec<'_>>, String>) -> Result<Spec<'_>, Refusal> {
+    let why = match spec {
+        Ok(Some(spec)) => return Ok(spec),
+        Ok(None) => {
+            "the store has no `control/etcd-cluster-spec`. Is it the store of this etcd cluster?"
+                .to_owned()
+        }
+        Err(why) => format!("the store's `control/etcd-cluster-spec` cannot be read: {why}."),
+    };
+    let message = format!(
+        "{why} Every restore command needs this file. `kops update cluster --yes` and a start of \
+         etcd-manager write it"
+    );
+    Err(Refusal::new(RefusalKind::StoreNotEtcdManagers, message))
+}
+
+fn no_such_backup(request: &RestoreRequest) -> Refusal {
+    let backup = &request.backup;
+    let message = text![
+        "the store has no complete backup `{backup}`. To see all backups, ",
+        Remedy::send(list_event(&request.etcd_cluster))
+    ];
+    Refusal::new(
+        RefusalKind::NoSuchBackup,
+        about(field!(export.backup), message),
+    )
+}
+
+fn unsound_backup(request: &RestoreRequest, why: &str) -> Refusal {
+    let backup = &request.backup;
+    let message = text![
+        "{backup}: {why}. If etcd-manager tried to restore it, it would move the live etcd \
+         cluster's data away before it noticed. Take another backup. To see them, ",
+        Remedy::send(list_event(&request.etcd_cluster))
+    ];
+    Refusal::new(RefusalKind::UnsoundBackup, message)
+}
+
+/// The refusal of an apply whose plan no longer holds.
+fn outdated(why: &str) -> Refusal {
+    Refusal::new(
+        RefusalKind::PlanChanged,
+        text!["{why}: ", Remedy::plan_again()],
+    )
+}
+
+/// The event that lists the etcd cluster's backups.
+fn list_event(etcd_cluster: &EtcdClusterId) -> Event {
+    Event {
+        mode: Some(Mode::List),
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        ..Event::default()
     }
 }
 
 /// How to find out whether etcd-manager can restore a backup, and what to do then.
-fn unknown(request: &RestoreRequest, condition: &Condition) -> Text {
-    let EtcdClusterId { name, .. } = &request.etcd_cluster;
+fn unknown_etcd_manager(request: &RestoreRequest, condition: &Condition) -> Refusal {
     let Condition { needs, shows } = condition;
-    let event = restore_event(&RestoreRequest {
+    let command = versions::command_to_check(&request.etcd_cluster.name);
+    let allowed = restore_event(&RestoreRequest {
         allow_unknown_etcd_manager: true,
         ..request.clone()
     });
-    text![
-        format!(
-            "{needs}. The store does not show which one you have. Run this on each control-plane \
-             node, as root: {}. It must print {shows}. If it does not, restore volumes instead: \
-             docs/restore.md#the-steps. If it does, ",
-            versions::look(name)
-        ),
-        Remedy::send(event),
-    ]
+    let message = text![
+        "{needs}. The store does not show which one you have. Run this on each control-plane \
+         node, as root: {command}. It must print {shows}. If it does not, restore volumes \
+         instead: ",
+        links::STEPS_OF_A_RESTORE,
+        ". If it does, ",
+        Remedy::send(allowed)
+    ];
+    Refusal::new(RefusalKind::EtcdManagerUnknown, message)
 }
 
 /// The time of a plan.
@@ -210,7 +240,7 @@ fn time_of(plan: &str) -> Option<Timestamp> {
 
 /// Refuses a second command. Call this again directly before you write a command.
 #[must_use]
-pub fn pending(store: &Store) -> Option<Refusal> {
+pub fn pending_command(store: &Store) -> Option<Refusal> {
     let command = printable::sentence(store.control.commands.first()?);
     let message = text![
         "etcd-manager has not executed the command {command} yet. Wait until it has, or delete \
@@ -220,6 +250,7 @@ pub fn pending(store: &Store) -> Option<Refusal> {
     Some(Refusal::new(RefusalKind::CommandPending, message))
 }
 
+/// A digest of all that must stay the same between a plan and its apply.
 fn digest_of(etcd_cluster: &EtcdClusterId, backup: &str, fingerprint: &str, spec: &[u8]) -> String {
     let mut digest = Digest::new();
     for part in [
@@ -234,66 +265,87 @@ fn digest_of(etcd_cluster: &EtcdClusterId, backup: &str, fingerprint: &str, spec
 }
 
 impl RestorePlan {
+    fn warn(&mut self, kind: WarningType, message: impl Into<Text>) {
+        self.warnings
+            .push(self.request.etcd_cluster.warning(kind, message));
+    }
+
+    /// Refuses if the store does not show that etcd-manager can restore a backup with this label.
+    /// If the operator says that it can, this only warns.
+    fn check_etcd_manager(&mut self, label: &str, spec: Spec<'_>) {
+        let Some(condition) = versions::condition(label, spec.etcd_version) else {
+            return;
+        };
+        if self.request.allow_unknown_etcd_manager {
+            let needs = &condition.needs;
+            let message = text![
+                "allowed by ",
+                field!(export.allow_unknown_etcd_manager),
+                ": {needs}"
+            ];
+            self.warn(WarningType::RefusalOverridden, message);
+        } else {
+            self.refusals
+                .push(unknown_etcd_manager(&self.request, &condition));
+        }
+    }
+
     /// The answer. `command` is the place of the command, if it was written.
     #[must_use]
     pub fn answer(self, command: Option<String>) -> RestoreAnswer {
-        let EtcdClusterId {
-            cluster,
-            name: etcd_cluster,
-        } = &self.request.etcd_cluster;
-        let is_commanded = command.is_some();
-        let apply = Event {
-            mode: Some(Mode::Apply),
-            plan: self.id,
-            ..restore_event(&self.request)
+        let next_steps = self.next_steps(command.as_deref());
+        let outcome = if command.is_some() {
+            Outcome::Commanded
+        } else {
+            Outcome::Planned
         };
-        let (when, loses) = (when(&self.request.etcd_cluster), Step::new(LOSES));
-        let next_steps = match &command {
-            _ if !self.refusals.is_empty() => Vec::new(),
-            Some(command) => {
-                let cancel = Shell::new(Tool::Aws, ["s3", "rm", command]);
-                vec![
-                    when,
-                    loses,
-                    Step::new(text![
-                        "To cancel the command before etcd-manager reads it: ",
-                        cancel
-                    ]),
-                ]
-            }
-            None => {
-                vec![
-                    loses,
-                    Step::new(text![
-                        "To write the command for etcd-manager, ",
-                        Remedy::WriteCommand
-                    ]),
-                    when,
-                ]
-            }
+        let apply = if self.refusals.is_empty() && command.is_none() {
+            Some(Event {
+                mode: Some(Mode::Apply),
+                plan: self.id,
+                ..restore_event(&self.request)
+            })
+        } else {
+            None
         };
-        let (etcd_version, revision, db_bytes) = self
-            .found
-            .map_or((None, None, None), |(version, revision, bytes)| {
-                (Some(version), Some(revision), Some(bytes))
-            });
+        let contents = self.contents.as_ref();
         RestoreAnswer {
-            outcome: if is_commanded {
-                Outcome::Commanded
-            } else {
-                Outcome::Planned
-            },
-            cluster: cluster.to_string(),
-            etcd_cluster: etcd_cluster.to_string(),
+            outcome,
+            cluster: self.request.etcd_cluster.cluster.to_string(),
+            etcd_cluster: self.request.etcd_cluster.name.to_string(),
             backup: self.request.backup,
-            etcd_version,
-            revision,
-            db_bytes,
+            etcd_version: contents.map(|contents| contents.etcd_version.clone()),
+            revision: contents.map(|contents| contents.revision),
+            db_bytes: contents.map(|contents| contents.db_bytes),
             command,
-            next_steps: next_steps.into_iter().collect(),
-            apply: (self.refusals.is_empty() && !is_commanded).then_some(apply),
+            next_steps,
+            apply,
             refusals: self.refusals,
             warnings: self.warnings,
         }
+    }
+
+    /// What to do after the plan, or after the command was written. A refused plan has no steps.
+    fn next_steps(&self, command: Option<&str>) -> Steps {
+        if !self.refusals.is_empty() {
+            return Steps::default();
+        }
+        let restart = restart_step(&self.request.etcd_cluster);
+        let what_is_lost = Step::new(WHAT_IS_LOST);
+        let steps = if let Some(command) = command {
+            let remove = Shell::new(Tool::Aws, ["s3", "rm", command]);
+            let cancel = text![
+                "To cancel the command before etcd-manager reads it: ",
+                remove
+            ];
+            [restart, what_is_lost, Step::new(cancel)]
+        } else {
+            let write = text![
+                "To write the command for etcd-manager, ",
+                Remedy::WriteCommand
+            ];
+            [what_is_lost, Step::new(write), restart]
+        };
+        steps.into_iter().collect()
     }
 }

@@ -7,12 +7,12 @@
 
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::printable;
-use crate::model::store::version::Version;
+use crate::model::store::version::{MinorVersion, Version};
 
 /// How etcd-manager restores the backups of one minor version of etcd.
 struct Restorer {
     /// The minor version.
-    etcd: (u32, u32),
+    etcd: MinorVersion,
     /// The version that etcd-manager (v3.0.20260707) uses for each of its patch levels; if `None`,
     /// the backup's own.
     uses: Option<&'static str>,
@@ -25,7 +25,7 @@ struct Restorer {
     /// Whether the running one can do it if the etcd cluster itself has exactly the version that it
     /// uses.
     is_shown_by_spec: bool,
-    /// What [`look`] prints if it can.
+    /// What [`command_to_check`] prints if it can.
     shows: &'static str,
 }
 
@@ -34,7 +34,7 @@ struct Restorer {
 const RESTORERS: [Restorer; 4] = [
     // kops 1.36 removed etcd 3.4 (its release notes; kubernetes/kops#18290).
     Restorer {
-        etcd: (3, 4),
+        etcd: MinorVersion { major: 3, minor: 4 },
         uses: None,
         etcd_manager: "with an etcd 3.4",
         kops: "up to 1.35",
@@ -48,7 +48,7 @@ const RESTORERS: [Restorer; 4] = [
     // (since kops 1.37), etcd-manager has no other version than that (kubernetes/kops#18525), also
     // not the one that it uses.
     Restorer {
-        etcd: (3, 5),
+        etcd: MinorVersion { major: 3, minor: 5 },
         uses: Some("3.5.30"),
         etcd_manager: "with etcd 3.5.30",
         kops: "of any version, unless the cluster's spec names an image of etcd",
@@ -62,7 +62,7 @@ const RESTORERS: [Restorer; 4] = [
     // containerd older than 2.1 (Flatcar's) have no image volumes: `kops-utils-cp` copies `etcd`
     // and `etcdctl` alone (kubernetes/kops#18688).
     Restorer {
-        etcd: (3, 6),
+        etcd: MinorVersion { major: 3, minor: 6 },
         uses: Some("3.6.11"),
         etcd_manager: "v3.0.20260512 or newer",
         kops: "from 1.34.3 on, but not 1.35.0",
@@ -75,7 +75,7 @@ const RESTORERS: [Restorer; 4] = [
     // (`etcdSupportedVersions` in pkg/model/components/etcdmanager/options.go), and always mounts
     // whole images (kubernetes/kops#18688).
     Restorer {
-        etcd: (3, 7),
+        etcd: MinorVersion { major: 3, minor: 7 },
         uses: None,
         etcd_manager: "with exactly this etcd",
         kops: "from 1.37.0 on",
@@ -85,20 +85,24 @@ const RESTORERS: [Restorer; 4] = [
     },
 ];
 
+/// From this version on, etcd-manager accepts a label only with a patch level.
+const NEEDS_PATCH_LEVEL_SINCE: MinorVersion = MinorVersion { major: 3, minor: 7 };
+
 /// The version label for a database. It has the database's own minor version, because an older etcd
 /// cannot read newer data. The patch level is that of the etcd cluster's spec, if the spec has the
 /// same minor version, and otherwise the one that etcd-manager would use anyway. `None` if no patch
 /// level is known.
 #[must_use]
 pub fn label(db: &str, spec: Option<&str>) -> Option<String> {
-    let own = Version::parse(db)?.minor();
-    let is_own = |text: &&str| {
-        Version::parse(text)
-            .is_some_and(|version| version.minor() == own && version.patch.is_some())
-    };
-    spec.filter(is_own)
-        .or_else(|| restorer(own)?.uses)
-        .map(str::to_owned)
+    let minor_of_db = Version::parse(db)?.minor();
+    if let Some(spec) = spec
+        && let Some(version) = Version::parse(spec)
+        && version.minor() == minor_of_db
+        && version.patch.is_some()
+    {
+        return Some(spec.to_owned());
+    }
+    restorer(minor_of_db)?.uses.map(str::to_owned)
 }
 
 /// Why no etcd-manager can restore a backup with this label and a database of this version; `None`
@@ -109,23 +113,24 @@ pub fn unrestorable(label: &str, db: Option<&str>) -> Option<String> {
     let Some(version) = Version::parse(label) else {
         return Some(format!("its version label `{shown}` is not a version"));
     };
-    if let Some(db) = db
-        .and_then(Version::parse)
-        .filter(|db| db.minor() > version.minor())
+    if let Some(db) = db.and_then(Version::parse)
+        && db.minor() > version.minor()
     {
         return Some(format!(
             "it is labelled {shown}, but its data is of etcd {db}, which an older etcd cannot read"
         ));
     }
-    match restorer(version.minor()) {
-        None => Some(format!(
+    let Some(restorer) = restorer(version.minor()) else {
+        return Some(format!(
             "it is labelled {shown}, which no current etcd-manager runs"
-        )),
-        Some(Restorer { etcd: (3, 7..), .. }) if version.patch.is_none() => Some(format!(
+        ));
+    };
+    if restorer.etcd >= NEEDS_PATCH_LEVEL_SINCE && version.patch.is_none() {
+        return Some(format!(
             "it is labelled {shown}, which etcd-manager accepts only with a patch level"
-        )),
-        Some(_) => None,
+        ));
     }
+    None
 }
 
 /// A condition that must hold so that etcd-manager can restore a backup.
@@ -133,7 +138,7 @@ pub fn unrestorable(label: &str, db: Option<&str>) -> Option<String> {
 pub(super) struct Condition {
     /// The condition, as a sentence.
     pub(super) needs: String,
-    /// What [`look`] prints if it holds.
+    /// What [`command_to_check`] prints if it holds.
     pub(super) shows: &'static str,
 }
 
@@ -150,7 +155,10 @@ pub(super) fn condition(label: &str, spec: &str) -> Option<Condition> {
         shows,
         ..
     } = restorer(backup.minor())?;
-    let used = uses.map_or(Some(backup), Version::parse);
+    let used = match uses {
+        Some(version) => Version::parse(version),
+        None => Some(backup),
+    };
     if *is_shown_by_spec && Version::parse(spec) == used {
         return None;
     }
@@ -164,15 +172,16 @@ pub(super) fn condition(label: &str, spec: &str) -> Option<Condition> {
 
 /// The command that shows on a master which etcd-manager it runs, with which versions of etcd.
 /// nodeup writes these files (`ManifestsBuilder` in kops' nodeup/pkg/model/manifests.go).
-pub(super) fn look(etcd_cluster: &EtcdCluster) -> String {
+pub(super) fn command_to_check(etcd_cluster: &EtcdCluster) -> String {
     format!("grep -hE 'image:|reference:' /etc/kubernetes/manifests/etcd-{etcd_cluster}*")
 }
 
-fn restorer((major, minor): (u32, u32)) -> Option<&'static Restorer> {
+/// The row for this version: the newest one of its major version that is not newer than it.
+fn restorer(version: MinorVersion) -> Option<&'static Restorer> {
     RESTORERS
         .iter()
         .rev()
-        .find(|restorer| restorer.etcd.0 == major && restorer.etcd.1 <= minor)
+        .find(|restorer| restorer.etcd.major == version.major && restorer.etcd <= version)
 }
 
 #[cfg(test)]
@@ -234,7 +243,7 @@ mod tests {
             ("4294967296.6.1", None, "is not a version"),
         ] {
             assert!(
-                unrestorable(label, db).is_some_and(|told| told.contains(why)),
+                unrestorable(label, db).is_some_and(|reason| reason.contains(why)),
                 "{label} {db:?}"
             );
         }
@@ -311,7 +320,7 @@ mod tests {
         let page = include_str!("../../../../docs/reference/export.md");
         let rows = RESTORERS.iter().map(
             |Restorer {
-                 etcd: (major, minor),
+                 etcd: MinorVersion { major, minor },
                  etcd_manager,
                  kops,
                  tool,
@@ -327,7 +336,7 @@ mod tests {
         );
         assert!(page.contains(&format!(
             "```sh\n{}\n```",
-            look(&EtcdCluster::parse("main").expect("a name"))
+            command_to_check(&EtcdCluster::parse("main").expect("a name"))
         )));
     }
 

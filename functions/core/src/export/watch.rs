@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
+use super::list::age_seconds;
 use crate::contract::export::{Maker, Outcome, WatchResult, WatchedStore};
 use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::EtcdClusterId;
@@ -17,6 +18,18 @@ use crate::model::trial;
 const CONTENTS_AT: i64 = 3;
 /// The newest backup is compared with this many earlier ones.
 const COMPARED: usize = 10;
+
+const SECONDS_PER_HOUR: i64 = 3600;
+const HOURS_PER_DAY: i64 = 24;
+
+/// What was observed of one etcd cluster.
+#[derive(Debug)]
+pub struct StoreToWatch {
+    /// Its store, or why that could not be listed.
+    pub store: Result<Store, String>,
+    /// The times of its oldest and its newest recovery point.
+    pub points: RangeInclusive<Timestamp>,
+}
 
 /// A backup whose contents are to be read now.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -50,114 +63,147 @@ impl WatchReport {
             .iter()
             .filter_map(|store| store.age_seconds)
             .max();
-        greatest.or_else(|| self.failure.is_none().then_some(0))
+        if greatest.is_none() && self.failure.is_none() {
+            return Some(0);
+        }
+        greatest
     }
 }
 
-/// Checks the stores. Each comes with the times of the etcd cluster's oldest and newest recovery
-/// point. If a store has no backup, it counts as having had none since the oldest point. An etcd
-/// cluster without a new point for a week counts as deleted, as in `backup`. `time` is the
-/// scheduled time of the check.
+/// Checks the stores. If a store has no backup, it counts as having had none since the oldest
+/// recovery point. An etcd cluster without a new point for a week counts as deleted, as in
+/// `backup`. `time` is the scheduled time of the check.
 #[must_use]
 pub fn watch(
-    stores: &BTreeMap<EtcdClusterId, (Result<Store, String>, RangeInclusive<Timestamp>)>,
+    stores: &BTreeMap<EtcdClusterId, StoreToWatch>,
     time: Timestamp,
     now: Timestamp,
 ) -> WatchReport {
-    let is_due = time.as_second().div_euclid(3600).rem_euclid(24) == CONTENTS_AT;
-    let (mut watched, mut warnings, mut due, mut failed) =
-        (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    for (etcd_cluster, (store, points)) in stores
-        .iter()
-        .filter(|(one, _)| !trial::is_cluster(one.cluster.as_str()))
-    {
-        if time.duration_since(*points.end()) >= MISSED_FOR {
-            let message = format!(
-                "{etcd_cluster}: there is no recovery point since {}. It counts as deleted, so \
-                 its store is not watched",
-                points.end()
-            );
-            warnings.push(etcd_cluster.warning(WarningType::NotFound, message));
+    let reads_contents = hour_of_day(time) == CONTENTS_AT;
+    let mut result = WatchResult {
+        outcome: Outcome::Watched,
+        stores: Vec::new(),
+        warnings: Vec::new(),
+    };
+    let mut due = Vec::new();
+    let mut unlisted = Vec::new();
+    for (etcd_cluster, StoreToWatch { store, points }) in stores {
+        // A trial's cluster has no etcd-manager.
+        if trial::is_cluster(etcd_cluster.cluster.as_str()) {
             continue;
         }
-        let store = match store {
-            Ok(store) => store,
+        let newest_point = *points.end();
+        if time.duration_since(newest_point) >= MISSED_FOR {
+            let message = format!(
+                "{etcd_cluster}: there is no recovery point since {newest_point}. It counts as \
+                 deleted, so its store is not watched"
+            );
+            result
+                .warnings
+                .push(etcd_cluster.warning(WarningType::NotFound, message));
+            continue;
+        }
+        let backups = match store {
+            Ok(store) => made_by_etcd_manager(store),
             Err(why) => {
-                failed.push(format!("{etcd_cluster}: {why}"));
+                unlisted.push(format!("{etcd_cluster}: {why}"));
                 continue;
             }
         };
-        let own: Vec<&Backup> = store
-            .newest_first()
-            .into_iter()
-            .filter(|backup| backup.maker == Maker::EtcdManager)
-            .collect();
-        let newest = own.first().copied();
-        let none = newest
-            .is_none()
-            .then(|| "the store has no backup that etcd-manager made".to_owned());
-        let unsound = none
-            .or_else(|| shrunk(&own))
-            .map(|why| format!("{etcd_cluster}: {why}"));
-        warnings.extend(
-            unsound.map(|message| etcd_cluster.warning(WarningType::StoreBackupUnsound, message)),
-        );
-        if let Some(newest) = newest.filter(|_| is_due) {
+        if let Some(why) = missing_or_shrunk(&backups) {
+            let message = format!("{etcd_cluster}: {why}");
+            result
+                .warnings
+                .push(etcd_cluster.warning(WarningType::StoreBackupUnsound, message));
+        }
+        if reads_contents && let Some(newest) = backups.first() {
             due.push(ContentsDue {
                 etcd_cluster: etcd_cluster.clone(),
                 backup: newest.name.clone(),
             });
         }
-        let at = newest
-            .and_then(|newest| newest.at)
-            .unwrap_or(*points.start());
-        watched.push(WatchedStore {
-            cluster: etcd_cluster.cluster.to_string(),
-            etcd_cluster: etcd_cluster.name.to_string(),
-            newest: newest.map(|newest| printable::value(&newest.name).to_string()),
-            age_seconds: Some(now.duration_since(at).max(SignedDuration::ZERO).as_secs()),
-            bytes: newest.map(|newest| newest.bytes),
-            backups: own.len(),
-        });
+        result
+            .stores
+            .push(watched_store(etcd_cluster, &backups, *points.start(), now));
     }
     // If there is too little time to read all, the same ones must not be left out every day.
-    if let Some(first) = day(time).checked_rem(due.len()) {
+    if !due.is_empty() {
+        let first = day(time) % due.len();
         due.rotate_left(first);
     }
-    let failure = (!failed.is_empty())
-        .then(|| format!("stores could not be listed: {}", printable::list(&failed)));
+    let failure = if unlisted.is_empty() {
+        None
+    } else {
+        Some(format!(
+            "stores could not be listed: {}",
+            printable::list(&unlisted)
+        ))
+    };
     WatchReport {
-        result: WatchResult {
-            outcome: Outcome::Watched,
-            stores: watched,
-            warnings,
-        },
+        result,
         due,
         failure,
     }
 }
 
-/// The number of days since 1970.
-fn day(time: Timestamp) -> usize {
-    usize::try_from(time.as_second() / (24 * 3600)).unwrap_or_default()
+/// etcd-manager's own backups, newest first.
+fn made_by_etcd_manager(store: &Store) -> Vec<&Backup> {
+    let mut backups = store.newest_first();
+    backups.retain(|backup| backup.maker == Maker::EtcdManager);
+    backups
 }
 
-/// A backup of less than half the size of earlier ones may be of a new, empty etcd cluster.
-fn shrunk(newest_first: &[&Backup]) -> Option<String> {
-    let (newest, before) = newest_first.split_first()?;
-    let mut sizes: Vec<u64> = before
+/// A store's entry in the answer.
+fn watched_store(
+    etcd_cluster: &EtcdClusterId,
+    newest_first: &[&Backup],
+    oldest_point: Timestamp,
+    now: Timestamp,
+) -> WatchedStore {
+    let newest = newest_first.first();
+    let since = newest.and_then(|newest| newest.at).unwrap_or(oldest_point);
+    WatchedStore {
+        cluster: etcd_cluster.cluster.to_string(),
+        etcd_cluster: etcd_cluster.name.to_string(),
+        newest: newest.map(|newest| printable::value(&newest.name).to_string()),
+        age_seconds: Some(age_seconds(since, now)),
+        bytes: newest.map(|newest| newest.bytes),
+        backups: newest_first.len(),
+    }
+}
+
+/// The hour in UTC, from 0 to 23.
+fn hour_of_day(time: Timestamp) -> i64 {
+    time.as_second()
+        .div_euclid(SECONDS_PER_HOUR)
+        .rem_euclid(HOURS_PER_DAY)
+}
+
+/// The number of days since 1970.
+fn day(time: Timestamp) -> usize {
+    usize::try_from(time.as_second() / (HOURS_PER_DAY * SECONDS_PER_HOUR)).unwrap_or_default()
+}
+
+/// What is suspicious about etcd-manager's backups, if anything is. A backup of less than half the
+/// size of earlier ones may be of a new, empty etcd cluster.
+fn missing_or_shrunk(newest_first: &[&Backup]) -> Option<String> {
+    let Some((newest, earlier)) = newest_first.split_first() else {
+        return Some("the store has no backup that etcd-manager made".to_owned());
+    };
+    let mut sizes: Vec<u64> = earlier
         .iter()
         .take(COMPARED)
         .map(|backup| backup.bytes)
         .collect();
     sizes.sort_unstable();
-    let usual = *sizes.get(sizes.len() / 2)?;
-    (newest.bytes < usual / 2).then(|| {
-        format!(
-            "{} has {} bytes, but earlier backups had about {usual}. Is it of a new etcd cluster, \
-             or was much data deleted?",
-            printable::value(&newest.name),
-            newest.bytes
-        )
-    })
+    let median = *sizes.get(sizes.len() / 2)?;
+    if newest.bytes >= median / 2 {
+        return None;
+    }
+    Some(format!(
+        "{} has {} bytes, but earlier backups had about {median}. Is it of a new etcd cluster, or \
+         was much data deleted?",
+        printable::value(&newest.name),
+        newest.bytes
+    ))
 }

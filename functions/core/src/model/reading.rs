@@ -31,27 +31,31 @@ pub struct Observed {
 }
 
 impl Observed {
+    fn find(&self, id: &SnapshotId) -> Option<&Snapshot> {
+        self.snapshots.iter().find(|snapshot| snapshot.id == *id)
+    }
+
     /// The etcd clusters of a scope that have recovery points, and the one that the scope names.
     #[must_use]
     pub fn etcd_clusters(&self, scope: &Scope) -> BTreeSet<EtcdClusterId> {
-        let named = match (&scope.clusters, &scope.etcd_cluster) {
-            (ClusterSet::Named(clusters), Some(etcd_cluster)) => clusters
-                .iter()
-                .map(|cluster| EtcdClusterId {
-                    cluster: cluster.clone(),
-                    name: etcd_cluster.clone(),
-                })
-                .collect(),
-            _ => BTreeSet::new(),
-        };
         let snapshots: OwnAndDoubtful = self.snapshots.iter().collect();
-        snapshots
-            .ours
-            .iter()
-            .map(|one| one.lineage.etcd_cluster.clone())
-            .filter(|etcd_cluster| scope.contains(etcd_cluster))
-            .chain(named)
-            .collect()
+        let mut etcd_clusters = BTreeSet::new();
+        for ours in &snapshots.ours {
+            if scope.contains(&ours.lineage.etcd_cluster) {
+                etcd_clusters.insert(ours.lineage.etcd_cluster.clone());
+            }
+        }
+        if let ClusterSet::Named(clusters) = &scope.clusters
+            && let Some(name) = &scope.etcd_cluster
+        {
+            for cluster in clusters {
+                etcd_clusters.insert(EtcdClusterId {
+                    cluster: cluster.clone(),
+                    name: name.clone(),
+                });
+            }
+        }
+        etcd_clusters
     }
 
     /// The times of the oldest and of the newest point of each etcd cluster.
@@ -59,10 +63,10 @@ impl Observed {
     pub fn points(&self) -> BTreeMap<EtcdClusterId, RangeInclusive<Timestamp>> {
         let snapshots: OwnAndDoubtful = self.snapshots.iter().collect();
         let mut points = BTreeMap::new();
-        for one in snapshots.ours {
-            let time = one.slot.time();
+        for ours in snapshots.ours {
+            let time = ours.slot.time();
             let span = points
-                .entry(one.lineage.etcd_cluster.clone())
+                .entry(ours.lineage.etcd_cluster.clone())
                 .or_insert(time..=time);
             *span = time.min(*span.start())..=time.max(*span.end());
         }
@@ -70,7 +74,23 @@ impl Observed {
     }
 }
 
-/// A snapshot that could be exported.
+/// Which snapshot.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum WhichSnapshot {
+    /// A snapshot of a recovery point.
+    Point {
+        /// Of this etcd cluster.
+        etcd_cluster: EtcdClusterId,
+        /// Which point.
+        point: WhichPoint,
+        /// The snapshot of this member; if `None`, the best one.
+        member: Option<Member>,
+    },
+    /// This snapshot.
+    Snapshot(SnapshotId),
+}
+
+/// A snapshot whose database could be read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Candidate {
     /// The snapshot.
@@ -92,34 +112,35 @@ pub struct Choice {
     pub warnings: Vec<Warning>,
 }
 
-/// Chooses the snapshots that could be exported.
+/// Chooses the snapshots whose database could be read.
 pub fn choose(
     observed: &Observed,
     which: &WhichSnapshot,
     clusters: &ClusterSet,
 ) -> Result<Choice, Refusal> {
     match which {
-        WhichSnapshot::Snapshot(id) => named(observed, id, clusters),
+        WhichSnapshot::Snapshot(id) => choose_by_id(observed, id, clusters),
         WhichSnapshot::Point {
             etcd_cluster,
             point,
             member,
-        } => of_point(observed, etcd_cluster, *point, member.as_ref()),
+        } => choose_in_point(observed, etcd_cluster, *point, member.as_ref()),
     }
 }
 
-fn named(observed: &Observed, id: &SnapshotId, clusters: &ClusterSet) -> Result<Choice, Refusal> {
-    let snapshot = observed
-        .snapshots
-        .iter()
-        .find(|snapshot| snapshot.id == *id)
-        .ok_or_else(|| {
-            let message = about(
-                field!(export.snapshot),
-                format!("this account has no {id} in this region"),
-            );
-            Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
-        })?;
+/// The snapshot with this id, which must be ours, of a cluster that is looked after, and readable.
+fn choose_by_id(
+    observed: &Observed,
+    id: &SnapshotId,
+    clusters: &ClusterSet,
+) -> Result<Choice, Refusal> {
+    let Some(snapshot) = observed.find(id) else {
+        let message = about(
+            field!(export.snapshot),
+            format!("this account has no {id} in this region"),
+        );
+        return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message));
+    };
     let refused = |kind, message: Text| Err(Refusal::new(kind, message).and(remedy(snapshot)));
     let ours = match provenance(snapshot) {
         Provenance::Ours(ours) => ours,
@@ -146,15 +167,18 @@ fn named(observed: &Observed, id: &SnapshotId, clusters: &ClusterSet) -> Result<
     })
 }
 
-fn of_point(
+/// The snapshots of a recovery point. The latest point is the newest one that has no flaw and has a
+/// snapshot that can be read.
+fn choose_in_point(
     observed: &Observed,
     etcd_cluster: &EtcdClusterId,
     which: WhichPoint,
     member: Option<&Member>,
 ) -> Result<Choice, Refusal> {
     let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
-    let (ours, of_doubtful) = snapshots.within(|one| one == etcd_cluster);
-    let warnings = [observed.unreadable.clone(), of_doubtful].concat();
+    let (ours, about_doubtful) = snapshots.within(|other| other == etcd_cluster);
+    let mut warnings = observed.unreadable.clone();
+    warnings.extend(about_doubtful);
     let points = group(ours).remove(etcd_cluster).unwrap_or_default();
     let is_meant = |point: &&RecoveryPoint| match which {
         WhichPoint::Latest => point.flaw().is_none() && !ranked(observed, point, member).is_empty(),
@@ -163,7 +187,7 @@ fn of_point(
     let point = points
         .iter()
         .find(is_meant)
-        .ok_or_else(|| none(etcd_cluster, which, member))?;
+        .ok_or_else(|| no_such_point(etcd_cluster, which, member))?;
     if let Some(flaw) = point.flaw() {
         return Err(Refusal::new(
             RefusalKind::IncompleteRecoveryPoint,
@@ -176,7 +200,7 @@ fn of_point(
     }
     let candidates = ranked(observed, point, member);
     if candidates.is_empty() {
-        return Err(unusable(observed, point, member));
+        return Err(why_unusable(observed, point, member));
     }
     Ok(Choice {
         candidates: candidates.into_iter().map(candidate).collect(),
@@ -184,7 +208,7 @@ fn of_point(
     })
 }
 
-/// The members' snapshots that could be exported, best first: those found `ok` come before those
+/// The members' snapshots that could be read, best first: those found `ok` come before those
 /// that nobody has read, and among these the one with the highest revision is first. Corrupt and
 /// unreadable snapshots are left out.
 fn ranked<'p>(
@@ -192,32 +216,64 @@ fn ranked<'p>(
     point: &'p RecoveryPoint,
     member: Option<&Member>,
 ) -> Vec<&'p OurSnapshot> {
-    let chosen = point.chosen().into_values();
-    let is_meant = |one: &&OurSnapshot| member.is_none_or(|member| one.lineage.member == *member);
-    let can_be_read = |one: &&OurSnapshot| {
-        one.verdict().is_none_or(Verdict::is_restorable) && unready(observed, one).is_none()
+    let mut snapshots = completed_snapshots(point, member);
+    snapshots.retain(|snapshot| {
+        snapshot.verdict().is_none_or(Verdict::is_restorable)
+            && unready(observed, snapshot).is_none()
+    });
+    snapshots.sort_by_key(|snapshot| rank(snapshot));
+    snapshots
+}
+
+/// The point's completed snapshot of this member, or of each member.
+fn completed_snapshots<'p>(
+    point: &'p RecoveryPoint,
+    member: Option<&Member>,
+) -> Vec<&'p OurSnapshot> {
+    point
+        .chosen()
+        .into_values()
+        .filter(|snapshot| member.is_none_or(|member| snapshot.lineage.member == *member))
+        .collect()
+}
+
+/// A snapshot's place among the candidates. The lowest is the best, and an earlier field counts
+/// more than a later one.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    health: Health,
+    revision: Reverse<Option<i64>>,
+    index: Reverse<Option<u64>>,
+    member: Member,
+}
+
+/// What is known of a snapshot, from the best to the worst.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Health {
+    Ok,
+    Unread,
+    Damaged,
+}
+
+fn rank(snapshot: &OurSnapshot) -> Rank {
+    let health = match snapshot.verdict() {
+        Some(Verdict::Ok) => Health::Ok,
+        None => Health::Unread,
+        Some(_) => Health::Damaged,
     };
-    let mut ranked: Vec<&OurSnapshot> = chosen.filter(is_meant).filter(can_be_read).collect();
-    let rank = |one: &&OurSnapshot| {
-        let position = one.position();
-        let revision = position.map_or((None, None), |at| (at.revision, at.index));
-        (
-            one.verdict()
-                .map_or(1, |verdict| if verdict == Verdict::Ok { 0 } else { 2 }),
-            Reverse(revision),
-        )
-    };
-    ranked.sort_by_key(|one| (rank(one), one.lineage.member.clone()));
-    ranked
+    let position = snapshot.position();
+    let position = position.as_ref();
+    Rank {
+        health,
+        revision: Reverse(position.and_then(|position| position.revision)),
+        index: Reverse(position.and_then(|position| position.index)),
+        member: snapshot.lineage.member.clone(),
+    }
 }
 
 /// Why the snapshot cannot be read now. It may be in the archive tier.
 fn unready(observed: &Observed, ours: &OurSnapshot) -> Option<Refusal> {
-    observed
-        .snapshots
-        .iter()
-        .find(|snapshot| snapshot.id == ours.id)?
-        .unready()
+    observed.find(&ours.id)?.unready()
 }
 
 fn candidate(ours: &OurSnapshot) -> Candidate {
@@ -229,10 +285,15 @@ fn candidate(ours: &OurSnapshot) -> Candidate {
     }
 }
 
-fn none(etcd_cluster: &EtcdClusterId, which: WhichPoint, member: Option<&Member>) -> Refusal {
-    let whose = member.map_or(String::new(), |member| {
-        format!(" with a snapshot of member {member}")
-    });
+fn no_such_point(
+    etcd_cluster: &EtcdClusterId,
+    which: WhichPoint,
+    member: Option<&Member>,
+) -> Refusal {
+    let whose = match member {
+        Some(member) => format!(" with a snapshot of member {member}"),
+        None => String::new(),
+    };
     let message = match which {
         WhichPoint::Latest => {
             format!(
@@ -247,56 +308,39 @@ fn none(etcd_cluster: &EtcdClusterId, which: WhichPoint, member: Option<&Member>
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
 }
 
-fn unusable(observed: &Observed, point: &RecoveryPoint, member: Option<&Member>) -> Refusal {
-    let chosen = point.chosen();
-    let unusable: Vec<_> = chosen
-        .values()
-        .filter(|one| member.is_none_or(|member| one.lineage.member == *member))
-        .collect();
-    if unusable.is_empty() {
-        let whose = member.map_or("any member".to_owned(), |member| format!("member {member}"));
+/// Why no snapshot of the point, or of this member in it, can be read.
+fn why_unusable(observed: &Observed, point: &RecoveryPoint, member: Option<&Member>) -> Refusal {
+    let snapshots = completed_snapshots(point, member);
+    if snapshots.is_empty() {
+        let whose = match member {
+            Some(member) => format!("member {member}"),
+            None => "any member".to_owned(),
+        };
         let message = format!("{}: there is no completed snapshot of {whose}", point.slot);
         return Refusal::new(RefusalKind::IncompleteRecoveryPoint, message);
     }
-    if let Some(unready) = unusable.iter().find_map(|one| unready(observed, one)) {
-        return unready;
-    }
-    let is_corrupt = unusable
+    if let Some(refusal) = snapshots
         .iter()
-        .any(|one| one.verdict() == Some(Verdict::Corrupt));
-    let kind = if is_corrupt {
-        RefusalKind::CorruptSnapshot
-    } else {
-        RefusalKind::UnsupportedSnapshot
-    };
-    let verdict = |one: &OurSnapshot| one.verdict().map_or("unread", Verdict::name);
-    let found = unusable.iter().map(|one| {
-        format!(
-            "{} of member {} is {}",
-            one.id,
-            one.lineage.member,
-            verdict(one)
-        )
-    });
-    let found = found.collect::<Vec<_>>().join(", ");
+        .find_map(|snapshot| unready(observed, snapshot))
+    {
+        return refusal;
+    }
+    let mut kind = RefusalKind::UnsupportedSnapshot;
+    let mut verdicts = Vec::new();
+    for snapshot in snapshots {
+        let verdict = snapshot.verdict();
+        if verdict == Some(Verdict::Corrupt) {
+            kind = RefusalKind::CorruptSnapshot;
+        }
+        let verdict = verdict.map_or("unread", Verdict::name);
+        verdicts.push(format!(
+            "{} of member {} is {verdict}",
+            snapshot.id, snapshot.lineage.member
+        ));
+    }
+    let verdicts = verdicts.join(", ");
     Refusal::new(
         kind,
-        format!("{}: {found}; take another point or member", point.slot),
+        format!("{}: {verdicts}; take another point or member", point.slot),
     )
-}
-
-/// Which snapshot.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum WhichSnapshot {
-    /// A snapshot of a recovery point.
-    Point {
-        /// Of this etcd cluster.
-        etcd_cluster: EtcdClusterId,
-        /// Which point.
-        point: WhichPoint,
-        /// The snapshot of this member; if `None`, the best one.
-        member: Option<Member>,
-    },
-    /// This snapshot.
-    Snapshot(SnapshotId),
 }

@@ -89,6 +89,7 @@ impl Belongings {
         format!("{DESCRIPTION}{}", self.clusters())
     }
 
+    /// Whether this cluster is that of a trial that is meant.
     fn has(&self, cluster: &str) -> bool {
         is_cluster(cluster) && self.cluster.as_ref().is_none_or(|own| own == cluster)
     }
@@ -97,65 +98,84 @@ impl Belongings {
     /// that from which nothing else was made. So if the rest cannot be deleted, a later clean-up
     /// still finds the way to it.
     pub fn learn(&mut self, volumes: &[Volume], snapshots: &[Snapshot]) -> Remains {
-        let is_first = |snapshot: &Snapshot| {
-            snapshot.is_of_account
-                && snapshot
-                    .description
-                    .strip_prefix(DESCRIPTION)
-                    .is_some_and(|name| self.has(name))
-        };
-        let is_backup = |snapshot: &Snapshot| matches!(provenance(snapshot), Provenance::Ours(ours) if self.has(ours.lineage.etcd_cluster.cluster.as_str()));
-        let volumes: Vec<&Volume> = volumes.iter().filter(|one| one.size_gib == GIB).collect();
-        let snapshots: Vec<&Snapshot> =
-            snapshots.iter().filter(|one| one.size_gib == GIB).collect();
-        let known = snapshots
+        let volumes: Vec<&Volume> = volumes
             .iter()
-            .filter(|one| is_first(one) || is_backup(one))
-            .map(|one| one.id.clone());
-        let known: Vec<SnapshotId> = known.collect();
-        self.snapshots.extend(known);
-        let mut before = None;
-        while before != Some((self.snapshots.len(), self.volumes.len())) {
-            before = Some((self.snapshots.len(), self.volumes.len()));
-            let made = volumes.iter().filter(|one| {
-                one.snapshot
-                    .as_ref()
-                    .is_some_and(|it| self.snapshots.contains(it))
-            });
-            self.volumes.extend(made.map(|one| one.id.clone()));
-            let taken = snapshots
-                .iter()
-                .filter(|one| one.is_of_account && self.volumes.contains(&one.volume));
-            self.snapshots.extend(taken.map(|one| one.id.clone()));
-        }
-        let snapshots: Vec<_> = snapshots
-            .iter()
-            .filter(|one| self.snapshots.contains(&one.id))
+            .filter(|volume| volume.size_gib == GIB)
             .collect();
-        let volumes: Vec<_> = volumes
+        let snapshots: Vec<&Snapshot> = snapshots
             .iter()
-            .filter(|one| self.volumes.contains(&one.id) && !one.is_leaving())
+            .filter(|snapshot| snapshot.size_gib == GIB)
             .collect();
-        let is_used = |id: &SnapshotId| {
-            volumes
-                .iter()
-                .any(|volume| volume.snapshot.as_ref() == Some(id))
-        };
-        let is_kept = |id: &VolumeId| snapshots.iter().any(|snapshot| snapshot.volume == *id);
-        Remains {
-            snapshots: snapshots
-                .iter()
-                .map(|one| &one.id)
-                .filter(|id| !is_used(id))
-                .cloned()
-                .collect(),
-            volumes: volumes
-                .iter()
-                .map(|one| &one.id)
-                .filter(|id| !is_kept(id))
-                .cloned()
-                .collect(),
+        for snapshot in &snapshots {
+            if self.is_first_snapshot(snapshot) || self.is_backup(snapshot) {
+                self.snapshots.insert(snapshot.id.clone());
+            }
         }
+        self.add_descendants(&volumes, &snapshots);
+        self.deletable(volumes, snapshots)
+    }
+
+    /// Whether a trial began with this snapshot.
+    fn is_first_snapshot(&self, snapshot: &Snapshot) -> bool {
+        let Some(cluster) = snapshot.description.strip_prefix(DESCRIPTION) else {
+            return false;
+        };
+        snapshot.is_of_account && self.has(cluster)
+    }
+
+    /// Whether `backup` took this snapshot of a trial's cluster.
+    fn is_backup(&self, snapshot: &Snapshot) -> bool {
+        let Provenance::Ours(ours) = provenance(snapshot) else {
+            return false;
+        };
+        self.has(ours.lineage.etcd_cluster.cluster.as_str())
+    }
+
+    /// Adds the volumes that were made from known snapshots, and the snapshots that were taken of
+    /// known volumes, until there are no more.
+    fn add_descendants(&mut self, volumes: &[&Volume], snapshots: &[&Snapshot]) {
+        loop {
+            let mut has_grown = false;
+            for volume in volumes {
+                if let Some(origin) = &volume.snapshot
+                    && self.snapshots.contains(origin)
+                {
+                    has_grown |= self.volumes.insert(volume.id.clone());
+                }
+            }
+            for snapshot in snapshots {
+                if snapshot.is_of_account && self.volumes.contains(&snapshot.volume) {
+                    has_grown |= self.snapshots.insert(snapshot.id.clone());
+                }
+            }
+            if !has_grown {
+                return;
+            }
+        }
+    }
+
+    /// Those of the listed belongings from which no other one was made.
+    fn deletable(&self, mut volumes: Vec<&Volume>, mut snapshots: Vec<&Snapshot>) -> Remains {
+        snapshots.retain(|snapshot| self.snapshots.contains(&snapshot.id));
+        volumes.retain(|volume| self.volumes.contains(&volume.id) && !volume.is_leaving());
+        let mut remains = Remains::default();
+        for snapshot in &snapshots {
+            let has_volume = volumes
+                .iter()
+                .any(|volume| volume.snapshot.as_ref() == Some(&snapshot.id));
+            if !has_volume {
+                remains.snapshots.push(snapshot.id.clone());
+            }
+        }
+        for volume in &volumes {
+            let has_snapshot = snapshots
+                .iter()
+                .any(|snapshot| snapshot.volume == volume.id);
+            if !has_snapshot {
+                remains.volumes.push(volume.id.clone());
+            }
+        }
+        remains
     }
 }
 
@@ -209,10 +229,8 @@ mod tests {
             "vol-real",
             "A trial of etcd-backup: k8s.example.com",
         );
-        let (made, restored) = (
-            volume("vol-made", "snap-first"),
-            volume("vol-restored", "snap-hourly"),
-        );
+        let made = volume("vol-made", "snap-first");
+        let restored = volume("vol-restored", "snap-hourly");
         let of_real = volume("vol-other", "snap-real");
         let all = [first.clone(), hourly.clone(), real.clone()];
         let mut belongings = Belongings::of(OURS);

@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::findings::ExaminationOutcome;
-use super::notified::{Seen, ours};
+use super::notice::{Message, Notice};
+use super::notified::{BatchContext, PointToRead, our_snapshots};
 use super::plan::{Examination, Examinations, Observed};
 use super::planner::in_order;
-use super::report::{Message, Notice};
 use super::request::{Reads, Settings, ToObserve};
 use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
@@ -26,8 +26,16 @@ pub struct Batch(pub Vec<Message>);
 
 /// The snapshots of one recovery point that are complete now, and the messages that say so.
 #[derive(Default)]
-struct Completed<'a> {
+struct CompletedPoint<'a> {
     snapshots: Vec<&'a OurSnapshot>,
+    messages: Vec<String>,
+}
+
+/// What the messages say about one snapshot.
+struct Notified<'a> {
+    /// The notice of the first message.
+    notice: &'a Notice,
+    /// The ids of all messages about the snapshot.
     messages: Vec<String>,
 }
 
@@ -43,14 +51,13 @@ impl Batch {
     /// What to observe first: which of the snapshots belong to this account.
     #[must_use]
     pub fn to_observe(&self, settings: &Settings) -> ToObserve {
-        let is_wanted = |notice: &Notice| {
-            settings.reads != Reads::Off || matches!(notice, Notice::Failed { .. })
-        };
-        let wanted = self
-            .by_snapshot()
-            .into_iter()
-            .filter(|(_, (notice, _))| is_wanted(notice));
-        let ids: BTreeSet<SnapshotId> = wanted.map(|(id, _)| id.clone()).collect();
+        let mut ids = BTreeSet::new();
+        for (id, Notified { notice, .. }) in self.by_snapshot() {
+            // A failed snapshot is announced even if nothing is read.
+            if settings.reads != Reads::Off || matches!(notice, Notice::Failed { .. }) {
+                ids.insert(id.clone());
+            }
+        }
         if ids.is_empty() {
             ToObserve::Nothing
         } else {
@@ -62,13 +69,13 @@ impl Batch {
     /// recovery points are compared with those before.
     #[must_use]
     pub fn to_observe_around(&self, observed: &Observed, settings: &Settings) -> ToObserve {
-        let ours = ours(observed, settings);
+        let ours = our_snapshots(observed, settings);
         if ours.is_empty() {
             return ToObserve::Nothing;
         }
         let clusters = ours
             .values()
-            .map(|one| one.lineage.etcd_cluster.cluster.clone())
+            .map(|snapshot| snapshot.lineage.etcd_cluster.cluster.clone())
             .collect();
         let scope = Scope {
             clusters: ClusterSet::Named(clusters),
@@ -80,66 +87,70 @@ impl Batch {
     /// Decides what to do. Snapshots that are not ours are ignored without a message.
     #[must_use]
     pub fn plan(&self, observed: &Observed, settings: &Settings, now: Timestamp) -> BatchPlan {
-        let observed = self.believed(observed);
-        let seen = Seen::new(&observed, settings, now);
+        let observed = self.with_notified_states(observed);
+        let context = BatchContext::new(&observed, settings, now);
         let mut plan = BatchPlan::default();
-        let mut points: BTreeMap<(EtcdClusterId, Slot), Completed<'_>> = BTreeMap::new();
-        for (id, (notice, messages)) in self.by_snapshot() {
-            let Some(ours) = seen.ours.get(id) else {
+        let mut points: BTreeMap<(EtcdClusterId, Slot), CompletedPoint<'_>> = BTreeMap::new();
+        for (id, Notified { notice, messages }) in self.by_snapshot() {
+            let Some(ours) = context.ours.get(id) else {
                 continue;
             };
             match notice {
-                Notice::Failed { cause, .. } => {
-                    plan.announce(seen.failed(ours, cause.as_deref()), messages)
-                }
+                Notice::Failed { cause, .. } => match context.failed(ours, cause.as_deref()) {
+                    Ok(report) => plan.failed.push(Announcement { report, messages }),
+                    Err(why) => plan.passed_over.push(why),
+                },
                 Notice::Completed(_) => {
-                    let point = points
-                        .entry((ours.lineage.etcd_cluster.clone(), ours.slot))
-                        .or_default();
+                    let etcd_cluster = ours.lineage.etcd_cluster.clone();
+                    let point = points.entry((etcd_cluster, ours.slot)).or_default();
                     point.snapshots.push(ours);
                     point.messages.extend(messages);
                 }
             }
         }
-        for Completed {
-            snapshots,
-            messages,
-        } in points.into_values()
-        {
-            plan.read(seen.completed(&snapshots), messages);
+        for point in points.into_values() {
+            match context.completed(&point.snapshots) {
+                Ok(PointToRead { list, warnings }) => plan.points.push(Reading {
+                    list,
+                    messages: point.messages,
+                    warnings,
+                }),
+                Err(why) => plan.passed_over.push(why),
+            }
         }
         plan
     }
 
-    /// For each snapshot its notice, and the ids of the messages that contain it.
-    fn by_snapshot(&self) -> BTreeMap<&SnapshotId, (&Notice, Vec<String>)> {
-        let mut all: BTreeMap<&SnapshotId, (&Notice, Vec<String>)> = BTreeMap::new();
+    /// Groups the readable messages by the snapshot that they are about.
+    fn by_snapshot(&self) -> BTreeMap<&SnapshotId, Notified<'_>> {
+        let mut by_snapshot = BTreeMap::new();
         for message in &self.0 {
-            if let Ok(notice) = &message.notice {
-                all.entry(notice.snapshot())
-                    .or_insert((notice, Vec::new()))
-                    .1
-                    .push(message.id.clone());
-            }
+            let Ok(notice) = &message.notice else {
+                continue;
+            };
+            let notified = by_snapshot.entry(notice.snapshot()).or_insert(Notified {
+                notice,
+                messages: Vec::new(),
+            });
+            notified.messages.push(message.id.clone());
         }
-        all
+        by_snapshot
     }
 
     /// If EC2's listing lags behind and still says `pending`, the notifications are believed. All
     /// of them are applied at once: otherwise two members that are complete now would wait for each
     /// other.
-    fn believed(&self, observed: &Observed) -> Observed {
-        let notices = self.by_snapshot();
+    fn with_notified_states(&self, observed: &Observed) -> Observed {
+        let by_snapshot = self.by_snapshot();
         let mut observed = observed.clone();
-        for snapshot in observed
-            .snapshots
-            .iter_mut()
-            .filter(|one| one.state == SnapshotState::Pending)
-        {
-            match notices.get(&snapshot.id) {
-                Some((Notice::Completed(_), _)) => snapshot.state = SnapshotState::Completed,
-                Some((Notice::Failed { .. }, _)) => snapshot.state = SnapshotState::Error,
-                None => {}
+        for snapshot in &mut observed.snapshots {
+            if snapshot.state == SnapshotState::Pending
+                && let Some(notified) = by_snapshot.get(&snapshot.id)
+            {
+                snapshot.state = match notified.notice {
+                    Notice::Completed(_) => SnapshotState::Completed,
+                    Notice::Failed { .. } => SnapshotState::Error,
+                };
             }
         }
         observed
@@ -177,6 +188,14 @@ pub struct Reading {
     pub warnings: Vec<Warning>,
 }
 
+impl Reading {
+    fn contains(&self, examination: &Examination) -> bool {
+        self.list
+            .iter()
+            .any(|own| own.snapshot == examination.snapshot)
+    }
+}
+
 /// What could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Unread<'a> {
@@ -187,42 +206,16 @@ pub struct Unread<'a> {
 }
 
 impl BatchPlan {
-    pub(super) fn announce(&mut self, failed: Result<FailedBackup, String>, messages: Vec<String>) {
-        match failed {
-            Ok(report) => self.failed.push(Announcement { report, messages }),
-            Err(why) => self.passed_over.push(why),
-        }
-    }
-
-    pub(super) fn read(
-        &mut self,
-        point: Result<(Vec<Examination>, Vec<Warning>), String>,
-        messages: Vec<String>,
-    ) {
-        match point {
-            Ok((list, warnings)) => self.points.push(Reading {
-                list,
-                messages,
-                warnings,
-            }),
-            Err(why) => self.passed_over.push(why),
-        }
-    }
-
     /// The snapshots to read, in the way of a sweep: the other points are read even if one snapshot
     /// takes too long, or ends the function.
     #[must_use]
     pub fn examinations(&self) -> Examinations {
-        let list = self
-            .points
-            .iter()
-            .flat_map(|point| point.list.iter().cloned())
-            .collect();
-        let warnings = self
-            .points
-            .iter()
-            .flat_map(|point| point.warnings.iter().cloned())
-            .collect();
+        let mut list = Vec::new();
+        let mut warnings = Vec::new();
+        for point in &self.points {
+            list.extend_from_slice(&point.list);
+            warnings.extend_from_slice(&point.warnings);
+        }
         Examinations {
             list: in_order(list),
             is_sweep: true,
@@ -238,30 +231,27 @@ impl BatchPlan {
     pub fn unread(&self, list: &[Examination], outcomes: &[ExaminationOutcome]) -> Unread<'_> {
         let mut unread = Unread::default();
         for point in &self.points {
-            let is_of_it =
-                |one: &Examination| point.list.iter().any(|it| it.snapshot == one.snapshot);
-            let of_point: Vec<_> = with_outcomes(list, outcomes)
-                .filter(|(one, _)| is_of_it(one))
-                .collect();
-            let is_whole = of_point
-                .iter()
-                .all(|(_, outcome)| matches!(outcome, ExaminationOutcome::Found { .. }));
-            let is_hopeless = of_point.iter().any(|(one, outcome)| match outcome {
-                ExaminationOutcome::Refused(_) => true,
-                ExaminationOutcome::Failed(_) => one.again,
-                ExaminationOutcome::Found { .. } | ExaminationOutcome::Left => false,
-            });
-            let failed = |outcome: &ExaminationOutcome| {
-                matches!(
-                    outcome,
-                    ExaminationOutcome::Failed(_) | ExaminationOutcome::Refused(_)
-                )
-            };
-            unread.failed += of_point
-                .iter()
-                .filter(|(_, outcome)| failed(outcome))
-                .count();
-            if !is_whole && !is_hopeless {
+            let mut is_read_completely = true;
+            let mut is_hopeless = false;
+            for (examination, outcome) in with_outcomes(list, outcomes) {
+                if !point.contains(examination) {
+                    continue;
+                }
+                match outcome {
+                    ExaminationOutcome::Found { .. } => continue,
+                    ExaminationOutcome::Left => {}
+                    ExaminationOutcome::Failed(_) => {
+                        unread.failed += 1;
+                        is_hopeless |= examination.is_retry;
+                    }
+                    ExaminationOutcome::Refused(_) => {
+                        unread.failed += 1;
+                        is_hopeless = true;
+                    }
+                }
+                is_read_completely = false;
+            }
+            if !is_read_completely && !is_hopeless {
                 unread
                     .again
                     .extend(point.messages.iter().map(String::as_str));

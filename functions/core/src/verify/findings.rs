@@ -37,6 +37,17 @@ pub enum ExaminationOutcome {
     Left,
 }
 
+impl ExaminationOutcome {
+    /// What was found, if the snapshot was read.
+    #[must_use]
+    pub fn findings(&self) -> Option<&Findings> {
+        match self {
+            Self::Found { findings, .. } => Some(findings),
+            Self::Failed(_) | Self::Refused(_) | Self::Left => None,
+        }
+    }
+}
+
 impl Examination {
     /// The value of the snapshot's tag while it is read. It stays if the reading ends the function.
     /// `None` if the snapshot keeps its verdict.
@@ -46,25 +57,29 @@ impl Examination {
     /// verdict, and no sweep reads the snapshot again.
     #[must_use]
     pub fn beforehand(&self, now: Timestamp) -> Option<String> {
-        let died = || {
-            Verified::new(Verdict::Unsupported, now)
-                .because(DIED)
-                .to_string()
-        };
-        self.was.is_none().then(|| {
-            if self.again {
-                died()
-            } else {
-                verdict::begun(now)
-            }
-        })
+        if self.earlier_verdict.is_some() {
+            return None;
+        }
+        if self.is_retry {
+            Some(
+                Verified::new(Verdict::Unsupported, now)
+                    .because(DIED)
+                    .to_string(),
+            )
+        } else {
+            Some(verdict::begun(now))
+        }
     }
 
     /// The value that replaces [this verdict](Self::beforehand) if the function survived and can
     /// say why it could not read the snapshot.
     #[must_use]
     pub fn afterwards(&self, now: Timestamp) -> Option<String> {
-        (self.again && self.was == Some(Verdict::Unsupported)).then(|| verdict::begun(now))
+        if self.is_retry && self.earlier_verdict == Some(Verdict::Unsupported) {
+            Some(verdict::begun(now))
+        } else {
+            None
+        }
     }
 
     /// The value to write to the snapshot's tag. `None` if the tag stays as it is. A quick look
@@ -72,7 +87,10 @@ impl Examination {
     /// quick look does not read.
     #[must_use]
     pub fn tag(&self, findings: &Findings, now: Timestamp) -> Option<Verified> {
-        (!self.keeps_corrupt(findings)).then(|| findings.verified(now))
+        if self.keeps_corrupt(findings) {
+            return None;
+        }
+        Some(findings.verified(now))
     }
 
     /// Whether a `corrupt` in the snapshot's tag has priority over these findings. Another run may
@@ -85,18 +103,20 @@ impl Examination {
 
     /// Takes over the verdict that the snapshot has now. An error if it could not be read: then it
     /// must not be overwritten.
-    pub fn see_again(&mut self, now: &Observed) -> Result<(), String> {
+    pub fn see_again(&mut self, observed: &Observed) -> Result<(), String> {
         let id = &self.snapshot;
-        let snapshot = now.snapshots.iter().find(|snapshot| snapshot.id == *id);
-        let snapshot = snapshot.ok_or_else(|| format!("{id} is not there any more"))?;
-        self.was = snapshot
-            .ours()
-            .ok_or_else(|| format!("{id} no longer counts as taken by `backup`"))?
-            .verdict();
+        let Some(snapshot) = observed.find(id) else {
+            return Err(format!("{id} is not there any more"));
+        };
+        let Some(ours) = snapshot.ours() else {
+            return Err(format!("{id} no longer counts as taken by `backup`"));
+        };
+        self.earlier_verdict = ours.verdict();
         Ok(())
     }
 
+    /// Whether the tag says `corrupt`, and these findings must not replace that.
     pub(super) fn keeps_corrupt(&self, findings: &Findings) -> bool {
-        self.was == Some(Verdict::Corrupt) && self.gives_way(findings)
+        self.earlier_verdict == Some(Verdict::Corrupt) && self.gives_way(findings)
     }
 }

@@ -4,8 +4,11 @@
 //! `functions/etcd` decides how a snapshot is read, and what makes it corrupt.
 
 mod batch;
+mod comparison;
 mod findings;
 mod known;
+mod metrics;
+mod notice;
 mod notified;
 mod periodic;
 mod plan;
@@ -24,9 +27,11 @@ pub use crate::contract::verify::{
 pub use crate::model::ec2::fields::WhichPoint;
 pub use batch::{Announcement, Batch, BatchPlan, Reading, Unread};
 pub use findings::ExaminationOutcome;
-pub use known::KnownPoints;
+pub use known::{KnownPoints, NewReplacement};
+pub use metrics::VerifyMetrics;
+pub use notice::{Message, Notice};
 pub use periodic::Periodic;
 pub use plan::{Examination, Examinations, Observed, VerifyPlan};
 pub use planner::plan;
-pub use report::{Message, Notice, VerifyMetrics, VerifyReport, detail_type, report};
+pub use report::{VerifyReport, detail_type, report};
 pub use request::{Reads, Request, Settings, ToObserve};

@@ -8,7 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::periodic::Periodic;
 use super::plan::{Examination, Observed};
-use super::planner::{examination, members};
+use super::planner::{MemberExaminations, examination, member_examinations};
 use super::request::{Reads, Settings};
 use crate::contract::backup::{Action, MemberReport, PointReport};
 use crate::contract::warning::{Warning, WarningType};
@@ -23,32 +23,46 @@ use crate::model::snapshot::{OurSnapshot, Snapshot};
 /// a point takes seconds, and a message comes again after a quarter of an hour.
 const STILL_READ: SignedDuration = SignedDuration::from_mins(5);
 
+/// What is to be read of a recovery point.
+pub(super) struct PointToRead {
+    pub list: Vec<Examination>,
+    pub warnings: Vec<Warning>,
+}
+
 /// What was observed around a batch.
-pub(super) struct Seen<'a> {
+pub(super) struct BatchContext<'a> {
     observed: &'a Observed,
     settings: &'a Settings,
     now: Timestamp,
+    /// Our snapshots, of the clusters that are looked after.
     pub ours: BTreeMap<SnapshotId, OurSnapshot>,
 }
 
 /// Our snapshots, of the clusters that are looked after.
-pub(super) fn ours(observed: &Observed, settings: &Settings) -> BTreeMap<SnapshotId, OurSnapshot> {
-    let ours = observed.snapshots.iter().filter_map(Snapshot::ours);
-    let looked_after = ours.filter(|one| {
-        settings
-            .clusters
-            .contains(&one.lineage.etcd_cluster.cluster)
-    });
-    looked_after.map(|one| (one.id.clone(), one)).collect()
+pub(super) fn our_snapshots(
+    observed: &Observed,
+    settings: &Settings,
+) -> BTreeMap<SnapshotId, OurSnapshot> {
+    observed
+        .snapshots
+        .iter()
+        .filter_map(Snapshot::ours)
+        .filter(|ours| {
+            settings
+                .clusters
+                .contains(&ours.lineage.etcd_cluster.cluster)
+        })
+        .map(|ours| (ours.id.clone(), ours))
+        .collect()
 }
 
-impl<'a> Seen<'a> {
+impl<'a> BatchContext<'a> {
     pub(super) fn new(observed: &'a Observed, settings: &'a Settings, now: Timestamp) -> Self {
         Self {
             observed,
             settings,
             now,
-            ours: ours(observed, settings),
+            ours: our_snapshots(observed, settings),
         }
     }
 
@@ -64,10 +78,7 @@ impl<'a> Seen<'a> {
     /// The examinations that completed snapshots of one point require, with warnings, or why there
     /// are none. A notification can come twice: if all its snapshots already have a verdict, none
     /// is read again.
-    pub(super) fn completed(
-        &self,
-        notified: &[&OurSnapshot],
-    ) -> Result<(Vec<Examination>, Vec<Warning>), String> {
+    pub(super) fn completed(&self, notified: &[&OurSnapshot]) -> Result<PointToRead, String> {
         let readable: Vec<&OurSnapshot> = notified
             .iter()
             .copied()
@@ -81,39 +92,27 @@ impl<'a> Seen<'a> {
             ));
         };
         let point = self.point_of(first);
-        let not_now = |why: String| {
-            format!(
-                "{}, {}, is not read now: {why}",
-                first.slot, first.lineage.etcd_cluster
-            )
-        };
-        self.is_due(&point).map_err(not_now)?;
-        let (mut list, refusals) = members(self.observed, &point, false);
-        let surplus = readable
-            .iter()
-            .filter(|ours| !list.iter().any(|one| one.snapshot == ours.id));
-        let surplus: Vec<Examination> = surplus
-            .map(|ours| examination(&point, ours, false))
-            .collect();
-        list.extend(surplus);
-        if list.iter().all(|one| one.was.is_some()) {
-            return Err(not_now("it already has a verdict".to_owned()));
+        let etcd_cluster = &first.lineage.etcd_cluster;
+        let not_now = |why: &str| format!("{}, {etcd_cluster}, is not read now: {why}", first.slot);
+        self.check_due(&point).map_err(|why| not_now(&why))?;
+
+        let MemberExaminations { mut list, refusals } = member_examinations(self.observed, &point);
+        // A notified snapshot is judged even if the point has a better one of its member.
+        for ours in &readable {
+            let is_listed = list.iter().any(|listed| listed.snapshot == ours.id);
+            if !is_listed {
+                list.push(examination(&point, ours));
+            }
         }
-        let not_read = refusals.into_iter().map(|one| {
-            first
-                .lineage
-                .etcd_cluster
-                .warning(WarningType::NotExamined, one.message)
-        });
-        Ok((
-            list,
-            self.observed
-                .unreadable
-                .iter()
-                .cloned()
-                .chain(not_read)
-                .collect(),
-        ))
+        if list.iter().all(|listed| listed.earlier_verdict.is_some()) {
+            return Err(not_now("it already has a verdict"));
+        }
+
+        let mut warnings = self.observed.unreadable.clone();
+        for refusal in refusals {
+            warnings.push(etcd_cluster.warning(WarningType::NotExamined, refusal.message));
+        }
+        Ok(PointToRead { list, warnings })
     }
 
     fn is_readable(&self, ours: &OurSnapshot) -> bool {
@@ -125,60 +124,66 @@ impl<'a> Seen<'a> {
     }
 
     /// An error says why the point is not read now.
-    fn is_due(&self, point: &RecoveryPoint) -> Result<(), String> {
-        let (complete, taken) = (point.chosen(), point.taken());
-        let pending = taken
+    fn check_due(&self, point: &RecoveryPoint) -> Result<(), String> {
+        let complete = point.chosen();
+        let taken = point.taken();
+        let pending: Vec<&str> = taken
             .keys()
-            .filter(|one| !complete.contains_key(*one))
-            .map(|one| one.as_str());
-        let pending: Vec<&str> = pending.collect();
+            .filter(|member| !complete.contains_key(*member))
+            .map(|member| member.as_str())
+            .collect();
         if !pending.is_empty() {
             return Err(format!(
                 "it is read when all its snapshots are complete; still pending: {}",
                 pending.join(", ")
             ));
         }
-        let begun = point
+        let last_begun = point
             .snapshots
             .iter()
-            .filter_map(|one| verdict::begun_at(one.verified.as_deref()?))
+            .filter_map(|snapshot| verdict::begun_at(snapshot.verified.as_deref()?))
             .max();
-        if let Some(begun) = begun.filter(|begun| self.now.duration_since(*begun) < STILL_READ) {
+        if let Some(begun) = last_begun
+            && self.now.duration_since(begun) < STILL_READ
+        {
             return Err(format!("another run has been reading it since {begun}"));
         }
         match self.settings.reads {
-            Reads::Periodic(periodic) => self.is_due_in(periodic, point),
+            Reads::Periodic(periodic) => self.check_due_in_period(periodic, point),
             Reads::All => Ok(()),
             Reads::Off => Err("`VERIFY=off` only reports failed snapshots".to_owned()),
         }
     }
 
     /// An error says that another point of the period is read, or that none is complete yet.
-    fn is_due_in(&self, periodic: Periodic, point: &RecoveryPoint) -> Result<(), String> {
-        let etcd_cluster = point.snapshots.first().map(|one| &one.lineage.etcd_cluster);
-        let all = self
+    fn check_due_in_period(&self, periodic: Periodic, point: &RecoveryPoint) -> Result<(), String> {
+        let etcd_cluster = point
+            .snapshots
+            .first()
+            .map(|ours| &ours.lineage.etcd_cluster);
+        let snapshots = self
             .ours
             .values()
-            .filter(|one| Some(&one.lineage.etcd_cluster) == etcd_cluster);
-        let points = group(all.cloned().collect())
-            .into_values()
-            .next()
-            .unwrap_or_default();
-        let told = match periodic.due(&points, point.slot, self.now) {
+            .filter(|ours| Some(&ours.lineage.etcd_cluster) == etcd_cluster)
+            .cloned()
+            .collect();
+        // All are of one etcd cluster, so there is at most one group.
+        let points = group(snapshots).into_values().next().unwrap_or_default();
+        let instead = match periodic.due(&points, point.slot, self.now) {
             Some(due) if due.slot == point.slot => return Ok(()),
             Some(due) => format!("this time it reads that of {}", due.slot),
             None => "none is complete yet".to_owned(),
         };
         let hours = periodic.every.length().as_hours();
         Err(format!(
-            "`verify` reads one recovery point every {hours} hours, and {told}"
+            "`verify` reads one recovery point every {hours} hours, and {instead}"
         ))
     }
 
     /// The snapshot's point, as far as it was observed.
     fn point_of(&self, ours: &OurSnapshot) -> RecoveryPoint {
-        let of_point = self.ours.values().filter(|one| {
-            one.lineage.etcd_cluster == ours.lineage.etcd_cluster && one.slot == ours.slot
+        let of_point = self.ours.values().filter(|other| {
+            other.lineage.etcd_cluster == ours.lineage.etcd_cluster && other.slot == ours.slot
         });
         RecoveryPoint::new(ours.slot, of_point.cloned().collect())
     }
@@ -192,7 +197,9 @@ pub(super) fn backup_failed(
     cause: Option<&str>,
     unreadable: &[Warning],
 ) -> Result<FailedBackup, String> {
-    let (id, slot, lineage) = (&failed.id, failed.slot, &failed.lineage);
+    let OurSnapshot {
+        id, slot, lineage, ..
+    } = failed;
     if let Some(other) = point.taken().get(&lineage.member) {
         return Err(format!(
             "{id} failed, and {slot} has {} of {lineage}",
@@ -205,14 +212,15 @@ pub(super) fn backup_failed(
     let error = format!("snapshot {id} failed: {}", printable::sentence(why));
     let failure = format!("slot {slot}: {lineage}: {error}");
     Ok(FailedBackup::new(
-        slot,
-        vec![reported(point, failed, error)],
+        *slot,
+        vec![point_report(point, failed, error)],
         unreadable.to_vec(),
         failure.into(),
     ))
 }
 
-fn reported(point: &RecoveryPoint, failed: &OurSnapshot, error: String) -> PointReport {
+/// The point as `backup` would report it, with the failed member alone.
+fn point_report(point: &RecoveryPoint, failed: &OurSnapshot, error: String) -> PointReport {
     let member = MemberReport {
         member: Some(failed.lineage.member.to_string()),
         zone: Some(failed.volume.zone.to_string()),

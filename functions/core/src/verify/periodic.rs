@@ -37,19 +37,20 @@ impl Periodic {
         at: Slot,
         now: Timestamp,
     ) -> Option<&RecoveryPoint> {
-        let of_period = || {
-            points
-                .iter()
-                .filter(|point| self.begin(point.slot) == self.begin(at) && point.flaw().is_none())
-        };
-        let complete = of_period()
+        let period = self.begin(at);
+        let candidates = points
+            .iter()
+            .filter(|point| self.begin(point.slot) == period && point.flaw().is_none());
+        let first_complete = candidates
+            .clone()
             .filter(|point| point.state() == PointState::Complete)
             .min_by_key(|point| point.slot);
-        complete.or_else(|| {
-            of_period()
-                .filter(|point| has_only_a_quorum(point, now))
-                .min_by_key(|point| point.slot)
-        })
+        if first_complete.is_some() {
+            return first_complete;
+        }
+        candidates
+            .filter(|point| has_only_a_quorum(point, now))
+            .min_by_key(|point| point.slot)
     }
 
     /// The same value for all slots of a period. A period begins one slot earlier than in the
@@ -65,8 +66,9 @@ impl Periodic {
 /// Whether a quorum of a point's snapshots is complete, and the others have failed, hang, or were
 /// never taken.
 fn has_only_a_quorum(point: &RecoveryPoint, now: Timestamp) -> bool {
-    let is_being_copied = |one: &OurSnapshot| {
-        one.state == SnapshotState::Pending && now.duration_since(one.started) < COPIED_WITHIN
+    let is_being_copied = |snapshot: &OurSnapshot| {
+        snapshot.state == SnapshotState::Pending
+            && now.duration_since(snapshot.started) < COPIED_WITHIN
     };
     point.chosen().len() >= quorum(point.expected().len())
         && !point.snapshots.iter().any(is_being_copied)

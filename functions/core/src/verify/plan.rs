@@ -29,17 +29,16 @@ impl Observed {
     /// people's snapshots.
     #[must_use]
     pub fn and(mut self, around: Self) -> Self {
-        let seen: BTreeSet<SnapshotId> = self
+        let known: BTreeSet<SnapshotId> = self
             .snapshots
             .iter()
             .map(|snapshot| snapshot.id.clone())
             .collect();
-        self.snapshots.extend(
-            around
-                .snapshots
-                .into_iter()
-                .filter(|snapshot| !seen.contains(&snapshot.id)),
-        );
+        for snapshot in around.snapshots {
+            if !known.contains(&snapshot.id) {
+                self.snapshots.push(snapshot);
+            }
+        }
         self.unreadable = around.unreadable;
         self
     }
@@ -88,13 +87,13 @@ pub struct Examination {
     /// compared.
     pub surplus: bool,
     /// Its earlier verdict, if one was seen.
-    pub was: Option<Verdict>,
+    pub earlier_verdict: Option<Verdict>,
     /// Whether an earlier examination began and came to no verdict. Reading this snapshot may end
     /// the function.
-    pub again: bool,
+    pub is_retry: bool,
     /// Whether its point is so old that a sweep only warns, instead of failing, if it cannot read
     /// the snapshot.
-    pub old: bool,
+    pub is_old: bool,
 }
 
 impl Examination {

@@ -40,49 +40,61 @@ pub fn plan(
     settings: &Settings,
     now: Timestamp,
 ) -> Result<VerifyPlan, Refusal> {
-    let clusters = &settings.clusters;
-    match request {
-        Request::Snapshot { id, deep } => {
-            by_hand(observed, id, *deep, clusters).map(VerifyPlan::Examine)
-        }
+    let examinations = match request {
+        Request::Snapshot { id, deep } => plan_snapshot(observed, id, *deep, &settings.clusters)?,
         Request::Point {
             etcd_cluster,
-            point: which,
+            point,
             deep,
-        } => point(observed, etcd_cluster, *which, *deep).map(VerifyPlan::Examine),
-        Request::Sweep if settings.reads == Reads::Off => Ok(VerifyPlan::Nothing(OFF.to_owned())),
-        Request::Sweep => Ok(VerifyPlan::Examine(sweep(observed, settings, now))),
-    }
+        } => plan_point(observed, etcd_cluster, *point, *deep)?,
+        Request::Sweep if settings.reads == Reads::Off => {
+            return Ok(VerifyPlan::Nothing(OFF.to_owned()));
+        }
+        Request::Sweep => plan_sweep(observed, settings, now),
+    };
+    Ok(VerifyPlan::Examine(examinations))
 }
 
-fn by_hand(
+/// Plans to examine a single snapshot, which must be ours, of a cluster that is looked after, and
+/// readable.
+fn plan_snapshot(
     observed: &Observed,
     id: &SnapshotId,
     deep: bool,
     clusters: &ClusterSet,
 ) -> Result<Examinations, Refusal> {
-    let snapshot = observed.find(id).ok_or_else(|| {
+    let Some(snapshot) = observed.find(id) else {
         let message = format!("snapshot: this account has no {id} in this region");
-        Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
-    })?;
-    let not_ours = || {
-        Refusal::new(
-            RefusalKind::NotOurs,
-            format!("snapshot: {}", why_not_ours(snapshot)),
-        )
-        .and(remedy(snapshot))
+        return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message));
     };
-    let ours = snapshot.ours().ok_or_else(not_ours)?;
+    let Some(ours) = snapshot.ours() else {
+        let message = format!("snapshot: {}", why_not_ours(snapshot));
+        return Err(Refusal::new(RefusalKind::NotOurs, message).and(remedy(snapshot)));
+    };
     clusters
         .named(ours.lineage.etcd_cluster.cluster.as_str())
         .map_err(Refusal::invalid)?;
-    match snapshot.unready() {
-        Some(refusal) => Err(refusal),
-        None => Ok(alone(&ours, deep, observed)),
+    if let Some(refusal) = snapshot.unready() {
+        return Err(refusal);
     }
+
+    let point = RecoveryPoint::new(ours.slot, vec![ours.clone()]);
+    let mut examination = examination(&point, &ours);
+    examination.deep = deep;
+    // The point above lacks the other members only because nobody asked for them.
+    for (member, position) in &mut examination.members {
+        if *member != ours.lineage.member {
+            *position = Err(PositionUnknown::NotLookedAt);
+        }
+    }
+    Ok(Examinations {
+        list: vec![examination],
+        is_sweep: false,
+        warnings: observed.unreadable.clone(),
+    })
 }
 
-pub(super) fn why_not_ours(snapshot: &Snapshot) -> String {
+fn why_not_ours(snapshot: &Snapshot) -> String {
     let id = &snapshot.id;
     match provenance(snapshot) {
         Provenance::Doubtful(doubtful) => format!("{id} is doubtful: {}", doubtful.doubt),
@@ -93,79 +105,51 @@ pub(super) fn why_not_ours(snapshot: &Snapshot) -> String {
     }
 }
 
-fn alone(ours: &OurSnapshot, deep: bool, observed: &Observed) -> Examinations {
-    let mut examination = examination(
-        &RecoveryPoint::new(ours.slot, vec![ours.clone()]),
-        ours,
-        deep,
-    );
-    let others = examination
-        .members
-        .iter_mut()
-        .filter(|(member, _)| **member != ours.lineage.member);
-    others.for_each(|(_, position)| *position = Err(PositionUnknown::NotLookedAt));
-    Examinations {
-        list: vec![examination],
-        is_sweep: false,
-        warnings: observed.unreadable.clone(),
-    }
-}
-
-pub(super) fn examination(
-    point: &RecoveryPoint,
-    snapshot: &OurSnapshot,
-    deep: bool,
-) -> Examination {
+/// A quick examination of one of the point's snapshots.
+pub(super) fn examination(point: &RecoveryPoint, snapshot: &OurSnapshot) -> Examination {
     let chosen = point.chosen();
-    let known = |member: &&Member| ((*member).clone(), position(chosen.get(*member).copied()));
-    let own = chosen
-        .get(&snapshot.lineage.member)
-        .map(|chosen| &chosen.id);
+    let mut members = BTreeMap::new();
+    for member in point.expected() {
+        members.insert(member.clone(), position(chosen.get(member).copied()));
+    }
+    let chosen_of_member = chosen.get(&snapshot.lineage.member);
     Examination {
         snapshot: snapshot.id.clone(),
         lineage: (*snapshot.lineage).clone(),
         slot: snapshot.slot,
         size_gib: snapshot.volume.size_gib,
-        deep,
-        members: point.expected().iter().map(known).collect(),
-        surplus: own.is_some_and(|own| *own != snapshot.id),
-        was: snapshot.verdict(),
-        again: snapshot.verified.as_deref().is_some_and(verdict::is_begun),
-        old: false,
+        deep: false,
+        members,
+        surplus: chosen_of_member.is_some_and(|chosen| chosen.id != snapshot.id),
+        earlier_verdict: snapshot.verdict(),
+        is_retry: snapshot.verified.as_deref().is_some_and(verdict::is_begun),
+        is_old: false,
     }
 }
 
 /// All completed snapshots of ours without a verdict that counts, the newest point first. Snapshots
 /// whose examination may have ended an earlier run come last: if they end this one too, all others
 /// have been read. Archived snapshots are not readable, and are left out.
-fn sweep(observed: &Observed, settings: &Settings, now: Timestamp) -> Examinations {
-    let (points, warnings) = points(observed, |etcd_cluster| {
+fn plan_sweep(observed: &Observed, settings: &Settings, now: Timestamp) -> Examinations {
+    let ObservedPoints {
+        by_etcd_cluster,
+        warnings,
+    } = observed_points(observed, |etcd_cluster| {
         settings.clusters.contains(&etcd_cluster.cluster)
     });
     let mut list = Vec::new();
-    let wanted = points.values().flat_map(|points| match settings.reads {
-        Reads::All => points.iter().collect(),
-        Reads::Periodic(periodic) => periodic
-            .due(points, Slot::at(now), now)
-            .into_iter()
-            .collect(),
-        Reads::Off => Vec::new(),
-    });
-    for point in wanted {
-        let unjudged = point
-            .snapshots
-            .iter()
-            .filter(|snapshot| snapshot.verdict().is_none());
-        let readable = unjudged.filter(|ours| {
-            observed
-                .find(&ours.id)
-                .is_some_and(|it| it.unready().is_none())
-        });
-        let old = now.duration_since(point.slot.time()) > UNREAD_FOR;
-        list.extend(readable.map(|snapshot| Examination {
-            old,
-            ..examination(point, snapshot, false)
-        }));
+    for points in by_etcd_cluster.values() {
+        for point in due_points(points, settings.reads, now) {
+            let is_old = now.duration_since(point.slot.time()) > UNREAD_FOR;
+            for snapshot in &point.snapshots {
+                if snapshot.verdict().is_none() && is_ready(observed, &snapshot.id) {
+                    list.push(Examination {
+                        is_old,
+                        ..examination(point, snapshot)
+                    });
+                }
+            }
+        }
     }
     Examinations {
         list: in_order(list),
@@ -174,67 +158,92 @@ fn sweep(observed: &Observed, settings: &Settings, now: Timestamp) -> Examinatio
     }
 }
 
+/// Those of an etcd cluster's points that a sweep reads now.
+fn due_points(points: &[RecoveryPoint], reads: Reads, now: Timestamp) -> &[RecoveryPoint] {
+    match reads {
+        Reads::All => points,
+        Reads::Periodic(periodic) => match periodic.due(points, Slot::at(now), now) {
+            Some(point) => std::slice::from_ref(point),
+            None => &[],
+        },
+        Reads::Off => &[],
+    }
+}
+
+/// Whether the snapshot can be read now.
+fn is_ready(observed: &Observed, id: &SnapshotId) -> bool {
+    observed
+        .find(id)
+        .is_some_and(|snapshot| snapshot.unready().is_none())
+}
+
 /// Sorts by point, newest first. Snapshots whose examination may have ended an earlier run come
 /// last.
 pub(super) fn in_order(mut list: Vec<Examination>) -> Vec<Examination> {
-    list.sort_by_cached_key(|one| {
+    list.sort_by_cached_key(|examination| {
         (
-            one.again,
-            Reverse(one.slot),
-            one.lineage.clone(),
-            one.surplus,
-            one.snapshot.clone(),
+            examination.is_retry,
+            Reverse(examination.slot),
+            examination.lineage.clone(),
+            examination.surplus,
+            examination.snapshot.clone(),
         )
     });
     list
 }
 
-/// The recovery points of these etcd clusters, newest first, with warnings about doubtful and
-/// unreadable snapshots.
-fn points(
+/// The recovery points of some etcd clusters.
+struct ObservedPoints {
+    /// Newest first.
+    by_etcd_cluster: BTreeMap<EtcdClusterId, Vec<RecoveryPoint>>,
+    /// About unreadable and doubtful snapshots.
+    warnings: Vec<Warning>,
+}
+
+fn observed_points(
     observed: &Observed,
     is_meant: impl Fn(&EtcdClusterId) -> bool,
-) -> (BTreeMap<EtcdClusterId, Vec<RecoveryPoint>>, Vec<Warning>) {
-    let (ours, warnings) = observed
-        .snapshots
-        .iter()
-        .collect::<OwnAndDoubtful>()
-        .within(is_meant);
-    (
-        group(ours),
-        observed
-            .unreadable
-            .iter()
-            .cloned()
-            .chain(warnings)
-            .collect(),
-    )
+) -> ObservedPoints {
+    let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
+    let (ours, about_doubtful) = snapshots.within(is_meant);
+    let mut warnings = observed.unreadable.clone();
+    warnings.extend(about_doubtful);
+    ObservedPoints {
+        by_etcd_cluster: group(ours),
+        warnings,
+    }
 }
 
 /// For each member of a point, the snapshot that a restore would use. Unreadable ones cause a
 /// warning, and if all are unreadable the run is refused.
-fn point(
+fn plan_point(
     observed: &Observed,
     etcd_cluster: &EtcdClusterId,
     which: WhichPoint,
     deep: bool,
 ) -> Result<Examinations, Refusal> {
-    let (mut points, mut warnings) = points(observed, |one| one == etcd_cluster);
-    let points = points.remove(etcd_cluster).unwrap_or_default();
+    let ObservedPoints {
+        mut by_etcd_cluster,
+        mut warnings,
+    } = observed_points(observed, |other| other == etcd_cluster);
+    let points = by_etcd_cluster.remove(etcd_cluster).unwrap_or_default();
     let meant = points.iter().find(|point| match which {
         WhichPoint::Latest => point.state() == PointState::Complete && point.flaw().is_none(),
         WhichPoint::Slot(slot) => point.slot == slot,
     });
     let point = meant.ok_or_else(|| no_such_point(etcd_cluster, which))?;
-    let (list, refusals) = members(observed, point, deep);
-    if let (true, Some(refusal)) = (list.is_empty(), Refusal::all(&refusals)) {
+    let MemberExaminations { mut list, refusals } = member_examinations(observed, point);
+    if list.is_empty()
+        && let Some(refusal) = Refusal::all(&refusals)
+    {
         return Err(refusal);
     }
-    warnings.extend(
-        refusals
-            .into_iter()
-            .map(|one| etcd_cluster.warning(WarningType::NotExamined, one.message)),
-    );
+    for examination in &mut list {
+        examination.deep = deep;
+    }
+    for refusal in refusals {
+        warnings.push(etcd_cluster.warning(WarningType::NotExamined, refusal.message));
+    }
     Ok(Examinations {
         list,
         is_sweep: false,
@@ -242,29 +251,33 @@ fn point(
     })
 }
 
+/// What can be read of a point's members, and what cannot.
+pub(super) struct MemberExaminations {
+    /// A quick examination for each member that can be read.
+    pub list: Vec<Examination>,
+    /// For each other member, why it cannot.
+    pub refusals: Vec<Refusal>,
+}
+
 /// For each member of a point, the snapshot that a restore would use, or why it cannot be read.
-pub(super) fn members(
+pub(super) fn member_examinations(
     observed: &Observed,
     point: &RecoveryPoint,
-    deep: bool,
-) -> (Vec<Examination>, Vec<Refusal>) {
+) -> MemberExaminations {
     let chosen = point.chosen();
     let mut list = Vec::new();
     let mut refusals = Vec::new();
     for member in point.expected() {
-        let snapshot = chosen.get(member).copied();
-        let unready = snapshot.map_or_else(
-            || Some(not_completed(point, member)),
-            |snapshot| observed.find(&snapshot.id).and_then(Snapshot::unready),
-        );
-        list.extend(
-            snapshot
-                .filter(|_| unready.is_none())
-                .map(|snapshot| examination(point, snapshot, deep)),
-        );
-        refusals.extend(unready);
+        let Some(snapshot) = chosen.get(member) else {
+            refusals.push(not_completed(point, member));
+            continue;
+        };
+        match observed.find(&snapshot.id).and_then(Snapshot::unready) {
+            Some(refusal) => refusals.push(refusal),
+            None => list.push(examination(point, snapshot)),
+        }
     }
-    (list, refusals)
+    MemberExaminations { list, refusals }
 }
 
 fn no_such_point(etcd_cluster: &EtcdClusterId, which: WhichPoint) -> Refusal {
@@ -279,9 +292,11 @@ fn no_such_point(etcd_cluster: &EtcdClusterId, which: WhichPoint) -> Refusal {
     Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
 }
 
+/// The refusal for a member that has no completed snapshot in the point.
 fn not_completed(point: &RecoveryPoint, member: &Member) -> Refusal {
-    let is_pending =
-        |one: &OurSnapshot| one.lineage.member == *member && one.state == SnapshotState::Pending;
+    let is_pending = |snapshot: &OurSnapshot| {
+        snapshot.lineage.member == *member && snapshot.state == SnapshotState::Pending
+    };
     let why = if point.snapshots.iter().any(is_pending) {
         "is still pending"
     } else {

@@ -1,27 +1,24 @@
 //! Makes the report of a run from the plan and the findings.
 
-use std::collections::BTreeMap;
-
+use super::comparison::{Judged, compare};
 use super::findings::ExaminationOutcome;
-use super::known::{Comparison, compare};
+use super::metrics::VerifyMetrics;
 use super::plan::{Examination, Examinations};
-use super::request::snapshot;
 use crate::contract::advice::Text;
 use crate::contract::findings::Findings;
-use crate::contract::metric::Metric;
 use crate::contract::notification::DetailType;
 use crate::contract::point::SetReport;
-use crate::contract::verify::{
-    Answer, MemberReport, Notification, Outcome, SweepResult, VerifyResult,
-};
+use crate::contract::verify::{Answer, MemberReport, Outcome, SweepResult, VerifyResult};
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::printable;
 use crate::model::raft::findings::position;
 use crate::model::raft::set::Set;
 use crate::model::raft::verdict::Verdict;
 use crate::{field, text};
+
+/// How many causes the sentence about a failure names.
+const MOST_CAUSES: usize = 3;
 
 /// A run's report.
 #[derive(Debug, Clone, PartialEq)]
@@ -38,342 +35,268 @@ pub struct VerifyReport {
 /// The notification that announces a point. `None` if nothing was examined, or there is no verdict.
 #[must_use]
 pub fn detail_type(point: &VerifyResult) -> Option<DetailType> {
-    let any = |is_one: fn(Verdict) -> bool| {
-        point
-            .members
-            .iter()
-            .any(|member| is_one(member.found.verdict))
-    };
-    if any(|verdict| verdict == Verdict::Corrupt) {
+    let verdicts = || point.members.iter().map(|member| member.found.verdict);
+    if verdicts().any(|verdict| verdict == Verdict::Corrupt) {
         Some(DetailType::SnapshotCorrupt)
+    } else if verdicts().any(Verdict::is_restorable) {
+        Some(DetailType::SnapshotVerified)
     } else {
-        any(Verdict::is_restorable).then_some(DetailType::SnapshotVerified)
+        None
     }
 }
-
-/// One examination and its result.
-type Pair<'a> = (&'a Examination, &'a ExaminationOutcome);
 
 /// Reports a run. `outcomes` are the results of the plan's examinations, in the same order.
 #[must_use]
 pub fn report(plan: &Examinations, outcomes: &[ExaminationOutcome]) -> VerifyReport {
-    let pairs: Vec<Pair<'_>> = with_outcomes(&plan.list, outcomes).collect();
-    let unread = |old| {
-        pairs
-            .iter()
-            .filter(move |pair| pair.0.old == old)
-            .filter_map(|pair| missing(pair, plan.is_sweep))
-    };
-    let missing: Vec<Warning> = unread(false).collect();
-    let of_one_point = |(a, _): &Pair<'_>, (b, _): &Pair<'_>| a.is_of_the_point_of(b);
-    let mut points: Vec<VerifyResult> = pairs
-        .chunk_by(of_one_point)
-        .filter_map(|pairs| point(pairs, plan.is_sweep))
+    let attempts: Vec<Attempt<'_>> = with_outcomes(&plan.list, outcomes)
+        .map(|(examination, outcome)| Attempt {
+            examination,
+            outcome,
+        })
         .collect();
-    let left = pairs
-        .iter()
-        .filter(|(_, outcome)| **outcome == ExaminationOutcome::Left)
-        .count();
-    let metrics = VerifyMetrics::of(pairs.iter().copied());
-    let is_refused = pairs
-        .iter()
-        .any(|(one, outcome)| !one.old && matches!(outcome, ExaminationOutcome::Refused(_)));
-    let failure = failure(&missing, pairs.len(), is_refused);
-    let outcome = if missing.is_empty() {
-        Outcome::Verified
+    let unexamined = Unexamined::among(&attempts, plan);
+    let failure = unexamined.failure(attempts.len());
+    let mut points: Vec<VerifyResult> = attempts
+        .chunk_by(|a, b| a.examination.is_of_the_point_of(b.examination))
+        .filter_map(|of_point| point_result(of_point, plan))
+        .collect();
+
+    // A request by hand is about a single point.
+    let answer = if !plan.is_sweep
+        && let Some(mut point) = points.pop()
+    {
+        point.warnings.extend(plan.warnings.iter().cloned());
+        Answer::Point(point)
     } else {
-        Outcome::Incomplete
-    };
-    let answer = match points.pop() {
-        Some(mut point) if !plan.is_sweep => {
-            point.warnings.extend(plan.warnings.iter().cloned());
-            Answer::Point(point)
-        }
-        last => {
-            points.extend(last);
-            let warnings = plan
-                .warnings
-                .iter()
-                .cloned()
-                .chain(missing)
-                .chain(unread(true))
-                .collect();
-            Answer::Sweep(SweepResult {
-                outcome,
-                recovery_points: points,
-                left,
-                warnings,
-            })
-        }
+        let outcome = outcome_with(&unexamined.recent);
+        let mut warnings = plan.warnings.clone();
+        warnings.extend(unexamined.recent);
+        warnings.extend(unexamined.old);
+        Answer::Sweep(SweepResult {
+            outcome,
+            recovery_points: points,
+            left: unexamined.left,
+            warnings,
+        })
     };
     VerifyReport {
         answer,
         failure,
-        metrics,
+        metrics: VerifyMetrics::of(&plan.list, outcomes),
     }
 }
 
-/// Why a snapshot was not examined although it should have been.
-fn missing((examination, outcome): &Pair<'_>, is_sweep: bool) -> Option<Warning> {
-    let why = match outcome {
-        ExaminationOutcome::Found { .. } => return None,
-        ExaminationOutcome::Left if is_sweep => return None,
-        ExaminationOutcome::Left => "not started before the deadline",
-        ExaminationOutcome::Failed(why) | ExaminationOutcome::Refused(why) => why,
-    };
-    let Examination {
-        snapshot,
-        lineage,
-        slot,
-        ..
-    } = examination;
-    let message = format!("{snapshot} ({lineage}, {slot}) was not examined: {why}");
-    Some(lineage.warning(WarningType::NotExamined, message))
+/// The snapshots that a run did not examine.
+#[derive(Default)]
+struct Unexamined {
+    /// A warning for each one that makes the run fail.
+    recent: Vec<Warning>,
+    /// A warning for each one that is too old to make the run fail.
+    old: Vec<Warning>,
+    /// How many were not started.
+    left: usize,
+    /// Whether a recent one cannot be read until somebody changes something.
+    needs_correction: bool,
 }
 
-/// One line, even if the causes contain line breaks.
-fn failure(missing: &[Warning], of: usize, is_refused: bool) -> Option<String> {
-    let causes = missing
-        .iter()
-        .map(|one| one.message.split_whitespace().collect::<Vec<_>>().join(" "));
-    let causes = printable::first_of(&causes.collect::<Vec<_>>(), 3, "; ");
-    let then = if is_refused {
-        "Correct that first: until then neither a sweep nor another try can read them"
+impl Unexamined {
+    fn among(attempts: &[Attempt<'_>], plan: &Examinations) -> Self {
+        let mut unexamined = Self::default();
+        for attempt in attempts {
+            if *attempt.outcome == ExaminationOutcome::Left {
+                unexamined.left += 1;
+                if plan.is_sweep {
+                    // The next sweep reads it.
+                    continue;
+                }
+            }
+            let Some(warning) = attempt.not_examined_warning() else {
+                continue;
+            };
+            if attempt.examination.is_old {
+                unexamined.old.push(warning);
+            } else {
+                unexamined.recent.push(warning);
+                unexamined.needs_correction |=
+                    matches!(attempt.outcome, ExaminationOutcome::Refused(_));
+            }
+        }
+        unexamined
+    }
+
+    /// Why the run fails, if it does. It is one line, even if the causes contain line breaks.
+    fn failure(&self, planned: usize) -> Option<String> {
+        if self.recent.is_empty() {
+            return None;
+        }
+        let causes: Vec<String> = self
+            .recent
+            .iter()
+            .map(|warning| on_one_line(&warning.message))
+            .collect();
+        let causes = printable::first_of(&causes, MOST_CAUSES, "; ");
+        let advice = if self.needs_correction {
+            "Correct that first: until then neither a sweep nor another try can read them"
+        } else {
+            "Try again, or leave it to the next sweep"
+        };
+        let count = self.recent.len();
+        Some(format!(
+            "{count} of {planned} snapshots were not examined: {causes}. {advice}"
+        ))
+    }
+}
+
+fn on_one_line(message: &str) -> String {
+    message.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
+/// The outcome of a run or a point that has these warnings about snapshots that were not examined.
+fn outcome_with(not_examined: &[Warning]) -> Outcome {
+    if not_examined.is_empty() {
+        Outcome::Verified
     } else {
-        "Try again, or leave it to the next sweep"
-    };
-    let missing = missing.len();
-    (missing > 0)
-        .then(|| format!("{missing} of {of} snapshots were not examined: {causes}. {then}"))
+        Outcome::Incomplete
+    }
 }
 
 /// The result of one point. `None` if a sweep did not get to it, or could read none of its
 /// snapshots.
-fn point(pairs: &[Pair<'_>], is_sweep: bool) -> Option<VerifyResult> {
-    let (first, _) = pairs.first()?;
-    let found: Vec<(&Examination, &Findings)> = pairs.iter().filter_map(findings).collect();
-    if found.is_empty() && is_sweep {
+fn point_result(attempts: &[Attempt<'_>], plan: &Examinations) -> Option<VerifyResult> {
+    let first = attempts.first()?.examination;
+    let members: Vec<MemberReport> = attempts.iter().filter_map(Attempt::member_report).collect();
+    if members.is_empty() && plan.is_sweep {
         return None;
     }
-    let set = set(first, &found);
-    let Comparison {
-        spread,
-        best_member,
-        mut warnings,
-    } = compare(first, &found, &set);
-    let missing: Vec<Warning> = pairs
+    let judged: Vec<Judged<'_>> = attempts.iter().filter_map(Attempt::to_compare).collect();
+    let set = set_of_point(first, &judged);
+    let comparison = compare(first, &judged, &set);
+
+    let not_examined: Vec<Warning> = attempts
         .iter()
-        .filter_map(|pair| missing(pair, false))
+        .filter_map(Attempt::not_examined_warning)
         .collect();
-    let outcome = if missing.is_empty() {
-        Outcome::Verified
-    } else {
-        Outcome::Incomplete
-    };
-    warnings.extend(pairs.iter().filter_map(tag_warning));
-    warnings.extend(missing);
+    let outcome = outcome_with(&not_examined);
+    let mut warnings = comparison.warnings;
+    warnings.extend(attempts.iter().filter_map(Attempt::tag_warning));
+    warnings.extend(not_examined);
+
     // A single one of several members cannot be compared.
-    let compared =
-        first.members.len() == 1 || found.iter().filter(|(one, _)| !one.surplus).count() > 1;
+    let is_compared = first.members.len() == 1 || judged.len() > 1;
+    let best_member = if is_compared {
+        comparison.best_member.map(|member| member.to_string())
+    } else {
+        None
+    };
     Some(VerifyResult {
         outcome,
         cluster: first.lineage.etcd_cluster.cluster.to_string(),
         etcd_cluster: first.lineage.etcd_cluster.name.to_string(),
         recovery_point: first.slot.time(),
-        members: pairs.iter().filter_map(member).collect(),
+        members,
         set: SetReport::from(&set),
-        spread,
-        best_member: best_member
-            .filter(|_| compared)
-            .map(|member| member.to_string()),
+        spread: comparison.spread,
+        best_member,
         warnings,
     })
 }
 
 /// The point's set, from what was known of its members before and from this run's findings.
-fn set(examination: &Examination, found: &[(&Examination, &Findings)]) -> Set {
-    let mut members = examination.members.clone();
-    for (one, findings) in found.iter().filter(|(one, _)| !one.surplus) {
-        members.insert(one.lineage.member.clone(), position(findings));
+fn set_of_point(examination: &Examination, judged: &[Judged<'_>]) -> Set {
+    let mut positions = examination.members.clone();
+    for Judged { member, findings } in judged {
+        positions.insert((*member).clone(), position(findings));
     }
-    let members: Vec<_> = members
+    let positions: Vec<_> = positions
         .iter()
         .map(|(member, position)| (member, position.clone()))
         .collect();
-    Set::of(examination.members.len(), members)
+    Set::of(examination.members.len(), positions)
 }
 
-fn findings<'a>((examination, outcome): &Pair<'a>) -> Option<(&'a Examination, &'a Findings)> {
-    match outcome {
-        ExaminationOutcome::Found { findings, .. } => Some((examination, findings)),
-        ExaminationOutcome::Failed(_)
-        | ExaminationOutcome::Refused(_)
-        | ExaminationOutcome::Left => None,
+/// One examination and its result.
+struct Attempt<'a> {
+    examination: &'a Examination,
+    outcome: &'a ExaminationOutcome,
+}
+
+impl<'a> Attempt<'a> {
+    /// The member and its findings, unless the snapshot was not read, or is surplus.
+    fn to_compare(&self) -> Option<Judged<'a>> {
+        if self.examination.surplus {
+            return None;
+        }
+        Some(Judged {
+            member: &self.examination.lineage.member,
+            findings: self.outcome.findings()?,
+        })
     }
-}
 
-/// A warning if the snapshot's tag does not show the findings.
-fn tag_warning((examination, outcome): &Pair<'_>) -> Option<Warning> {
-    let ExaminationOutcome::Found {
-        findings,
-        unwritten,
-        ..
-    } = outcome
-    else {
-        return None;
-    };
-    let snapshot = &examination.snapshot;
-    let message = if examination.keeps_corrupt(findings) {
-        text![
-            "{snapshot} was found corrupt before and stays marked so. Only an examination with ",
-            field!(verify.deep),
-            " can change that",
-        ]
-    } else {
-        Text::from(format!(
-            "{snapshot} could not be marked `{}`: {}",
-            findings.verdict,
-            unwritten.as_ref()?
-        ))
-    };
-    Some(
-        examination
-            .lineage
-            .warning(WarningType::VerdictNotWritten, message),
-    )
-}
-
-fn member((examination, outcome): &Pair<'_>) -> Option<MemberReport> {
-    let ExaminationOutcome::Found {
-        findings,
-        blocks_read,
-        took,
-        ..
-    } = outcome
-    else {
-        return None;
-    };
-    Some(MemberReport {
-        member: examination.lineage.member.to_string(),
-        snapshot: examination.snapshot.to_string(),
-        found: Findings::clone(findings),
-        blocks_read: *blocks_read,
-        seconds: (took.as_secs_f64() * 10.0).round() / 10.0,
-    })
-}
-
-/// A message of the queue.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Message {
-    /// The id by which the queue is asked to deliver it again.
-    pub id: String,
-    /// Its notice, or why it cannot be read. Another delivery of an unreadable message cannot help.
-    pub notice: Result<Notice, String>,
-}
-
-/// A notice of EC2.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Notice {
-    /// A snapshot is complete.
-    Completed(SnapshotId),
-    /// A snapshot failed.
-    Failed {
-        /// Which one.
-        id: SnapshotId,
-        /// EC2's reason.
-        cause: Option<String>,
-    },
-}
-
-impl Notice {
-    /// Reads a notification. The error names the field.
-    pub fn read(notification: &Notification) -> Result<Self, String> {
-        let detail = &notification.detail;
-        let id = || {
-            let arn = detail
-                .snapshot_id
-                .as_deref()
-                .ok_or("detail.snapshot_id: is missing")?;
-            snapshot(
-                "detail.snapshot_id",
-                arn.rsplit_once('/').map_or(arn, |(_, id)| id),
-            )
-            .map_err(|why| why.to_string())
+    /// Why the snapshot was not examined, if it was not.
+    fn not_examined_warning(&self) -> Option<Warning> {
+        let why = match self.outcome {
+            ExaminationOutcome::Found { .. } => return None,
+            ExaminationOutcome::Left => "not started before the deadline",
+            ExaminationOutcome::Failed(why) | ExaminationOutcome::Refused(why) => why,
         };
-        match (detail.event.as_str(), detail.result.as_str()) {
-            ("createSnapshot", "succeeded") => Ok(Self::Completed(id()?)),
-            ("createSnapshot", "failed") => {
-                let cause = detail
-                    .cause
-                    .as_deref()
-                    .map(str::trim)
-                    .filter(|cause| !cause.is_empty());
-                Ok(Self::Failed {
-                    id: id()?,
-                    cause: cause.map(str::to_owned),
-                })
-            }
-            (event, result) => Err(format!(
-                "detail: `{event}` with `{result}` is not the notification of a snapshot"
-            )),
-        }
+        let Examination {
+            snapshot,
+            lineage,
+            slot,
+            ..
+        } = self.examination;
+        let message = format!("{snapshot} ({lineage}, {slot}) was not examined: {why}");
+        Some(lineage.warning(WarningType::NotExamined, message))
     }
 
-    /// The snapshot that it is about.
-    #[must_use]
-    pub fn snapshot(&self) -> &SnapshotId {
-        match self {
-            Self::Completed(id) | Self::Failed { id, .. } => id,
-        }
-    }
-}
-
-/// The metrics of one etcd cluster after a run that examined some of its snapshots. All of them are
-/// counts.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct VerifyMetrics {
-    /// The etcd cluster.
-    pub etcd_cluster: EtcdClusterId,
-    /// `SnapshotsVerified`: snapshots that this run read and judged, with any verdict.
-    pub verified: usize,
-    /// `SnapshotsCorrupt`: of these, the corrupt ones.
-    pub corrupt: usize,
-    /// `SnapshotsUnsupported`: of these, those that could not be read.
-    pub unsupported: usize,
-}
-
-impl VerifyMetrics {
-    /// Each metric with its value.
-    #[must_use]
-    pub fn counts(&self) -> [(Metric, usize); 3] {
-        [
-            (Metric::SnapshotsVerified, self.verified),
-            (Metric::SnapshotsCorrupt, self.corrupt),
-            (Metric::SnapshotsUnsupported, self.unsupported),
-        ]
+    /// A warning if the snapshot's tag does not show the findings.
+    fn tag_warning(&self) -> Option<Warning> {
+        let ExaminationOutcome::Found {
+            findings,
+            unwritten,
+            ..
+        } = self.outcome
+        else {
+            return None;
+        };
+        let Examination {
+            snapshot, lineage, ..
+        } = self.examination;
+        let message = if self.examination.keeps_corrupt(findings) {
+            text![
+                "{snapshot} was found corrupt before and stays marked so. Only an examination \
+                 with ",
+                field!(verify.deep),
+                " can change that"
+            ]
+        } else {
+            let why = unwritten.as_ref()?;
+            Text::from(format!(
+                "{snapshot} could not be marked `{}`: {why}",
+                findings.verdict
+            ))
+        };
+        Some(lineage.warning(WarningType::VerdictNotWritten, message))
     }
 
-    /// The metrics of each etcd cluster that has a new verdict.
-    pub(super) fn of<'a>(
-        examined: impl Iterator<Item = (&'a Examination, &'a ExaminationOutcome)>,
-    ) -> Vec<Self> {
-        let mut all: BTreeMap<&EtcdClusterId, Self> = BTreeMap::new();
-        for (examination, outcome) in examined {
-            let ExaminationOutcome::Found { findings, .. } = outcome else {
-                continue;
-            };
-            let etcd_cluster = &examination.lineage.etcd_cluster;
-            let none = || Self {
-                etcd_cluster: etcd_cluster.clone(),
-                verified: 0,
-                corrupt: 0,
-                unsupported: 0,
-            };
-            let metrics = all.entry(etcd_cluster).or_insert_with(none);
-            metrics.verified += 1;
-            metrics.corrupt += usize::from(findings.verdict == Verdict::Corrupt);
-            metrics.unsupported += usize::from(findings.verdict == Verdict::Unsupported);
-        }
-        all.into_values().collect()
+    /// The member's entry in the answer, if its snapshot was read.
+    fn member_report(&self) -> Option<MemberReport> {
+        let ExaminationOutcome::Found {
+            findings,
+            blocks_read,
+            took,
+            ..
+        } = self.outcome
+        else {
+            return None;
+        };
+        let tenths_of_a_second = (took.as_secs_f64() * 10.0).round();
+        Some(MemberReport {
+            member: self.examination.lineage.member.to_string(),
+            snapshot: self.examination.snapshot.to_string(),
+            found: Findings::clone(findings),
+            blocks_read: *blocks_read,
+            seconds: tenths_of_a_second / 10.0,
+        })
     }
 }

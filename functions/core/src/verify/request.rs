@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::periodic::Periodic;
 use super::plan::Observed;
 use crate::contract::advice::{Text, about};
+use crate::contract::fields::FieldName;
 use crate::contract::verify::Event;
 use crate::model::ec2::fields::{WhichPoint, etcd_cluster, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
@@ -49,25 +50,23 @@ pub enum ToObserve {
 impl Request {
     /// Checks an event that was sent by hand. The error names the wrong field and what is accepted.
     pub fn accept(event: &Event, clusters: &ClusterSet) -> Result<Self, Text> {
-        let deep = event.deep.unwrap_or(false);
+        let deep = event.deep.unwrap_or_default();
         if let Some(id) = &event.snapshot {
+            let accepted = [field!(verify.snapshot), field!(verify.deep)];
             if let Some(wrong) = event
                 .present()
-                .find(|field| !["snapshot", "deep"].contains(field))
+                .map(FieldName::from)
+                .find(|field| !accepted.contains(field))
             {
-                return Err(about(
-                    wrong,
-                    text![
-                        "cannot be combined with ",
-                        field!(verify.snapshot),
-                        ", because the snapshot's tags already say it",
-                    ],
-                ));
+                let why = text![
+                    "cannot be combined with ",
+                    field!(verify.snapshot),
+                    ", because the snapshot's tags already say it"
+                ];
+                return Err(about(wrong, why));
             }
-            return Ok(Self::Snapshot {
-                id: snapshot("snapshot", id)?,
-                deep,
-            });
+            let id = parsed(field!(verify.snapshot), SnapshotId::parse(id))?;
+            return Ok(Self::Snapshot { id, deep });
         }
         let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
         let etcd_cluster = etcd_cluster(
@@ -104,15 +103,11 @@ impl Request {
         let Self::Snapshot { id, .. } = self else {
             return ToObserve::Nothing;
         };
-        let ours = observed.find(id).and_then(Snapshot::ours);
-        ours.map_or(ToObserve::Nothing, |ours| {
-            ToObserve::Marked(Scope::from(&ours.lineage.etcd_cluster))
-        })
+        match observed.find(id).and_then(Snapshot::ours) {
+            Some(ours) => ToObserve::Marked(Scope::from(&ours.lineage.etcd_cluster)),
+            None => ToObserve::Nothing,
+        }
     }
-}
-
-pub(super) fn snapshot(field: &'static str, id: &str) -> Result<SnapshotId, Text> {
-    parsed(field, SnapshotId::parse(id))
 }
 
 /// The function's settings.

@@ -70,7 +70,10 @@ fn verdict(word: &str, revision: i64) -> String {
 
 #[test]
 fn an_event_says_what_is_meant_or_is_refused_by_its_field() {
-    assert!(matches!(accepted(&json!({})), Ok(Request::List(_, 10))));
+    assert!(matches!(
+        accepted(&json!({})),
+        Ok(Request::List { limit: 10, .. })
+    ));
     assert!(matches!(
         accepted(&json!({"snapshot": "snap-1"})),
         Ok(Request::Export(_))
@@ -274,6 +277,8 @@ fn only_a_sound_etcd_is_exported_and_a_degraded_one_where_it_is_allowed() {
 
 #[test]
 fn a_db_of_eight_gib_ends_within_a_lambda_and_none_is_for_nothing() {
-    assert!(needs(0) > Duration::ZERO && needs(8 << 30) < Duration::from_mins(14));
-    assert!(needs(16 << 30) > Duration::from_mins(15));
+    assert!(
+        time_to_export(0) > Duration::ZERO && time_to_export(8 << 30) < Duration::from_mins(14)
+    );
+    assert!(time_to_export(16 << 30) > Duration::from_mins(15));
 }

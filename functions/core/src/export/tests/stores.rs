@@ -111,12 +111,11 @@ fn both_kinds_are_listed_newest_first() {
 
 /// A backup that etcd-manager can restore.
 fn sound(etcd_version: &str, fingerprint: &str) -> Soundness {
-    let (etcd_version, fingerprint) = (etcd_version.to_owned(), fingerprint.to_owned());
     Soundness::Sound {
-        etcd_version,
+        etcd_version: etcd_version.to_owned(),
         revision: 40,
         db_bytes: 9,
-        fingerprint,
+        fingerprint: fingerprint.to_owned(),
     }
 }
 
@@ -155,8 +154,13 @@ fn refusals(plan: &RestorePlan) -> Vec<&'static str> {
 
 #[test]
 fn a_command_is_for_a_sound_backup_in_a_store_of_etcd_managers_alone() {
-    let with = |store: &Store, spec, found| {
-        plan_restore(&restore_of_b(), (store, spec), found, None, at(SLOT))
+    let with = |store: &Store, spec: Result<Option<Spec<'static>>, String>, found| {
+        let observed = ObservedStore {
+            store,
+            spec,
+            backup: found,
+        };
+        plan_restore(&restore_of_b(), observed, None, at(SLOT))
     };
     let plan = |store: &Store, found| with(store, Ok(Some(spec("3.5.30"))), found);
     let good = plan(&of_manager(), Some(sound("3.5.31", "f")));
@@ -234,8 +238,11 @@ fn an_apply_is_of_what_its_plan_showed() {
             let time = at(SLOT) + SignedDuration::from_mins(minutes);
             plan_restore(
                 request,
-                (&of_manager(), spec),
-                Some(sound("3.5.31", fingerprint)),
+                ObservedStore {
+                    store: &of_manager(),
+                    spec,
+                    backup: Some(sound("3.5.31", fingerprint)),
+                },
                 shown,
                 time,
             )
@@ -244,7 +251,11 @@ fn an_apply_is_of_what_its_plan_showed() {
         .answer(None)
         .apply
         .expect("an event");
-    let Ok(Request::Apply(request, shown)) = Request::accept(&apply, &ClusterSet::All) else {
+    let Ok(Request::Apply {
+        request,
+        plan: shown,
+    }) = Request::accept(&apply, &ClusterSet::All)
+    else {
         panic!("{apply:?}")
     };
     for (spec, fingerprint, minutes, refused) in [
@@ -276,8 +287,11 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
     let plan = |request: &RestoreRequest, shown: Option<&str>| {
         plan_restore(
             request,
-            (&of_manager(), Ok(Some(spec("3.6.12")))),
-            Some(sound("3.6.12", "f")),
+            ObservedStore {
+                store: &of_manager(),
+                spec: Ok(Some(spec("3.6.12"))),
+                backup: Some(sound("3.6.12", "f")),
+            },
             shown,
             at(SLOT),
         )
@@ -322,7 +336,11 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
 
     let apply = planned.answer(None).apply.expect("an event");
 
-    let Ok(Request::Apply(request, shown)) = Request::accept(&apply, &ClusterSet::All) else {
+    let Ok(Request::Apply {
+        request,
+        plan: shown,
+    }) = Request::accept(&apply, &ClusterSet::All)
+    else {
         panic!("{apply}")
     };
     assert_eq!(refusals(&plan(&request, Some(&shown))), [""; 0]);
@@ -344,7 +362,7 @@ fn an_export_says_first_which_etcd_manager_can_restore_it_where_not_each_can() {
             bytes: 5,
             took_ms: 1,
         };
-        report::of_export(&main_of_example(), &exported, None)
+        report::next_steps(&main_of_example(), &exported, None)
             .sentences()
             .remove(0)
     };
@@ -372,13 +390,8 @@ fn watched_all<const N: usize>(
             name: EtcdCluster::parse(name).expect("a name"),
             ..main_of_example()
         };
-        (
-            etcd_cluster,
-            (
-                store,
-                at("2026-11-20T00:00:00Z")..=at("2026-11-23T00:00:00Z"),
-            ),
-        )
+        let points = at("2026-11-20T00:00:00Z")..=at("2026-11-23T00:00:00Z");
+        (etcd_cluster, StoreToWatch { store, points })
     });
     watch(&stores.into(), at(time), at(time))
 }

@@ -1,5 +1,7 @@
 //! What is in the store of an etcd cluster.
 
+use std::cmp::Reverse;
+
 use jiff::Timestamp;
 
 use crate::contract::export::Maker;
@@ -56,7 +58,7 @@ impl Store {
             .iter()
             .filter(|backup| backup.is_whole)
             .collect();
-        whole.sort_by(|a, b| (b.at, &b.name).cmp(&(a.at, &a.name)));
+        whole.sort_by_key(|&backup| Reverse((backup.at, &backup.name)));
         whole
     }
 }

@@ -11,27 +11,47 @@ pub(crate) struct Version {
     pub(crate) patch: Option<u32>,
 }
 
+/// A version without its patch level, such as 3.6.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct MinorVersion {
+    pub(crate) major: u32,
+    pub(crate) minor: u32,
+}
+
 impl Version {
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let text = text.strip_prefix('v').unwrap_or(text);
         // The rest marks a version before its release, e.g. `3.7.0-rc.1`.
         let (numbers, extra) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
         let mut parts = numbers.split('.');
-        let (major, minor) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
-        let patch = parts.next().map(str::parse).transpose().ok()?;
-        let is_extra = |c: char| c.is_ascii_alphanumeric() || "-+.".contains(c);
-        let is_version = parts.next().is_none()
-            && extra.chars().all(is_extra)
-            && (extra.is_empty() || patch.is_some());
-        is_version.then_some(Self {
+        let major = parts.next()?.parse().ok()?;
+        let minor = parts.next()?.parse().ok()?;
+        let patch = match parts.next() {
+            Some(patch) => Some(patch.parse().ok()?),
+            None => None,
+        };
+        if parts.next().is_some() {
+            return None;
+        }
+        if !extra.is_empty() && patch.is_none() {
+            return None;
+        }
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-+.".contains(c);
+        if !extra.chars().all(is_allowed) {
+            return None;
+        }
+        Some(Self {
             major,
             minor,
             patch,
         })
     }
 
-    pub(crate) fn minor(self) -> (u32, u32) {
-        (self.major, self.minor)
+    pub(crate) fn minor(self) -> MinorVersion {
+        MinorVersion {
+            major: self.major,
+            minor: self.minor,
+        }
     }
 }
 
@@ -45,15 +65,16 @@ impl fmt::Display for Version {
 /// back, or skips a minor one, it makes a new etcd cluster from a backup (`UpgradeInPlaceSupported`
 /// in `pkg/etcdversions`).
 pub(crate) fn upgrades_in_place(data: &str, spec: &str) -> bool {
-    let both = Version::parse(data).zip(Version::parse(spec));
-    both.is_some_and(|(data, spec)| {
-        data.major == spec.major && matches!(spec.minor.checked_sub(data.minor), Some(0 | 1))
-    })
+    let (Some(data), Some(spec)) = (Version::parse(data), Version::parse(spec)) else {
+        return false;
+    };
+    data.major == spec.major && matches!(spec.minor.checked_sub(data.minor), Some(0 | 1))
 }
 
 /// Whether the first version has a higher minor version than the second.
-pub(crate) fn is_newer_minor(one: &str, other: &str) -> bool {
-    Version::parse(one)
-        .zip(Version::parse(other))
-        .is_some_and(|(one, other)| one.minor() > other.minor())
+pub(crate) fn is_newer_minor(first: &str, second: &str) -> bool {
+    let (Some(first), Some(second)) = (Version::parse(first), Version::parse(second)) else {
+        return false;
+    };
+    first.minor() > second.minor()
 }

@@ -148,10 +148,10 @@ fn a_failed_snapshot_is_told_once_however_many_messages_tell_of_it() {
 /// Two points with one member each. Returns the messages that come again and the number of
 /// unreadable snapshots, if reading the newer point has this result. `again` says whether it was
 /// tried before.
-fn unread(newer: &ExaminationOutcome, again: bool) -> (Vec<String>, usize) {
+fn unread(newer: &ExaminationOutcome, is_retry: bool) -> (Vec<String>, usize) {
     let mut all = vec![our_snapshot(SLOT, "a", Completed).observed()];
     all.extend(point(OLDER_SLOT, &[Completed]).observed());
-    if again {
+    if is_retry {
         all[0].tags.insert(
             tags::VERIFIED.to_owned(),
             verdict::begun("2026-11-23T01:00:00Z".parse().expect("a time")),
@@ -199,9 +199,9 @@ fn what_could_not_be_read_comes_again_alone_and_once() {
         (Vec::new(), 1),
         "coming again cannot help"
     );
-    for again in [false, true] {
+    for is_retry in [false, true] {
         assert_eq!(
-            unread(&ExaminationOutcome::Left, again),
+            unread(&ExaminationOutcome::Left, is_retry),
             (the_newer(), 0),
             "it was never begun"
         );

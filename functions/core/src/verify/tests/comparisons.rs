@@ -90,10 +90,8 @@ fn the_best_member_has_the_highest_revision_then_wal_index_then_the_first_name()
 
 #[test]
 fn only_what_is_restorable_is_compared() {
-    let (a, b) = (
-        || Findings::sound("a", 10),
-        || Findings::sound("b", 20).but(Verdict::Degraded, "a meta page"),
-    );
+    let a = || Findings::sound("a", 10);
+    let b = || Findings::sound("b", 20).but(Verdict::Degraded, "a meta page");
     let c = |verdict| Findings::sound("c", 1000).but(verdict, "torn");
     for verdict in [Verdict::Corrupt, Verdict::Unsupported] {
         let result = compared([a(), b(), c(verdict)]);

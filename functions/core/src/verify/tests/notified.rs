@@ -156,7 +156,7 @@ fn what_another_run_is_reading_is_left_to_that_run() {
     );
     let plan = notified(&[of("c")], begun("2026-11-23T01:55:00Z")).examinations();
     assert_eq!(
-        plan.list.iter().map(|one| one.again).collect::<Vec<_>>(),
+        plan.list.iter().map(|one| one.is_retry).collect::<Vec<_>>(),
         [false, false, true],
         "that run has failed"
     );

@@ -21,7 +21,13 @@ fn a_sweep_goes_by_points_newest_first() {
     all.extend(snapshots());
     all.extend(snapshots().into_iter().take(1).map(of_events));
     let plan = examined(&Request::Sweep, all);
-    assert!(plan.is_sweep && plan.list.iter().all(|one| !one.deep && one.was.is_none()));
+    assert!(
+        plan.is_sweep
+            && plan
+                .list
+                .iter()
+                .all(|one| !one.deep && one.earlier_verdict.is_none())
+    );
     let mut expected = vec![format!("snap-a-{SLOT}-events")];
     expected.extend(
         [SLOT, OLDER_SLOT]
@@ -110,16 +116,16 @@ fn what_an_earlier_look_may_have_died_of_comes_last() {
         ["a", "c"].map(|member| format!("snap-{member}-{SLOT}"))
     );
     assert_eq!(
-        plan.list.iter().map(|one| one.again).collect::<Vec<_>>(),
+        plan.list.iter().map(|one| one.is_retry).collect::<Vec<_>>(),
         [false, false, false, false, true, true]
     );
-    assert!(plan.list.iter().all(|one| one.was.is_none()));
-    let again: Vec<bool> = examined(&latest(), all)
+    assert!(plan.list.iter().all(|one| one.earlier_verdict.is_none()));
+    let is_retry: Vec<bool> = examined(&latest(), all)
         .list
         .iter()
-        .map(|one| one.again)
+        .map(|one| one.is_retry)
         .collect();
-    assert_eq!(again, [true, false, true], "in the order of the members");
+    assert_eq!(is_retry, [true, false, true], "in the order of the members");
 }
 
 #[test]
@@ -162,7 +168,12 @@ fn by_hand_what_is_asked_for_is_read_though_it_was_read_before() {
     );
     let one = &plan.list[0];
     assert_eq!(
-        (one.deep, one.was, one.members.len(), one.surplus),
+        (
+            one.deep,
+            one.earlier_verdict,
+            one.members.len(),
+            one.surplus
+        ),
         (true, Some(Verdict::Corrupt), 3, false)
     );
     let at = WhichPoint::Slot(Slot::parse(SLOT).expect("a slot"));

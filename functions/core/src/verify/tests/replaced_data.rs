@@ -52,19 +52,14 @@ impl Run {
             .map(|one| found(one.lineage.member.as_str()).told())
             .collect();
         assert_eq!(list.len(), members.len());
-        let told =
-            self.known
-                .learn(&list, &outcomes, now())
-                .into_iter()
-                .map(|(etcd_cluster, one)| {
-                    assert_eq!(etcd_cluster, main_of_example());
-                    format!(
-                        "{} {}",
-                        &one.before.to_string()[11..13],
-                        &one.after.to_string()[11..13]
-                    )
-                });
-        told.collect()
+        let mut hours = Vec::new();
+        for new in self.known.learn(&list, &outcomes, now()) {
+            assert_eq!(new.etcd_cluster, main_of_example());
+            let before = new.replacement.before.to_string();
+            let after = new.replacement.after.to_string();
+            hours.push(format!("{} {}", &before[11..13], &after[11..13]));
+        }
+        hours
     }
 }
 

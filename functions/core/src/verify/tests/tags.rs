@@ -9,7 +9,7 @@ use crate::model::snapshot::Snapshot;
 
 const AT: &str = "2026-11-23T02:01:07Z";
 
-fn examination(was: Option<Verdict>, deep: bool) -> Examination {
+fn examination(earlier_verdict: Option<Verdict>, deep: bool) -> Examination {
     let mut plan = examined(
         &Request::Snapshot {
             id: snapshots()[0].id.clone(),
@@ -18,13 +18,13 @@ fn examination(was: Option<Verdict>, deep: bool) -> Examination {
         snapshots(),
     );
     Examination {
-        was,
+        earlier_verdict,
         ..plan.list.swap_remove(0)
     }
 }
 
-fn written(was: Option<Verdict>, deep: bool, findings: &Findings) -> Option<String> {
-    examination(was, deep)
+fn written(earlier_verdict: Option<Verdict>, deep: bool, findings: &Findings) -> Option<String> {
+    examination(earlier_verdict, deep)
         .tag(findings, now())
         .map(|verified| verified.to_string())
 }
@@ -94,9 +94,9 @@ fn only_a_deep_look_takes_back_that_it_is_corrupt() {
             !takes_back,
             "{deep} {found}: it is seen again"
         );
-        for was in [None, Some(Verdict::Ok), Some(Verdict::Degraded)] {
+        for earlier_verdict in [None, Some(Verdict::Ok), Some(Verdict::Degraded)] {
             assert!(
-                written(was, deep, &findings).is_some(),
+                written(earlier_verdict, deep, &findings).is_some(),
                 "{was:?} {deep} {found}"
             );
         }
@@ -169,15 +169,15 @@ fn what_is_not_seen_again_must_not_be_written_over() {
     ] {
         let why = examination.see_again(&observed(now)).expect_err(says);
         assert!(why.contains(says), "{why}");
-        assert_eq!(examination.was, Some(Verdict::Ok));
+        assert_eq!(examination.earlier_verdict, Some(Verdict::Ok));
     }
 }
 
 #[test]
 fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
-    let of = |was, again| Examination {
-        again,
-        ..examination(was, false)
+    let of = |earlier_verdict, is_retry| Examination {
+        is_retry,
+        ..examination(earlier_verdict, false)
     };
     assert_eq!(
         of(None, false).beforehand(now()),
@@ -194,24 +194,24 @@ fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
         died.ends_with("have `verify` read it by its id"),
         "not cut off: {died}"
     );
-    for (was, again) in [
+    for (earlier_verdict, is_retry) in [
         (Verdict::Ok, false),
         (Verdict::Corrupt, false),
         (Verdict::Unsupported, true),
     ] {
         assert_eq!(
-            of(Some(was), again).beforehand(now()),
+            of(Some(earlier_verdict), is_retry).beforehand(now()),
             None,
             "a verdict stays"
         );
     }
-    for (was, again, taken_back) in [
+    for (earlier_verdict, is_retry, taken_back) in [
         (Some(Verdict::Unsupported), true, true),
         (Some(Verdict::Corrupt), true, false),
         (None, true, false),
         (Some(Verdict::Unsupported), false, false),
     ] {
-        let afterwards = of(was, again).afterwards(now());
+        let afterwards = of(earlier_verdict, is_retry).afterwards(now());
         assert_eq!(
             afterwards,
             taken_back.then(|| format!("begun at={AT}")),

@@ -1,0 +1,73 @@
+//! Whether the database in a snapshot may be exported, and how long that takes.
+
+use std::time::Duration;
+
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::findings::Findings;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::raft::verdict::Verdict;
+use crate::model::reading::Candidate;
+use crate::{field, text};
+
+/// The least that an export reads, compresses and sends per second, in bytes of the database: a
+/// fifth of what `make bench` measured on two cores, because Lambda provides one.
+const PACE: u64 = 16 << 20;
+/// Time added for the last part and the calls after it.
+const AROUND: Duration = Duration::from_secs(5);
+
+/// Whether a snapshot's etcd may be exported, with a warning for the operator if it is not `ok`.
+pub fn judge(
+    candidate: &Candidate,
+    found: &Findings,
+    allow_degraded: bool,
+) -> Result<Option<Warning>, Refusal> {
+    let Candidate {
+        snapshot, lineage, ..
+    } = candidate;
+    let why = found.reason.as_deref().unwrap_or("no reason was found");
+    match found.verdict {
+        Verdict::Ok => Ok(None),
+        Verdict::Degraded if allow_degraded => {
+            let message = text![
+                "allowed by ",
+                field!(export.allow_degraded),
+                ": {snapshot} is degraded: {why}"
+            ];
+            Ok(Some(
+                lineage.warning(WarningType::RefusalOverridden, message),
+            ))
+        }
+        Verdict::Degraded => Err(Refusal::new(
+            RefusalKind::DegradedSnapshot,
+            text![
+                "{snapshot} is degraded: {why}. Take another member or point, or set ",
+                field!(export.allow_degraded)
+            ],
+        )),
+        Verdict::Unsupported => Err(Refusal::new(
+            RefusalKind::UnsupportedSnapshot,
+            format!("{snapshot} cannot be read: {why}. Take another member or point"),
+        )),
+        Verdict::Corrupt => Err(Refusal::new(
+            RefusalKind::CorruptSnapshot,
+            format!("{snapshot} is corrupt: {why}. Take another member or point"),
+        )),
+    }
+}
+
+/// Whether the refusal is only about this member's snapshot, so that another member's may be used
+/// instead.
+#[must_use]
+pub fn speaks_of_one_member(refusal: &Refusal) -> bool {
+    use RefusalKind::{CorruptSnapshot, DegradedSnapshot, UnsupportedSnapshot};
+    matches!(
+        refusal.kind,
+        CorruptSnapshot | DegradedSnapshot | UnsupportedSnapshot
+    )
+}
+
+/// The longest time that an export of a database of this size takes.
+#[must_use]
+pub fn time_to_export(db_bytes: u64) -> Duration {
+    Duration::from_secs(db_bytes / PACE) + AROUND
+}

@@ -1,0 +1,40 @@
+//! What the answers of an export and of a restore both say about a restore by etcd-manager.
+
+use super::request::RestoreRequest;
+use crate::contract::advice::Step;
+use crate::contract::export::{Event, Mode};
+use crate::model::ec2::ids::EtcdClusterId;
+
+/// What every restore by etcd-manager loses.
+pub(super) const WHAT_IS_LOST: &str = "etcd-manager restores key by key into a new etcd cluster. \
+                                       Leases are lost, so keys that had one never expire. All \
+                                       revisions are new: replace all nodes afterwards, as after \
+                                       any roll-back";
+
+/// The event that plans a restore of a backup.
+pub(super) fn restore_event(request: &RestoreRequest) -> Event {
+    let mut event = Event {
+        mode: Some(Mode::Restore),
+        cluster: Some(request.etcd_cluster.cluster.to_string()),
+        etcd_cluster: Some(request.etcd_cluster.name.to_string()),
+        backup: Some(request.backup.clone()),
+        ..Event::default()
+    };
+    if request.allow_unknown_etcd_manager {
+        event.allow_unknown_etcd_manager = Some(true);
+    }
+    event
+}
+
+/// The step that makes etcd-manager read a command (measured with v3.0.20260707).
+pub(super) fn restart_step(etcd_cluster: &EtcdClusterId) -> Step {
+    Step::new(
+        "Restart etcd-manager on all control-plane nodes at the same time (`crictl`, or reboot \
+         them)",
+    )
+    .with(format!(
+        "It reads a command when it starts, or while {} has no quorum. With a small database, the \
+         restore ends within a minute after that",
+        etcd_cluster.name
+    ))
+}

@@ -1,0 +1,172 @@
+//! Checks an event, and makes a request of it.
+
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+
+use crate::contract::advice::{Text, about};
+use crate::contract::fields::FieldName;
+use crate::contract::objects::{Event, Mode};
+use crate::model::ec2::fields::{self, parsed, recovery_point};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::reading::WhichSnapshot;
+use crate::{field, text};
+
+const OF_EVERY_MODE: [FieldName; 8] = [
+    field!(objects.mode),
+    field!(objects.cluster),
+    field!(objects.etcd_cluster),
+    field!(objects.namespace),
+    field!(objects.kind),
+    field!(objects.name),
+    field!(objects.selector),
+    field!(objects.etcd_prefix),
+];
+/// The fields that name what is read.
+const SOURCE: [FieldName; 2] = [field!(objects.recovery_point), field!(objects.snapshot)];
+/// The fields that name what `diff` compares it with.
+const COMPARED_WITH: [FieldName; 2] = [field!(objects.to), field!(objects.to_snapshot)];
+const ONLY_OF_GET: [FieldName; 2] = [field!(objects.secrets), field!(objects.as_stored)];
+
+/// An accepted event.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    /// What is asked for.
+    pub mode: Mode,
+    /// The snapshot to read. `None` if the caller has a file.
+    pub from: Option<WhichSnapshot>,
+    /// For `diff`: the one to compare with.
+    pub to: Option<WhichSnapshot>,
+    /// For `find`: only older recovery points.
+    pub before: Option<Timestamp>,
+}
+
+/// Whether the mode has this field.
+#[must_use]
+pub fn accepts(mode: Mode, field: &str) -> bool {
+    let is_among = |fields: &[FieldName]| fields.iter().any(|name| name.as_str() == field);
+    if is_among(&OF_EVERY_MODE) {
+        true
+    } else if is_among(&SOURCE) {
+        mode != Mode::Find
+    } else if is_among(&ONLY_OF_GET) {
+        mode == Mode::Get
+    } else if is_among(&COMPARED_WITH) {
+        mode == Mode::Diff
+    } else {
+        mode == Mode::Find
+    }
+}
+
+impl Request {
+    /// Checks an event. The error names the wrong field and what is accepted. `has_file`,
+    /// `has_other_file`: the caller has a database, and one to compare with.
+    pub fn accept(
+        event: &Event,
+        clusters: &ClusterSet,
+        (has_file, has_other_file): (bool, bool),
+    ) -> Result<Self, Text> {
+        let mode = event.mode.unwrap_or(Mode::List);
+        if let Some(field) = first_field(event, |field| !accepts(mode, field.as_str())) {
+            let why = format!("cannot be combined with the mode `{}`", mode.name());
+            return Err(about(field, why));
+        }
+        if has_file && let Some(field) = first_field(event, |field| SOURCE.contains(field)) {
+            return Err(about(field, "the objects are already read from a file"));
+        }
+        if has_other_file
+            && let Some(field) = first_field(event, |field| COMPARED_WITH.contains(field))
+        {
+            return Err(about(field, "the objects are already compared with a file"));
+        }
+        let from = if has_file {
+            None
+        } else {
+            Some(source(event, clusters)?)
+        };
+        let to = if mode == Mode::Diff && !has_other_file {
+            Some(compared_with(event, clusters)?)
+        } else {
+            None
+        };
+        if mode == Mode::Find && event.name.is_none() && event.selector.is_none() {
+            return Err(about(
+                field!(objects.name),
+                "is missing; it is the name of the object to find",
+            ));
+        }
+        let before = event.before.as_deref().map(parse_before).transpose()?;
+        Ok(Self {
+            mode,
+            from,
+            to,
+            before,
+        })
+    }
+}
+
+/// The first field that the event has, and for which the condition holds.
+fn first_field(event: &Event, condition: impl Fn(&FieldName) -> bool) -> Option<FieldName> {
+    event.present().map(FieldName::from).find(condition)
+}
+
+/// The snapshot to read.
+fn source(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshot, Text> {
+    match &event.snapshot {
+        Some(id) => named_snapshot(id),
+        None => named_point(event, event.recovery_point.as_deref(), clusters),
+    }
+}
+
+/// The snapshot that `diff` compares with.
+fn compared_with(event: &Event, clusters: &ClusterSet) -> Result<WhichSnapshot, Text> {
+    if let Some(id) = &event.to_snapshot {
+        return named_snapshot(id);
+    }
+    if event.to.is_none() {
+        let why = text![
+            "is missing; name the recovery point to compare with, or a ",
+            field!(objects.to_snapshot)
+        ];
+        return Err(about(field!(objects.to), why));
+    }
+    named_point(event, event.to.as_deref(), clusters)
+}
+
+fn named_snapshot(id: &str) -> Result<WhichSnapshot, Text> {
+    let id = parsed(field!(objects.snapshot), SnapshotId::parse(id))?;
+    Ok(WhichSnapshot::Snapshot(id))
+}
+
+/// The point at this time of the event's etcd cluster, which is `main` unless it names another.
+fn named_point(
+    event: &Event,
+    time: Option<&str>,
+    clusters: &ClusterSet,
+) -> Result<WhichSnapshot, Text> {
+    let main = "main".to_owned();
+    let name = event.etcd_cluster.as_ref().unwrap_or(&main);
+    let named = (event.cluster.as_ref(), Some(name));
+    let etcd_cluster =
+        fields::etcd_cluster(named, clusters, "name the kops cluster, or a snapshot")?;
+    Ok(WhichSnapshot::Point {
+        etcd_cluster,
+        point: recovery_point(time)?,
+        member: None,
+    })
+}
+
+/// Reads `before`. Without a zone it is UTC, as everywhere here.
+fn parse_before(time: &str) -> Result<Timestamp, Text> {
+    if let Ok(with_zone) = time.parse() {
+        return Ok(with_zone);
+    }
+    if let Ok(without_zone) = time.parse::<DateTime>()
+        && let Ok(in_utc) = without_zone.to_zoned(TimeZone::UTC)
+    {
+        return Ok(in_utc.timestamp());
+    }
+    let why = format!("`{time}` is not a time such as `2026-11-23T14:20:00Z`");
+    Err(about(field!(objects.before), why))
+}

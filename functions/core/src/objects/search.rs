@@ -1,0 +1,158 @@
+//! The search for an object, backwards through the recovery points: which are read, and what the
+//! operator is told at the end.
+
+use jiff::Timestamp;
+
+use crate::contract::advice::{Remedy, Step, Steps, Text};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::objects::{Event, Mode, Named, Source};
+use crate::model::ec2::fields::WhichPoint;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use crate::model::point::recovery_point::group;
+use crate::model::reading::{Choice, Observed, WhichSnapshot, choose};
+use crate::{field, text};
+
+/// What can be read of the recovery points that are meant, newest first: `latest` means each one
+/// before this time. Of each, these are its snapshots, best first, or why it has none. Damage
+/// elsewhere in an etcd does not hide its objects.
+pub fn backwards<'a>(
+    observed: &'a Observed,
+    which: &WhichSnapshot,
+    before: Option<Timestamp>,
+    clusters: &'a ClusterSet,
+) -> impl Iterator<Item = Result<Choice, Refusal>> + use<'a> {
+    let meant = match which {
+        WhichSnapshot::Point {
+            etcd_cluster,
+            point: WhichPoint::Latest,
+            ..
+        } => points_before(observed, etcd_cluster, before),
+        named => vec![named.clone()],
+    };
+    meant
+        .into_iter()
+        .map(|which| choose(observed, &which, clusters))
+}
+
+/// The etcd cluster's recovery points, newest first. If there is a time, only those before it.
+fn points_before(
+    observed: &Observed,
+    etcd_cluster: &EtcdClusterId,
+    before: Option<Timestamp>,
+) -> Vec<WhichSnapshot> {
+    let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
+    let points = group(snapshots.ours)
+        .remove(etcd_cluster)
+        .unwrap_or_default();
+    points
+        .iter()
+        .filter(|point| before.is_none_or(|before| point.slot.time() < before))
+        .map(|point| WhichSnapshot::Point {
+            etcd_cluster: etcd_cluster.clone(),
+            point: WhichPoint::Slot(point.slot),
+            member: None,
+        })
+        .collect()
+}
+
+/// No recovery point has what was looked for. `read`: how many could be read. `skipped`: why the
+/// others could not.
+#[must_use]
+pub fn not_found(
+    etcd_cluster: &EtcdClusterId,
+    before: Option<Timestamp>,
+    read: usize,
+    skipped: &[Refusal],
+) -> Refusal {
+    let others = match skipped.first() {
+        Some(first) => {
+            let count = skipped.len();
+            text![". {count} could not be read, such as ", &first.message]
+        }
+        None => Text::default(),
+    };
+    if read == 0 {
+        let before = match before {
+            Some(before) => format!(" before {before}"),
+            None => String::new(),
+        };
+        let message = text![
+            "{etcd_cluster} has no recovery point{before} that can be read",
+            others
+        ];
+        return Refusal::new(RefusalKind::NoSuchRecoveryPoint, message);
+    }
+    let list = Event {
+        mode: Some(Mode::List),
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        ..Event::default()
+    };
+    let message = text![
+        "none of the {read} recovery points of {etcd_cluster} that can be read has this object",
+        others,
+        ". Check its ",
+        field!(objects.kind),
+        ", ",
+        field!(objects.name),
+        " and ",
+        field!(objects.namespace),
+        ". To see what there is, ",
+        Remedy::send(list),
+    ];
+    Refusal::new(RefusalKind::NoSuchObject, message)
+}
+
+/// The steps that give back what `find` has found. Whoever misses a namespace or a definition
+/// misses their objects too.
+#[must_use]
+pub fn steps_to_get(find: &Event, source: &Source, found: &[Named]) -> Steps {
+    let recovery_point = Some(source.recovery_point.to_string());
+    let get = Event {
+        mode: Some(Mode::Get),
+        recovery_point,
+        before: None,
+        ..find.clone()
+    };
+    let get_all = Event {
+        namespace: None,
+        kind: None,
+        name: None,
+        selector: None,
+        ..get.clone()
+    };
+    let mut steps = Vec::new();
+    for namespace in found.iter().filter(|object| is_namespace(object)) {
+        let event = Event {
+            namespace: Some(namespace.name.clone()),
+            ..get_all.clone()
+        };
+        steps.push(step_to_get("the namespace with all that was in it", event));
+    }
+    if !found.iter().all(is_namespace) {
+        steps.push(step_to_get("it", get));
+    }
+    for definition in found.iter().filter(|object| is_definition(object)) {
+        let event = Event {
+            kind: Some(definition.name.clone()),
+            ..get_all.clone()
+        };
+        steps.push(step_to_get("the objects of this definition", event));
+    }
+    steps.into_iter().collect()
+}
+
+fn step_to_get(what: &str, event: Event) -> Step {
+    Step::new(text!["To get {what}, ", Remedy::send(event)])
+}
+
+fn is_namespace(object: &Named) -> bool {
+    object.api_version == "v1" && object.kind == "Namespace"
+}
+
+/// Whether it defines a custom resource.
+fn is_definition(object: &Named) -> bool {
+    object.api_version.starts_with("apiextensions.k8s.io/")
+}

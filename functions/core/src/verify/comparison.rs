@@ -1,0 +1,95 @@
+//! Compares what was found in the members of one recovery point.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use super::plan::Examination;
+use crate::contract::findings::{EtcdId, Findings};
+use crate::contract::verify::Spread;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::Member;
+use crate::model::point::advice::ways_out;
+use crate::model::raft::set::Set;
+use crate::text;
+
+/// A member whose snapshot was read.
+#[derive(Clone, Copy)]
+pub(super) struct Judged<'a> {
+    pub member: &'a Member,
+    pub findings: &'a Findings,
+}
+
+/// The result of the comparison.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub(super) struct Comparison {
+    pub spread: Option<Spread>,
+    pub best_member: Option<Member>,
+    pub warnings: Vec<Warning>,
+}
+
+/// Compares the findings of one recovery point. Only restorable members are compared by revision
+/// and index. If members contradict each other, the best one is that of the set. `examination` is
+/// any one of the point.
+pub(super) fn compare(examination: &Examination, judged: &[Judged<'_>], set: &Set) -> Comparison {
+    let restorable: Vec<Judged<'_>> = judged
+        .iter()
+        .copied()
+        .filter(|member| member.findings.verdict.is_restorable())
+        .collect();
+    let spread = spread(&restorable);
+    let Some(contradiction) = set.contradiction() else {
+        return Comparison {
+            spread,
+            best_member: best(&restorable).cloned(),
+            warnings: Vec::new(),
+        };
+    };
+    let etcd_cluster = &examination.lineage.etcd_cluster;
+    // Nobody has allowed here that live volumes are retired.
+    let replace = false;
+    let ways = ways_out(etcd_cluster, examination.slot, contradiction, replace);
+    let message = text![
+        "the members must not be restored together: {contradiction}. ",
+        ways
+    ];
+    Comparison {
+        spread,
+        best_member: contradiction.agreement.best.clone(),
+        warnings: vec![etcd_cluster.warning(WarningType::MembersContradict, message)],
+    }
+}
+
+/// How far the members are apart. `None` unless there are several to compare. Members of different
+/// etcd clusters are not comparable.
+fn spread(members: &[Judged<'_>]) -> Option<Spread> {
+    let findings = || members.iter().map(|member| member.findings);
+    let cluster_ids: BTreeSet<EtcdId> = findings().filter_map(|found| found.cluster_id).collect();
+    if cluster_ids.len() > 1 {
+        return None;
+    }
+    let revisions: Vec<i64> = findings().filter_map(|found| found.revision).collect();
+    let indexes: Vec<u64> = findings()
+        .filter_map(|found| found.wal_last_index)
+        .collect();
+    if revisions.len() < 2 || indexes.len() < 2 {
+        return None;
+    }
+    Some(Spread {
+        revisions: revisions.iter().max()?.abs_diff(*revisions.iter().min()?),
+        indexes: indexes.iter().max()?.abs_diff(*indexes.iter().min()?),
+    })
+}
+
+/// The member with the highest revision, because a new etcd is built from the database. In a tie:
+/// the highest WAL index, then the better verdict, then the first name.
+fn best<'a>(members: &[Judged<'a>]) -> Option<&'a Member> {
+    let furthest = members.iter().max_by_key(|Judged { member, findings }| {
+        (
+            findings.revision,
+            findings.wal_last_index,
+            Reverse(findings.verdict),
+            Reverse(*member),
+        )
+    })?;
+    Some(furthest.member)
+}
