@@ -6,19 +6,27 @@ use std::sync::Arc;
 use etcd_backup_core::contract::findings::Findings;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::{Database, Depth, ExaminedVolume, Unreadable, mount_and_examine};
+use etcd_backup_etcd::{Database, Depth, Unreadable, mount_and_examine};
 
 use super::local::LocalFile;
 use super::source::{ReadLimits, SnapshotBlocks};
 use crate::aws::ebs::Ebs;
 
-/// Reads a snapshot as `verify` does, and opens its database. `None` if there is none.
+/// What was found in a snapshot, and its database.
+pub(crate) struct ExaminedDatabase {
+    pub(crate) findings: Findings,
+    /// The database, or why it cannot be opened. `None` if there is none.
+    pub(crate) db: Option<Result<Database, Fault>>,
+}
+
+/// Reads a snapshot as `verify` does, and opens its database.
 pub(crate) async fn examined_database(
     ebs: &Ebs,
     snapshot: &SnapshotId,
     limits: ReadLimits,
-) -> Result<(Findings, Option<Result<Database, Fault>>), Unreadable> {
-    examined(SnapshotBlocks::open(ebs, snapshot, limits).await?).await
+) -> Result<ExaminedDatabase, Unreadable> {
+    let source = SnapshotBlocks::open(ebs, snapshot, limits).await?;
+    blocking(move || examine_and_open(source)).await?
 }
 
 /// The same, with a copy of the database on this machine. The examination mostly waits, so the copy
@@ -30,32 +38,29 @@ pub(crate) async fn downloaded_database(
 ) -> Result<(Findings, Option<LocalFile>), Fault> {
     let source = SnapshotBlocks::open(ebs, snapshot, limits).await?;
     let blocks = Arc::new(source.clone());
-    let early = blocking(move || Database::sole(blocks).as_ref().map(download));
-    let (early, examined) = tokio::join!(early, examined(source));
-    let (found, db) = examined?;
-    let local = match early? {
+    let early_download = blocking(move || Database::sole(blocks).as_ref().map(download));
+    let examination = blocking(move || examine_and_open(source));
+    let (early_download, examination) = tokio::join!(early_download, examination);
+    let ExaminedDatabase { findings, db } = examination??;
+    let local = match early_download? {
+        Some(downloaded) => Some(downloaded),
+        // Of several data directories, only the examination can choose.
         None => blocking(move || db.map(|db| download(&db?))).await?,
-        copied => copied,
     };
-    Ok((found, local.transpose()?))
+    Ok((findings, local.transpose()?))
 }
 
-async fn examined(
-    source: SnapshotBlocks,
-) -> Result<(Findings, Option<Result<Database, Fault>>), Unreadable> {
-    let examined = blocking(move || {
-        let (
-            ExaminedVolume {
-                found, data_dir, ..
-            },
-            files,
-        ) = mount_and_examine(Arc::new(source), Depth::Shallow)?;
-        let db = files
-            .zip(data_dir)
-            .map(|(files, data_dir)| Database::open(files.as_ref(), &data_dir));
-        Ok((found, db))
-    });
-    examined.await?
+/// Examines the volume, and opens the database in the data directory that was found. It blocks.
+fn examine_and_open(source: SnapshotBlocks) -> Result<ExaminedDatabase, Unreadable> {
+    let (volume, files) = mount_and_examine(Arc::new(source), Depth::Shallow)?;
+    let db = match (files, volume.data_dir) {
+        (Some(files), Some(data_dir)) => Some(Database::open(files.as_ref(), &data_dir)),
+        _ => None,
+    };
+    Ok(ExaminedDatabase {
+        findings: volume.found,
+        db,
+    })
 }
 
 /// Reads in a thread that may block.

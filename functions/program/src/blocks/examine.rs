@@ -7,6 +7,7 @@ use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_etcd::{Depth, Unreadable, examine};
 use tokio::time::Instant;
 
+use super::database::blocking;
 use super::source::{ReadLimits, SnapshotBlocks};
 use crate::aws::ebs::Ebs;
 
@@ -20,19 +21,16 @@ pub(crate) async fn examined(
     depth: Depth,
     (concurrency, deadline): (usize, Instant),
 ) -> Result<(Findings, u64), Unreadable> {
-    let source = SnapshotBlocks::open(
-        ebs,
-        snapshot,
-        ReadLimits {
-            concurrency,
-            memory: MEMORY,
-            deadline,
-        },
-    )
-    .await?;
+    let limits = ReadLimits {
+        concurrency,
+        memory: MEMORY,
+        deadline,
+    };
+    let source = SnapshotBlocks::open(ebs, snapshot, limits).await?;
     let disk = Arc::new(source.clone());
-    let findings = tokio::task::spawn_blocking(move || examine(disk, depth)).await;
+    let examined = blocking(move || examine(disk, depth)).await;
+    // Also after a failure, no more blocks are to be read ahead.
     source.close();
-    let findings = findings.map_err(|panicked| Unreadable::for_good(panicked.to_string()))??;
+    let findings = examined??;
     Ok((findings, source.blocks_read()))
 }

@@ -39,6 +39,7 @@ impl LocalFile {
     }
 }
 
+/// Adds to an error of the temporary file what the operator can do about it.
 fn no_room(error: &io::Error) -> io::Error {
     io::Error::other(format!(
         "the database cannot be copied to {}: {error}. In a terminal, set TMPDIR to a folder that \

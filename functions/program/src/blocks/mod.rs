@@ -5,7 +5,7 @@ mod examine;
 mod local;
 mod source;
 
-pub(crate) use database::{blocking, downloaded_database, examined_database};
+pub(crate) use database::{ExaminedDatabase, blocking, downloaded_database, examined_database};
 pub(crate) use examine::examined;
 pub(crate) use local::LocalFile;
 pub(crate) use source::{ReadLimits, bytes_fetched};

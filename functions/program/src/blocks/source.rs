@@ -22,6 +22,12 @@ use crate::aws::failure::Failure;
 /// The most blocks of a snapshot: 128 GiB. etcd's volumes have 20 GiB.
 const MOST_BLOCKS: usize = 262_144;
 
+/// The fewest blocks that are kept, whatever the limit of memory is.
+const FEWEST_KEPT: usize = 2;
+
+/// How often a reader that waits for a block checks the deadline.
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+
 static BYTES_FETCHED: AtomicU64 = AtomicU64::new(0);
 
 /// How many bytes this process has fetched, of all snapshots.
@@ -44,24 +50,29 @@ pub(crate) struct ReadLimits {
 #[derive(Clone)]
 pub(crate) struct SnapshotBlocks(Arc<Shared>);
 
+/// What the readers and the fetching tasks share.
 struct Shared {
     ebs: Ebs,
     snapshot: SnapshotId,
     handle: Handle,
+    /// Limits the calls that run at once.
     in_flight: Semaphore,
     deadline: Instant,
     block_size: u64,
     volume_size: u64,
     state: Mutex<State>,
+    /// Wakes the readers when a fetch has ended.
     changed: Condvar,
+    /// Held by the one task that lists the blocks again.
     listing: tokio::sync::Mutex<()>,
+    /// How many blocks were fetched.
     fetched: AtomicU64,
 }
 
 struct State {
     list: BlockList,
     /// How often the blocks were listed again because their tokens had expired.
-    listed: u64,
+    generation: u64,
     blocks: LruCache<u64, Bytes>,
     fetching: BTreeSet<u64>,
     /// Blocks that could not be fetched, with the reasons. A missing or truncated block gives no
@@ -69,18 +80,25 @@ struct State {
     failed: BTreeMap<u64, Unreadable>,
 }
 
+/// The token with which EBS gives out a block.
+struct Token {
+    value: String,
+    /// The [generation](State::generation) of the list that it is from.
+    generation: u64,
+}
+
 impl SnapshotBlocks {
     /// Lists the snapshot's blocks.
     pub(crate) async fn open(
         ebs: &Ebs,
         snapshot: &SnapshotId,
-        bounds: ReadLimits,
+        limits: ReadLimits,
     ) -> Result<Self, Unreadable> {
         let ReadLimits {
             concurrency,
             memory,
             deadline,
-        } = bounds;
+        } = limits;
         let list = timeout_at(deadline, ebs.list(snapshot, MOST_BLOCKS)).await;
         let list = list
             .map_err(|_| Unreadable::for_now("EBS did not list the blocks before the deadline"))?;
@@ -90,8 +108,9 @@ impl SnapshotBlocks {
                 format!("it has more than {MOST_BLOCKS} blocks, too many for a volume of etcd");
             return Err(Unreadable::for_good(why));
         }
-        let most = (memory / list.block_size).max(2);
-        let (block_size, volume_size) = (list.block_size as u64, list.volume_size);
+        let most = (memory / list.block_size).max(FEWEST_KEPT);
+        let block_size = list.block_size as u64;
+        let volume_size = list.volume_size;
         let blocks = LruCache::new(NonZeroUsize::new(most).unwrap_or(NonZeroUsize::MIN));
         Ok(Self(Arc::new(Shared {
             ebs: ebs.clone(),
@@ -103,7 +122,7 @@ impl SnapshotBlocks {
             volume_size,
             state: Mutex::new(State {
                 list,
-                listed: 0,
+                generation: 0,
                 blocks,
                 fetching: BTreeSet::new(),
                 failed: BTreeMap::new(),
@@ -132,7 +151,7 @@ impl SnapshotBlocks {
     /// The block, or `None` if it was never written.
     fn block(&self, index: u64) -> Result<Option<Bytes>, Unreadable> {
         let mut state = self.state();
-        let mut again = true;
+        let mut has_failed_before = false;
         loop {
             self.go_on()?;
             if let Some(block) = state.blocks.get(&index) {
@@ -144,29 +163,28 @@ impl SnapshotBlocks {
             if let Some(why) = state.failed.remove(&index) {
                 // The block may have failed when many blocks were read ahead at once, so it is
                 // requested once more.
-                if !std::mem::take(&mut again) {
+                if has_failed_before {
                     return Err(why);
                 }
+                has_failed_before = true;
             }
-            self.start(&mut state, index);
-            let waited = self
-                .0
-                .changed
-                .wait_timeout(state, Duration::from_millis(100));
+            self.start_fetching(&mut state, index);
+            let waited = self.0.changed.wait_timeout(state, CHECK_EVERY);
             state = waited.unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 
     /// Fetches a block, unless it is already being fetched.
-    fn start(&self, state: &mut State, index: u64) {
+    fn start_fetching(&self, state: &mut State, index: u64) {
         if state.fetching.insert(index) {
             let this = self.clone();
             self.0.handle.spawn(async move { this.fetch(index).await });
         }
     }
 
+    /// Fetches a block, keeps it or the reason why it failed, and wakes the readers.
     async fn fetch(self, index: u64) {
-        let fetched = timeout_at(self.0.deadline, self.fetched(index)).await;
+        let fetched = timeout_at(self.0.deadline, self.download(index)).await;
         let fetched = fetched.unwrap_or_else(|_| {
             Err(Unreadable::for_now(
                 "EBS did not respond before the deadline",
@@ -193,56 +211,50 @@ impl SnapshotBlocks {
         self.0.changed.notify_all();
     }
 
-    async fn fetched(&self, index: u64) -> Result<Bytes, Unreadable> {
-        let (token, listed) = self.token(index)?;
-        let mut block = self
-            .0
-            .ebs
-            .block(&self.0.snapshot, index, &token, &self.0.in_flight)
-            .await;
+    /// Gets a whole block from EBS. If its token has expired, it tries once more with a new one.
+    async fn download(&self, index: u64) -> Result<Bytes, Unreadable> {
+        let Shared {
+            ebs,
+            snapshot,
+            in_flight,
+            block_size,
+            ..
+        } = &*self.0;
+        let token = self.token(index)?;
+        let mut block = ebs.block(snapshot, index, &token.value, in_flight).await;
         if block == Err(BlockFailure::Expired) {
-            self.list_anew(listed).await?;
-            let (token, _) = self.token(index)?;
-            block = self
-                .0
-                .ebs
-                .block(&self.0.snapshot, index, &token, &self.0.in_flight)
-                .await;
+            self.list_again(token.generation).await?;
+            let token = self.token(index)?;
+            block = ebs.block(snapshot, index, &token.value, in_flight).await;
         }
         let block = block.map_err(|failure| match failure {
             BlockFailure::Expired => Unreadable::for_now(failure.to_string()),
             BlockFailure::Failed(failure) => unreadable(&failure),
         })?;
         // Missing bytes must not be read as zeros.
-        let is_whole = block.len() as u64 == self.0.block_size;
-        let short = || {
-            format!(
-                "GetSnapshotBlock: {} bytes, not {}",
-                block.len(),
-                self.0.block_size
-            )
-        };
-        if is_whole {
-            Ok(block)
-        } else {
-            Err(Unreadable::for_now(short()))
+        if block.len() as u64 != *block_size {
+            let why = format!("GetSnapshotBlock: {} bytes, not {block_size}", block.len());
+            return Err(Unreadable::for_now(why));
         }
+        Ok(block)
     }
 
-    /// The token with which EBS gives out the block, and the number of the list that it is from.
-    fn token(&self, index: u64) -> Result<(String, u64), Unreadable> {
+    /// The block's token in the current list.
+    fn token(&self, index: u64) -> Result<Token, Unreadable> {
         let state = self.state();
-        let token = state.list.tokens.get(&index).cloned();
-        Ok((
-            token.ok_or_else(|| Unreadable::for_now("EBS no longer lists this block"))?,
-            state.listed,
-        ))
+        let Some(value) = state.list.tokens.get(&index) else {
+            return Err(Unreadable::for_now("EBS no longer lists this block"));
+        };
+        Ok(Token {
+            value: value.clone(),
+            generation: state.generation,
+        })
     }
 
     /// Lists the blocks again, but only once for all readers whose tokens expired at the same time.
-    async fn list_anew(&self, listed: u64) -> Result<(), Unreadable> {
+    async fn list_again(&self, generation: u64) -> Result<(), Unreadable> {
         let _alone = self.0.listing.lock().await;
-        if self.state().listed > listed {
+        if self.state().generation > generation {
             return Ok(());
         }
         let list = self
@@ -257,9 +269,17 @@ impl SnapshotBlocks {
             return Err(Unreadable::for_now("EBS lists other blocks than before"));
         }
         state.list = list;
-        state.listed = listed + 1;
+        state.generation = generation + 1;
         Ok(())
     }
+}
+
+/// The indexes of the blocks in which these bytes lie.
+fn block_indexes(bytes: &Range<u64>, block_size: u64) -> Range<u64> {
+    let first = bytes.start / block_size;
+    // A map panics for a range that ends before it begins.
+    let end = bytes.end.div_ceil(block_size).max(first);
+    first..end
 }
 
 /// Converts a failed call into the error of the readers.
@@ -276,23 +296,22 @@ impl Blocks for SnapshotBlocks {
     }
 
     fn read_at(&self, offset: u64, into: &mut [u8]) -> Result<(), Unreadable> {
-        let end = offset
-            .checked_add(into.len() as u64)
-            .filter(|end| *end <= self.0.volume_size);
-        end.ok_or_else(|| {
-            Unreadable::for_good(format!(
+        let end = offset.checked_add(into.len() as u64);
+        if end.is_none_or(|end| end > self.0.volume_size) {
+            let why = format!(
                 "{offset} and {} bytes lie beyond the volume's end",
                 into.len()
-            ))
-        })?;
+            );
+            return Err(Unreadable::for_good(why));
+        }
         let size = self.0.block_size;
         let mut done = 0;
         while done < into.len() {
             let at = offset + done as u64;
             let within = usize::try_from(at % size).unwrap_or_default();
             let block = self.block(at / size)?;
-            let take =
-                (usize::try_from(size).unwrap_or(usize::MAX) - within).min(into.len() - done);
+            let rest_of_block = usize::try_from(size).unwrap_or(usize::MAX) - within;
+            let take = rest_of_block.min(into.len() - done);
             let part = &mut into[done..done + take];
             match block {
                 Some(block) => part.copy_from_slice(&block[within..within + take]),
@@ -317,23 +336,20 @@ impl Blocks for SnapshotBlocks {
     fn prefetch(&self, ranges: &[Range<u64>]) {
         let mut state = self.state();
         let most = state.blocks.cap().get() / 2;
-        let size = self.0.block_size;
-        let indexes = |range: &Range<u64>| {
-            range.start / size..range.end.div_ceil(size).max(range.start / size)
-        };
-        let present = ranges.iter().flat_map(|range| {
-            state
-                .list
-                .tokens
-                .range(indexes(range))
-                .map(|(index, _)| *index)
-        });
-        let wanted: Vec<u64> = present
+        let wanted: Vec<u64> = ranges
+            .iter()
+            .flat_map(|bytes| {
+                state
+                    .list
+                    .tokens
+                    .range(block_indexes(bytes, self.0.block_size))
+            })
+            .map(|(index, _token)| *index)
             .filter(|index| !state.blocks.contains(index) && !state.failed.contains_key(index))
             .take(most)
             .collect();
         for index in wanted {
-            self.start(&mut state, index);
+            self.start_fetching(&mut state, index);
         }
     }
 }

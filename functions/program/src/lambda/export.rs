@@ -3,6 +3,7 @@
 
 use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::export::Answer;
+use etcd_backup_core::contract::fields::FieldName;
 use etcd_backup_core::contract::notification::{DetailType, SOURCE};
 use etcd_backup_core::export::{Event, Exports, Request, Settings};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
@@ -17,6 +18,9 @@ use super::run::{Call, Function};
 use crate::aws::fit::answer;
 use crate::operations::export::Export;
 use crate::operations::{Operation, Stopped};
+
+/// The field of a scheduled event with its time. The event is AWS's, so `field!` does not know it.
+const TIME: FieldName = FieldName::checked("time");
 
 /// The used fields of the event that `verify` sends.
 #[derive(Deserialize)]
@@ -38,15 +42,11 @@ impl Function for Export {
 
     async fn handle(&self, event: Value, Call { run, .. }: Call<'_>) -> Result<Value, Stopped> {
         let request = if is_scheduled(&event) {
-            let time = event["time"]
-                .as_str()
-                .and_then(|time| time.parse::<Timestamp>().ok());
-            time.map(Request::Watch)
-                .ok_or_else(|| about("time", "is missing or not a time"))
+            scheduled_request(&event)
         } else if event["source"] == SOURCE
             && event["detail-type"] == DetailType::SnapshotVerified.name()
         {
-            verified(event["detail"].clone(), &self.config.settings).map_err(Text::from)
+            verified_request(event["detail"].clone(), &self.config.settings).map_err(Text::from)
         } else {
             self.accept(read(event)?, run)
         };
@@ -65,7 +65,18 @@ impl Function for Export {
     }
 }
 
-fn verified(detail: Value, settings: &Settings) -> Result<Request, String> {
+/// The request for a scheduled event.
+fn scheduled_request(event: &Value) -> Result<Request, Text> {
+    if let Some(time) = event[TIME.as_str()].as_str()
+        && let Ok(time) = time.parse::<Timestamp>()
+    {
+        return Ok(Request::Watch(time));
+    }
+    Err(about(TIME, "is missing or not a time"))
+}
+
+/// The request for an event of `verify`, which says that a recovery point is sound.
+fn verified_request(detail: Value, settings: &Settings) -> Result<Request, String> {
     if settings.exports == Exports::Off {
         return Ok(Request::Other(
             "`EXPORT` is `off`: snapshots are exported only by hand".to_owned(),
@@ -73,24 +84,17 @@ fn verified(detail: Value, settings: &Settings) -> Result<Request, String> {
     }
     let announced: Announced =
         serde_json::from_value(detail).map_err(|error| format!("detail: {error}"))?;
-    let etcd_cluster = Cluster::parse(&announced.cluster).and_then(|cluster| {
-        Ok(EtcdClusterId {
-            cluster,
-            name: EtcdCluster::parse(&announced.etcd_cluster)?,
-        })
-    });
-    let (Ok(etcd_cluster), Some(slot)) = (etcd_cluster, Slot::parse(&announced.recovery_point))
-    else {
-        return Err("detail: names no recovery point".to_owned());
-    };
-    Ok(if trial::is_cluster(&announced.cluster) {
-        Request::Other(format!(
-            "{} belongs to a trial, which leaves nothing in the store",
-            etcd_cluster.cluster
-        ))
-    } else if settings.clusters.contains(&etcd_cluster.cluster) {
-        Request::Verified(etcd_cluster, slot)
-    } else {
-        Request::Other(format!("{} is not one of CLUSTERS", etcd_cluster.cluster))
-    })
+    let no_point = || "detail: names no recovery point".to_owned();
+    let cluster = Cluster::parse(&announced.cluster).map_err(|_| no_point())?;
+    let name = EtcdCluster::parse(&announced.etcd_cluster).map_err(|_| no_point())?;
+    let slot = Slot::parse(&announced.recovery_point).ok_or_else(no_point)?;
+    if trial::is_cluster(&announced.cluster) {
+        let why = format!("{cluster} belongs to a trial, which leaves nothing in the store");
+        return Ok(Request::Other(why));
+    }
+    if !settings.clusters.contains(&cluster) {
+        return Ok(Request::Other(format!("{cluster} is not one of CLUSTERS")));
+    }
+    let etcd_cluster = EtcdClusterId { cluster, name };
+    Ok(Request::Verified { etcd_cluster, slot })
 }

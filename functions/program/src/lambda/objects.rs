@@ -15,7 +15,8 @@ impl Function for Objects {
     }
 
     async fn handle(&self, event: Value, call: Call<'_>) -> Result<Value, Stopped> {
-        fitting(json!(self.answer(read(event)?, call.run).await?))
+        let answer = self.answer(read(event)?, call.run).await?;
+        fitting(json!(answer))
     }
 }
 

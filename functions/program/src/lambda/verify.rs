@@ -8,7 +8,7 @@ use super::event::{accepted, is_scheduled, read};
 use super::run::{Call, Function};
 use crate::aws::fit::answer;
 use crate::operations::verify::{Verify, failed};
-use crate::operations::{Done, Operation, Stopped};
+use crate::operations::{Done, Operation, Run, Stopped};
 
 impl Function for Verify {
     const UNTOUCHED: &str = ". Nothing was read";
@@ -22,62 +22,78 @@ impl Function for Verify {
     /// If a dashboard has sent the event, the answer is a view, also for an error. If only some
     /// snapshots could be examined, the view shows the failure and what was found.
     async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
-        let (viewer, run) = (call.viewer(&mut event), call.run);
+        let viewer = call.viewer(&mut event);
+        let run = call.run;
         if event.get("Records").is_some() {
-            let batch = Batch(
-                read::<Delivery>(event)?
-                    .records
-                    .into_iter()
-                    .map(message)
-                    .collect(),
-            );
-            return self
-                .notified(&batch, run)
-                .await
-                .map(|again| delivered_again(&again));
+            return handle_queue(self, event, run).await;
         }
         if event["source"] == "aws.ec2" {
-            let alone = message(Record {
-                message_id: String::new(),
-                body: event.to_string(),
-            });
-            let again = self.notified(&Batch(vec![alone]), run).await?;
-            // An error makes Lambda deliver the event again.
-            let unhandled = || failed("the notification could not be handled");
-            return again
-                .is_empty()
-                .then(|| delivered_again(&again))
-                .ok_or_else(unhandled);
+            return handle_notification(self, &event, run).await;
         }
         let answered = if is_scheduled(&event) {
             self.run(Request::Sweep, run).await
         } else {
-            async { self.answer(read(event)?, run).await }.await
+            match read(event) {
+                Ok(event) => self.answer(event, run).await,
+                Err(stopped) => Err(stopped),
+            }
         };
-        match (answered, viewer) {
-            (Ok(Answer::Point(point)), Some(viewer)) => {
-                Ok(console::verified(&viewer, &point, None).into())
-            }
-            (Err(stopped), Some(viewer)) => {
+        let Some(viewer) = viewer else {
+            return Ok(answer(&answered?));
+        };
+        match answered {
+            Ok(Answer::Point(point)) => Ok(console::verified(&viewer, &point, None).into()),
+            Ok(other) => Ok(answer(&other)),
+            Err(stopped) => {
                 let sentence = self.logged(&stopped);
-                Ok(match stopped.done.as_deref() {
-                    Some(Done::Verify(Answer::Point(point))) if !point.members.is_empty() => {
-                        console::verified(&viewer, point, Some(&sentence)).into()
-                    }
-                    _ => console::refused(&viewer, &sentence).into(),
-                })
+                if let Some(Done::Verify(Answer::Point(point))) = stopped.done.as_deref()
+                    && !point.members.is_empty()
+                {
+                    return Ok(console::verified(&viewer, point, Some(&sentence)).into());
+                }
+                Ok(console::refused(&viewer, &sentence).into())
             }
-            (answered, _) => answered.map(|result| answer(&result)),
         }
     }
+}
+
+/// Handles notifications that come as messages of a queue.
+async fn handle_queue(verify: &Verify, event: Value, run: Run<'_>) -> Result<Value, Stopped> {
+    let delivery: Delivery = read(event)?;
+    let batch = Batch(delivery.records.into_iter().map(message).collect());
+    let again = verify.notified(&batch, run).await?;
+    Ok(delivered_again(&again))
+}
+
+/// Handles a notification that comes without a queue, as a batch of one.
+async fn handle_notification(
+    verify: &Verify,
+    event: &Value,
+    run: Run<'_>,
+) -> Result<Value, Stopped> {
+    let record = Record {
+        message_id: String::new(),
+        body: event.to_string(),
+    };
+    let again = verify.notified(&Batch(vec![message(record)]), run).await?;
+    if !again.is_empty() {
+        // An error makes Lambda deliver the event again.
+        return Err(failed("the notification could not be handled"));
+    }
+    Ok(delivered_again(&again))
 }
 
 /// The answer that Lambda expects. The queue deletes all other messages. Source: its developer
 /// guide, "Handling errors for an SQS event source in Lambda".
 fn delivered_again(messages: &[String]) -> Value {
-    json!({"batchItemFailures": messages.iter().map(|id| json!({"itemIdentifier": id})).collect::<Value>()})
+    let failures: Value = messages
+        .iter()
+        .map(|id| json!({"itemIdentifier": id}))
+        .collect();
+    json!({"batchItemFailures": failures})
 }
 
+/// Reads the notification in a record of the queue.
 fn message(record: Record) -> Message {
     let notification = serde_json::from_str(&record.body).map_err(|error| error.to_string());
     Message {

@@ -6,11 +6,12 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use etcd_backup_core::contract::advice::Remedy;
 use etcd_backup_core::contract::export::{
-    Answer, Event, ExportResult, ListResult, Listed, Mode, Outcome, RestoreAnswer,
+    Answer, Event, ExportResult, ListResult, Listed, ListedBackup, Mode, Outcome, RestoreAnswer,
 };
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId};
 use etcd_backup_core::text;
 use indicatif::HumanBytes;
+use jiff::Timestamp;
 
 use super::{Command, restored};
 use crate::aws::config::ExportConfig;
@@ -69,6 +70,7 @@ pub(crate) struct Export {
     file: FromFile,
 }
 
+/// Reads `--mode`, in any case.
 fn modes() -> impl TypedValueParser<Value = Mode> {
     let named = |name: String| {
         Mode::ALL
@@ -108,12 +110,15 @@ impl Command for Export {
             plan: self.plan,
         };
         let mut event = event.or(typed(saved, Event::FIELDS)?);
-        event.mode = event.mode.or(event.limit.and(Some(Mode::List)));
+        // Only a list has a limit.
+        if event.mode.is_none() && event.limit.is_some() {
+            event.mode = Some(Mode::List);
+        }
         let save = session.options.save.clone();
         session.related.asked = Line::of(event.clone()).saving(save.as_deref());
-        let needs_none =
-            event == Event::default() || event.mode == Some(Mode::List) || event.snapshot.is_some();
-        if !needs_none || self.when.at.is_some() {
+        let is_list = event == Event::default() || event.mode == Some(Mode::List);
+        let needs_etcd_cluster = !is_list && event.snapshot.is_none();
+        if needs_etcd_cluster || self.when.at.is_some() {
             session
                 .choose(named!(event), self.when.at.as_deref())
                 .await?;
@@ -131,6 +136,7 @@ impl Command for Export {
     }
 }
 
+/// What is shown for an answer of `export`.
 pub(super) fn shown(Answered { answer, json }: Answered<Answer>, session: &Session) -> Shown {
     let in_full = session.options.verbose;
     let screen = match &answer {
@@ -150,6 +156,7 @@ pub(super) fn shown(Answered { answer, json }: Answered<Answer>, session: &Sessi
     }
 }
 
+/// The screen after an export.
 fn exported(result: &ExportResult, in_full: bool) -> Screen {
     let ExportResult {
         cluster,
@@ -174,20 +181,22 @@ fn exported(result: &ExportResult, in_full: bool) -> Screen {
     ];
     screen.table(None, ["BACKUP", "MEMBER", "VERSION", "SIZE"], [row]);
     screen.warn(&result.warnings);
-    // The plan of its restore has the later steps too.
-    match next_steps
+    let first_command = next_steps
         .iter()
-        .position(|step| step.what.parts().next().is_some())
-        .filter(|_| !in_full)
-    {
-        Some(last) => next_steps[..=last]
-            .iter()
-            .for_each(|step| screen.say(&step.what)),
-        None => screen.steps("Next steps", next_steps, true),
+        .position(|step| step.what.parts().next().is_some());
+    if !in_full && let Some(last) = first_command {
+        // The plan of its restore has the later steps too.
+        for step in &next_steps[..=last] {
+            screen.say(&step.what);
+        }
+    } else {
+        let with_details = true;
+        screen.steps("Next steps", next_steps, with_details);
     }
     screen
 }
 
+/// The screen of a restore by etcd-manager: its plan, or its written command.
 fn restore(result: &RestoreAnswer, asked: &Line, in_full: bool) -> Screen {
     let RestoreAnswer {
         cluster,
@@ -226,22 +235,16 @@ fn restore(result: &RestoreAnswer, asked: &Line, in_full: bool) -> Screen {
     screen
 }
 
-fn listed(
-    ListResult {
-        backups, warnings, ..
-    }: &ListResult,
-) -> Screen {
+/// The screen of a list: a table for each etcd cluster.
+fn listed(result: &ListResult) -> Screen {
     let now = time::now();
-    let stored = || {
-        backups.iter().filter_map(|one| {
-            if let Listed::Backup(backup) = one {
-                Some(backup)
-            } else {
-                None
-            }
-        })
-    };
-    let mut screen = match stored().filter_map(|backup| backup.at).max() {
+    let mut backups: Vec<&ListedBackup> = Vec::new();
+    for entry in &result.backups {
+        if let Listed::Backup(backup) = entry {
+            backups.push(backup);
+        }
+    }
+    let mut screen = match backups.iter().filter_map(|backup| backup.at).max() {
         Some(newest) => Screen::new(
             Tone::Good,
             format!(
@@ -251,50 +254,48 @@ fn listed(
         ),
         None => Screen::new(
             Tone::Attention,
-            format!("The store has {}", count(stored().count(), "backup")),
+            format!("The store has {}", count(backups.len(), "backup")),
         ),
     };
-    let of = |one: &Listed| match one {
-        Listed::Backup(one) => format!("{} of {}", one.etcd_cluster, one.cluster),
-        Listed::RecoveryPoint(one) => format!("{} of {}", one.etcd_cluster, one.cluster),
-    };
-    let row = |one: &Listed| match one {
-        Listed::Backup(one) => {
-            let age = one.at.map(|at| age(at, now)).unwrap_or_default();
-            [
-                one.backup.clone(),
-                age,
-                format!("backup, {}", HumanBytes(one.bytes)),
-            ]
-        }
-        Listed::RecoveryPoint(one) => [
-            one.recovery_point.to_string(),
-            age(one.recovery_point, now),
-            format!("recovery point, {}", one.state),
-        ],
-    };
-    for entries in backups.chunk_by(|a, b| of(a) == of(b)) {
-        screen.table(
-            Some(of(&entries[0])),
-            ["NAME", "AGE", "WHAT"],
-            entries.iter().map(row),
-        );
+    for entries in result.backups.chunk_by(|a, b| title(a) == title(b)) {
+        let rows = entries.iter().map(|entry| row(entry, now));
+        screen.table(Some(title(&entries[0])), ["NAME", "AGE", "WHAT"], rows);
     }
-    screen.warn(warnings);
-    if let Some(newest) = stored().min_by_key(|backup| backup.etcd_cluster != "main") {
-        let (cluster, etcd_cluster) = (
-            Some(newest.cluster.clone()),
-            Some(newest.etcd_cluster.clone()),
-        );
-        let (mode, backup) = (Some(Mode::Restore), Some(newest.backup.clone()));
+    screen.warn(&result.warnings);
+    // The backups of each etcd cluster are listed newest first.
+    let newest_of_main = backups.iter().find(|backup| backup.etcd_cluster == "main");
+    if let Some(newest) = newest_of_main.or(backups.first()) {
         let plan = Line::of(Event {
-            mode,
-            cluster,
-            etcd_cluster,
-            backup,
+            mode: Some(Mode::Restore),
+            cluster: Some(newest.cluster.clone()),
+            etcd_cluster: Some(newest.etcd_cluster.clone()),
+            backup: Some(newest.backup.clone()),
             ..Event::default()
         });
         screen.otherwise("To see what a restore by etcd-manager would do", plan);
     }
     screen
+}
+
+/// The title of the table to which an entry belongs.
+fn title(entry: &Listed) -> String {
+    match entry {
+        Listed::Backup(backup) => format!("{} of {}", backup.etcd_cluster, backup.cluster),
+        Listed::RecoveryPoint(point) => format!("{} of {}", point.etcd_cluster, point.cluster),
+    }
+}
+
+fn row(entry: &Listed, now: Timestamp) -> [String; 3] {
+    match entry {
+        Listed::Backup(backup) => [
+            backup.backup.clone(),
+            backup.at.map(|at| age(at, now)).unwrap_or_default(),
+            format!("backup, {}", HumanBytes(backup.bytes)),
+        ],
+        Listed::RecoveryPoint(point) => [
+            point.recovery_point.to_string(),
+            age(point.recovery_point, now),
+            format!("recovery point, {}", point.state),
+        ],
+    }
 }

@@ -12,7 +12,7 @@ use crate::cli::saved::Saved;
 use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
 use crate::operations::Stopped;
-use crate::workflows::trial::{self, Extras, Report, State, Trial};
+use crate::workflows::trial::{self, Extras, Report, State, Step, Trial};
 
 /// Proves in your account that everything works, for less than a cent
 #[derive(Debug, Args)]
@@ -50,7 +50,8 @@ impl Command for Try {
         if self.clean_up {
             session.related.asked = Line::new("try").switch("clean_up");
         }
-        let (sdk, run) = (session.sdk().await?, session.run());
+        let sdk = session.sdk().await?;
+        let run = session.run();
         session.tell_account(sdk).await;
         if self.clean_up {
             let deleted = Box::pin(trial::clean_up_all(sdk, run)).await?;
@@ -98,17 +99,39 @@ impl Try {
             return Ok(());
         }
         drop(write!(io::stderr(), "Go on? [y/N] "));
-        let typed = tokio::select! {
-            typed = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok()) => typed.ok().flatten(),
-            _ = tokio::signal::ctrl_c() => None,
-        };
-        match typed.map(|typed| typed.trim().to_lowercase()).as_deref() {
+        match read_answer().await.as_deref() {
             Some("y" | "yes") => return Ok(()),
             Some(_) => {}
+            // Nobody has ended the line of the question.
             None => drop(writeln!(io::stderr())),
         }
         Err(Stopped::invalid("nothing was done. Type `y`, or add --yes"))
     }
+}
+
+/// The line that the person types, in lower case. `None` after Ctrl-C, or if there is no input.
+async fn read_answer() -> Option<String> {
+    let reading = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok());
+    let typed = tokio::select! {
+        typed = reading => typed.ok().flatten(),
+        _ = tokio::signal::ctrl_c() => None,
+    };
+    Some(typed?.trim().to_lowercase())
+}
+
+/// A step's row in the table. The message of a step that is not ok comes below the table.
+fn row(step: &Step) -> [String; 4] {
+    let found = if step.state == State::Ok {
+        step.message.clone()
+    } else {
+        String::new()
+    };
+    [
+        step.name.to_owned(),
+        step.state.name().to_owned(),
+        format!("{}s", step.seconds),
+        found,
+    ]
 }
 
 fn screen(report: &Report) -> Screen {
@@ -123,27 +146,12 @@ fn screen(report: &Report) -> Screen {
         ),
         None => Screen::new(Tone::Good, "It works in your account"),
     };
-    let is_ok = |state| matches!(state, State::Ok);
-    let rows = report.steps.iter().map(|step| {
-        let found = if is_ok(step.state) {
-            step.message.clone()
-        } else {
-            String::new()
-        };
-        [
-            step.name.to_owned(),
-            step.state.name().to_owned(),
-            format!("{}s", step.seconds),
-            found,
-        ]
-    });
+    let rows = report.steps.iter().map(row);
     screen.table(None, ["STEP", "STATE", "TIME", "FOUND"], rows);
-    for step in report
-        .steps
-        .iter()
-        .filter(|step| !is_ok(step.state) && !step.message.is_empty())
-    {
-        screen.say(format!("About \"{}\": {}", step.name, step.message));
+    for step in &report.steps {
+        if step.state != State::Ok && !step.message.is_empty() {
+            screen.say(format!("About \"{}\": {}", step.name, step.message));
+        }
     }
     if report.has_left_something() {
         screen.command(

@@ -83,16 +83,14 @@ impl Command for Verify {
             session.related.asked = Line::of(event.clone());
         }
         let Answered { answer, json } = session.ask::<operations::verify::Verify>(event).await?;
-        let (screen, is_ok) = match &answer {
+        let is_ok = matches!(&answer, Answer::Point(point) if is_sound(point));
+        let screen = match &answer {
             Answer::Point(point) => screen(point, names_point),
-            Answer::Nothing(nothing) => (
-                Screen::new(
-                    Tone::Attention,
-                    text!["Nothing was read: ", &*nothing.reason],
-                ),
-                false,
+            Answer::Nothing(nothing) => Screen::new(
+                Tone::Attention,
+                text!["Nothing was read: ", &*nothing.reason],
             ),
-            Answer::Sweep(_) => (Screen::new(Tone::Attention, "Nothing was read"), false),
+            Answer::Sweep(_) => Screen::new(Tone::Attention, "Nothing was read"),
         };
         Ok(Shown::Result {
             screen,
@@ -102,51 +100,31 @@ impl Command for Verify {
     }
 }
 
-/// The screen, and whether all is `ok`. Whoever names a point probably wants to restore it.
-fn screen(point: &VerifyResult, names_point: bool) -> (Screen, bool) {
+/// Whether every member is `ok`, and none contradicts another.
+fn is_sound(point: &VerifyResult) -> bool {
+    worst_verdict(point) == Verdict::Ok && !members_contradict(point)
+}
+
+fn worst_verdict(point: &VerifyResult) -> Verdict {
+    let verdicts = point.members.iter().map(|member| member.found.verdict);
+    verdicts.max().unwrap_or_default()
+}
+
+fn members_contradict(point: &VerifyResult) -> bool {
+    point.set.set.as_ref().is_some_and(|set| set.contradicts)
+}
+
+/// The screen of a point that was read. Whoever names a point probably wants to restore it.
+fn screen(point: &VerifyResult, names_point: bool) -> Screen {
     let VerifyResult {
         cluster,
         etcd_cluster,
         recovery_point,
-        members,
-        set,
         ..
     } = point;
-    let worst = members
-        .iter()
-        .map(|member| member.found.verdict)
-        .max()
-        .unwrap_or_default();
-    let contradicts = set.set.as_ref().is_some_and(|set| set.contradicts);
-    let from = match &members[..] {
-        [only] if set.set.is_none() => {
-            format!("member {} of {etcd_cluster} of {cluster}", only.member)
-        }
-        _ => format!("{etcd_cluster} of {cluster}"),
-    };
-    let at = moment(*recovery_point, time::now());
-    let (tone, verdict) = match worst {
-        Verdict::Corrupt => (
-            Tone::Bad,
-            format!("Corrupt: {from} has a snapshot of {at} from which etcd cannot start"),
-        ),
-        _ if contradicts => (
-            Tone::Bad,
-            format!("Not sound: the members of {from} contradict each other at {at}"),
-        ),
-        Verdict::Unsupported => (
-            Tone::Attention,
-            format!("Unreadable: nobody knows whether {from} can be restored to {at}"),
-        ),
-        Verdict::Degraded => (
-            Tone::Attention,
-            format!("Degraded: {from} can be restored to {at}, but has damage"),
-        ),
-        Verdict::Ok => (Tone::Good, format!("Sound: {from} can be restored to {at}")),
-    };
-    let mut screen = Screen::new(tone, verdict);
-    found(&mut screen, point);
-    if !worst.is_restorable() || contradicts {
+    let mut screen = headline(point);
+    show_findings(&mut screen, point);
+    if !worst_verdict(point).is_restorable() || members_contradict(point) {
         screen.otherwise(
             "To see the other recovery points",
             Line::list(cluster, etcd_cluster),
@@ -156,46 +134,79 @@ fn screen(point: &VerifyResult, names_point: bool) -> (Screen, bool) {
     } else {
         screen.command("To see how things stand", Line::status(Some(cluster)));
     }
-    (screen, tone == Tone::Good)
+    screen
+}
+
+/// A screen that begins with the verdict on the whole point.
+fn headline(point: &VerifyResult) -> Screen {
+    let VerifyResult {
+        cluster,
+        etcd_cluster,
+        recovery_point,
+        members,
+        set,
+        ..
+    } = point;
+    let from = match &members[..] {
+        [only] if set.set.is_none() => {
+            format!("member {} of {etcd_cluster} of {cluster}", only.member)
+        }
+        _ => format!("{etcd_cluster} of {cluster}"),
+    };
+    let at = moment(*recovery_point, time::now());
+    match worst_verdict(point) {
+        Verdict::Corrupt => Screen::new(
+            Tone::Bad,
+            format!("Corrupt: {from} has a snapshot of {at} from which etcd cannot start"),
+        ),
+        _ if members_contradict(point) => Screen::new(
+            Tone::Bad,
+            format!("Not sound: the members of {from} contradict each other at {at}"),
+        ),
+        Verdict::Unsupported => Screen::new(
+            Tone::Attention,
+            format!("Unreadable: nobody knows whether {from} can be restored to {at}"),
+        ),
+        Verdict::Degraded => Screen::new(
+            Tone::Attention,
+            format!("Degraded: {from} can be restored to {at}, but has damage"),
+        ),
+        Verdict::Ok => Screen::new(Tone::Good, format!("Sound: {from} can be restored to {at}")),
+    }
 }
 
 /// The screen if not all snapshots could be read.
 pub(crate) fn failed(answer: &Answer, why: &Text, asked: &Line) -> Screen {
     let mut screen = Screen::new(Tone::Bad, text!["Failed: ", why]);
     for point in answer.points() {
-        found(&mut screen, point);
+        show_findings(&mut screen, point);
     }
     screen.otherwise("To try again", asked.clone());
     screen
 }
 
-fn found(screen: &mut Screen, point: &VerifyResult) {
-    let row = |MemberReport {
-                   member,
-                   snapshot,
-                   found,
-                   ..
-               }: &MemberReport| {
-        let (version, revision) = (text(found.etcd_version.as_ref()), text(found.revision));
-        [
-            member.clone(),
-            found.verdict.to_string(),
-            version.unwrap_or_default(),
-            revision.unwrap_or_default(),
-            snapshot.clone(),
-        ]
-    };
+/// Adds the table of the members, the reasons for their verdicts, and the warnings.
+fn show_findings(screen: &mut Screen, point: &VerifyResult) {
     screen.table(
         None,
         ["MEMBER", "VERDICT", "VERSION", "REVISION", "SNAPSHOT"],
         point.members.iter().map(row),
     );
-    for (member, reason) in point
-        .members
-        .iter()
-        .filter_map(|one| Some((&one.member, one.found.reason.as_ref()?)))
-    {
-        screen.say(format!("Member {member}: {reason}"));
+    for MemberReport { member, found, .. } in &point.members {
+        if let Some(reason) = &found.reason {
+            screen.say(format!("Member {member}: {reason}"));
+        }
     }
     screen.warn(&point.warnings);
+}
+
+fn row(report: &MemberReport) -> [String; 5] {
+    let found = &report.found;
+    [
+        report.member.clone(),
+        found.verdict.to_string(),
+        text(found.etcd_version.as_ref()).unwrap_or_default(),
+        text(found.revision).unwrap_or_default(),
+        report.snapshot.clone(),
+    ]
 }

@@ -4,7 +4,7 @@ use std::io::{self, BufRead, Read, Write};
 
 use aws_smithy_types::byte_stream::ByteStream;
 use etcd_backup_core::export::{Soundness, unrestorable};
-use etcd_backup_etcd::etcd_manager::{DbDigest, MOST_BYTES, Meta, Name, Place, ReadError};
+use etcd_backup_etcd::etcd_manager::{self, DbDigest, MOST_BYTES, Meta, Name, Place, ReadError};
 use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::{DbFacts, check_db};
 use tokio::sync::mpsc::{self, Receiver};
@@ -15,6 +15,17 @@ use crate::blocks::LocalFile;
 use crate::operations::export::Export;
 use crate::operations::export::store::object;
 
+/// How many pieces of a download may wait for the thread that unpacks them.
+const WAITING_PIECES: usize = 4;
+
+/// What a backup's data turned out to be.
+enum Unpacked {
+    /// A database that passed the check.
+    Sound { facts: DbFacts, digest: DbDigest },
+    /// Damaged, for this reason.
+    Damaged(String),
+}
+
 impl Export {
     /// The contents of a backup; `None` if it does not exist or is incomplete.
     pub(crate) async fn read_back(
@@ -23,114 +34,109 @@ impl Export {
         name: &Name,
         until: Instant,
     ) -> Result<Option<Soundness>, Failure> {
-        let Some(meta) = self
-            .s3
-            .get(&object(place, place.meta(name)), MOST_BYTES as u64)
-            .await?
-        else {
+        let meta_at = object(place, place.meta(name));
+        let Some(meta_file) = self.s3.get(&meta_at, MOST_BYTES as u64).await? else {
             return Ok(None);
         };
-        let read = match Meta::read(&meta) {
-            Ok(read) => read,
+        let meta = match Meta::read(&meta_file) {
+            Ok(meta) => meta,
             Err(why) => {
-                return Ok(Some(Soundness::Unsound(format!(
-                    "etcd-manager could not read its meta file: {why}"
-                ))));
+                let why = format!("etcd-manager could not read its meta file: {why}");
+                return Ok(Some(Soundness::Unsound(why)));
             }
         };
         let Some((_, body)) = self.s3.read(&object(place, place.data(name))).await? else {
             return Ok(None);
         };
         let late = |_| Failure::late("GetObject", "the backup was not read before the deadline");
-        let found = timeout_at(until, unpacked(body)).await.map_err(late)??;
-        Ok(Some(match found {
-            Ok((facts, data)) => judged(&read, &facts, &data, &meta),
-            Err(why) => Soundness::Unsound(why),
-        }))
+        let unpacked = timeout_at(until, download_and_unpack(body))
+            .await
+            .map_err(late)??;
+        Ok(Some(soundness(unpacked, &meta, &meta_file)))
     }
 }
 
-fn judged(meta: &Meta, facts: &DbFacts, data: &DbDigest, bytes: &[u8]) -> Soundness {
+/// Whether etcd-manager could restore these data with this meta file.
+fn soundness(unpacked: Unpacked, meta: &Meta, meta_file: &[u8]) -> Soundness {
+    let (facts, digest) = match unpacked {
+        Unpacked::Sound { facts, digest } => (facts, digest),
+        Unpacked::Damaged(why) => return Soundness::Unsound(why),
+    };
     if let Some(why) = unrestorable(&meta.etcd_version, facts.etcd_version.as_deref()) {
         return Soundness::Unsound(why);
     }
-    let sha256: String = data
-        .sha256
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect::<Vec<_>>()
-        .concat();
+    let sha256 = digest.sha256.map(|byte| format!("{byte:02x}")).concat();
     Soundness::Sound {
         etcd_version: meta.etcd_version.clone(),
         revision: facts.revision,
-        db_bytes: data.db_bytes,
-        fingerprint: format!("{sha256} {}", String::from_utf8_lossy(bytes)),
+        db_bytes: digest.db_bytes,
+        fingerprint: format!("{sha256} {}", String::from_utf8_lossy(meta_file)),
     }
 }
 
-/// Unpacks the data while they arrive, and judges them. The inner error means that the backup is
-/// damaged.
-async fn unpacked(mut body: ByteStream) -> Result<Result<(DbFacts, DbDigest), String>, Failure> {
-    let (into, from) = mpsc::channel(4);
-    let judging = tokio::task::spawn_blocking(move || {
-        judge(Pieces {
-            from,
-            piece: Vec::new(),
-            at: 0,
-        })
-    });
+/// Hands the data to a thread that unpacks them while they arrive.
+async fn download_and_unpack(mut body: ByteStream) -> Result<Unpacked, Failure> {
+    let (sender, receiver) = mpsc::channel(WAITING_PIECES);
+    let pieces = Pieces {
+        receiver,
+        piece: Vec::new(),
+        consumed: 0,
+    };
+    let unpacking = tokio::task::spawn_blocking(move || unpack(pieces));
     while let Some(piece) = body.next().await {
         let piece = piece.map_err(|error| Failure::late("GetObject", &error.to_string()))?;
-        // The judging thread may already have found damage, and may read no further.
-        if into.send(piece.to_vec()).await.is_err() {
+        // The thread may already have found damage, and may read no further.
+        if sender.send(piece.to_vec()).await.is_err() {
             break;
         }
     }
-    drop(into);
-    let judged = judging
+    // This tells the thread that the data have ended.
+    drop(sender);
+    let unpacked = unpacking
         .await
         .map_err(|panicked| Failure::late("GetObject", &panicked.to_string()))?;
-    judged.map_err(|error| Failure::too_large("GetObject", &error.to_string()))
+    unpacked.map_err(|error| Failure::too_large("GetObject", &error.to_string()))
 }
 
-/// The outer error is this machine's, and says nothing about the backup.
-fn judge(pieces: Pieces) -> io::Result<Result<(DbFacts, DbDigest), String>> {
+/// Unpacks the database into a local file, and checks it. An error is this machine's, and says
+/// nothing about the backup.
+fn unpack(pieces: Pieces) -> io::Result<Unpacked> {
     let mut local = LocalFile::temporary()?;
-    let read = match etcd_backup_etcd::etcd_manager::read(pieces, LocalFile::LARGEST, |piece| {
-        local.write_all(piece)
-    }) {
-        Ok(read) => read,
+    let read = etcd_manager::read(pieces, LocalFile::LARGEST, |piece| local.write_all(piece));
+    let digest = match read {
+        Ok(digest) => digest,
         Err(ReadError::Taken(error)) => return Err(error),
-        Err(damage) => return Ok(Err(format!("its data: {damage}"))),
+        Err(damage) => return Ok(Unpacked::Damaged(format!("its data: {damage}"))),
     };
     match check_db(&local) {
+        Ok(facts) => Ok(Unpacked::Sound { facts, digest }),
         Err(Fault::Unreadable(unreadable)) => Err(io::Error::other(unreadable)),
-        checked => Ok(checked
-            .map(|facts| (facts, read))
-            .map_err(|fault| format!("its db: {fault}"))),
+        Err(fault) => Ok(Unpacked::Damaged(format!("its db: {fault}"))),
     }
 }
 
 /// The arriving pieces as a reader.
 struct Pieces {
-    from: Receiver<Vec<u8>>,
+    receiver: Receiver<Vec<u8>>,
     piece: Vec<u8>,
-    at: usize,
+    /// How many bytes of the piece were read.
+    consumed: usize,
 }
 
 impl BufRead for Pieces {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.at == self.piece.len() {
-            let Some(piece) = self.from.blocking_recv() else {
+        while self.consumed == self.piece.len() {
+            let Some(piece) = self.receiver.blocking_recv() else {
                 break;
             };
-            (self.piece, self.at) = (piece, 0);
+            self.piece = piece;
+            self.consumed = 0;
         }
-        Ok(&self.piece[self.at..])
+        Ok(&self.piece[self.consumed..])
     }
 
     fn consume(&mut self, bytes: usize) {
-        self.at += bytes;
+        self.consumed += bytes;
     }
 }
 

@@ -1,31 +1,42 @@
 //! The command that makes etcd-manager restore a backup.
 
 use etcd_backup_core::contract::advice::{Remedy, about};
-use etcd_backup_core::export::{RestoreAnswer, RestorePlan, RestoreRequest, pending, plan_restore};
+use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::export::{
+    ObservedStore, RestoreAnswer, RestorePlan, RestoreRequest, pending_command, plan_restore,
+};
 use etcd_backup_core::model::store::contents::Spec;
-use etcd_backup_core::restore::{Refusal, RefusalKind};
-use etcd_backup_core::text;
+use etcd_backup_core::{field, text};
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Name, restore_command};
 use tokio::time::timeout_at;
 use tracing::info;
 
 use crate::aws::failure::{Failure, Meaning};
-use crate::aws::s3::Put;
+use crate::aws::s3::{self, Put};
 use crate::aws::time;
 use crate::operations::Deadline;
 use crate::operations::export::Export;
 use crate::operations::export::error::ExportError;
 use crate::operations::export::store::object;
-use etcd_backup_core::field;
+
+/// A plan, and what is needed to write its command.
+pub(crate) struct PlannedRestore {
+    pub(crate) plan: RestorePlan,
+    /// The backup.
+    name: Name,
+    /// The spec that the command would contain. Without one, the plan has a refusal.
+    spec: Option<ClusterSpec>,
+}
 
 impl Export {
-    /// Makes the plan, and returns the spec that the command would contain.
+    /// Reads the store and the whole backup, and makes the plan. `shown` is the plan that an apply
+    /// names.
     pub(crate) async fn plan_restore(
         &self,
         request: &RestoreRequest,
         shown: Option<&str>,
         deadline: Deadline,
-    ) -> Result<(RestorePlan, Option<ClusterSpec>), ExportError> {
+    ) -> Result<PlannedRestore, ExportError> {
         let RestoreRequest {
             etcd_cluster,
             backup,
@@ -38,92 +49,106 @@ impl Export {
             )
         })?;
         let place = self.place(etcd_cluster);
-        let (list, spec) = (
-            Box::pin(self.listed(etcd_cluster)),
+        let (store, spec_file, soundness) = tokio::try_join!(
+            Box::pin(self.list_store(etcd_cluster)),
             Box::pin(self.spec(&place)),
-        );
-        let read = Box::pin(self.read_back(&place, &name, deadline.stop_starting));
-        let (store, bytes, found) = tokio::try_join!(list, spec, read)?;
-        let spec = bytes.as_deref().map(ClusterSpec::read).transpose();
-        let usable = match &spec {
-            Ok(spec) => Ok(spec
-                .as_ref()
-                .zip(bytes.as_deref())
-                .map(|(spec, bytes)| Spec {
+            Box::pin(self.read_back(&place, &name, deadline.stop_starting)),
+        )?;
+        let spec = spec_file.as_deref().map(ClusterSpec::read).transpose();
+        let observed = ObservedStore {
+            store: &store,
+            spec: match &spec {
+                Ok(Some(spec)) => Ok(spec_file.as_deref().map(|bytes| Spec {
                     bytes,
                     etcd_version: &spec.etcd_version,
                 })),
-            Err(why) => Err(why.to_string()),
+                Ok(None) => Ok(None),
+                Err(why) => Err(why.to_string()),
+            },
+            backup: soundness,
         };
-        Ok((
-            plan_restore(request, (&store, usable), found, shown, time::now()),
-            spec.ok().flatten(),
-        ))
+        let plan = plan_restore(request, observed, shown, time::now());
+        Ok(PlannedRestore {
+            plan,
+            name,
+            spec: spec.ok().flatten(),
+        })
     }
 
     /// Writes the command that a plan showed. A plan is applied once: etcd-manager deletes a
     /// command that it has executed, and would execute a second one at its next start.
-    pub(crate) async fn command(
+    pub(crate) async fn apply_restore(
         &self,
         request: &RestoreRequest,
         shown: &str,
         deadline: Deadline,
     ) -> Result<RestoreAnswer, ExportError> {
-        let (plan, spec) = self.plan_restore(request, Some(shown), deadline).await?;
+        let PlannedRestore { plan, name, spec } =
+            self.plan_restore(request, Some(shown), deadline).await?;
         if let Some(refusal) = Refusal::all(&plan.refusals) {
             return Err(refusal.into());
         }
-        let RestoreRequest {
-            etcd_cluster,
-            backup,
-            ..
-        } = request;
-        let name = Name::parse(backup).map_err(|why| ExportError::Failed(why.to_string()))?;
-        let spec = spec.ok_or_else(|| {
-            ExportError::Failed("the etcd cluster's spec could not be read".to_owned())
-        })?;
-        let (place, now) = (self.place(etcd_cluster), time::now());
-        let (command, to) = (
-            restore_command(&spec, &name, now),
-            object(&place, place.command(now)),
-        );
+        let Some(spec) = spec else {
+            let why = "the etcd cluster's spec could not be read";
+            return Err(ExportError::Failed(why.to_owned()));
+        };
+        let place = self.place(&request.etcd_cluster);
+        let now = time::now();
+        let command = restore_command(&spec, &name, now);
+
+        // The mark comes before the command, so that only one apply of this plan gets any further.
         let mark = object(&place, place.applied(shown));
-        if Box::pin(self.put_before_deadline(&mark, command.clone(), deadline)).await?
-            == Put::Exists
-        {
+        let marked = Box::pin(self.put_before_deadline(&mark, command.clone(), deadline)).await?;
+        if marked == Put::Exists {
             return Err(already_applied().into());
         }
+
         // Reading the backup took a while. Somebody may have written another command meanwhile.
-        let listed = Box::pin(self.listed(etcd_cluster))
+        let store = Box::pin(self.list_store(&request.etcd_cluster))
             .await
             .map_err(|failure| ExportError::NotCommanded(failure.to_string()))?;
-        if let Some(refusal) = pending(&listed) {
+        if let Some(refusal) = pending_command(&store) {
             return Err(refusal.into());
         }
-        let put = timeout_at(
-            deadline.stop_waiting,
-            Box::pin(self.s3.put_once(&to, command)),
-        )
-        .await;
-        let put = put.unwrap_or_else(|_| Err(Failure::no_answer("PutObject")));
-        match put.map_err(|failure| match failure.meaning {
-            Meaning::Unknown => ExportError::Commanding(failure.to_string(), to.to_string()),
-            _ => ExportError::NotCommanded(failure.to_string()),
-        })? {
-            Put::Written => {
-                info!(backup, command = %to, "Wrote the command");
-                Ok(plan.answer(Some(to.to_string())))
-            }
-            Put::Exists => Err(Refusal::new(
-                RefusalKind::CommandPending,
-                text![
-                    "{to} already exists. Wait until etcd-manager has executed it, then ",
-                    Remedy::plan_again()
-                ],
-            )
-            .into()),
+
+        let to = object(&place, place.command(now));
+        if self.put_command(&to, command, deadline).await? == Put::Exists {
+            return Err(command_exists(&to).into());
         }
+        info!(backup = request.backup, command = %to, "Wrote the command");
+        Ok(plan.answer(Some(to.to_string())))
     }
+
+    /// Writes the command's file. The error says whether it may exist nevertheless.
+    async fn put_command(
+        &self,
+        to: &s3::Place,
+        command: Vec<u8>,
+        deadline: Deadline,
+    ) -> Result<Put, ExportError> {
+        let putting = Box::pin(self.s3.put_once(to, command));
+        let failure = match timeout_at(deadline.stop_waiting, putting).await {
+            Ok(Ok(put)) => return Ok(put),
+            Ok(Err(failure)) => failure,
+            Err(_) => Failure::no_answer("PutObject"),
+        };
+        let why = failure.to_string();
+        if failure.meaning == Meaning::Unknown {
+            return Err(ExportError::CommandUnknown {
+                why,
+                place: to.to_string(),
+            });
+        }
+        Err(ExportError::NotCommanded(why))
+    }
+}
+
+fn command_exists(place: &s3::Place) -> Refusal {
+    let message = text![
+        "{place} already exists. Wait until etcd-manager has executed it, then ",
+        Remedy::plan_again()
+    ];
+    Refusal::new(RefusalKind::CommandPending, message)
 }
 
 fn already_applied() -> Refusal {

@@ -4,8 +4,8 @@
 
 use std::io::Write;
 
+use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
-use etcd_backup_core::restore::{Refusal, RefusalKind};
 use etcd_backup_etcd::etcd_manager::{DbDigest, Writer};
 use etcd_backup_etcd::{Database, DbFacts, check_db, files::Fault};
 use futures::StreamExt;
@@ -27,50 +27,63 @@ use crate::operations::export::parts::{AT_ONCE, Parts};
 pub(crate) struct Copied {
     pub(crate) revision: i64,
     pub(crate) db_bytes: u64,
+    /// The compressed length.
     pub(crate) bytes: u64,
 }
 
 /// The result of the thread that reads the database.
-type Packed = JoinHandle<Result<(DbFacts, DbDigest), ExportError>>;
+struct Packed {
+    facts: DbFacts,
+    digest: DbDigest,
+}
 
 /// Copies a snapshot's database to this place. After a failure nothing is left: the parts that were
 /// already sent are deleted.
 pub(crate) async fn copy(
     s3: &S3,
     to: &Place,
-    (snapshot, db): (SnapshotId, Database),
+    snapshot: SnapshotId,
+    db: Database,
     deadline: Deadline,
 ) -> Result<Copied, ExportError> {
     let late = |_| ExportError::Failed("it was not copied before the deadline".to_owned());
     let until = deadline.stop_starting;
     // The first part is made while S3 begins the upload.
-    let (into, parts) = mpsc::channel(1);
-    let packed = tokio::task::spawn_blocking(move || pack(&snapshot, db, Parts::new(into)));
+    let (sender, parts) = mpsc::channel(1);
+    let packing = tokio::task::spawn_blocking(move || pack(&snapshot, db, Parts::new(sender)));
     let upload = timeout_at(until, s3.begin(to)).await.map_err(late)??;
-    let sent = timeout_at(until, send(s3, &upload, parts, packed))
+    let sending = send(s3, &upload, parts, packing);
+    let sent = timeout_at(until, sending)
         .await
-        .map_err(late);
-    let sent = sent.and_then(|sent| sent);
+        .unwrap_or_else(|elapsed| Err(late(elapsed)));
     if sent.is_err() {
-        let dropped = timeout_at(deadline.stop_waiting, s3.abort(&upload)).await;
-        let dropped = dropped.unwrap_or_else(|_| Err(Failure::no_answer("AbortMultipartUpload")));
-        if let Err(failure) = dropped {
-            warn!(
-                "the parts that were already sent could not be deleted: {failure}; a lifecycle \
-                 rule of the bucket can delete them"
-            );
-        }
+        abort(s3, &upload, deadline).await;
     }
     sent
 }
 
+/// Deletes the parts that were already sent. A failure is only logged.
+async fn abort(s3: &S3, upload: &Upload, deadline: Deadline) {
+    let aborted = timeout_at(deadline.stop_waiting, s3.abort(upload)).await;
+    let aborted = aborted.unwrap_or_else(|_| Err(Failure::no_answer("AbortMultipartUpload")));
+    if let Err(failure) = aborted {
+        warn!(
+            "the parts that were already sent could not be deleted: {failure}; a lifecycle rule \
+             of the bucket can delete them"
+        );
+    }
+}
+
+/// Sends the parts as the packing thread makes them, several at once, and completes the upload.
 async fn send(
     s3: &S3,
     upload: &Upload,
     mut parts: Receiver<Vec<u8>>,
-    packed: Packed,
+    packing: JoinHandle<Result<Packed, ExportError>>,
 ) -> Result<Copied, ExportError> {
-    let (mut sending, mut sent, mut number) = (FuturesUnordered::new(), Vec::<Part>::new(), 0);
+    let mut sending = FuturesUnordered::new();
+    let mut sent: Vec<Part> = Vec::new();
+    let mut number = 0;
     loop {
         tokio::select! {
             biased;
@@ -85,7 +98,7 @@ async fn send(
         }
     }
     // The database is judged completely before the upload becomes an object.
-    let (facts, written) = packed
+    let Packed { facts, digest } = packing
         .await
         .map_err(|panicked| ExportError::Failed(panicked.to_string()))??;
     while let Some(part) = sending.next().await {
@@ -94,55 +107,45 @@ async fn send(
     let stored = s3.complete(upload, sent).await?;
     Ok(Copied {
         revision: facts.revision,
-        db_bytes: written.db_bytes,
+        db_bytes: digest.db_bytes,
         bytes: stored.bytes,
     })
 }
 
 /// Reads, judges and compresses the database. It ends early if the upload has stopped.
-fn pack(
-    snapshot: &SnapshotId,
-    db: Database,
-    parts: Parts,
-) -> Result<(DbFacts, DbDigest), ExportError> {
-    let (mut local, mut writer) = (LocalFile::temporary().ok(), Writer::new(parts));
+fn pack(snapshot: &SnapshotId, db: Database, parts: Parts) -> Result<Packed, ExportError> {
+    let mut local = LocalFile::temporary().ok();
+    let mut writer = Writer::new(parts);
     db.copy(|piece| {
-        local = local
-            .take()
-            .and_then(|mut local| local.write_all(piece).is_ok().then_some(local));
+        if let Some(file) = &mut local
+            && file.write_all(piece).is_err()
+        {
+            local = None;
+        }
         writer.write(piece).map_err(ExportError::from)
     })?;
-    let (written, parts) = writer.finish()?;
+    let (digest, parts) = writer.finish()?;
     parts.finish()?;
-    // Without room for a local copy, the snapshot is read a second time.
-    let file = local.map_or_else(|| db.into_file(), |local| Box::new(local));
-    let facts = check_db(file.as_ref()).map_err(|fault| match fault {
-        Fault::Unreadable(unreadable) => ExportError::from(unreadable),
-        Fault::Unsupported(why) => Refusal::new(
-            RefusalKind::UnsupportedSnapshot,
-            format!("{snapshot} cannot be checked: its db: {why}"),
-        )
-        .into(),
-        fault => Refusal::new(
-            RefusalKind::CorruptSnapshot,
-            format!("{snapshot} is corrupt: its db: {fault}"),
-        )
-        .into(),
-    })?;
-    Ok((facts, written))
+    let file = match local {
+        // Without room for a local copy, the snapshot is read a second time.
+        None => db.into_file(),
+        Some(local) => Box::new(local),
+    };
+    let facts = check_db(file.as_ref()).map_err(|fault| failed_check(snapshot, fault))?;
+    Ok(Packed { facts, digest })
 }
 
-impl From<Fault> for ExportError {
-    fn from(fault: Fault) -> Self {
-        match fault {
-            Fault::Unreadable(unreadable) => unreadable.into(),
-            fault => Self::Failed(format!("the db could not be read: {fault}")),
+/// The error for a database that did not pass the check.
+fn failed_check(snapshot: &SnapshotId, fault: Fault) -> ExportError {
+    match fault {
+        Fault::Unreadable(unreadable) => unreadable.into(),
+        Fault::Unsupported(why) => {
+            let message = format!("{snapshot} cannot be checked: its db: {why}");
+            Refusal::new(RefusalKind::UnsupportedSnapshot, message).into()
         }
-    }
-}
-
-impl From<std::io::Error> for ExportError {
-    fn from(error: std::io::Error) -> Self {
-        Self::Failed(error.to_string())
+        fault => {
+            let message = format!("{snapshot} is corrupt: its db: {fault}");
+            Refusal::new(RefusalKind::CorruptSnapshot, message).into()
+        }
     }
 }

@@ -1,11 +1,11 @@
 //! Why an export stopped, and what to do then.
 
 use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::error::FailureKind;
+use etcd_backup_core::contract::error::{FailureKind, Refusal};
 use etcd_backup_core::contract::export::{IncompleteResult, Outcome};
-use etcd_backup_core::restore::Refusal;
 use etcd_backup_core::text;
 use etcd_backup_etcd::Unreadable;
+use etcd_backup_etcd::files::Fault;
 use serde_json::json;
 
 use crate::aws::failure::Failure;
@@ -23,9 +23,9 @@ pub(crate) enum ExportError {
     Denied(String),
     /// The last answer was lost, so the backup or the command may exist.
     Unknown(String),
-    /// The call that writes the command failed, for this reason. The command may exist at this
-    /// place, or etcd-manager may have executed it already.
-    Commanding(String, String),
+    /// The call that writes the command failed, and its effect is not known. The command may exist
+    /// at its place, or etcd-manager may have executed it already.
+    CommandUnknown { why: String, place: String },
     /// The command was not written, for this reason. The plan cannot be applied again.
     NotCommanded(String),
 }
@@ -47,6 +47,21 @@ impl From<Unreadable> for ExportError {
         } else {
             Self::Denied(why)
         }
+    }
+}
+
+impl From<Fault> for ExportError {
+    fn from(fault: Fault) -> Self {
+        match fault {
+            Fault::Unreadable(unreadable) => unreadable.into(),
+            fault => Self::Failed(format!("the db could not be read: {fault}")),
+        }
+    }
+}
+
+impl From<std::io::Error> for ExportError {
+    fn from(error: std::io::Error) -> Self {
+        Self::Failed(error.to_string())
     }
 }
 
@@ -77,9 +92,9 @@ impl From<ExportError> for Stopped {
                     " to find out"
                 ]
             }
-            ExportError::Commanding(why, to) => text![
-                "{why}; it is not known whether the command {to} was written. Do not apply this \
-                 plan again. Check whether that file exists, and whether etcd-manager has \
+            ExportError::CommandUnknown { why, place } => text![
+                "{why}; it is not known whether the command {place} was written. Do not apply \
+                 this plan again. Check whether that file exists, and whether etcd-manager has \
                  restored the backup. If neither is so, ",
                 Remedy::plan_again(),
             ],

@@ -7,6 +7,7 @@ mod copy;
 mod error;
 mod parts;
 mod run;
+mod snapshot;
 mod store;
 mod watch;
 

@@ -6,7 +6,7 @@ use tokio::sync::mpsc::Sender;
 
 /// The size of a part in bytes. S3 accepts at most 10,000 parts of at least 5 MiB; only the last
 /// one may be smaller.
-const PART: usize = 8 << 20;
+const PART_BYTES: usize = 8 << 20;
 /// How many parts are sent at once.
 pub(crate) const AT_ONCE: usize = 4;
 
@@ -14,14 +14,14 @@ pub(crate) const AT_ONCE: usize = 4;
 /// being sent.
 pub(crate) struct Parts {
     part: Vec<u8>,
-    into: Sender<Vec<u8>>,
+    sender: Sender<Vec<u8>>,
 }
 
 impl Parts {
-    pub(crate) fn new(into: Sender<Vec<u8>>) -> Self {
+    pub(crate) fn new(sender: Sender<Vec<u8>>) -> Self {
         Self {
-            part: Vec::with_capacity(PART),
-            into,
+            part: Vec::with_capacity(PART_BYTES),
+            sender,
         }
     }
 
@@ -31,20 +31,20 @@ impl Parts {
     }
 
     fn hand_over(&mut self) -> io::Result<()> {
-        let part = std::mem::replace(&mut self.part, Vec::with_capacity(PART));
-        self.into.blocking_send(part).map_err(|_| abandoned())
+        let part = std::mem::replace(&mut self.part, Vec::with_capacity(PART_BYTES));
+        self.sender.blocking_send(part).map_err(|_| abandoned())
     }
 }
 
 impl Write for Parts {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // Without this, the rest of the db would be read for nothing.
-        if self.into.is_closed() {
+        if self.sender.is_closed() {
             return Err(abandoned());
         }
-        let taken = bytes.len().min(PART - self.part.len());
+        let taken = bytes.len().min(PART_BYTES - self.part.len());
         self.part.extend_from_slice(&bytes[..taken]);
-        if self.part.len() == PART {
+        if self.part.len() == PART_BYTES {
             self.hand_over()?;
         }
         Ok(taken)
@@ -55,6 +55,7 @@ impl Write for Parts {
     }
 }
 
+/// The error if nobody takes the parts any more.
 fn abandoned() -> io::Error {
     io::Error::other("the upload has ended before the db did")
 }

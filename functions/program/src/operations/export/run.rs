@@ -1,13 +1,13 @@
 //! Observe, plan, execute, report.
 
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::export::{Answer, Event};
+use etcd_backup_core::contract::export::{Answer, Event, ListResult};
 use etcd_backup_core::contract::nothing::NothingResult;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::export::{self, Request};
+use etcd_backup_core::export::{self, ExportRequest, Request};
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::uncounted::Existing;
-use etcd_backup_core::model::reading::Observed;
-use etcd_backup_core::model::reading::WhichSnapshot;
+use etcd_backup_core::model::reading::{Observed, WhichSnapshot};
 use tokio::join;
 use tokio::time::timeout_at;
 
@@ -46,85 +46,90 @@ impl Operation for Export {
     /// Most calls have their own time-out, but no deadline. A call that hangs near the end must not
     /// keep the run from reporting it.
     async fn run(&self, request: Request, run: Run<'_>) -> Result<Answer, Stopped> {
-        let answer = timeout_at(
-            run.deadline.end,
-            Box::pin(self.without_limit(&request, run)),
-        )
-        .await;
-        answer.unwrap_or_else(|_| {
-            Err(ExportError::Unknown("AWS did not respond before the deadline".to_owned()).into())
-        })
+        let answering = Box::pin(self.observe_and_act(&request, run));
+        let Ok(answer) = timeout_at(run.deadline.end, answering).await else {
+            let why = "AWS did not respond before the deadline";
+            return Err(ExportError::Unknown(why.to_owned()).into());
+        };
+        answer
     }
 }
 
 impl Export {
-    async fn without_limit(&self, request: &Request, run: Run<'_>) -> Result<Answer, Stopped> {
+    /// The whole run, without a limit of its time.
+    async fn observe_and_act(&self, request: &Request, run: Run<'_>) -> Result<Answer, Stopped> {
         let deadline = run.deadline;
         run.sink.progress(match request {
-            Request::Restore(_) | Request::Apply(..) => {
+            Request::Restore(_) | Request::Apply { .. } => {
                 Progress::Doing("Reading the whole backup, to check it")
             }
             _ => Progress::LISTING,
         });
-        let observed = timeout_at(deadline.stop_waiting, self.observe(request)).await;
-        let observed = observed.unwrap_or_else(|_| {
-            Err(ExportError::Failed(
-                "EC2 did not respond before the deadline".to_owned(),
-            ))
-        })?;
-        match request {
-            Request::Export(request) => Ok(Answer::Export(Box::new(
-                self.export(&observed, request, run).await?,
-            ))),
-            Request::Verified(etcd_cluster, slot) => Ok(self
-                .export_verified(&observed, (etcd_cluster, *slot), run)
-                .await?),
-            Request::List(scope, limit) => {
-                let (stores, snapshots) = join!(
-                    self.stores(&observed, scope),
-                    Box::pin(self.ec2.etcd_snapshots())
-                );
-                let mut listed = export::list(&observed, &stores, scope, *limit, time::now());
-                listed.warnings.extend(match snapshots {
-                    Ok((snapshots, _)) => Existing::of(&snapshots)
-                        .warnings(scope, &observed.points().keys().collect()),
-                    Err(failure) => vec![Warning::new(
-                        WarningType::AnswerIncomplete,
-                        format!("snapshots that do not count are not named: {failure}"),
-                    )],
-                });
-                Ok(Answer::List(listed))
+        let Ok(observed) = timeout_at(deadline.stop_waiting, self.observe(request)).await else {
+            let why = "EC2 did not respond before the deadline";
+            return Err(ExportError::Failed(why.to_owned()).into());
+        };
+        let observed = observed?;
+        let answer = match request {
+            Request::Export(request) => {
+                let exported = self.export(&observed, request, run).await?;
+                Answer::Export(Box::new(exported))
             }
-            Request::Restore(request) => Ok(Answer::Restore(Box::new(
-                self.plan_restore(request, None, deadline)
+            Request::Verified { etcd_cluster, slot } => {
+                self.export_verified(&observed, etcd_cluster, *slot, run)
                     .await?
-                    .0
-                    .answer(None),
-            ))),
-            Request::Apply(request, plan) => Ok(Answer::Restore(Box::new(
-                self.command(request, plan, deadline).await?,
-            ))),
-            Request::Watch(time) => watch::watch(self, &observed, *time, run)
-                .await
-                .map(Answer::Watch),
-            Request::Other(why) => Ok(Answer::Nothing(NothingResult::new(why.clone()))),
-        }
+            }
+            Request::List { scope, limit } => {
+                Answer::List(self.list(&observed, scope, *limit).await)
+            }
+            Request::Restore(request) => {
+                let planned = self.plan_restore(request, None, deadline).await?;
+                Answer::Restore(Box::new(planned.plan.answer(None)))
+            }
+            Request::Apply { request, plan } => {
+                let applied = self.apply_restore(request, plan, deadline).await?;
+                Answer::Restore(Box::new(applied))
+            }
+            Request::Watch(time) => Answer::Watch(watch::watch(self, &observed, *time, run).await?),
+            Request::Other(why) => Answer::Nothing(NothingResult::new(why.clone())),
+        };
+        Ok(answer)
     }
 
+    /// Lists backups and recovery points, and warns about snapshots that do not count.
+    async fn list(&self, observed: &Observed, scope: &Scope, limit: usize) -> ListResult {
+        let (stores, snapshots) = join!(
+            self.stores(observed, scope),
+            Box::pin(self.ec2.etcd_snapshots())
+        );
+        let mut listed = export::list(observed, &stores, scope, limit, time::now());
+        match snapshots {
+            Ok((snapshots, _)) => {
+                let points = observed.points();
+                let uncounted = Existing::of(&snapshots).warnings(scope, &points.keys().collect());
+                listed.warnings.extend(uncounted);
+            }
+            Err(failure) => {
+                let message = format!("snapshots that do not count are not named: {failure}");
+                listed
+                    .warnings
+                    .push(Warning::new(WarningType::AnswerIncomplete, message));
+            }
+        }
+        listed
+    }
+
+    /// Lists the snapshot that the request names, or those of its scope. A restore needs none.
     async fn observe(&self, request: &Request) -> Result<Observed, ExportError> {
-        let ec2 = &self.ec2;
-        let named = match request {
-            Request::Export(export::ExportRequest {
-                which: WhichSnapshot::Snapshot(id),
-                ..
-            }) => Some(id),
-            _ => None,
-        };
-        let permit = ec2.permit().await;
-        let (snapshots, unreadable) = match (named, request.scope(&self.config.settings)) {
-            (Some(id), _) => ec2.account_snapshot(id, &permit).await?,
-            (None, Some(scope)) => ec2.marked_snapshots(&scope, &permit).await?,
-            (None, None) => return Ok(Observed::default()),
+        let permit = self.ec2.permit().await;
+        let (snapshots, unreadable) = if let Request::Export(ExportRequest { which, .. }) = request
+            && let WhichSnapshot::Snapshot(id) = which
+        {
+            self.ec2.account_snapshot(id, &permit).await?
+        } else if let Some(scope) = request.scope(&self.config.settings) {
+            self.ec2.marked_snapshots(&scope, &permit).await?
+        } else {
+            return Ok(Observed::default());
         };
         Ok(Observed {
             snapshots,

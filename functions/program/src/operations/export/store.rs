@@ -25,7 +25,7 @@ impl Export {
     }
 
     /// The contents of an etcd cluster's store.
-    pub(crate) async fn listed(&self, etcd_cluster: &EtcdClusterId) -> Result<Store, Failure> {
+    pub(crate) async fn list_store(&self, etcd_cluster: &EtcdClusterId) -> Result<Store, Failure> {
         let place = self.place(etcd_cluster);
         let objects = self.s3.list(&place.bucket, &place.keys()).await?;
         let listing = Listing::of(
@@ -63,19 +63,15 @@ impl Export {
         scope: &Scope,
     ) -> BTreeMap<EtcdClusterId, Result<Store, String>> {
         let etcd_clusters = observed.etcd_clusters(scope);
-        let listed = join_all(
-            etcd_clusters
-                .iter()
-                .map(|etcd_cluster| self.listed(etcd_cluster)),
-        )
-        .await;
-        etcd_clusters
-            .into_iter()
-            .zip(listed)
-            .map(|(etcd_cluster, store)| {
-                (etcd_cluster, store.map_err(|failure| failure.to_string()))
-            })
-            .collect()
+        let listings = etcd_clusters
+            .iter()
+            .map(|etcd_cluster| self.list_store(etcd_cluster));
+        let listings = join_all(listings).await;
+        let mut stores = BTreeMap::new();
+        for (etcd_cluster, listing) in etcd_clusters.into_iter().zip(listings) {
+            stores.insert(etcd_cluster, listing.map_err(|failure| failure.to_string()));
+        }
+        stores
     }
 
     /// Writes the file that completes a backup or a command. If its answer is lost, the file may
@@ -86,14 +82,16 @@ impl Export {
         bytes: Vec<u8>,
         deadline: Deadline,
     ) -> Result<s3::Put, ExportError> {
-        let put = timeout_at(deadline.stop_waiting, Box::pin(self.s3.put_new(to, bytes))).await;
-        let put = put.map_err(|_| {
-            ExportError::Unknown(format!("S3 did not confirm in time that it stored {to}"))
-        })?;
-        put.map_err(|failure| match failure.meaning {
-            Meaning::Unknown => ExportError::Unknown(failure.to_string()),
-            _ => failure.into(),
-        })
+        match timeout_at(deadline.stop_waiting, Box::pin(self.s3.put_new(to, bytes))).await {
+            Ok(Ok(put)) => Ok(put),
+            Ok(Err(failure)) if failure.meaning == Meaning::Unknown => {
+                Err(ExportError::Unknown(failure.to_string()))
+            }
+            Ok(Err(failure)) => Err(failure.into()),
+            Err(_) => Err(ExportError::Unknown(format!(
+                "S3 did not confirm in time that it stored {to}"
+            ))),
+        }
     }
 }
 

@@ -7,7 +7,8 @@ use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::export::WatchResult;
 use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::export::{ContentsDue, Soundness, watch as judge};
+use etcd_backup_core::export::{self, ContentsDue, Soundness, StoreToWatch, WatchReport};
+use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::reading::Observed;
@@ -19,91 +20,125 @@ use crate::aws::time;
 use crate::operations::export::Export;
 use crate::operations::{Done, Run, Stopped};
 
-/// One check.
+/// One check. It fails if a store could not be listed, or a backup could not be read.
 pub(crate) async fn watch(
     exporter: &Export,
     observed: &Observed,
     time: Timestamp,
     Run { deadline, sink, .. }: Run<'_>,
 ) -> Result<WatchResult, Stopped> {
-    let scope = Scope {
-        clusters: exporter.config.settings.clusters.clone(),
-        etcd_cluster: None,
-    };
-    let points = observed.points();
-    let stores: BTreeMap<_, _> = exporter
-        .stores(observed, &scope)
-        .await
-        .into_iter()
-        .filter_map(|(etcd_cluster, store)| {
-            Some((
-                etcd_cluster.clone(),
-                (store, points.get(&etcd_cluster)?.clone()),
-            ))
-        })
-        .collect();
-    let mut report = judge(&stores, time, time::now());
-    // Reading the backups may take all the time that is left.
+    let stores = stores_to_watch(exporter, observed).await;
+    let report = export::watch(&stores, time, time::now());
     #[expect(clippy::cast_precision_loss, reason = "seconds are far below 2^52")]
     let age = report
         .greatest_age()
         .map(|age| (Metric::StoreBackupAge, age as f64));
-    report
-        .result
-        .warnings
-        .extend(sink.totals(age.as_slice()).err());
-    let (mut unsound, mut unread) = (0.0, Vec::new());
-    let mut failures: Vec<String> = report.failure.clone().into_iter().collect();
-    let until = deadline.stop_starting;
+    let WatchReport {
+        mut result,
+        due,
+        failure,
+    } = report;
+    // The age is written first, because reading the backups may take all the time that is left.
+    if let Err(warning) = sink.totals(age.as_slice()) {
+        result.warnings.push(warning);
+    }
+
+    let contents = check_contents(exporter, due, deadline.stop_starting).await;
+    result.warnings.extend(contents.warnings);
+    let unsound = f64::from(contents.unsound);
+    if let Err(warning) = sink.totals(&[(Metric::StoreBackupsUnsound, unsound)]) {
+        result.warnings.push(warning);
+    }
+
+    let failures: Vec<String> = failure.into_iter().chain(contents.failures).collect();
+    if failures.is_empty() {
+        return Ok(result);
+    }
+    let stopped = Stopped::failed(FailureKind::ExportIncomplete, failures.join("; "));
+    Err(stopped.after(Done::Watch(result)))
+}
+
+/// Lists the store of each etcd cluster that has recovery points.
+async fn stores_to_watch(
+    exporter: &Export,
+    observed: &Observed,
+) -> BTreeMap<EtcdClusterId, StoreToWatch> {
+    let scope = Scope {
+        clusters: exporter.config.settings.clusters.clone(),
+        etcd_cluster: None,
+    };
+    let mut all_points = observed.points();
+    let mut stores = BTreeMap::new();
+    for (etcd_cluster, store) in exporter.stores(observed, &scope).await {
+        if let Some(points) = all_points.remove(&etcd_cluster) {
+            stores.insert(etcd_cluster, StoreToWatch { store, points });
+        }
+    }
+    stores
+}
+
+/// What was found in the backups that were due.
+#[derive(Default)]
+struct CheckedContents {
+    /// How many of them etcd-manager could not restore.
+    unsound: u32,
+    /// About these, and about those for which there was no time.
+    warnings: Vec<Warning>,
+    /// Why others could not be read.
+    failures: Vec<String>,
+}
+
+/// Reads the backups completely, one after the other.
+async fn check_contents(
+    exporter: &Export,
+    due: Vec<ContentsDue>,
+    until: Instant,
+) -> CheckedContents {
+    let mut checked = CheckedContents::default();
+    let mut out_of_time = Vec::new();
     for ContentsDue {
         etcd_cluster,
         backup,
-    } in std::mem::take(&mut report.due)
+    } in due
     {
         let Ok(name) = Name::parse(&backup) else {
             continue;
         };
         let place = exporter.place(&etcd_cluster);
-        match timeout_at(until, Box::pin(exporter.read_back(&place, &name, until))).await {
-            Ok(Ok(Some(Soundness::Unsound(why)))) => {
-                unsound += 1.0;
+        let reading = Box::pin(exporter.read_back(&place, &name, until));
+        let Ok(read) = timeout_at(until, reading).await else {
+            out_of_time.push(etcd_cluster.to_string());
+            continue;
+        };
+        match read {
+            Ok(Some(Soundness::Unsound(why))) => {
+                checked.unsound += 1;
                 let message = format!(
                     "{etcd_cluster}: etcd-manager could not restore its newest backup {backup}: \
                      {why}"
                 );
-                report
-                    .result
+                checked
                     .warnings
                     .push(etcd_cluster.warning(WarningType::StoreBackupUnsound, message));
             }
             // If it is gone, etcd-manager's cleanup has deleted it since the listing.
-            Ok(Ok(Some(Soundness::Sound { .. }) | None)) => {}
-            Ok(Err(failure)) if Instant::now() < until => {
-                failures.push(format!(
-                    "{etcd_cluster}: {backup} could not be read: {failure}"
-                ));
+            Ok(Some(Soundness::Sound { .. }) | None) => {}
+            Err(failure) if Instant::now() < until => {
+                let why = format!("{etcd_cluster}: {backup} could not be read: {failure}");
+                checked.failures.push(why);
             }
-            Ok(Err(_)) | Err(_) => unread.push(etcd_cluster.to_string()),
+            Err(_) => out_of_time.push(etcd_cluster.to_string()),
         }
     }
-    if !unread.is_empty() {
+    if !out_of_time.is_empty() {
         let message = format!(
             "there was no time to read the newest backup of {}. Tomorrow the check begins with \
              another etcd cluster",
-            printable::list(&unread)
+            printable::list(&out_of_time)
         );
-        report
-            .result
+        checked
             .warnings
             .push(Warning::new(WarningType::NotExamined, message));
     }
-    let written = sink.totals(&[(Metric::StoreBackupsUnsound, unsound)]);
-    report.result.warnings.extend(written.err());
-    match failures.as_slice() {
-        [] => Ok(report.result),
-        _ => Err(
-            Stopped::failed(FailureKind::ExportIncomplete, failures.join("; "))
-                .after(Done::Watch(report.result)),
-        ),
-    }
+    checked
 }

@@ -29,6 +29,8 @@ impl Verify {
     }
 }
 
+/// Observes, plans and executes for one batch. Returns the ids of the messages that have to be
+/// delivered again.
 async fn answer(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Stopped> {
     let observed = match observe(running, batch).await {
         Ok(observed) => observed,
@@ -45,19 +47,20 @@ async fn answer(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Sto
     for why in &plan.passed_over {
         info!("Nothing to do: {why}");
     }
-    let unreadable = batch
-        .unreadable()
-        .inspect(|why| warn!("A notification cannot be read: {why}"))
-        .count();
-    let untold = announce(running, &plan).await;
+    let mut unreadable = 0;
+    for why in batch.unreadable() {
+        warn!("A notification cannot be read: {why}");
+        unreadable += 1;
+    }
+    let unannounced = announce(running, &plan).await;
     let mut examinations = plan.examinations();
-    let (_, outcomes) = running.examine(&mut examinations, &observed).await;
-    let unread = plan.unread(&examinations.list, &outcomes);
-    let failed = unreadable + untold.len() + unread.failed;
+    let examined = running.examine(&mut examinations, &observed).await;
+    let unread = plan.unread(&examinations.list, &examined.outcomes);
+    let failed = unreadable + unannounced.len() + unread.failed;
     if let Err(why) = metrics::notifications_failed(failed, running.run.sink) {
         warn!("{why}");
     }
-    let again: Vec<String> = untold
+    let again: Vec<String> = unannounced
         .into_iter()
         .chain(unread.again)
         .map(str::to_owned)
@@ -84,37 +87,39 @@ async fn observe(running: &Running<'_>, batch: &Batch) -> Result<Observed, Failu
 
 /// Announces our snapshots that failed. Returns the messages of those that it could not announce.
 async fn announce<'a>(running: &Running<'_>, plan: &'a BatchPlan) -> Vec<&'a str> {
-    let told = plan
+    let announcements = plan
         .failed
         .iter()
-        .map(|Announcement { report, messages }| async move {
-            let unsent = publish(running, report).await.err()?;
-            warn!(
-                "A failed backup could not be announced and must be delivered again: {}",
-                unsent.message.as_str()
-            );
-            Some(messages.iter().map(String::as_str))
-        });
-    join_all(told)
+        .map(|announcement| announce_one(running, announcement));
+    join_all(announcements)
         .await
         .into_iter()
         .flatten()
-        .flatten()
+        .map(String::as_str)
         .collect()
 }
 
+/// Returns the announcement's messages if it could not be sent, and otherwise none.
+async fn announce_one<'a>(running: &Running<'_>, announcement: &'a Announcement) -> &'a [String] {
+    let Err(unsent) = publish(running, &announcement.report).await else {
+        return &[];
+    };
+    warn!(
+        "A failed backup could not be announced and must be delivered again: {}",
+        unsent.message.as_str()
+    );
+    &announcement.messages
+}
+
+/// Sends the event `Etcd Backup Failed`.
 async fn publish(running: &Running<'_>, report: &FailedBackup) -> Result<(), Warning> {
-    let failure = Some(report.failure.as_str());
-    let detail = with_failure(|most| fit(&report.result, most), failure, MOST_DETAIL);
-    running
-        .verify
-        .events
-        .publish(
-            DetailType::BackupFailed,
-            &detail,
-            running.run.deadline.left(),
-        )
+    let failure = report.failure.as_str();
+    let detail = with_failure(|most| fit(&report.result, most), Some(failure), MOST_DETAIL);
+    let events = &running.verify.events;
+    let within = running.run.deadline.left();
+    events
+        .publish(DetailType::BackupFailed, &detail, within)
         .await?;
-    warn!("Announced a failed backup: {}", failure.unwrap_or_default());
+    warn!("Announced a failed backup: {failure}");
     Ok(())
 }

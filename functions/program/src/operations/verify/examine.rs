@@ -14,56 +14,67 @@ use crate::operations::verify::{Verify, marks};
 /// it cannot read before its deadline to the next one. As long as none has succeeded, each may use
 /// only half of a sweep's remaining time. Exceeding that is a failure, so that one bad snapshot
 /// cannot block the sweep.
-pub(crate) async fn each(
+pub(crate) async fn examine_each(
     verify: &Verify,
     examinations: &mut [Examination],
     is_sweep: bool,
-    Run { deadline, sink, .. }: Run<'_>,
+    run: Run<'_>,
     outcomes: &mut Vec<ExaminationOutcome>,
 ) {
+    let stop_starting = run.deadline.stop_starting;
     for examination in examinations {
-        let none_found_yet = !outcomes
-            .iter()
-            .any(|one| matches!(one, ExaminationOutcome::Found { .. }));
-        let is_over = || Instant::now() >= deadline.stop_starting;
-        let until = if is_sweep && none_found_yet {
-            half(deadline.stop_starting)
+        if Instant::now() >= stop_starting {
+            outcomes.push(ExaminationOutcome::Left);
+            continue;
+        }
+        let has_read_any = outcomes.iter().any(|outcome| outcome.findings().is_some());
+        let until = if is_sweep && !has_read_any {
+            halfway_to(stop_starting)
         } else {
-            deadline.stop_starting
+            stop_starting
         };
-        let outcome = if is_over() {
-            ExaminationOutcome::Left
-        } else {
-            let Examination {
-                snapshot, lineage, ..
-            } = &*examination;
-            sink.progress(Progress::Doing(&format!("Reading {snapshot} of {lineage}")));
-            marks::mark_as_begun(verify, examination, until).await;
-            match one(verify, examination, until).await {
-                Ok(found) => found,
-                Err(unreadable) => {
-                    marks::replace_mark(verify, examination, deadline).await;
-                    match unreadable {
-                        Unreadable {
-                            is_passing: false,
-                            why,
-                        } => ExaminationOutcome::Refused(why),
-                        _ if is_sweep && !none_found_yet && is_over() => ExaminationOutcome::Left,
-                        Unreadable { why, .. } => ExaminationOutcome::Failed(why),
-                    }
-                }
+        let outcome = match mark_and_read(verify, examination, until, run).await {
+            Ok(found) => found,
+            Err(unreadable) if !unreadable.is_passing => {
+                ExaminationOutcome::Refused(unreadable.why)
             }
+            // The others have used up the time, so this is no failure of this snapshot.
+            Err(_) if is_sweep && has_read_any && Instant::now() >= stop_starting => {
+                ExaminationOutcome::Left
+            }
+            Err(unreadable) => ExaminationOutcome::Failed(unreadable.why),
         };
         outcomes.push(outcome);
     }
 }
 
-fn half(end: Instant) -> Instant {
+fn halfway_to(end: Instant) -> Instant {
     let now = Instant::now();
     now + end.duration_since(now) / 2
 }
 
-async fn one(
+/// Reads a snapshot, with a tag on it that remains if the reading ends the function.
+async fn mark_and_read(
+    verify: &Verify,
+    examination: &mut Examination,
+    until: Instant,
+    run: Run<'_>,
+) -> Result<ExaminationOutcome, Unreadable> {
+    let Examination {
+        snapshot, lineage, ..
+    } = &*examination;
+    run.sink
+        .progress(Progress::Doing(&format!("Reading {snapshot} of {lineage}")));
+    marks::mark_as_begun(verify, examination, until).await;
+    let outcome = read(verify, examination, until).await;
+    if outcome.is_err() {
+        marks::replace_mark(verify, examination, run.deadline).await;
+    }
+    outcome
+}
+
+/// Reads a snapshot, and logs its verdict.
+async fn read(
     verify: &Verify,
     examination: &Examination,
     until: Instant,

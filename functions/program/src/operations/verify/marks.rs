@@ -12,20 +12,18 @@ use crate::aws::time;
 use crate::operations::Deadline;
 use crate::operations::verify::Verify;
 
+const LATE: &str = "EC2 did not respond before the deadline";
+
 /// Tags an unread snapshot before reading it. If reading crashes the function, the tag is the only
 /// trace. If the tag cannot be written within a tenth of the remaining time, the snapshot is read
 /// without it.
 pub(crate) async fn mark_as_begun(verify: &Verify, examination: &mut Examination, until: Instant) {
-    if examination.was.is_none() {
-        let now = Instant::now();
-        note(
-            verify,
-            examination,
-            now + until.duration_since(now) / 10,
-            Examination::beforehand,
-        )
-        .await;
+    if examination.earlier_verdict.is_some() {
+        return;
     }
+    let now = Instant::now();
+    let a_tenth = until.duration_since(now) / 10;
+    try_to_mark(verify, examination, now + a_tenth, Examination::beforehand).await;
 }
 
 /// Replaces that tag if it would count as a verdict. The function did not crash, so it reports
@@ -35,8 +33,8 @@ pub(crate) async fn replace_mark(
     examination: &mut Examination,
     deadline: Deadline,
 ) {
-    if examination.again && examination.was.is_none() {
-        note(
+    if examination.is_retry && examination.earlier_verdict.is_none() {
+        try_to_mark(
             verify,
             examination,
             deadline.stop_waiting,
@@ -46,30 +44,33 @@ pub(crate) async fn replace_mark(
     }
 }
 
-async fn note(
+/// Reads the snapshot's tag again, and then writes the value that the function gives, if it gives
+/// one. A failure is only logged.
+async fn try_to_mark(
     verify: &Verify,
     examination: &mut Examination,
     until: Instant,
-    what: impl Fn(&Examination, Timestamp) -> Option<String>,
+    value_of_tag: impl Fn(&Examination, Timestamp) -> Option<String>,
 ) {
-    let noted = async {
+    let written = async {
         see_again(verify, examination).await?;
-        match what(examination, time::now()) {
+        match value_of_tag(examination, time::now()) {
             Some(value) => tag(verify, examination, value).await,
             None => Ok(()),
         }
     };
-    let noted = timeout_at(until, noted)
+    let written = timeout_at(until, written)
         .await
         .unwrap_or_else(|_| Err(LATE.to_owned()));
-    if let Err(why) = noted {
-        warn!(snapshot = %examination.snapshot, "The tag of {} could not be written: {why}", examination.snapshot);
+    if let Err(why) = written {
+        let snapshot = &examination.snapshot;
+        warn!(snapshot = %snapshot, "The tag of {snapshot} could not be written: {why}");
     }
 }
 
 /// Writes the verdicts to the snapshots' tags. This comes after the notification, because a
 /// snapshot with a verdict is not read again.
-pub(crate) async fn verdicts(
+pub(crate) async fn write_verdicts(
     verify: &Verify,
     examinations: &mut [Examination],
     outcomes: &mut [ExaminationOutcome],
@@ -80,28 +81,39 @@ pub(crate) async fn verdicts(
         outcomes.len(),
         "every examination has an outcome"
     );
-    let marks = examinations
+    let writes = examinations
         .iter_mut()
         .zip(outcomes)
-        .map(|(examination, outcome)| async move {
-            let ExaminationOutcome::Found {
-                findings,
-                unwritten,
-                ..
-            } = outcome
-            else {
-                return;
-            };
-            let written =
-                timeout_at(deadline.stop_waiting, write(verify, examination, findings)).await;
-            *unwritten = written.unwrap_or_else(|_| Err(LATE.to_owned())).err();
-        });
-    join_all(marks).await;
+        .map(|(examination, outcome)| record_outcome(verify, examination, outcome, deadline));
+    join_all(writes).await;
 }
 
-const LATE: &str = "EC2 did not respond before the deadline";
+/// Writes the verdict of a snapshot that was read. If that fails, it notes the reason in the
+/// outcome.
+async fn record_outcome(
+    verify: &Verify,
+    examination: &mut Examination,
+    outcome: &mut ExaminationOutcome,
+    deadline: Deadline,
+) {
+    let ExaminationOutcome::Found {
+        findings,
+        unwritten,
+        ..
+    } = outcome
+    else {
+        return;
+    };
+    let writing = write_verdict(verify, examination, findings);
+    *unwritten = match timeout_at(deadline.stop_waiting, writing).await {
+        Ok(Ok(())) => None,
+        Ok(Err(why)) => Some(why),
+        Err(_) => Some(LATE.to_owned()),
+    };
+}
 
-async fn write(
+/// Writes the verdict, unless the tag has a `corrupt` that must stay.
+async fn write_verdict(
     verify: &Verify,
     examination: &mut Examination,
     findings: &Findings,
@@ -120,11 +132,11 @@ async fn write(
 /// during the whole examination.
 async fn see_again(verify: &Verify, examination: &mut Examination) -> Result<(), String> {
     let permit = verify.ec2.permit().await;
-    let seen = verify
+    let listed = verify
         .ec2
         .account_snapshot(&examination.snapshot, &permit)
         .await;
-    let (snapshots, unreadable) = seen.map_err(|failure| failure.to_string())?;
+    let (snapshots, unreadable) = listed.map_err(|failure| failure.to_string())?;
     examination.see_again(&Observed {
         snapshots,
         unreadable,

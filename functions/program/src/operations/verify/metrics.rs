@@ -15,13 +15,14 @@ pub(crate) fn judged(
     replaced: usize,
     sink: &dyn Sink,
 ) -> Result<(), Warning> {
-    let counts = metrics.iter().flat_map(VerifyMetrics::counts);
-    let replaced = metrics.first().map(|_| (Metric::DataReplaced, replaced));
-    let total = summed(
-        counts
-            .chain(replaced)
-            .map(|(metric, count)| (metric, count as f64)),
-    );
+    if metrics.is_empty() {
+        return Ok(());
+    }
+    let counts = metrics
+        .iter()
+        .flat_map(VerifyMetrics::counts)
+        .chain([(Metric::DataReplaced, replaced)]);
+    let total = summed(counts.map(|(metric, count)| (metric, count as f64)));
     if total.is_empty() {
         Ok(())
     } else {

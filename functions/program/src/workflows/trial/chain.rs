@@ -3,13 +3,17 @@
 use etcd_backup_core::model::trial::Belongings;
 use serde::{Serialize, Serializer};
 
-use super::account::{Account, Found, Shown, Why, works};
-use super::clean_up::clean_up;
-use super::steps::Main;
+use super::account::Account;
+use super::clean_up::{Listing, clean_up};
+use super::step_result::{Passed, StepError, StepResult};
+use super::steps::TrialEtcd;
 use crate::aws::time;
 use crate::operations::sink::Progress;
 
 pub(super) const CLEAN_UP: &str = "clean-up";
+
+/// The id of an AWS account has this many digits.
+const ACCOUNT_DIGITS: usize = 12;
 
 /// A step, as it is reported.
 #[derive(Debug, Serialize)]
@@ -52,6 +56,7 @@ impl Serialize for State {
 #[derive(Debug)]
 pub(super) struct Ended;
 
+/// Runs the steps, and keeps the report of each.
 pub(super) struct Chain<'a> {
     aws: &'a Account<'a>,
     cluster: &'a str,
@@ -69,84 +74,105 @@ impl<'a> Chain<'a> {
 
     /// Changes nothing.
     pub(super) async fn prepare(&mut self) -> Result<(), Ended> {
-        self.step("rights to clean up", self.aws.rights(self.cluster))
+        self.step("rights to clean up", self.aws.check_rights(self.cluster))
             .await
     }
 
+    /// Makes the cluster, and tries everything with it. It ends at the first step that does not
+    /// work.
     pub(super) async fn run(&mut self, with_export: bool) -> Result<(), Ended> {
-        let (aws, cluster) = (self.aws, self.cluster);
-        let main = Main { aws, cluster };
-        let first = self.step("write a snapshot", aws.first(cluster)).await?;
-        self.step("make the cluster's volume", aws.volume(main.plan(), &first))
+        let Self { aws, cluster, .. } = *self;
+        let etcd = TrialEtcd { aws, cluster };
+        let first = self
+            .step("write a snapshot", aws.write_first_snapshot(cluster))
             .await?;
-        let point = self.step("backup", aws.backup(main.backup())).await?;
+        self.step(
+            "make the cluster's volume",
+            aws.make_volume(etcd.plan_event(), &first),
+        )
+        .await?;
+        let point = self.step("backup", aws.backup(etcd.backup_event())).await?;
         if aws.stack.is_some() {
-            self.step("notification of the snapshot", aws.notification(cluster))
+            self.step(
+                "notification of the snapshot",
+                aws.wait_for_verdict(cluster),
+            )
+            .await?;
+        }
+        self.step("verify", etcd.verify(point)).await?;
+        self.step("list", etcd.list(point)).await?;
+        let plan = self.step("plan", etcd.roll_back(point)).await?;
+        let before_restore = time::now();
+        let undo = self.step("apply", etcd.apply(plan)).await?;
+        self.step("undo", etcd.undo(undo)).await?;
+        self.step("prune", etcd.prune()).await?;
+        self.step("objects", etcd.objects()).await?;
+        if aws.stack.is_some() {
+            self.step("dashboard", etcd.dashboard()).await?;
+            self.step("metrics", aws.wait_for_metric(before_restore))
                 .await?;
         }
-        self.step("verify", main.verify(point)).await?;
-        self.step("list", main.list(point)).await?;
-        let plan = self.step("plan", main.roll_back(point)).await?;
-        let before_restore = time::now();
-        let undo = self.step("apply", main.apply(plan)).await?;
-        self.step("undo", main.undo(undo)).await?;
-        self.step("prune", main.prune()).await?;
-        self.step("objects", main.objects()).await?;
-        if aws.stack.is_some() {
-            self.step("dashboard", main.dashboard()).await?;
-            self.step("metrics", aws.metrics(before_restore)).await?;
-        }
         if with_export {
-            self.step("export", main.export()).await?;
+            self.step("export", etcd.export()).await?;
         }
         Ok(())
     }
 
     /// Deletes everything, whatever happened before.
     pub(super) async fn end(&mut self, has_worked: bool, with_mail: bool) -> Result<(), Ended> {
-        let (aws, cluster) = (self.aws, self.cluster);
+        let Self { aws, cluster, .. } = *self;
         let cleaned = async {
+            let listing = if has_worked {
+                Listing::Complete
+            } else {
+                Listing::MayLag
+            };
             let deleted =
-                clean_up(&aws.ec2, Belongings::of(cluster), has_worked, aws.run.sink).await?;
-            works((), format!("{deleted} volumes and snapshots were deleted"))
+                clean_up(&aws.ec2, Belongings::of(cluster), listing, aws.run.sink).await?;
+            let message = format!("{deleted} volumes and snapshots were deleted");
+            Ok(Passed::works((), message))
         };
         self.step(CLEAN_UP, cleaned).await?;
         if with_mail && has_worked {
-            self.step("failing backup", Main { aws, cluster }.fail())
+            self.step("failing backup", TrialEtcd { aws, cluster }.fail())
                 .await?;
         }
         Ok(())
     }
 
+    /// Does the work of one step, and notes how it ended. Returns what later steps need of it.
     async fn step<T>(
         &mut self,
         name: &'static str,
-        work: impl Future<Output = Found<T>>,
+        work: impl Future<Output = StepResult<T>>,
     ) -> Result<T, Ended> {
         let began = time::now();
-        self.aws
-            .run
-            .sink
-            .progress(Progress::Doing(&format!("Trying: {name}")));
-        let (state, message, found) = match unless_stopped(work).await {
-            Some(Ok((found, Shown::Works(message)))) => (State::Ok, message, Ok(found)),
-            Some(Ok((found, Shown::Nothing(why)))) => (State::NotTried, why, Ok(found)),
-            Some(Err(Why(why))) => (State::Failed, why, Err(Ended)),
-            None if name == CLEAN_UP => (
-                State::Stopped,
-                "Something may be left".to_owned(),
-                Err(Ended),
-            ),
-            None => (State::Stopped, String::new(), Err(Ended)),
+        let doing = format!("Trying: {name}");
+        self.aws.run.sink.progress(Progress::Doing(&doing));
+        let ended = unless_stopped(work).await;
+        let mut note = |state, message: &str| {
+            self.steps.push(Step {
+                name,
+                state,
+                seconds: time::now().duration_since(began).as_secs(),
+                message: without_accounts(message),
+            });
         };
-        let seconds = time::now().duration_since(began).as_secs();
-        self.steps.push(Step {
-            name,
-            state,
-            seconds,
-            message: without_accounts(&message),
-        });
-        found
+        match ended {
+            Some(Ok(passed)) => {
+                let state = if passed.was_tried {
+                    State::Ok
+                } else {
+                    State::NotTried
+                };
+                note(state, &passed.message);
+                return Ok(passed.value);
+            }
+            Some(Err(StepError(why))) => note(State::Failed, &why),
+            None if name == CLEAN_UP => note(State::Stopped, "Something may be left"),
+            None => note(State::Stopped, ""),
+        }
+        Err(Ended)
     }
 }
 
@@ -158,23 +184,24 @@ pub(super) async fn unless_stopped<T>(work: impl Future<Output = T>) -> Option<T
     }
 }
 
-/// People paste the report into an issue.
+/// Hides the ids of accounts, because people paste the report into an issue.
 fn without_accounts(message: &str) -> String {
     let is_digit = |c: char| c.is_ascii_digit();
-    let mut parts: Vec<String> = Vec::new();
+    let mut hidden = String::new();
     let mut rest = message;
-    while let Some(at) = rest.find(is_digit) {
-        let (before, from) = rest.split_at(at);
-        let length = from.find(|c| !is_digit(c)).unwrap_or(from.len());
-        parts.extend([
-            before.to_owned(),
-            if length == 12 {
-                "<account>".to_owned()
-            } else {
-                from[..length].to_owned()
-            },
-        ]);
-        rest = &from[length..];
+    while let Some(start) = rest.find(is_digit) {
+        let (before, from_number) = rest.split_at(start);
+        let digits = from_number
+            .find(|c| !is_digit(c))
+            .unwrap_or(from_number.len());
+        let (number, after) = from_number.split_at(digits);
+        hidden.push_str(before);
+        hidden.push_str(if digits == ACCOUNT_DIGITS {
+            "<account>"
+        } else {
+            number
+        });
+        rest = after;
     }
-    parts.concat() + rest
+    hidden + rest
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::model::trial::Belongings;
+use etcd_backup_core::model::trial::{Belongings, Remains};
 use tokio::time::sleep;
 
 use crate::aws::ec2::Ec2;
-use crate::aws::failure::Meaning;
+use crate::aws::failure::{Failure, Meaning};
 use crate::operations::sink::{Progress, Sink};
 
 /// An hourly backup can take a snapshot of a volume at any moment, and EC2 lists it some seconds
@@ -20,66 +20,94 @@ const LISTINGS: usize = 200;
 /// until then.
 const UNTIL_LISTED: Duration = Duration::from_secs(30);
 
-/// Returns the number of deleted volumes and snapshots. `is_listed`: EC2 has already shown all that
-/// the trial made.
+/// Whether EC2 has already listed all that the trial made.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Listing {
+    Complete,
+    MayLag,
+}
+
+/// Lists and deletes in rounds, until nothing is left. Returns the number of deleted volumes and
+/// snapshots.
 pub(super) async fn clean_up(
     ec2: &Ec2,
     mut belongings: Belongings,
-    is_listed: bool,
+    listing: Listing,
     sink: &dyn Sink,
 ) -> Result<usize, String> {
-    if !is_listed {
+    if listing == Listing::MayLag {
         sink.progress(Progress::Waiting(
             "EC2 may take half a minute to list what was just made",
         ));
         sleep(UNTIL_LISTED).await;
     }
-    let (mut empty, mut denied, mut left, mut why) = (0, 0, Vec::new(), String::new());
+    let mut empty_listings = 0;
+    let mut denied_rounds = 0;
+    let mut remains = Remains::default();
+    let mut last_failure = String::new();
     for _ in 0..LISTINGS {
-        if denied == ENOUGH {
-            break;
-        }
-        match ec2.around_trials(&belongings).await {
+        let failures = match ec2.around_trials(&belongings).await {
             Ok((volumes, snapshots)) => {
-                let remains = belongings.learn(&volumes, &snapshots);
-                empty = if remains.is_empty() { empty + 1 } else { 0 };
-                if empty == ENOUGH {
+                remains = belongings.learn(&volumes, &snapshots);
+                if remains.is_empty() {
+                    empty_listings += 1;
+                } else {
+                    empty_listings = 0;
+                }
+                if empty_listings == ENOUGH {
                     return Ok(belongings.snapshots.len() + belongings.volumes.len());
                 }
-                let permit = ec2.permit().await;
-                let mut failures = Vec::new();
-                for snapshot in &remains.snapshots {
-                    failures.extend(ec2.delete_snapshot(snapshot, &permit).await.err());
-                }
-                for volume in &remains.volumes {
-                    failures.extend(ec2.delete_volume(volume, &permit).await.err());
-                }
-                denied += usize::from(
-                    failures
-                        .iter()
-                        .any(|failure| failure.meaning == Meaning::Denied),
-                );
-                why = failures.pop().map_or(why, |failure| failure.to_string());
-                let snapshots = remains.snapshots.iter().map(ToString::to_string);
-                left = snapshots
-                    .chain(remains.volumes.iter().map(ToString::to_string))
-                    .collect();
+                delete(ec2, &remains).await
             }
             Err(failure) => {
-                empty = 0;
-                denied += usize::from(failure.meaning == Meaning::Denied);
-                why = failure.to_string();
+                empty_listings = 0;
+                vec![failure]
             }
+        };
+        if failures
+            .iter()
+            .any(|failure| failure.meaning == Meaning::Denied)
+        {
+            denied_rounds += 1;
+        }
+        if let Some(failure) = failures.last() {
+            last_failure = failure.to_string();
         }
         sink.progress(Progress::Waiting(
             "EC2 deletes the volumes and snapshots of the trial",
         ));
         sleep(PAUSE).await;
+        if denied_rounds == ENOUGH {
+            break;
+        }
     }
-    let left = if left.is_empty() {
-        "What is left is not known".to_owned()
-    } else {
-        format!("Left: {}", left.join(", "))
-    };
-    Err(format!("{left}. {why}"))
+    Err(format!("{}. {last_failure}", what_is_left(&remains)))
+}
+
+/// Tries to delete each of these. Returns the failures.
+async fn delete(ec2: &Ec2, remains: &Remains) -> Vec<Failure> {
+    let permit = ec2.permit().await;
+    let mut failures = Vec::new();
+    for snapshot in &remains.snapshots {
+        if let Err(failure) = ec2.delete_snapshot(snapshot, &permit).await {
+            failures.push(failure);
+        }
+    }
+    for volume in &remains.volumes {
+        if let Err(failure) = ec2.delete_volume(volume, &permit).await {
+            failures.push(failure);
+        }
+    }
+    failures
+}
+
+/// The sentence that names what the last listing showed.
+fn what_is_left(remains: &Remains) -> String {
+    if remains.is_empty() {
+        return "What is left is not known".to_owned();
+    }
+    let snapshots = remains.snapshots.iter().map(ToString::to_string);
+    let volumes = remains.volumes.iter().map(ToString::to_string);
+    let ids: Vec<String> = snapshots.chain(volumes).collect();
+    format!("Left: {}", ids.join(", "))
 }

@@ -1,8 +1,10 @@
 //! A trial: the whole chain in a real account, with a cluster of its own.
 
 mod account;
+mod account_steps;
 mod chain;
 mod clean_up;
+mod step_result;
 mod steps;
 mod volume;
 
@@ -12,15 +14,18 @@ use etcd_backup_core::text;
 use serde::Serialize;
 
 use self::account::Account;
-pub(crate) use self::chain::State;
-use self::chain::{CLEAN_UP, Chain, Step, unless_stopped};
-use self::clean_up::clean_up;
+use self::chain::{CLEAN_UP, Chain, unless_stopped};
+pub(crate) use self::chain::{State, Step};
+use self::clean_up::{Listing, clean_up};
 use crate::aws::clients::SdkConfig;
 use crate::aws::ec2::Ec2;
 use crate::aws::failure::Meaning;
 use crate::aws::functions::Functions;
 use crate::aws::time;
 use crate::operations::{Run, Stopped};
+
+/// The most calls to EC2 that run at once.
+const CONCURRENCY: usize = 4;
 
 /// What a trial also does. All of it needs the stack.
 #[derive(Debug, Clone, Copy)]
@@ -70,13 +75,15 @@ impl Report {
 /// Deletes what all trials have left. Returns the number of volumes and snapshots.
 pub(crate) async fn clean_up_all(sdk: &SdkConfig, run: Run<'_>) -> Result<usize, Stopped> {
     let ec2 = connected(sdk).await?;
-    let cleaned = unless_stopped(clean_up(&ec2, Belongings::default(), false, run.sink)).await;
+    let cleaning = clean_up(&ec2, Belongings::default(), Listing::MayLag, run.sink);
+    let cleaned = unless_stopped(cleaning).await;
     let cleaned = cleaned.unwrap_or_else(|| Err("you stopped it".to_owned()));
     cleaned.map_err(|why| Stopped::outside(text!["{why}. To delete the rest, ", Remedy::again()]))
 }
 
+/// A client of EC2. This also sets the program's clock to that of AWS.
 async fn connected(sdk: &SdkConfig) -> Result<Ec2, Stopped> {
-    let ec2 = Ec2::new(sdk, 4);
+    let ec2 = Ec2::new(sdk, CONCURRENCY);
     match ec2.ask_the_time().await {
         Ok(now) => time::set(now),
         // The first step is denied too, and reports it.
@@ -94,23 +101,10 @@ impl<'a> Trial<'a> {
         extras: Extras,
         run: Run<'a>,
     ) -> Result<Self, Stopped> {
-        let (ec2, functions) = (connected(sdk).await?, Functions::new(sdk));
-        let deployed = functions.settings(&format!("{prefix}-backup")).await;
-        let clusters = deployed
-            .iter()
-            .flatten()
-            .find_map(|settings| settings.get("CLUSTERS").cloned());
-        let own = "with your own permissions, since";
-        let (is_deployed, how) = match (&deployed, clusters) {
-            (Ok(Some(_)), Some(clusters)) if clusters != "*" => (
-                false,
-                format!("{own} {prefix} is limited to the clusters {clusters}"),
-            ),
-            (Ok(Some(_)), _) => (true, format!("by the functions of {prefix}")),
-            (Ok(None), _) => (false, format!("{own} there is no function {prefix}-backup")),
-            (Err(why), _) => (false, format!("{own} the stack cannot be asked: {why}")),
-        };
-        if (extras.export || extras.mail || extras.needs_stack) && !is_deployed {
+        let ec2 = connected(sdk).await?;
+        let functions = Functions::new(sdk);
+        let Worker { is_stack, how } = choose_worker(&functions, prefix).await;
+        if (extras.export || extras.mail || extras.needs_stack) && !is_stack {
             let why = format!(
                 "--invoke, --with-export and --with-mail need the stack. This trial would work \
                  {how}"
@@ -120,28 +114,17 @@ impl<'a> Trial<'a> {
         if extras.export {
             let export = functions.settings(&format!("{prefix}-export")).await;
             let export = export.map_err(|why| Stopped::outside(why.to_string()))?;
-            export.ok_or_else(|| {
-                Stopped::invalid(format!("--with-export: {prefix} has no `Store`"))
-            })?;
+            if export.is_none() {
+                let why = format!("--with-export: {prefix} has no `Store`");
+                return Err(Stopped::invalid(why));
+            }
         }
-        let required = async |function: &str, name: &str| {
-            let deployed = functions
-                .settings(&format!("{prefix}-{function}"))
-                .await
-                .ok()
-                .flatten();
-            std::env::var(name)
-                .ok()
-                .or_else(|| deployed?.remove(name))
-                .unwrap_or_default()
-        };
-        let (snapshot_tags, volume_tags) = (
-            required("backup", "SNAPSHOT_TAGS").await,
-            required("restore", "VOLUME_TAGS").await,
-        );
+        let snapshot_tags = setting(&functions, &format!("{prefix}-backup"), "SNAPSHOT_TAGS").await;
+        let volume_tags = setting(&functions, &format!("{prefix}-restore"), "VOLUME_TAGS").await;
+        let stack = if is_stack { Some(prefix) } else { None };
         let account = Account {
             sdk,
-            stack: is_deployed.then_some(prefix),
+            stack,
             ec2,
             snapshot_tags,
             volume_tags,
@@ -168,18 +151,60 @@ impl<'a> Trial<'a> {
             worked = Box::pin(chain.run(self.extras.export)).await.is_ok();
             worked &= Box::pin(chain.end(worked, self.extras.mail)).await.is_ok();
         }
-        let (outcome, steps) = (
-            if worked {
-                Outcome::Succeeded
-            } else {
-                Outcome::Failed
-            },
-            chain.steps,
-        );
+        let outcome = if worked {
+            Outcome::Succeeded
+        } else {
+            Outcome::Failed
+        };
+        let steps = chain.steps;
         Ok(Report {
             outcome,
             steps,
             cluster: self.cluster,
         })
+    }
+}
+
+/// Who does the work of a trial.
+struct Worker {
+    /// Whether the stack's functions do it. Otherwise this process does.
+    is_stack: bool,
+    /// The same in words, with the reason.
+    how: String,
+}
+
+/// The stack does the work if it is deployed, and looks after all clusters.
+async fn choose_worker(functions: &Functions, prefix: &str) -> Worker {
+    let why_not = match functions.settings(&format!("{prefix}-backup")).await {
+        Ok(Some(settings)) => match settings.get("CLUSTERS") {
+            Some(clusters) if clusters != "*" => {
+                format!("{prefix} is limited to the clusters {clusters}")
+            }
+            _ => {
+                return Worker {
+                    is_stack: true,
+                    how: format!("by the functions of {prefix}"),
+                };
+            }
+        },
+        Ok(None) => format!("there is no function {prefix}-backup"),
+        Err(why) => format!("the stack cannot be asked: {why}"),
+    };
+    Worker {
+        is_stack: false,
+        how: format!("with your own permissions, since {why_not}"),
+    }
+}
+
+/// A setting from the environment, or else from the deployed function. It is empty if neither has
+/// it.
+async fn setting(functions: &Functions, function: &str, name: &str) -> String {
+    let deployed = functions.settings(function).await;
+    if let Ok(value) = std::env::var(name) {
+        return value;
+    }
+    match deployed {
+        Ok(Some(mut settings)) => settings.remove(name).unwrap_or_default(),
+        Ok(None) | Err(_) => String::new(),
     }
 }

@@ -18,10 +18,12 @@ const BLOCK: usize = 512 << 10;
 /// Its blocks that are not empty, by their index.
 pub(super) fn blocks() -> io::Result<BTreeMap<i32, Bytes>> {
     let mut image = StreamingDecoder::new(IMAGE).map_err(io::Error::other)?;
-    let (mut blocks, mut block, empty) = (BTreeMap::new(), vec![0; BLOCK], vec![0; BLOCK]);
-    for index in
-        0..i32::try_from(GIB << 30).unwrap_or(i32::MAX) / i32::try_from(BLOCK).unwrap_or(i32::MAX)
-    {
+    let volume_bytes = i32::try_from(GIB << 30).unwrap_or(i32::MAX);
+    let block_bytes = i32::try_from(BLOCK).unwrap_or(i32::MAX);
+    let empty = vec![0; BLOCK];
+    let mut block = vec![0; BLOCK];
+    let mut blocks = BTreeMap::new();
+    for index in 0..volume_bytes / block_bytes {
         image.read_exact(&mut block)?;
         if block != empty {
             blocks.insert(index, Bytes::copy_from_slice(&block));
