@@ -286,7 +286,8 @@ mod tests {
                 "3.6.16",
                 Some("a backup of etcd 3.6, with the tool `etcdutl`"),
             ), // an old containerd
-            ("3.6.12", "3.7.3", Some("v3.0.20260512")), // an upgrade that has not reached all masters
+            // An upgrade that has not reached all masters.
+            ("3.6.12", "3.7.3", Some("v3.0.20260512")),
             ("3.7.1", "3.7.1", None),
             // kubernetes/kops#18525: with an image in the spec, this is the only etcd.
             ("3.7.1", "3.7.3", Some("with exactly this etcd")),

@@ -145,6 +145,10 @@ fn a_failed_snapshot_is_told_once_however_many_messages_tell_of_it() {
     );
 }
 
+/// The values of `is_retry`.
+const FIRST_TRY: bool = false;
+const RETRY: bool = true;
+
 /// Two points with one member each. Returns the messages that come again and the number of
 /// unreadable snapshots, if reading the newer point has this result. `again` says whether it was
 /// tried before.
@@ -179,23 +183,23 @@ fn what_could_not_be_read_comes_again_alone_and_once() {
     let the_newer = || vec!["1".to_owned()];
     let failed = ExaminationOutcome::Failed("InternalServerException".to_owned());
     assert_eq!(
-        unread(&Findings::sound("a", 7).told(), false),
+        unread(&Findings::sound("a", 7).told(), FIRST_TRY),
         (Vec::new(), 0)
     );
     assert_eq!(
-        unread(&Findings::unreadable().told(), false),
+        unread(&Findings::unreadable().told(), FIRST_TRY),
         (Vec::new(), 0),
         "a verdict is an end"
     );
-    assert_eq!(unread(&failed, false), (the_newer(), 1));
+    assert_eq!(unread(&failed, FIRST_TRY), (the_newer(), 1));
     assert_eq!(
-        unread(&failed, true),
+        unread(&failed, RETRY),
         (Vec::new(), 1),
         "then it is the sweep's"
     );
     let refused = ExaminationOutcome::Refused("AccessDenied".to_owned());
     assert_eq!(
-        unread(&refused, false),
+        unread(&refused, FIRST_TRY),
         (Vec::new(), 1),
         "coming again cannot help"
     );

@@ -9,6 +9,12 @@ use crate::model::snapshot::Snapshot;
 
 const AT: &str = "2026-11-23T02:01:07Z";
 
+/// The value of `deep` for a quick look.
+const QUICK: bool = false;
+/// The values of `is_retry`.
+const FIRST_TRY: bool = false;
+const RETRY: bool = true;
+
 fn examination(earlier_verdict: Option<Verdict>, deep: bool) -> Examination {
     let mut plan = examined(
         &Request::Snapshot {
@@ -32,14 +38,14 @@ fn written(earlier_verdict: Option<Verdict>, deep: bool, findings: &Findings) ->
 #[test]
 fn the_verdict_is_written_with_what_goes_with_it() {
     let sound = || Findings::sound("a", 119_172);
-    let ok = written(None, false, &sound());
+    let ok = written(None, QUICK, &sound());
     let voters = Voters::of(sound().voters.into_iter().flatten().map(|id| id.0));
     let position = format!(
         "revision=119172 index=119572 term=3 last=3.119597 commit=119597 cluster=cdf8181e32774e16 \
          member=8e9e05c52164694d voters={voters}"
     );
     assert_eq!(ok, Some(format!("ok at={AT} {position}")));
-    let written_of = |findings: &Findings| written(None, false, findings);
+    let written_of = |findings: &Findings| written(None, QUICK, findings);
     let degraded = written_of(&sound().but(Verdict::Degraded, "one meta"));
     assert_eq!(
         degraded,
@@ -70,7 +76,7 @@ fn the_verdict_is_written_with_what_goes_with_it() {
         verdict: Verdict::Ok,
         ..Findings::unreadable()
     };
-    assert_eq!(written(None, false, &bare), Some(format!("ok at={AT}")));
+    assert_eq!(written(None, QUICK, &bare), Some(format!("ok at={AT}")));
 }
 
 #[test]
@@ -97,7 +103,7 @@ fn only_a_deep_look_takes_back_that_it_is_corrupt() {
         for earlier_verdict in [None, Some(Verdict::Ok), Some(Verdict::Degraded)] {
             assert!(
                 written(earlier_verdict, deep, &findings).is_some(),
-                "{was:?} {deep} {found}"
+                "{earlier_verdict:?} {deep} {found}"
             );
         }
     }
@@ -106,7 +112,7 @@ fn only_a_deep_look_takes_back_that_it_is_corrupt() {
 /// A run begins to examine a's snapshot, which has no verdict. When the run is about to write its
 /// own verdict, it sees this tag.
 fn seen_again(bears: &str) -> Result<Examination, String> {
-    let mut examination = examination(None, false);
+    let mut examination = examination(None, QUICK);
     let now = snapshots()
         .into_iter()
         .map(|one| one.tagged(tags::VERIFIED, bears))
@@ -146,7 +152,7 @@ fn what_was_found_corrupt_meanwhile_stays_so() {
 
 #[test]
 fn what_is_not_seen_again_must_not_be_written_over() {
-    let mut examination = examination(Some(Verdict::Ok), false);
+    let mut examination = examination(Some(Verdict::Ok), QUICK);
     let others = || {
         snapshots()
             .into_iter()
@@ -177,13 +183,13 @@ fn what_is_not_seen_again_must_not_be_written_over() {
 fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
     let of = |earlier_verdict, is_retry| Examination {
         is_retry,
-        ..examination(earlier_verdict, false)
+        ..examination(earlier_verdict, QUICK)
     };
     assert_eq!(
-        of(None, false).beforehand(now()),
+        of(None, FIRST_TRY).beforehand(now()),
         Some(format!("begun at={AT}"))
     );
-    let died = of(None, true).beforehand(now()).expect("a verdict");
+    let died = of(None, RETRY).beforehand(now()).expect("a verdict");
     assert!(
         died.starts_with(&format!(
             "unsupported at={AT} reason=the function ran out of memory or time twice"
@@ -215,7 +221,7 @@ fn what_stands_there_meanwhile_says_how_often_it_was_tried() {
         assert_eq!(
             afterwards,
             taken_back.then(|| format!("begun at={AT}")),
-            "{was:?} {again}"
+            "{earlier_verdict:?} {is_retry}"
         );
     }
 }
