@@ -25,7 +25,7 @@ use crate::aws::time;
 use crate::operations::{Run, Stopped};
 
 /// The most calls to EC2 that run at once.
-const CONCURRENCY: usize = 4;
+const CONCURRENCY: u32 = 4;
 
 /// What a trial also does. All of it needs the stack.
 #[derive(Debug, Clone, Copy)]
