@@ -2,21 +2,32 @@
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 
 use crate::contract::error::Refusal;
-use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
+use crate::contract::warning::Warning;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::restoration::blueprint::{Blueprint, blueprints};
+use crate::model::inventory::former;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use crate::model::kops::generation::Generation;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::restoration::blueprint::{Blueprint, Purpose, VolumeTemplate};
+use crate::model::restoration::changed_members::ChangedMembers;
 use crate::model::restoration::encryption::DefaultEncryption;
+use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberPlans};
+use crate::model::restoration::old_volumes::OldVolumes;
 use crate::model::restoration::overrides::Overrides;
+use crate::model::restoration::point::{RecoveryPoints, decided_or_best};
+use crate::model::restoration::size::enlargement_if_full;
+use crate::model::restoration::source::Sources;
+use crate::model::restoration::stages::Stages;
+use crate::model::restoration::{membership, obstacles, warnings};
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::parking::{self, TagChange, placeholder};
 use crate::model::settings::RestoreSettings;
-use crate::model::snapshot::Snapshot;
-use crate::restore::{self, Allow, Apply, Pins, RestoreRequest, WhichPoint, WhichSnapshots};
+use crate::model::snapshot::{OurSnapshot, Snapshot};
 
 /// One etcd cluster that a recovery restores, and what EC2 lists around it.
 pub(super) struct Restoration<'a> {
@@ -54,107 +65,236 @@ pub(super) struct RestoredMember {
 }
 
 impl Restoration<'_> {
-    /// Checks a recovery that has not begun. The point is complete, each of its snapshots was read
-    /// and has an etcd, and the order of its members is known.
+    /// Checks a recovery that has not begun. The point [counts](RecoveryPoint::counts), each of its
+    /// snapshots was read, has an etcd and is not archived, and the order of its members is known.
     pub(super) fn check(&self, now: Timestamp) -> Result<Checked, Refusal> {
-        // No volume can be of this restore yet, whatever its age says.
-        let later = self
-            .volumes
-            .iter()
-            .map(|volume| volume.created)
-            .fold(now, Timestamp::max);
-        let id = RestoreId::new(
-            later
-                .checked_add(SignedDuration::from_secs(1))
-                .unwrap_or(later),
-            0,
-        );
-        let plan = restore::plan(&self.observed(), &self.request(&id), self.settings, now)?;
-        let is_told = |warning: &&Warning| {
-            !matches!(
-                warning.kind,
-                WarningType::RefusalOverridden
-                    | WarningType::VolumeReplaced
-                    | WarningType::DataReplaced
-                    | WarningType::WritesLost
-                    | WarningType::SnapshotNotOk
-            )
+        let points = RecoveryPoints::new(self.etcd_cluster, self.snapshots);
+        let point = points.at(self.slot)?;
+        let chosen: Vec<&OurSnapshot> = point.chosen().into_values().collect();
+        let mut sources = points.sources(point, &chosen);
+
+        let mut warnings = self.points_to_migrate();
+        warnings.extend(sources.align_member_lists());
+        let mut overrides = Overrides::default();
+        if let Some(enlargement) = enlargement_if_full(&sources, self.volumes) {
+            overrides.size = Some(enlargement.size_gib);
+            warnings.push(enlargement.warning);
+        }
+
+        let stages = stages_of_point(point, &sources);
+        let template = self.template(&stages, &overrides, now);
+        let mut refusals = Vec::new();
+        let plans = MemberPlans {
+            restored: self.plan_restored_members(&sources, &template, &mut refusals)?,
+            emptied: self.plan_unknown_members(&sources, now, &mut refusals),
         };
-        let member = |one: &restore::MemberPlan| RestoredMember {
-            member: one.lineage.member.clone(),
-            snapshot: one.new.snapshot.clone(),
-            stage: one.stage,
-            old: one.old.clone(),
-        };
+        refusals.extend(membership::rollback_refusal(self.volumes, &sources));
+        refusals.extend(membership::left_live(self.volumes, &sources));
+        warnings.extend(self.cut_over_warnings(&plans, &sources, &overrides, now));
+
         Ok(Checked {
-            members: plan.members.iter().map(member).collect(),
-            size: plan.apply.size,
-            warnings: plan.warnings.iter().filter(is_told).cloned().collect(),
-            retirement: plan
-                .would_retire(self.volumes, now)
-                .into_iter()
-                .next()
-                .map(|(_, change)| change),
-            refusals: plan.refusals,
+            members: plans
+                .restored
+                .iter()
+                .map(RestoredMember::from_plan)
+                .collect(),
+            size: overrides.size,
+            refusals,
+            warnings,
+            retirement: plans
+                .still_to_retire()
+                .find_map(|old| self.retirement_to_ask(old, now)),
         })
     }
 
-    /// The new volumes of a recovery that has chosen these members, whatever has become of it since.
-    /// A member whose snapshot is gone gets none, or one from another snapshot of the point.
+    /// The new volumes of a recovery that has chosen these members, whatever has become of it
+    /// since. A member whose snapshot is gone gets none, or one from another snapshot of the point.
     pub(super) fn blueprints(
         &self,
         members: &[RestoredMember],
         overrides: &Overrides,
     ) -> Result<Vec<Blueprint>, Refusal> {
-        let mut stages: BTreeMap<usize, Vec<Member>> = BTreeMap::new();
-        let mut pins = Pins::default();
-        for one in members {
-            stages
-                .entry(one.stage)
-                .or_default()
-                .push(one.member.clone());
-            pins.snapshots
-                .insert(one.member.clone(), one.snapshot.clone());
+        let points = RecoveryPoints::new(self.etcd_cluster, self.snapshots);
+        let point = points.at(self.slot)?;
+        let mut chosen = Vec::new();
+        for (name, best) in point.chosen() {
+            let recorded = members.iter().find(|member| member.member == *name);
+            chosen.push(decided_or_best(
+                point,
+                recorded.map(|member| &member.snapshot),
+                best,
+            ));
         }
-        let mut request = self.request(self.id);
-        request.apply = Some(Apply {
-            stages: Vec::new(),
-            stage: 1,
-            pins,
-        });
-        request.overrides = overrides.clone();
-        blueprints(
-            &self.observed(),
-            &request,
-            stages.into_values().collect(),
-            self.settings,
-        )
+        let mut sources = points.sources(point, &chosen);
+        // `check` has shown the warnings about this.
+        sources.align_member_lists();
+
+        let stages = recorded_stages(members);
+        let template = self.template(&stages, overrides, self.id.planned());
+        sources
+            .members
+            .iter()
+            .map(|source| template.blueprint(source))
+            .collect()
     }
 
-    fn observed(&self) -> restore::Observed {
-        restore::Observed {
-            volumes: self.volumes.to_vec(),
-            snapshots: self.snapshots.to_vec(),
-            encryption: self.encryption.cloned(),
-            ..restore::Observed::default()
+    fn template<'t>(
+        &'t self,
+        stages: &'t Stages,
+        overrides: &'t Overrides,
+        now: Timestamp,
+    ) -> VolumeTemplate<'t> {
+        VolumeTemplate {
+            id: self.id,
+            etcd_cluster: self.etcd_cluster,
+            purpose: Purpose::CutOver,
+            stages,
+            overrides,
+            settings: self.settings,
+            default_encryption: self.encryption,
+            generation: Generation::known(self.volumes, self.snapshots, &self.etcd_cluster.cluster),
+            now,
         }
     }
 
-    fn request(&self, id: &RestoreId) -> RestoreRequest {
-        RestoreRequest {
-            id: id.clone(),
-            which: WhichSnapshots::Point {
-                etcd_cluster: self.etcd_cluster.clone(),
-                point: WhichPoint::Slot(self.slot),
-                members: None,
-            },
-            zone: None,
-            replace: true,
-            cut_over: true,
-            empty_others: false,
-            apply: None,
-            allowed: [Allow::Attached].into(),
-            overrides: Overrides::default(),
+    /// The warning that the etcd cluster has recovery points of version 0.1, which do not count
+    /// yet.
+    fn points_to_migrate(&self) -> Vec<Warning> {
+        let sorted: OwnAndDoubtful = self.snapshots.iter().collect();
+        former::waiting(&sorted.doubtful, |etcd_cluster| {
+            etcd_cluster == self.etcd_cluster
+        })
+    }
+
+    /// Plans the members of the point, and adds what is in their way to `refusals`.
+    fn plan_restored_members(
+        &self,
+        sources: &Sources<'_>,
+        template: &VolumeTemplate<'_>,
+        refusals: &mut Vec<Refusal>,
+    ) -> Result<Vec<MemberPlan>, Refusal> {
+        let mut plans = Vec::new();
+        for source in &sources.members {
+            let blueprint = template.blueprint(source)?;
+            let old = OldVolumes::at_the_start(self.volumes, self.id, &blueprint.lineage);
+            refusals.extend(self.cannot_be_taken_over(&blueprint.lineage, &old));
+            for volume in &old.to_retire {
+                refusals.extend(obstacles::cannot_be_retired(
+                    volume,
+                    self.id,
+                    None,
+                    template.now,
+                ));
+            }
+            refusals.extend(obstacles::too_many_tags(&blueprint, template));
+            plans.push(MemberPlan::new(
+                blueprint,
+                &old,
+                source,
+                sources,
+                self.volumes,
+            ));
+        }
+        Ok(plans)
+    }
+
+    /// Plans the members that the restored etcd does not know, which only lose their volumes. Adds
+    /// what is in their way to `refusals`.
+    fn plan_unknown_members(
+        &self,
+        sources: &Sources<'_>,
+        now: Timestamp,
+        refusals: &mut Vec<Refusal>,
+    ) -> Vec<EmptiedPlan> {
+        let mut plans = Vec::new();
+        for member in membership::unknown_members(self.volumes, self.id, sources) {
+            let lineage = sources.lineage(&member);
+            let old = OldVolumes::at_the_start(self.volumes, self.id, &lineage);
+            refusals.extend(self.cannot_be_taken_over(&lineage, &old));
+            for volume in &old.to_retire {
+                refusals.extend(obstacles::cannot_be_emptied(volume, self.id, None, now));
+            }
+            plans.push(EmptiedPlan::new(lineage, &old, sources));
+        }
+        plans
+    }
+
+    /// Why the recovery may not touch this member: a restore is at work on it, or the role may not
+    /// change one of its volumes.
+    fn cannot_be_taken_over(&self, lineage: &Lineage, old: &OldVolumes<'_>) -> Vec<Refusal> {
+        let mut refusals =
+            obstacles::other_restores(lineage, self.id, self.volumes, self.snapshots);
+        for volume in &old.to_retire {
+            refusals.extend(obstacles::lacks_cluster_tag(volume, lineage));
+        }
+        refusals
+    }
+
+    /// What the operator should know before the members get the new volumes.
+    fn cut_over_warnings(
+        &self,
+        plans: &MemberPlans,
+        sources: &Sources<'_>,
+        overrides: &Overrides,
+        now: Timestamp,
+    ) -> Vec<Warning> {
+        let MemberPlans { restored, emptied } = plans;
+        let mut all = warnings::labels_left_out(restored);
+        if let Some(changed) = ChangedMembers::find(self.volumes, self.id, sources) {
+            all.push(changed.warning());
+        }
+        all.extend(warnings::changed_encryption(restored, sources, overrides));
+        all.extend(warnings::differences_from_the_backup(sources, overrides));
+        all.extend(warnings::changes_since_the_backup(
+            self.etcd_cluster,
+            restored,
+            self.volumes,
+            overrides,
+        ));
+        let forecast = warnings::forecast(self.volumes, restored, emptied, now);
+        all.extend(warnings::not_accepted(self.etcd_cluster, &forecast));
+        all
+    }
+
+    /// See [`Checked::retirement`]. An undo writes the removed tags again, so these are among the
+    /// written ones.
+    fn retirement_to_ask(&self, old: &VolumeId, now: Timestamp) -> Option<TagChange> {
+        let volume = self.volumes.iter().find(|volume| volume.id == *old)?;
+        let mut change =
+            parking::retire(volume, Some(self.id), placeholder().as_ref(), now).ok()?;
+        change.write.extend(change.take.clone());
+        Some(change)
+    }
+}
+
+impl RestoredMember {
+    fn from_plan(plan: &MemberPlan) -> Self {
+        Self {
+            member: plan.lineage.member.clone(),
+            snapshot: plan.new.snapshot.clone(),
+            stage: plan.stage,
+            old: plan.old.clone(),
         }
     }
+}
+
+/// The stages in which the point's members can start. A recovery only takes a point for which they
+/// are known.
+fn stages_of_point(point: &RecoveryPoint, sources: &Sources<'_>) -> Stages {
+    match point.set().order() {
+        Some(order) => Stages(order.stages.clone()),
+        None => Stages::all_at_once(sources),
+    }
+}
+
+/// The stages that a recovery has decided for these members.
+fn recorded_stages(members: &[RestoredMember]) -> Stages {
+    let mut by_stage: BTreeMap<usize, Vec<Member>> = BTreeMap::new();
+    for member in members {
+        by_stage
+            .entry(member.stage)
+            .or_default()
+            .push(member.member.clone());
+    }
+    Stages(by_stage.into_values().collect())
 }

@@ -1,24 +1,42 @@
 //! A member's new volume, from the create call to the tags with which the member finds it.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
-use super::new_volume::{NewVolume, PRIVATE, full_tags};
+use super::encryption::DefaultEncryption;
+use super::new_volume::{NewVolume, PRIVATE};
+use super::overrides::Overrides;
+use super::source::Source;
+use super::stages::Stages;
+use super::volume_settings::settings;
+use crate::contract::advice::about;
 use crate::contract::error::Refusal;
-use crate::model::ec2::ids::{Lineage, Member};
+use crate::field;
+use crate::model::ec2::ids::{EtcdClusterId, Lineage};
+use crate::model::ec2::required_tags::labels_beside;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::Generation;
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::restore_marks::parking::{TagChange, TagsError, could_be_retired, fits};
 use crate::model::settings::RestoreSettings;
-use crate::restore::observed::Observed;
-use crate::restore::plan::stages::{Mark, Stages};
-use crate::restore::request::accepted::RestoreRequest;
-use crate::restore::selection::snapshots::sources;
-use crate::restore::selection::source::Source;
+
+/// What new volumes are for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Purpose {
+    /// The members get them.
+    CutOver,
+    /// Somebody wants to look at their files. No member gets them.
+    Inspection,
+}
 
 /// A member's new volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Blueprint {
+    pub lineage: Lineage,
+    /// The stage in which the member gets it, from 1.
+    pub stage: usize,
     /// The volume to make.
     pub new: NewVolume,
     /// Its tags when the member has it.
@@ -27,78 +45,193 @@ pub(crate) struct Blueprint {
     pub left_out: Vec<String>,
 }
 
-/// What all volumes of a restore are drawn from.
-pub(crate) struct Drawing<'a> {
-    pub observed: &'a Observed,
-    pub request: &'a RestoreRequest,
-    pub settings: &'a RestoreSettings,
+/// What all new volumes of one restore have in common.
+pub(crate) struct VolumeTemplate<'a> {
+    pub id: &'a RestoreId,
+    pub etcd_cluster: &'a EtcdClusterId,
+    pub purpose: Purpose,
     pub stages: &'a Stages,
+    pub overrides: &'a Overrides,
+    pub settings: &'a RestoreSettings,
+    /// `None` if it could not be read.
+    pub default_encryption: Option<&'a DefaultEncryption>,
+    /// The versions of kops whose tags the volumes get.
     pub generation: Generation,
     pub now: Timestamp,
 }
 
-impl Drawing<'_> {
-    pub(crate) fn of(&self, source: &Source<'_>, lineage: &Lineage) -> Result<Blueprint, Refusal> {
-        let (etcd_cluster, mark) = (
-            &lineage.etcd_cluster,
-            Mark::new(self.stages, &lineage.member),
-        );
-        let (asked, default) = (
-            (self.request, self.settings),
-            self.observed.encryption.as_ref(),
-        );
-        let mut new =
-            NewVolume::of(source, etcd_cluster, asked, mark, default).map_err(Refusal::invalid)?;
-        let mut full = full_tags(source, etcd_cluster);
-        full.extend(self.generation.tags(etcd_cluster));
-        let left_out = new.leave_out_labels(&mut full, self.request.cut_over, self.now);
-        Ok(Blueprint {
+impl VolumeTemplate<'_> {
+    /// The new volume of one member. It is an error if the member's name or the overrides are not
+    /// accepted.
+    pub(crate) fn blueprint(&self, source: &Source<'_>) -> Result<Blueprint, Refusal> {
+        let lineage = Lineage {
+            etcd_cluster: self.etcd_cluster.clone(),
+            member: source.member().clone(),
+        };
+        let mut full = member_tags(source, self.etcd_cluster);
+        let new = self.new_volume(source, &lineage, &full)?;
+        full.extend(self.generation.tags(self.etcd_cluster));
+        let mut blueprint = Blueprint {
+            stage: self.stages.stage_of(&lineage.member),
+            lineage,
             new,
             full,
-            left_out,
+            left_out: Vec::new(),
+        };
+        if let Some(excess) = self.excess_tags(&blueprint) {
+            blueprint.leave_out_labels(excess);
+        }
+        Ok(blueprint)
+    }
+
+    /// How many tags the volume would have too many at some step, if any. The steps of an undo
+    /// count too: an apply that cannot be undone must not start.
+    pub(crate) fn excess_tags(&self, blueprint: &Blueprint) -> Option<usize> {
+        let mut all = blueprint.new.all_tags();
+        let at_worst = match self.purpose {
+            Purpose::Inspection => fits(all.keys()),
+            Purpose::CutOver => {
+                all.extend(blueprint.full.clone());
+                all.insert(tags::RESTORED_VOLUMES.to_owned(), String::new());
+                // An error is greater than `Ok`, and so is one about more tags.
+                fits(all.keys()).max(could_be_retired(&all, self.now))
+            }
+        };
+        match at_worst {
+            Err(TagsError::TooManyTags(excess)) => Some(excess),
+            Ok(()) | Err(TagsError::Unreadable) => None,
+        }
+    }
+
+    /// The create call. It takes its labels from the tags that the member's volume will have.
+    fn new_volume(
+        &self,
+        source: &Source<'_>,
+        lineage: &Lineage,
+        member_tags: &Tags,
+    ) -> Result<NewVolume, Refusal> {
+        let tags = self.creation_tags(lineage)?;
+        let settings = settings(
+            source.recorded.as_ref(),
+            source.snapshot,
+            self.overrides,
+            self.default_encryption,
+        )
+        .map_err(Refusal::invalid)?;
+        let labels = if self.settings.copy_labels {
+            tags::those(member_tags, |key| !tags::is_kops(key))
+        } else {
+            Tags::new()
+        };
+        let required = &self.settings.required_tags;
+        Ok(NewVolume {
+            snapshot: source.snapshot.id.clone(),
+            zone: source.zone.clone(),
+            settings,
+            kms_key: self.overrides.kms_key.clone(),
+            client_token: self
+                .id
+                .client_token(&self.etcd_cluster.name, &lineage.member),
+            tags,
+            labels: labels_beside(required, labels),
+            required: required.clone(),
         })
+    }
+
+    /// See [`NewVolume::tags`].
+    fn creation_tags(&self, lineage: &Lineage) -> Result<Tags, Refusal> {
+        let name = volume_name(lineage)?;
+        let mut creation_tags = self.private_tags(lineage);
+        match self.purpose {
+            Purpose::CutOver => {
+                let cluster = self.etcd_cluster.cluster.to_string();
+                creation_tags.insert(tags::NAME.to_owned(), name);
+                creation_tags.insert(tags::CLUSTER.to_owned(), cluster);
+            }
+            Purpose::Inspection => {
+                let name = format!("inspection of {name}");
+                let shortened = name.chars().take(tags::MOST_VALUE).collect();
+                creation_tags.insert(tags::NAME.to_owned(), shortened);
+            }
+        }
+        Ok(creation_tags)
+    }
+
+    /// The tags that mark a volume as one that this restore is making for the member.
+    fn private_tags(&self, lineage: &Lineage) -> Tags {
+        let whose = format!("{}/{}", lineage.etcd_cluster.name, lineage.member);
+        let mut private = Tags::from([
+            (tags::RESTORE.to_owned(), self.id.to_string()),
+            (tags::LINEAGE.to_owned(), whose),
+        ]);
+        if let Some(stage) = self.stages.tag_value(&lineage.member) {
+            private.insert(tags::STAGE.to_owned(), stage);
+        }
+        private
     }
 }
 
-/// The volumes of a restore whose stages are decided, whatever has become of it since.
-pub(crate) fn blueprints(
-    observed: &Observed,
-    request: &RestoreRequest,
-    stages: Vec<Vec<Member>>,
-    settings: &RestoreSettings,
-) -> Result<Vec<Blueprint>, Refusal> {
-    let sources = sources(request, &observed.snapshots, settings)?;
-    let generation = Generation::known(
-        &observed.volumes,
-        &observed.snapshots,
-        &sources.etcd_cluster.cluster,
-    );
-    let drawing = Drawing {
-        observed,
-        request,
-        settings,
-        stages: &Stages(stages),
-        generation,
-        now: request.id.planned(),
-    };
-    let one = |source: &Source<'_>| {
-        let lineage = Lineage {
-            etcd_cluster: sources.etcd_cluster.clone(),
-            member: source.membership.member.clone(),
-        };
-        drawing.of(source, &lineage)
-    };
-    sources.members.iter().map(one).collect()
+/// The `Name` by which kops finds the member's volume. It is an error if no tag can hold it.
+fn volume_name(lineage: &Lineage) -> Result<String, Refusal> {
+    let name = lineage.etcd_cluster.volume_name(lineage.member.as_str());
+    if name.chars().count() > tags::MOST_VALUE {
+        let why = format!(
+            "this name is too long for kops. The `Name` of its volume would be longer than {}: \
+             {name}",
+            tags::MOST_VALUE
+        );
+        return Err(Refusal::invalid(about(field!(restore.member), why)));
+    }
+    Ok(name)
+}
+
+/// The tags that every version of kops gives to the member's volume, and the other tags of the old
+/// one. The remaining tags depend on the [`Generation`].
+fn member_tags(source: &Source<'_>, etcd_cluster: &EtcdClusterId) -> Tags {
+    let mut member_tags = source.volume_tags();
+    member_tags.retain(|key, _| is_inherited(key));
+    let name = etcd_cluster.volume_name(source.member().as_str());
+    member_tags.extend([
+        (tags::NAME.to_owned(), name),
+        (tags::CLUSTER.to_owned(), etcd_cluster.cluster.to_string()),
+        (etcd_cluster.etcd_key(), source.etcd_value.clone()),
+        (tags::ROLE_MASTER.to_owned(), tags::ROLE.to_owned()),
+    ]);
+    member_tags
+}
+
+/// Whether the new volume gets this tag of the old one.
+fn is_inherited(key: &str) -> bool {
+    let is_of_aws_or_ours = key.starts_with(tags::AWS_PREFIX) || key.starts_with(tags::OURS_PREFIX);
+    // With another cluster's tags, that cluster's etcd-manager would find the volume.
+    let names_a_cluster = key.starts_with(tags::OWNED_PREFIX) || key.starts_with(tags::ETCD_PREFIX);
+    !is_of_aws_or_ours && !names_a_cluster
 }
 
 impl Blueprint {
+    /// Leaves out up to this many labels, in the order of their keys. A snapshot can have the
+    /// labels of a volume with 50 tags, and nobody may change them there.
+    fn leave_out_labels(&mut self, count: usize) {
+        let labels: BTreeSet<&String> = self
+            .full
+            .keys()
+            .chain(self.new.labels.keys())
+            .filter(|key| !tags::is_kops(key) && !self.new.required.contains_key(*key))
+            .collect();
+        self.left_out = labels.into_iter().take(count).cloned().collect();
+        for key in &self.left_out {
+            self.full.remove(key);
+            self.new.labels.remove(key);
+        }
+    }
+
     /// Gives the volume kops' tags, and takes the restore's marks away.
     pub(crate) fn tagging(&self, volume: &Volume) -> TagChange {
-        let write = tags::those(&self.full, tags::is_kops);
-        let write = if tags::has(&volume.tags, &write) {
+        let kops_tags = tags::those(&self.full, tags::is_kops);
+        let write = if tags::has(&volume.tags, &kops_tags) {
             Tags::new()
         } else {
-            write
+            kops_tags
         };
         TagChange {
             volume: volume.id.clone(),
@@ -110,16 +243,16 @@ impl Blueprint {
     /// Writes the labels that the create call has left out, and removes the tags that only policies
     /// required there. No program looks for either.
     pub(crate) fn labelling(&self, volume: &Volume) -> TagChange {
-        let write = tags::those(&self.full, |key| {
+        let missing_labels = tags::those(&self.full, |key| {
             !tags::is_kops(key) && volume.tags.get(key) != self.full.get(key)
         });
-        let take = tags::those(&self.new.required, |key| {
+        let no_longer_required = tags::those(&self.new.required, |key| {
             !self.full.contains_key(key) && volume.tags.contains_key(key)
         });
         TagChange {
             volume: volume.id.clone(),
-            write,
-            take,
+            write: missing_labels,
+            take: no_longer_required,
         }
     }
 }

@@ -5,129 +5,124 @@ use std::collections::BTreeMap;
 use super::restore_plan::RestorePlan;
 use crate::contract::restore::{Event, Mode};
 use crate::model::ec2::ids::Member;
+use crate::model::restoration::stages::Stages;
 use crate::model::restores::events::{names, volume_names};
-use crate::restore::request::accepted::{Allow, NamedSet, Pins, RestoreRequest, WhichSnapshots};
-use crate::restore::selection::source::Sources;
+use crate::restore::request::accepted::{Allow, Pins, RestoreRequest, WhichSnapshots};
+use crate::restore::selection::selected::Selection;
 
 /// The event that asks for this restore: with an id, with the time that `latest` stood for, and
-/// with the stages if there are several members. What the plan showed is [pinned](pin) to it.
-pub(crate) fn apply_event(
+/// with the stages if there are several members. [`with_pins`] adds what the plan showed.
+pub(super) fn apply_event(
     request: &RestoreRequest,
-    sources: &Sources<'_>,
-    stages: &[Vec<Member>],
+    selection: &Selection<'_>,
+    stages: &Stages,
 ) -> Event {
-    let allowed = |allow| request.allows(allow).then_some(true);
     let overrides = request.overrides.clone();
     let mut event = Event {
         mode: Some(Mode::Apply),
+        id: Some(request.id.to_string()),
         zone: request.zone.as_ref().map(ToString::to_string),
-        replace: request.replace.then_some(true),
-        cut_over: (!request.cut_over).then_some(false),
-        allow_partial: allowed(Allow::Partial),
-        allow_attached: allowed(Allow::Attached),
-        allow_rollback: allowed(Allow::Rollback),
-        allow_corrupt: allowed(Allow::Corrupt),
-        allow_unordered: allowed(Allow::Unordered),
-        allow_foreign: allowed(Allow::Foreign),
-        others: request.empty_others.then(|| "empty".to_owned()),
-        stages: (request.cut_over && sources.members.len() > 1).then(|| names(stages)),
+        replace: only_if_set(request.replace),
+        allow_partial: only_if_set(request.allows(Allow::Partial)),
+        allow_attached: only_if_set(request.allows(Allow::Attached)),
+        allow_rollback: only_if_set(request.allows(Allow::Rollback)),
+        allow_corrupt: only_if_set(request.allows(Allow::Corrupt)),
+        allow_unordered: only_if_set(request.allows(Allow::Unordered)),
+        allow_foreign: only_if_set(request.allows(Allow::Foreign)),
         volume_type: overrides.volume_type,
         size: overrides.size,
         iops: overrides.iops,
         throughput: overrides.throughput,
         kms_key: overrides.kms_key,
         initialization_rate: overrides.initialization_rate,
-        id: Some(request.id.to_string()),
-        ..Event::default()
+        ..naming_the_snapshots(&request.which, selection)
     };
-    match &request.which {
+    if request.empty_others {
+        event.others = Some("empty".to_owned());
+    }
+    if !request.cut_over {
+        event.cut_over = Some(false);
+    } else if selection.sources.members.len() > 1 {
+        event.stages = Some(names(&stages.0));
+    }
+    event
+}
+
+/// A switch of an event. One that is off is left out.
+fn only_if_set(is_set: bool) -> Option<bool> {
+    if is_set { Some(true) } else { None }
+}
+
+/// An event with only the fields that say what is restored.
+fn naming_the_snapshots(which: &WhichSnapshots, selection: &Selection<'_>) -> Event {
+    match which {
         WhichSnapshots::Point {
             etcd_cluster,
             members,
             ..
         } => {
-            event.cluster = Some(etcd_cluster.cluster.to_string());
-            event.etcd_cluster = Some(etcd_cluster.name.to_string());
-            event.recovery_point = sources.slot.map(|slot| slot.to_string());
+            let mut event = etcd_cluster.event(Mode::Apply);
+            event.recovery_point = selection.slot.map(|slot| slot.to_string());
             // For a partial point it names the members that had snapshots. When the event is
             // applied there may be more.
-            let planned = || {
-                sources
-                    .members
-                    .iter()
-                    .map(|source| source.membership.member.to_string())
-                    .collect()
-            };
-            let is_whole = sources.members.len() == sources.expected.len();
-            event.members = (members.is_some() || !is_whole).then(planned);
+            let sources = &selection.sources;
+            if members.is_some() || sources.members.len() != sources.expected.len() {
+                event.members = Some(sources.restored().map(ToString::to_string).collect());
+            }
+            event
         }
         // The snapshots are pinned to every apply.
-        WhichSnapshots::Set(NamedSet {
-            etcd_cluster,
-            zones,
-            ..
-        }) => {
-            event.cluster = Some(etcd_cluster.cluster.to_string());
-            event.etcd_cluster = Some(etcd_cluster.name.to_string());
-            let zones = zones
-                .iter()
-                .map(|(member, zone)| (member.to_string(), zone.to_string()));
-            event.zones =
-                Some(zones.collect()).filter(|zones: &BTreeMap<String, String>| !zones.is_empty());
+        WhichSnapshots::Set(set) => {
+            let mut event = set.etcd_cluster.event(Mode::Apply);
+            if !set.zones.is_empty() {
+                event.zones = Some(as_strings(&set.zones));
+            }
+            event
         }
-        WhichSnapshots::Snapshot(snapshot, described) => {
-            event.snapshot = Some(snapshot.to_string());
-            event.cluster = described.cluster.as_ref().map(ToString::to_string);
-            event.etcd_cluster = described.etcd_cluster.as_ref().map(ToString::to_string);
-            event.member = described.membership.as_ref().map(ToString::to_string);
-        }
+        WhichSnapshots::Snapshot(snapshot, described) => Event {
+            snapshot: Some(snapshot.to_string()),
+            cluster: described.cluster.as_ref().map(ToString::to_string),
+            etcd_cluster: described.etcd_cluster.as_ref().map(ToString::to_string),
+            member: described.membership.as_ref().map(ToString::to_string),
+            ..Event::default()
+        },
     }
-    event
 }
 
 /// The event of the next stage, to be sent when the members tagged so far are healthy. It makes and
-/// retires nothing, so it contains no settings. But the tags of copies can name the zones of
-/// another region.
-pub(crate) fn then_event(plan: &RestorePlan, shown: &Pins) -> Option<Event> {
-    let RestorePlan {
-        id,
-        etcd_cluster,
-        slot,
-        stages,
-        stage,
-        apply,
-        ..
-    } = plan;
-    let next = u32::try_from(stage + 1)
-        .ok()
-        .filter(|_| *stage < stages.len())?;
+/// retires nothing, so it contains no settings and no digest.
+pub(super) fn then_event(plan: &RestorePlan, shown: &Pins) -> Option<Event> {
+    if plan.stage >= plan.stages.len() {
+        return None;
+    }
     let event = Event {
-        mode: Some(Mode::Apply),
-        cluster: Some(etcd_cluster.cluster.to_string()),
-        etcd_cluster: Some(etcd_cluster.name.to_string()),
-        recovery_point: slot.map(|slot| slot.to_string()),
-        zones: apply.zones.clone(),
-        stages: Some(names(stages)),
-        stage: Some(next),
-        id: Some(id.to_string()),
-        ..Event::default()
+        id: Some(plan.id.to_string()),
+        recovery_point: plan.slot.map(|slot| slot.to_string()),
+        // The tags of copies can name the zones of another region.
+        zones: plan.apply.zones.clone(),
+        stages: Some(names(&plan.stages)),
+        stage: Some(u32::try_from(plan.stage + 1).ok()?),
+        ..plan.etcd_cluster.event(Mode::Apply)
     };
     Some(Event {
         plan: None,
-        ..pin(event, shown)
+        ..with_pins(event, shown)
     })
 }
 
 /// Adds what the plan showed to the event.
-pub(crate) fn pin(event: Event, shown: &Pins) -> Event {
-    let snapshots = shown
-        .snapshots
-        .iter()
-        .map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
+pub(super) fn with_pins(event: Event, shown: &Pins) -> Event {
     Event {
-        snapshots: Some(snapshots.collect()),
+        snapshots: Some(as_strings(&shown.snapshots)),
         retire: Some(volume_names(&shown.retire)),
         plan: shown.digest.clone(),
         ..event
     }
+}
+
+fn as_strings(by_member: &BTreeMap<Member, impl ToString>) -> BTreeMap<String, String> {
+    by_member
+        .iter()
+        .map(|(member, value)| (member.to_string(), value.to_string()))
+        .collect()
 }

@@ -1,13 +1,15 @@
-//! The plan, the reasons against it, and what the operator should know.
+//! The plan, the reasons against it, and what the operator should know. Begin with `planner`.
 
-pub(crate) mod as_shown;
-pub(crate) mod events;
-pub(crate) mod hazards;
-pub(crate) mod in_the_way;
-pub(crate) mod membership;
-pub(crate) mod paths;
+mod begun;
+mod cut_over;
+mod events;
+mod later_stage;
+mod members;
+mod next_steps;
+mod phase;
+mod pins;
 pub(crate) mod planner;
 pub(crate) mod progress;
 pub(crate) mod restore_plan;
-pub(crate) mod stages;
-pub(crate) mod warnings;
+mod situation;
+mod stages;

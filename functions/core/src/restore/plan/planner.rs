@@ -1,34 +1,36 @@
 //! Makes the plan from what was observed, the request and `now`, with all reasons against it.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
-use super::as_shown::{changed, pins, retired};
-use super::events::{apply_event, pin, then_event};
-use super::paths::{Path, half_done, unpinned};
-use super::progress::{Progress, progress};
-use super::restore_plan::{EmptiedPlan, MemberPlan, MemberState, RestorePlan};
-use super::stages::{self, Stages};
-use super::warnings::{forecast, not_found};
-use super::{hazards, membership};
-use crate::contract::advice::Remedy;
+use super::begun::{check_may_make_volumes, check_unpinned_has_begun, with_way_back};
+use super::events::{apply_event, then_event, with_pins};
+use super::members::{plan_emptied_members, plan_restored_members};
+use super::phase::Phase;
+use super::pins::{hold_to_pins, pins};
+use super::restore_plan::RestorePlan;
+use super::situation::Situation;
+use super::stages::{Staging, decide_stages};
+use super::{cut_over, later_stage};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::model::ec2::ids::{Lineage, Member, VolumeId};
-use crate::model::ec2::volume::{Volume, VolumeState};
-use crate::model::kops::discovery::{claimants, claims};
+use crate::contract::restore::Acceptance;
+use crate::contract::warning::Warning;
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::Generation;
-use crate::model::restoration::blueprint::{Blueprint, Drawing};
-use crate::model::restoration::new_volume;
-use crate::model::restore_marks::parking::{
-    self, discovery, is_retired_for, originals, placeholder,
-};
-use crate::model::restores::under_way::rivals;
+use crate::model::restoration::blueprint::{Purpose, VolumeTemplate};
+use crate::model::restoration::member_plan::{MemberPlan, MemberPlans};
+use crate::model::restoration::size::{enlargement_if_full, larger_than_the_spec};
+use crate::model::restoration::source::Sources;
+use crate::model::restoration::stages::Stages;
+use crate::model::restoration::warnings::{forecast, labels_left_out, not_accepted};
 use crate::model::settings::RestoreSettings;
-use crate::restore::observed::{self, Observed};
-use crate::restore::request::accepted::{Allow, Apply, RestoreRequest, WhichSnapshots};
-use crate::restore::selection::snapshots::sources;
-use crate::restore::selection::source::{Source, Sources};
-use crate::restore::steps::next_steps;
-use crate::text;
+use crate::restore::observed::Observed;
+use crate::restore::request::accepted::{Allow, RestoreRequest, WhichSnapshots};
+use crate::restore::selection::select::select;
+use crate::restore::selection::selected::Selection;
+use crate::restore::steps::sequence::operator_steps;
 
 /// Decides a restore. The error is a refusal that leaves nothing to plan: the request is invalid,
 /// the recovery point does not exist, or the snapshot does not say what it belongs to.
@@ -38,366 +40,206 @@ pub fn plan(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestorePlan, Refusal> {
-    let unpinned = unpinned(request, &observed.volumes)?;
-    let mut sources = sources(request, &observed.snapshots, settings).map_err(|refusal| {
-        match &request.which {
-            WhichSnapshots::Point { etcd_cluster, .. } => {
-                half_done(refusal, &observed.volumes, request, etcd_cluster)
-            }
-            WhichSnapshots::Set(set) => {
-                half_done(refusal, &observed.volumes, request, &set.etcd_cluster)
-            }
-            WhichSnapshots::Snapshot(..) => refusal,
-        }
-    })?;
-    sources.lost = hazards::lost(&observed.volumes, request, &sources);
-    let stages::Decided {
-        stages,
-        refusals: of_stages,
-        warnings: of_order,
-    } = stages::decide(request, &sources)?;
-    let (request, larger) = new_volume::propose(request, &sources, &observed.volumes);
-    let request = &*request;
-    let generation = Generation::known(
-        &observed.volumes,
-        &observed.snapshots,
-        &sources.etcd_cluster.cluster,
-    );
-    let planner = Planner {
-        observed,
-        request,
-        settings,
-        sources: &sources,
-        stages: &stages,
-        generation,
-        now,
-    };
-    let (mut members, mut refusals) = (Vec::new(), Vec::new());
-    for source in &sources.members {
-        let (member, in_the_way) = planner.member(source)?;
-        refusals.extend(in_the_way);
-        members.push(member);
+    check_unpinned_has_begun(request, &observed.volumes)?;
+    let selection = select_snapshots(observed, request, settings)?;
+    let sources = &selection.sources;
+    let staging = decide_stages(request, &selection)?;
+
+    // From here on the request has the size that the new volumes get.
+    let mut request = request.clone();
+    let size_warning = decide_size(&mut request, sources, &observed.volumes);
+    let situation = Situation::new(observed, &request, sources, now);
+    let template = volume_template(&situation, observed, settings, &staging.stages);
+
+    let mut refusals = Vec::new();
+    let restored = plan_restored_members(&situation, &template, &mut refusals)?;
+    let phase = Phase::find(&request, &restored);
+    check_may_make_volumes(&situation, phase, &restored)?;
+    check_parked_tags_are_readable(&refusals)?;
+    let emptied = plan_emptied_members(&situation, &restored, &mut refusals);
+    let plans = MemberPlans { restored, emptied };
+    refusals.extend(refusals_of_phase(
+        phase,
+        &situation,
+        &selection,
+        &staging,
+        &plans.restored,
+    ));
+
+    let mut warnings = observed.warnings.clone();
+    warnings.extend_from_slice(&selection.warnings);
+    warnings.extend(size_warning);
+    warnings.extend(staging.warning);
+    if phase != Phase::LaterStage {
+        warnings.extend(labels_left_out(&plans.restored));
+        warnings.extend(cut_over::warnings(&situation, &plans));
     }
-    let path = Path::of(request, &members);
-    planner.must_go_on(path, &members, unpinned)?;
-    if let Some(error) = refusals
-        .iter()
-        .find(|refusal| refusal.kind == RefusalKind::NotOurs)
-    {
-        return Err(error.clone());
+    let forecast = forecast_acceptance(&situation, &plans);
+    if request.cut_over {
+        warnings.extend(not_accepted(&sources.etcd_cluster, &forecast));
     }
-    let (emptied, in_the_way) = planner.emptied(&members);
-    refusals.extend(in_the_way);
-    let mut warnings = [
-        observed.warnings.clone(),
-        sources.warnings.clone(),
-        Vec::from_iter(larger),
-        of_order,
-    ]
-    .concat();
-    let (against, about) = match path {
-        Path::First => planner.first(&members, &emptied, of_stages),
-        Path::Resumed => planner.resumed(&members, &emptied),
-        Path::SecondStage => (planner.second_stage(&members), Vec::new()),
-    };
-    refusals.extend(against);
-    warnings.extend(about);
-    let forecast = forecast(
-        &observed.volumes,
-        if request.cut_over { &members } else { &[] },
-        &emptied,
-        now,
-    );
-    warnings.extend(not_found(&sources.etcd_cluster, &forecast).filter(|_| request.cut_over));
-    let (steps_before, steps_after) =
-        next_steps::of_restore(observed, request, &sources, (&members, &emptied), &stages.0);
-    let stage = request.apply.as_ref().map_or(1, |apply| apply.stage);
+
+    let steps = operator_steps(observed, &request, &selection, &plans, &staging.stages);
     let mut plan = RestorePlan {
         id: request.id.clone(),
         etcd_cluster: sources.etcd_cluster.clone(),
-        slot: sources.slot,
-        skew: sources.skew,
+        slot: selection.slot,
+        skew: selection.skew,
         cut_over: request.cut_over,
         allow_attached: request.allows(Allow::Attached),
-        apply: apply_event(request, &sources, &stages.0),
+        apply: apply_event(&request, &selection, &staging.stages),
         then: None,
-        retire: if let Some(apply) = request.apply.as_ref().filter(|apply| apply.is_later()) {
-            apply.pins.retire.clone()
-        } else {
-            retired(&members, &emptied)
-        },
-        members,
-        known: sources.expected,
-        emptied,
-        stages: stages.0,
-        stage,
-        set: sources.set,
-        lost: sources.lost,
+        retire: volumes_to_retire(&request, &plans),
+        members: plans.restored,
+        known: sources.expected.clone(),
+        emptied: plans.emptied,
+        stages: staging.stages.0,
+        stage: request.apply.as_ref().map_or(1, |apply| apply.stage),
+        set: selection.set.clone(),
+        lost: situation.lost,
         refusals,
         warnings,
         forecast,
-        steps_before,
-        steps_after,
+        steps_before: steps.before,
+        steps_after: steps.after,
     };
-    hold_to_what_was_shown(
+
+    // This can change `plan.retire`, so the events get their pins only afterwards.
+    hold_to_pins(
         &mut plan,
-        request,
-        sources.supplanted.as_ref(),
+        &request,
+        selection.supplanted.as_deref(),
         &observed.volumes,
     );
     let shown = pins(&plan);
-    plan.apply = pin(plan.apply, &shown);
+    plan.apply = with_pins(plan.apply, &shown);
     plan.then = then_event(&plan, &shown);
     Ok(plan)
 }
 
-/// Refuses an apply that would do something else than its plan showed.
-fn hold_to_what_was_shown(
-    plan: &mut RestorePlan,
+/// Selects the snapshots. A recovery point may have been pruned after its restore began, so the
+/// error says how to undo that restore.
+fn select_snapshots<'a>(
+    observed: &'a Observed,
     request: &RestoreRequest,
-    supplanted: Option<&String>,
+    settings: &RestoreSettings,
+) -> Result<Selection<'a>, Refusal> {
+    select(request, &observed.snapshots, settings).map_err(|refusal| {
+        let etcd_cluster = match &request.which {
+            WhichSnapshots::Point { etcd_cluster, .. } => etcd_cluster,
+            WhichSnapshots::Set(set) => &set.etcd_cluster,
+            WhichSnapshots::Snapshot(..) => return refusal,
+        };
+        with_way_back(refusal, &observed.volumes, request, etcd_cluster)
+    })
+}
+
+/// Adds a `size` to the request if `verify` found a volume full and the event gives none. Returns
+/// the warning about larger volumes. An apply does what its plan showed, whatever `verify` has
+/// found since.
+fn decide_size(
+    request: &mut RestoreRequest,
+    sources: &Sources<'_>,
     volumes: &[Volume],
-) {
-    let changed = request
-        .apply
-        .as_ref()
-        .filter(|_| plan.refusals.is_empty())
-        .and_then(|apply| {
-            let why = changed(plan, supplanted, &apply.pins);
-            if why.is_none() && apply.pins.digest.is_some() {
-                // An undo gives back what the plan showed, not what is listed now.
-                plan.retire.clone_from(&apply.pins.retire);
-            }
-            why
-        });
-    plan.refusals.extend(changed.map(|why| {
-        let message = text![
-            "something has changed since the plan: {why}; ",
-            Remedy::plan_again()
-        ];
-        half_done(
-            Refusal::new(RefusalKind::PlanChanged, message),
-            volumes,
-            request,
-            &plan.etcd_cluster,
-        )
-    }));
-}
-
-pub(crate) struct Planner<'a> {
-    pub(crate) observed: &'a Observed,
-    pub(crate) request: &'a RestoreRequest,
-    pub(crate) settings: &'a RestoreSettings,
-    pub(crate) sources: &'a Sources<'a>,
-    pub(crate) stages: &'a Stages,
-    pub(crate) generation: Generation,
-    pub(crate) now: Timestamp,
-}
-
-impl<'a> Planner<'a> {
-    pub(crate) fn volumes(&self) -> &'a [Volume] {
-        &self.observed.volumes
+) -> Option<Warning> {
+    if request.apply.is_some() || !request.cut_over {
+        return None;
     }
+    if let Some(size) = request.overrides.size {
+        return larger_than_the_spec(size, sources, volumes);
+    }
+    let enlargement = enlargement_if_full(sources, volumes)?;
+    request.overrides.size = Some(enlargement.size_gib);
+    Some(enlargement.warning)
+}
 
-    fn member(&self, source: &Source<'_>) -> Result<(MemberPlan, Vec<Refusal>), Refusal> {
-        let etcd_cluster = &self.sources.etcd_cluster;
-        let lineage = Lineage {
-            etcd_cluster: etcd_cluster.clone(),
-            member: source.membership.member.clone(),
-        };
-        let Self {
-            observed,
-            request,
-            settings,
-            stages,
-            generation,
-            now,
-            ..
-        } = *self;
-        let drawing = Drawing {
-            observed,
-            request,
-            settings,
-            stages,
-            generation,
-            now,
-        };
-        let Blueprint {
-            new,
-            full,
-            left_out,
-        } = drawing.of(source, &lineage)?;
-        let is_later = self.request.is_later_stage();
-        let shown = self.request.apply.as_ref().map(|apply| &apply.pins.retire);
-        let (made, state) = match progress(
-            self.volumes(),
-            &self.request.id,
-            &lineage,
-            (&new, !is_later),
-            shown,
-        ) {
-            Progress::None => (None, MemberState::New),
-            Progress::Created(volume) if volume.state == VolumeState::Creating => {
-                (Some(volume), MemberState::Creating)
-            }
-            Progress::Created(volume) => (Some(volume), MemberState::Available),
-            Progress::Live(volume) => (Some(volume), MemberState::Live),
-            Progress::Over(why) => return Err(self.over(&lineage, &why)),
-            Progress::Unclear(one, other) => return Err(self.unclear(&lineage, one, other)),
-        };
-        let made = made.map(|volume| volume.id.clone());
-        let mut refusals = Vec::new();
-        let (mut old, mut retired) = (Vec::new(), Vec::new());
-        if self.request.cut_over {
-            (old, retired) = self.old_volumes(&lineage, made.as_ref());
-            refusals.extend(self.in_progress(&lineage));
-            refusals.extend(
-                old.iter()
-                    .flat_map(|volume| self.claimed(volume, &lineage, made.as_ref())),
-            );
-            refusals.extend(
-                old.iter()
-                    .filter_map(|volume| self.cannot_be_retired(volume, made.as_ref())),
-            );
+fn volume_template<'a>(
+    situation: &Situation<'a>,
+    observed: &'a Observed,
+    settings: &'a RestoreSettings,
+    stages: &'a Stages,
+) -> VolumeTemplate<'a> {
+    let request = situation.request;
+    let etcd_cluster = &situation.sources.etcd_cluster;
+    VolumeTemplate {
+        id: &request.id,
+        etcd_cluster,
+        purpose: if request.cut_over {
+            Purpose::CutOver
+        } else {
+            Purpose::Inspection
+        },
+        stages,
+        overrides: &request.overrides,
+        settings,
+        default_encryption: observed.encryption.as_ref(),
+        generation: Generation::known(
+            &observed.volumes,
+            &observed.snapshots,
+            &etcd_cluster.cluster,
+        ),
+        now: situation.now,
+    }
+}
+
+/// Nothing can be planned if somebody has changed the tags that an earlier try has parked on an old
+/// volume. Among the refusals of members, only that one is of the kind `NotOurs`.
+fn check_parked_tags_are_readable(refusals_of_members: &[Refusal]) -> Result<(), Refusal> {
+    match refusals_of_members
+        .iter()
+        .find(|refusal| refusal.kind == RefusalKind::NotOurs)
+    {
+        Some(refusal) => Err(refusal.clone()),
+        None => Ok(()),
+    }
+}
+
+/// The reasons against the restore as a whole. Which ones count depends on how far it has come.
+fn refusals_of_phase(
+    phase: Phase,
+    situation: &Situation<'_>,
+    selection: &Selection<'_>,
+    staging: &Staging,
+    members: &[MemberPlan],
+) -> Vec<Refusal> {
+    match phase {
+        Phase::MakingVolumes => {
+            let mut refusals = selection.refusals.clone();
+            refusals.extend_from_slice(&staging.refusals);
+            refusals.extend(cut_over::refusals(situation));
+            refusals
         }
-        if state != MemberState::Live {
-            refusals.extend(new.cannot_be_tagged(
-                &lineage,
-                (&full, self.request.cut_over),
-                self.now,
-            ));
-        }
-        let replaced = old.iter().chain(&retired).copied();
-        let encryption = observed::of_old_volume(
-            replaced,
-            self.volumes(),
-            self.sources,
-            source.recorded.as_ref(),
-        );
-        let (old, retired) = (ids(old), ids(retired));
-        let owner = source.snapshot.owner.clone();
-        let plan = MemberPlan {
-            stage: self.stages.of(&lineage.member),
-            lineage,
-            owner,
-            new,
-            full,
-            left_out,
-            made,
-            state,
-            encryption,
-            old,
-            retired,
-        };
-        Ok((plan, refusals))
-    }
-
-    /// The members that are to join empty, and those that the restored etcd does not know: their
-    /// volumes are retired. After the restore has begun, a blank volume that was made since the
-    /// plan is the one that kops made for the member.
-    fn emptied(&self, members: &[MemberPlan]) -> (Vec<EmptiedPlan>, Vec<Refusal>) {
-        let heir = members.first().and_then(|member| member.made.as_ref());
-        let mut refusals = Vec::new();
-        let plan = |member: &Member| {
-            let lineage = Lineage {
-                etcd_cluster: self.sources.etcd_cluster.clone(),
-                member: member.clone(),
-            };
-            let (mut old, retired) = self.old_volumes(&lineage, heir);
-            let is_of_kops = |one: &Volume| one.snapshot.is_none() && self.is_younger(one);
-            old.retain(|volume| heir.is_none() || !is_of_kops(volume));
-            refusals.extend(self.in_progress(&lineage));
-            refusals.extend(
-                old.iter()
-                    .flat_map(|volume| self.claimed(volume, &lineage, heir)),
-            );
-            let placeholder = placeholder();
-            let unfit = |volume: &&Volume| {
-                let heir = heir.or(placeholder.as_ref());
-                parking::retire_emptied(volume, &self.request.id, heir, self.now)
-                    .err()
-                    .map(|unfit| (volume.id.clone(), unfit))
-            };
-            let unfit = old.iter().filter_map(unfit);
-            refusals.extend(unfit.map(|(id, unfit)| unfit.refusal(format!("the old volume {id}"))));
-            EmptiedPlan {
-                joins: self.sources.emptied.contains(member),
-                lineage,
-                old: ids(old),
-                retired: ids(retired),
+        // What an earlier try has taken from the snapshots is not checked again.
+        Phase::VolumesMade => cut_over::refusals(situation),
+        Phase::LaterStage => {
+            // The same holds here, unless it explains why a member has no snapshot any more.
+            let is_planned =
+                |name: &Member| members.iter().any(|member| member.lineage.member == *name);
+            let mut staged = staging.stages.0.iter().flatten();
+            let mut refusals = Vec::new();
+            if members.is_empty() || !staged.all(is_planned) {
+                refusals.extend_from_slice(&selection.refusals);
             }
-        };
-        let retires_all =
-            self.request.cut_over && (self.sources.is_whole() || self.request.is_later_stage());
-        let unknown = retires_all
-            .then(|| membership::unknown(self.volumes(), &self.request.id, self.sources));
-        (
-            self.sources
-                .emptied
-                .iter()
-                .chain(unknown.iter().flatten())
-                .map(plan)
-                .collect(),
-            refusals,
-        )
-    }
-
-    /// The volumes to retire, and those that an earlier try has retired.
-    fn old_volumes(
-        &self,
-        lineage: &Lineage,
-        made: Option<&VolumeId>,
-    ) -> (Vec<&Volume>, Vec<&Volume>) {
-        let is_rival =
-            |volume: &&Volume| self.rivals(lineage).any(|(_, rival)| rival.id == volume.id);
-        let claimants = claimants(self.volumes(), lineage)
-            .filter(|one| made != Some(&one.id) && !is_rival(one));
-        let mut old: Vec<&Volume> = claimants.collect();
-        let was_of =
-            |volume: &&Volume| originals(&volume.tags).is_none_or(|tags| claims(&tags, lineage));
-        let retired = self
-            .volumes()
-            .iter()
-            .filter(|one| self.has_begun(one, made))
-            .filter(was_of);
-        // A volume that has lost some of its tags claims no member any more, but it is not retired
-        // yet.
-        let (whole, half): (Vec<&Volume>, Vec<&Volume>) =
-            retired.partition(|one| discovery(&one.tags).is_empty());
-        let more: Vec<&Volume> = half
-            .into_iter()
-            .filter(|one| old.iter().all(|other| other.id != one.id))
-            .collect();
-        old.extend(more);
-        (old, whole)
-    }
-
-    /// Whether the volume was made after the plan. EC2's clock may be behind, so a slightly older
-    /// volume counts too if the plan did not show it.
-    fn is_younger(&self, volume: &Volume) -> bool {
-        let id = &self.request.id;
-        let is_shown = |apply: &Apply| apply.pins.retire.contains(&volume.id);
-        let was_not_shown = self
-            .request
-            .apply
-            .as_ref()
-            .is_some_and(|apply| !is_shown(apply));
-        volume.created >= id.planned() || (volume.created >= id.earliest() && was_not_shown)
-    }
-
-    /// Whether an earlier try has begun to retire this volume in favour of its own new one.
-    pub(crate) fn has_begun(&self, volume: &Volume, made: Option<&VolumeId>) -> bool {
-        made.is_some() && is_retired_for(&volume.tags, Some(&self.request.id), made)
-    }
-
-    pub(crate) fn rivals(&self, lineage: &Lineage) -> impl Iterator<Item = (&str, &Volume)> {
-        rivals(self.volumes(), lineage, Some(&self.request.id))
+            refusals.extend(later_stage::refusals(situation, members));
+            refusals
+        }
     }
 }
 
-fn ids(volumes: Vec<&Volume>) -> Vec<VolumeId> {
-    volumes
-        .into_iter()
-        .map(|volume| volume.id.clone())
-        .collect()
+/// What kops' programs would do after the restore. They never see volumes for inspection.
+fn forecast_acceptance(situation: &Situation<'_>, plans: &MemberPlans) -> Acceptance {
+    let restored: &[MemberPlan] = if situation.request.cut_over {
+        &plans.restored
+    } else {
+        &[]
+    };
+    forecast(situation.volumes, restored, &plans.emptied, situation.now)
+}
+
+/// See [`RestorePlan::retire`]. A later stage retires nothing, and passes on what its event names.
+fn volumes_to_retire(request: &RestoreRequest, plans: &MemberPlans) -> BTreeSet<VolumeId> {
+    match &request.apply {
+        Some(apply) if apply.is_later() => apply.pins.retire.clone(),
+        _ => plans.all_old_volumes().cloned().collect(),
+    }
 }

@@ -1,18 +1,14 @@
 //! Reads from the volumes how far a restore has come with a member, so that the same event
 //! continues where it stopped.
 
-use std::collections::BTreeSet;
-
-use crate::model::ec2::ids::{Lineage, VolumeId};
-use crate::model::ec2::printable;
-use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::ids::Lineage;
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
+use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::claims;
 use crate::model::restoration::new_volume::NewVolume;
-use crate::model::restore_marks::id::RestoreId;
 use crate::model::restore_marks::parking::originals;
-use crate::model::restore_marks::role::Made;
 use crate::model::restores::made::is_of_another;
+use crate::restore::request::accepted::RestoreRequest;
 
 /// The progress of a restore with a member.
 #[derive(Debug, PartialEq, Eq)]
@@ -30,113 +26,200 @@ pub(crate) enum Progress<'a> {
     Over(String),
 }
 
-/// `shown`: for an apply, the old volumes that its plan showed.
+/// Looks for the `planned` volume of the member. There are three kinds of evidence, and the
+/// strongest one that exists decides.
 pub(crate) fn progress<'a>(
     volumes: &'a [Volume],
-    id: &RestoreId,
+    request: &RestoreRequest,
     lineage: &Lineage,
-    (planned, with_settings): (&NewVolume, bool),
-    shown: Option<&BTreeSet<VolumeId>>,
+    planned: &NewVolume,
 ) -> Progress<'a> {
-    // A later stage makes no volumes, so its event need not repeat the settings.
-    let is_as_planned = |volume: &Volume| {
-        if with_settings {
-            is_as_planned(volume, planned)
-        } else {
-            volume.snapshot.as_ref() == Some(&planned.snapshot)
-        }
+    let search = Search {
+        volumes,
+        request,
+        lineage,
+        planned,
     };
-    let is_marked = |made: Made<'_>| made.restore == id.as_str() && made.is_for(lineage);
-    let marked = || {
-        volumes
-            .iter()
-            .filter(|volume| volume.role().made().is_some_and(is_marked))
-    };
-    let waiting = || marked().filter(|volume| !volume.is_retired());
-    let mut there = waiting().filter(|volume| !volume.is_leaving());
-    let there = (there.next(), there.next());
-    if let (Some(one), Some(other)) = there {
-        return Progress::Unclear(one, other);
+    search
+        .by_its_marks()
+        .or_else(|| search.by_the_old_volume())
+        .or_else(|| search.by_snapshot_and_age())
+        .unwrap_or(Progress::None)
+}
+
+/// Whether the volume was made after the plan. EC2's clock may be behind, so a slightly older
+/// volume counts too if the plan did not show it.
+pub(super) fn is_younger_than_plan(volume: &Volume, request: &RestoreRequest) -> bool {
+    if volume.created >= request.id.planned() {
+        return true;
     }
-    if let Some(volume) = there.0.or_else(|| waiting().next()) {
-        return match volume.state {
-            VolumeState::Error | VolumeState::Deleting | VolumeState::Deleted => {
-                Progress::Over(failed(volume))
-            }
-            _ if !is_as_planned(volume) => Progress::Over(format!(
+    let Some(apply) = &request.apply else {
+        return false;
+    };
+    volume.created >= request.id.earliest() && !apply.pins.retire.contains(&volume.id)
+}
+
+/// The search for one member's new volume.
+struct Search<'a, 'p> {
+    volumes: &'a [Volume],
+    request: &'p RestoreRequest,
+    lineage: &'p Lineage,
+    planned: &'p NewVolume,
+}
+
+impl<'a> Search<'a, '_> {
+    /// Until the member gets the volume, its marks name the restore and the member.
+    fn by_its_marks(&self) -> Option<Progress<'a>> {
+        let marked: Vec<&Volume> = self
+            .volumes
+            .iter()
+            .filter(|volume| self.has_our_marks(volume))
+            .collect();
+        let any_marked = marked.first()?;
+        let waiting: Vec<&Volume> = marked
+            .iter()
+            .copied()
+            .filter(|volume| !volume.is_retired())
+            .collect();
+        let staying: Vec<&Volume> = waiting
+            .iter()
+            .copied()
+            .filter(|volume| !volume.is_leaving())
+            .collect();
+        if let [first, second, ..] = staying[..] {
+            return Some(Progress::Unclear(first, second));
+        }
+        let Some(&volume) = staying.first().or(waiting.first()) else {
+            return Some(Progress::Over(format!(
+                "its volume {} was undone or withdrawn",
+                any_marked.id
+            )));
+        };
+        let has_failed = matches!(
+            volume.state,
+            VolumeState::Error | VolumeState::Deleting | VolumeState::Deleted
+        );
+        Some(if has_failed {
+            Progress::Over(failed(volume))
+        } else if self.is_as_planned(volume) {
+            Progress::Created(volume)
+        } else {
+            Progress::Over(format!(
                 "its volume {} was made with other settings",
                 volume.id
-            )),
-            _ => Progress::Created(volume),
-        };
+            ))
+        })
     }
-    if let Some(volume) = marked().next() {
-        return Progress::Over(format!("its volume {} was undone or withdrawn", volume.id));
+
+    fn has_our_marks(&self, volume: &Volume) -> bool {
+        let marks = volume.role().made();
+        marks.is_some_and(|made| {
+            made.restore == self.request.id.as_str() && made.is_for(self.lineage)
+        })
     }
-    // When a member gets its volume, the marks of this tool are removed from it. Then the old
-    // volume names it.
-    let was_of =
-        |volume: &Volume| originals(&volume.tags).is_some_and(|tags| claims(&tags, lineage));
-    let mut old = volumes.iter().filter(|volume| was_of(volume));
-    let replaced_by = old.find_map(|volume| Some(volume.role().replaced_in(id.as_str())?.by));
-    if let Some(replaced_by) = replaced_by {
-        return match volumes
+
+    /// When a member gets its volume, the marks of this tool are removed from it. Then the old
+    /// volume names it.
+    fn by_the_old_volume(&self) -> Option<Progress<'a>> {
+        let new_id = self
+            .volumes
             .iter()
-            .find(|volume| volume.id.as_str() == replaced_by)
-        {
-            Some(volume) if claims(&volume.tags, lineage) && !volume.is_retired() => {
-                Progress::Live(volume)
-            }
-            Some(volume) => Progress::Over(format!(
-                "its volume {} was undone or its tags were changed",
-                volume.id
-            )),
-            None => Progress::Over(format!(
-                "its volume {} is gone, or its tags were changed",
-                printable::value(replaced_by)
-            )),
+            .filter(|volume| self.claimed_before_retirement(volume))
+            .find_map(|old| old.role().replaced_in(self.request.id.as_str()))?
+            .by;
+        let Some(new) = self
+            .volumes
+            .iter()
+            .find(|volume| volume.id.as_str() == new_id)
+        else {
+            let new_id = printable::value(new_id);
+            return Some(Progress::Over(format!(
+                "its volume {new_id} is gone, or its tags were changed"
+            )));
         };
+        Some(if claims(&new.tags, self.lineage) && !new.is_retired() {
+            Progress::Live(new)
+        } else {
+            Progress::Over(format!(
+                "its volume {} was undone or its tags were changed",
+                new.id
+            ))
+        })
     }
-    // Without an old volume, the new one's snapshot and age show it, because kops makes no volume
-    // from a snapshot. A volume that the plan did not show is younger than the plan, even if EC2's
-    // clock says otherwise.
-    let is_younger = |volume: &Volume| {
-        let may_be = volume.created >= id.earliest() && !volume.is_retired();
-        volume.created >= id.planned()
-            || (may_be && shown.is_some_and(|shown| !shown.contains(&volume.id)))
-    };
-    let was_once =
-        |volume: &Volume| claims(&volume.tags, lineage) || (volume.is_retired() && was_of(volume));
-    let made_since = volumes.iter().filter(|volume| {
+
+    /// Without an old volume, the new one's snapshot and age show it, because kops makes no volume
+    /// from a snapshot.
+    fn by_snapshot_and_age(&self) -> Option<Progress<'a>> {
+        // A later restore of the same snapshot that was undone leaves a volume that looks the same,
+        // but is younger.
+        let oldest = self
+            .volumes
+            .iter()
+            .filter(|volume| self.could_be_ours(volume))
+            .min_by_key(|volume| volume.created)?;
+        Some(if oldest.is_retired() {
+            Progress::Over(format!("its volume {} was undone", oldest.id))
+        } else {
+            Progress::Live(oldest)
+        })
+    }
+
+    /// Whether this restore may have made the volume, and given it to the member.
+    fn could_be_ours(&self, volume: &Volume) -> bool {
+        let id = &self.request.id;
         volume.role().made().is_none()
-            && is_as_planned(volume)
-            && is_younger(volume)
-            && !is_of_another(volumes, volume, id.as_str())
-            && was_once(volume)
-    });
-    // A later restore of the same snapshot that was undone leaves a volume that looks the same, but
-    // is younger.
-    match made_since.min_by_key(|volume| volume.created) {
-        Some(volume) if volume.is_retired() => {
-            Progress::Over(format!("its volume {} was undone", volume.id))
+            && self.is_as_planned(volume)
+            && self.is_young_enough(volume)
+            && !is_of_another(self.volumes, volume, id.as_str())
+            && self.is_or_was_of_member(volume)
+    }
+
+    /// A plan does not show volumes that were retired before. So for a retired one, only EC2's
+    /// clock says whether it is younger than the plan.
+    fn is_young_enough(&self, volume: &Volume) -> bool {
+        if volume.is_retired() {
+            volume.created >= self.request.id.planned()
+        } else {
+            is_younger_than_plan(volume, self.request)
         }
-        Some(volume) => Progress::Live(volume),
-        None => Progress::None,
+    }
+
+    fn is_or_was_of_member(&self, volume: &Volume) -> bool {
+        claims(&volume.tags, self.lineage)
+            || (volume.is_retired() && self.claimed_before_retirement(volume))
+    }
+
+    /// Whether the volume's parked tags claim the member.
+    fn claimed_before_retirement(&self, volume: &Volume) -> bool {
+        originals(&volume.tags).is_some_and(|tags| claims(&tags, self.lineage))
+    }
+
+    /// Whether a volume has the properties that a new one would have now.
+    fn is_as_planned(&self, volume: &Volume) -> bool {
+        if volume.snapshot.as_ref() != Some(&self.planned.snapshot) {
+            return false;
+        }
+        // A later stage makes no volumes, so its event need not repeat the settings.
+        self.request.is_later_stage()
+            || (has_planned_settings(volume, self.planned)
+                && has_planned_purpose(volume, self.planned))
     }
 }
 
-/// Whether a volume has the properties that a new one would have now. EC2 shows IOPS and throughput
-/// only if they apply, and it may encrypt a volume by itself.
-fn is_as_planned(volume: &Volume, planned: &NewVolume) -> bool {
+/// EC2 shows IOPS and throughput only if they apply, and it may encrypt a volume by itself.
+fn has_planned_settings(volume: &Volume, planned: &NewVolume) -> bool {
     let settings = &planned.settings;
-    let bears_cluster = |tags: &Tags| tags.contains_key(tags::CLUSTER);
-    volume.snapshot.as_ref() == Some(&planned.snapshot)
-        && volume.zone == planned.zone
+    volume.zone == planned.zone
         && volume.volume_type == settings.volume_type
         && volume.size_gib == settings.size_gib
-        && settings.iops.is_none_or(|iops| volume.iops == Some(iops))
-        && settings.throughput.is_none_or(|throughput| volume.throughput == Some(throughput))
-        // Somebody may have written to a volume that was made for inspection. A retired volume has
-        // no cluster tag.
-        && (bears_cluster(&volume.tags) == bears_cluster(&planned.tags) || volume.is_retired())
+        && (settings.iops.is_none() || volume.iops == settings.iops)
+        && (settings.throughput.is_none() || volume.throughput == settings.throughput)
+}
+
+/// Somebody may have written to a volume that was made for inspection. Such a volume has no cluster
+/// tag, but neither has a retired one.
+fn has_planned_purpose(volume: &Volume, planned: &NewVolume) -> bool {
+    let is_for_a_member = volume.tags.contains_key(tags::CLUSTER);
+    let is_planned_for_a_member = planned.tags.contains_key(tags::CLUSTER);
+    is_for_a_member == is_planned_for_a_member || volume.is_retired()
 }

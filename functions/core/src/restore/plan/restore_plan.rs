@@ -1,26 +1,22 @@
 //! The plan of a restore. It decides everything, so that its execution decides nothing.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 
-use crate::contract::error::Refusal;
+use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::{Acceptance, Event};
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags::{self, Tags};
 use crate::model::kops::acceptance::Expected;
-use crate::model::kops::generation::Generation;
 use crate::model::point::lost::Lost;
 use crate::model::raft::set::Set;
-use crate::model::restoration::encryption::OldEncryption;
-use crate::model::restoration::new_volume::NewVolume;
+pub(crate) use crate::model::restoration::member_plan::{
+    EmptiedPlan, MemberPlan, MemberState, NewVolumes,
+}; // OLD PATH: make this a plain `use`
 use crate::model::restore_marks::id::RestoreId;
-use crate::restore::steps::next_steps::Planned;
-
-/// The new volumes, by member.
-pub type NewVolumes = BTreeMap<Member, VolumeId>;
+use crate::restore::steps::planned::PlannedStep;
 
 /// Everything that a restore does.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,76 +56,26 @@ pub struct RestorePlan {
     /// What protokube, etcd-manager and kops would do after the restore.
     pub forecast: Acceptance,
     /// The operator's steps before the apply, in order.
-    pub(crate) steps_before: Vec<Planned>,
+    pub(crate) steps_before: Vec<PlannedStep>,
     /// The operator's steps after the apply, in order. In a plan, the steps after its last stage.
-    pub(crate) steps_after: Vec<Planned>,
+    pub(crate) steps_after: Vec<PlannedStep>,
     /// The event that applies it.
     pub apply: Event,
     /// The event of the next stage, if there is one.
     pub then: Option<Event>,
 }
 
-/// The plan of a member that only loses its volumes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EmptiedPlan {
-    /// The member.
-    pub lineage: Lineage,
-    /// Whether it is to join empty. If not, the restored etcd does not know it.
-    pub joins: bool,
-    /// The volumes to retire.
-    pub old: Vec<VolumeId>,
-    /// The volumes that an earlier try has retired.
-    pub retired: Vec<VolumeId>,
-}
-
-/// The plan of one restored member.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MemberPlan {
-    /// The member.
-    pub lineage: Lineage,
-    /// The account that owns its snapshot.
-    pub owner: String,
-    /// The volume to make.
-    pub new: NewVolume,
-    /// Its tags when the member has it.
-    pub full: Tags,
-    /// The labels for which the volume has no room.
-    pub left_out: Vec<String>,
-    /// The new volume, if an earlier try has made it.
-    pub made: Option<VolumeId>,
-    /// The stage in which it is tagged, from 1.
-    pub stage: usize,
-    /// The progress of an earlier try.
-    pub state: MemberState,
-    /// How the member's volume was encrypted, as far as known.
-    pub encryption: Option<OldEncryption>,
-    /// The volumes to retire: those that claim the member.
-    pub old: Vec<VolumeId>,
-    /// The volumes that an earlier try has retired.
-    pub retired: Vec<VolumeId>,
-}
-
-/// The progress of a member.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum MemberState {
-    /// Nothing has been done.
-    New,
-    /// The volume exists, but cannot be used yet.
-    Creating,
-    /// The volume can be used, and still has the restore's marks.
-    Available,
-    /// The member has the volume.
-    Live,
-}
-
 impl RestorePlan {
     /// The volumes that earlier tries made.
     #[must_use]
-    pub fn made(&self) -> BTreeMap<Member, VolumeId> {
-        self.members
-            .iter()
-            .filter_map(|one| Some((one.lineage.member.clone(), one.made.clone()?)))
-            .collect()
+    pub fn made(&self) -> NewVolumes {
+        let mut made = NewVolumes::new();
+        for member in &self.members {
+            if let Some(volume) = &member.made {
+                made.insert(member.lineage.member.clone(), volume.clone());
+            }
+        }
+        made
     }
 
     /// Whether an earlier try has retired a volume.
@@ -154,6 +100,15 @@ impl RestorePlan {
             && self.emptied.iter().all(|member| member.old.is_empty())
     }
 
+    /// Whether only attached volumes stand in the way. Then the plan can be applied when the
+    /// masters are stopped.
+    #[must_use]
+    pub fn only_waits_for_masters(&self) -> bool {
+        self.refusals
+            .iter()
+            .all(|refusal| refusal.kind == RefusalKind::VolumeAttached)
+    }
+
     /// The members that have their new volumes when this stage is tagged.
     pub(crate) fn tagged_by_now(&self) -> impl Iterator<Item = &MemberPlan> {
         self.members
@@ -161,9 +116,9 @@ impl RestorePlan {
             .filter(|member| member.stage <= self.stage)
     }
 
-    /// The volume that replaces those of the members that join empty. Every retired volume names a
-    /// replacement, by which undo finds it.
-    pub(crate) fn heir<'m>(&self, made: &'m BTreeMap<Member, VolumeId>) -> Option<&'m VolumeId> {
+    /// The volume that replaces those of the members that join empty: that of the first restored
+    /// member. Every retired volume names a replacement, by which undo finds it.
+    pub(crate) fn heir<'m>(&self, made: &'m NewVolumes) -> Option<&'m VolumeId> {
         made.get(&self.members.first()?.lineage.member)
     }
 
@@ -175,31 +130,15 @@ impl RestorePlan {
             .map(|member| &member.lineage.member)
     }
 
-    /// What the programs should find.
+    /// What protokube, etcd-manager and kops should find when this stage is tagged.
     #[must_use]
-    pub fn expected(&self, made: &BTreeMap<Member, VolumeId>) -> Vec<Expected> {
-        let expected = self.tagged_by_now().filter_map(|one| {
-            let volume = made.get(&one.lineage.member)?.clone();
-            Some(one.expected(volume))
-        });
-        expected.collect()
-    }
-}
-
-impl MemberPlan {
-    /// Those of its tags by which kops' programs find the volume.
-    pub(crate) fn kops_tags(&self) -> Tags {
-        tags::those(&self.full, tags::is_kops)
-    }
-
-    /// What the programs should find if the member has this volume.
-    pub(crate) fn expected(&self, volume: VolumeId) -> Expected {
-        Expected {
-            lineage: self.lineage.clone(),
-            volume,
-            zone: self.new.zone.clone(),
-            encrypted: self.encryption.as_ref().map(|old| old.is_encrypted),
-            generation: Generation::of_tags(&self.full, &self.lineage.etcd_cluster.cluster),
+    pub fn expected(&self, made: &NewVolumes) -> Vec<Expected> {
+        let mut expected = Vec::new();
+        for member in self.tagged_by_now() {
+            if let Some(volume) = made.get(&member.lineage.member) {
+                expected.push(member.expected(volume.clone()));
+            }
         }
+        expected
     }
 }

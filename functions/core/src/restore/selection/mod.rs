@@ -1,5 +1,9 @@
 //! The snapshots that a request is about.
 
-pub(crate) mod point;
-pub(crate) mod snapshots;
-pub(crate) mod source;
+mod foreign;
+mod identify;
+mod latest;
+mod named;
+mod point;
+pub(crate) mod select;
+pub(crate) mod selected;

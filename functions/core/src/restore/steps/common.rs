@@ -3,22 +3,25 @@
 use std::collections::BTreeSet;
 
 use crate::contract::advice::{Shell, Step, join};
+use crate::contract::links;
 use crate::model::ec2::ids::{Cluster, Member};
 use crate::text;
 
-/// Without the first file, etcd-manager takes the etcd cluster for a new one. The second one is a
-/// command to restore a backup, which stays there if it failed.
+/// The step that checks two files in etcd-manager's store. Without the first one, etcd-manager
+/// takes the etcd cluster for a new one. The second one is a command to restore a backup, which
+/// stays there if it failed.
 pub(crate) fn check_store() -> Step {
-    Step::new(
+    Step::new(text![
         "If etcd-manager runs this etcd cluster, check its store before any control-plane node \
          starts: it must have `control/etcd-cluster-created`, and this file must not be empty. \
-         Delete any `control/<time>/_command.json` that waits there \
-         (docs/restore.md#what-destroys-a-healthy-etcd-cluster)",
-    )
+         Delete any `control/<time>/_command.json` that waits there (",
+        links::WHAT_DESTROYS_A_HEALTHY_ETCD_CLUSTER,
+        ")",
+    ])
     .with("Otherwise etcd-manager moves the data of all volumes away, and starts an empty etcd")
 }
 
-/// The step that lets kops run again.
+/// The step that lets kops run again. It may make blank volumes only for the `emptied` members.
 pub(crate) fn resume_kops(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step {
     let check = if emptied.is_empty() {
         "it neither makes nor replaces one of these volumes".to_owned()

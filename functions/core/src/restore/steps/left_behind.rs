@@ -8,9 +8,10 @@
 use std::collections::BTreeSet;
 
 use crate::contract::advice::{Shell, Step, join};
+use crate::contract::links;
 use crate::model::ec2::ids::{Cluster, InstanceId, Member, Zone};
 use crate::model::ec2::volume::Volume;
-use crate::restore::plan::restore_plan::{EmptiedPlan, MemberPlan};
+use crate::model::restoration::member_plan::MemberPlans;
 use crate::restore::request::accepted::{Allow, RestoreRequest};
 use crate::text;
 
@@ -25,115 +26,112 @@ pub(crate) struct LeftBehind<'a> {
 }
 
 impl<'a> LeftBehind<'a> {
-    pub(crate) fn of(
+    /// Finds them among the listed volumes. Without `allow_attached` there are none.
+    pub(crate) fn find(
         volumes: &'a [Volume],
         request: &RestoreRequest,
-        members: &'a [MemberPlan],
-        emptied: &'a [EmptiedPlan],
+        plans: &'a MemberPlans,
     ) -> Self {
-        let mut left = Self::default();
+        let mut left_behind = Self::default();
         if !request.allows(Allow::Attached) {
-            return left;
+            return left_behind;
         }
-        let is_elsewhere =
-            |volume: &&Volume| members.iter().all(|member| member.new.zone != volume.zone);
-        for volume in volumes
-            .iter()
-            .filter(|volume| volume.is_attached())
-            .filter(is_elsewhere)
-        {
-            let id = &volume.id;
-            if let Some(member) = emptied
+        let MemberPlans { restored, emptied } = plans;
+        for volume in volumes {
+            let zone_gets_a_volume = restored.iter().any(|member| member.new.zone == volume.zone);
+            if !volume.is_attached() || zone_gets_a_volume {
+                continue;
+            }
+            let joining = emptied
                 .iter()
-                .find(|one| one.joins && (one.old.contains(id) || one.retired.contains(id)))
-            {
-                left.emptied.insert(&member.lineage.member);
-                left.volumes.push(volume);
-            } else if let Some(member) = members
-                .iter()
-                .find(|one| one.old.contains(id) || one.retired.contains(id))
-            {
-                left.moves_to.insert(&member.new.zone);
-                left.volumes.push(volume);
+                .find(|member| member.joins && member.gives_up(&volume.id));
+            let moving = restored.iter().find(|member| member.gives_up(&volume.id));
+            if let Some(member) = joining {
+                left_behind.emptied.insert(&member.lineage.member);
+                left_behind.volumes.push(volume);
+            } else if let Some(member) = moving {
+                left_behind.moves_to.insert(&member.new.zone);
+                left_behind.volumes.push(volume);
             }
         }
-        left
+        left_behind
     }
 
     pub(crate) fn has(&self, volume: &Volume) -> bool {
         self.volumes.iter().any(|left| left.id == volume.id)
     }
 
-    pub(crate) fn zones(&self) -> BTreeSet<&'a Zone> {
+    pub(super) fn zones(&self) -> BTreeSet<&'a Zone> {
         self.volumes.iter().map(|volume| &volume.zone).collect()
     }
 
-    fn nodes(&self) -> String {
-        join(
-            self.volumes
-                .iter()
-                .flat_map(|volume| &volume.attached_to)
-                .collect::<BTreeSet<&InstanceId>>(),
-        )
+    /// The instances that the volumes are attached to.
+    fn nodes(&self) -> BTreeSet<&'a InstanceId> {
+        self.volumes
+            .iter()
+            .flat_map(|volume| &volume.attached_to)
+            .collect()
     }
 
     /// The step beside the wait for the other old volumes.
-    pub(crate) fn not_waited_for(&self) -> Option<Step> {
-        let (volumes, zones) = (
-            join(self.volumes.iter().map(|volume| &volume.id)),
-            join(self.zones()),
-        );
-        (!self.volumes.is_empty()).then(|| {
-            Step::new(format!(
-                "If {zones} is down, do not wait for {volumes}: EC2 cannot detach it. Otherwise \
-                 wait until {} is terminated",
-                self.nodes()
-            ))
-        })
+    pub(super) fn do_not_wait(&self) -> Option<Step> {
+        if self.volumes.is_empty() {
+            return None;
+        }
+        let zones = join(self.zones());
+        let volumes = join(self.volumes.iter().map(|volume| &volume.id));
+        let nodes = join(self.nodes());
+        Some(Step::new(format!(
+            "If {zones} is down, do not wait for {volumes}: EC2 cannot detach it. Otherwise wait \
+             until {nodes} is terminated"
+        )))
     }
 
     /// The step that starts a member in its new zone. kops does not let a member change its
     /// instance group (`pkg/apis/kops/validation/cluster.go`), so that group gets another subnet.
-    pub(crate) fn start_in_the_new_zone(&self, cluster: &Cluster) -> Option<Step> {
-        (!self.moves_to.is_empty()).then(|| {
-            Step::new(text![
-                format!(
-                    "First restore each other etcd cluster of this cluster to {zone} too. Then \
-                     give the member's instance group a subnet in {zone} instead of its own \
-                     (docs/restore.md#the-only-member-was-in-that-zone), and let kops start its \
-                     node: ",
-                    zone = join(self.moves_to.iter().copied())
-                ),
-                Shell::kops("update", cluster, &["--yes"]),
-            ])
-        })
+    pub(super) fn start_in_the_new_zone(&self, cluster: &Cluster) -> Option<Step> {
+        if self.moves_to.is_empty() {
+            return None;
+        }
+        let zone = join(self.moves_to.iter().copied());
+        Some(Step::new(text![
+            "First restore each other etcd cluster of this cluster to {zone} too. Then give the \
+             member's instance group a subnet in {zone} instead of its own (",
+            links::THE_ONLY_MEMBER_WAS_IN_THAT_ZONE,
+            "), and let kops start its node: ",
+            Shell::kops("update", cluster, &["--yes"]),
+        ]))
     }
 
     /// The step right after the start. An old member that the restored ones still know can win an
     /// election against them, and then the members hold different keys. One whose id they have
     /// removed is rejected.
-    pub(crate) fn fence(&self) -> Option<Step> {
-        (!self.emptied.is_empty()).then(|| {
-            Step::new(format!(
-                "As soon as the restored members answer, remove {} from etcd: run `etcdctl member \
-                 list`, and `etcdctl member remove <id>` (docs/restore.md#etcdctl-on-a-master)",
-                join(self.emptied.iter().copied())
-            ))
-            .with(
-                "Otherwise its old etcd joins them when its zone comes back, and the members can \
-                 end up with different data",
-            )
-        })
+    pub(super) fn remove_from_etcd(&self) -> Option<Step> {
+        if self.emptied.is_empty() {
+            return None;
+        }
+        let members = join(self.emptied.iter().copied());
+        let step = Step::new(text![
+            "As soon as the restored members answer, remove {members} from etcd: run `etcdctl \
+             member list`, and `etcdctl member remove <id>` (",
+            links::ETCDCTL_ON_A_MASTER,
+            ")",
+        ]);
+        Some(step.with(
+            "Otherwise its old etcd joins them when its zone comes back, and the members can end \
+             up with different data",
+        ))
     }
 
     /// The step before kops may run again, which would start the group in the old zone.
-    pub(crate) fn wait_for_the_zone(&self) -> Option<Step> {
-        (!self.emptied.is_empty()).then(|| {
-            Step::new(format!(
-                "Keep kops paused, and the group in {} at 0, until {} is terminated",
-                join(self.zones()),
-                self.nodes()
-            ))
-        })
+    pub(super) fn wait_for_the_zone(&self) -> Option<Step> {
+        if self.emptied.is_empty() {
+            return None;
+        }
+        Some(Step::new(format!(
+            "Keep kops paused, and the group in {} at 0, until {} is terminated",
+            join(self.zones()),
+            join(self.nodes())
+        )))
     }
 }

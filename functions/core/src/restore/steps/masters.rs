@@ -1,6 +1,6 @@
 //! How the masters of the restored members are stopped and started again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::contract::advice::{Shell, Step, Text, Tool, join};
 use crate::model::ec2::ids::{InstanceId, Zone};
@@ -8,98 +8,97 @@ use crate::model::ec2::volume::Volume;
 use crate::restore::observed::{Master, Observed};
 use crate::text;
 
+/// The size of a master's Auto Scaling group. Since 1.26, kops allows no other
+/// (`pkg/apis/kops/validation/instancegroup.go`).
+const RUNNING_SIZE: u32 = 1;
+const STOPPED_SIZE: u32 = 0;
+
+const TOGETHER: &str = "together. If one has run since you stopped it, stop it again first";
+
 /// The masters that a restore is about.
 pub(crate) struct Masters<'a> {
-    /// The masters to stop, with their groups.
-    to_stop: Vec<&'a Master>,
+    concerned: Vec<&'a Master>,
     /// The instances that hold an old volume, but are no masters by their tags.
-    others: BTreeSet<&'a InstanceId>,
-    /// The zones whose masters are left out, because they must not start yet.
-    except: String,
+    other_holders: BTreeSet<&'a InstanceId>,
 }
 
 impl<'a> Masters<'a> {
+    /// All masters of the cluster. `attached` are the old volumes that are still attached.
+    pub(crate) fn all(observed: &'a Observed, attached: &[&'a Volume]) -> Self {
+        let is_master = |instance: &InstanceId| {
+            observed
+                .masters
+                .iter()
+                .any(|master| master.instance == *instance)
+        };
+        Self {
+            concerned: observed.masters.iter().collect(),
+            other_holders: attached
+                .iter()
+                .flat_map(|volume| &volume.attached_to)
+                .filter(|instance| !is_master(instance))
+                .collect(),
+        }
+    }
+
+    /// The masters in these zones, and those that hold one of the `attached` volumes.
+    pub(super) fn in_zones(
+        observed: &'a Observed,
+        zones: &BTreeSet<&Zone>,
+        attached: &[&'a Volume],
+    ) -> Self {
+        let holds_one = |master: &Master| {
+            attached
+                .iter()
+                .any(|volume| volume.attached_to.contains(&master.instance))
+        };
+        let mut masters = Self::all(observed, attached);
+        masters
+            .concerned
+            .retain(|master| zones.contains(&master.zone) || holds_one(master));
+        masters
+    }
+
+    // OLD PATH: use `Masters::all(observed, &[]).start_together()`.
     pub(crate) fn of(
         observed: &'a Observed,
         zones: &BTreeSet<&Zone>,
         attached: &[&'a Volume],
         whole: bool,
     ) -> Self {
-        let holds = |master: &Master| {
-            attached
-                .iter()
-                .any(|volume| volume.attached_to.contains(&master.instance))
-        };
-        let concerned = |master: &&Master| whole || holds(master) || zones.contains(&master.zone);
-        let is_master = |id: &&InstanceId| {
-            observed
-                .masters
-                .iter()
-                .any(|master| master.instance == **id)
-        };
-        let others = attached
-            .iter()
-            .flat_map(|volume| &volume.attached_to)
-            .filter(|id| !is_master(id));
-        Self {
-            to_stop: observed.masters.iter().filter(concerned).collect(),
-            others: others.collect(),
-            except: String::new(),
+        if whole {
+            Self::all(observed, attached)
+        } else {
+            Self::in_zones(observed, zones, attached)
         }
     }
 
-    /// The same without the masters in these zones.
-    pub(crate) fn outside(&self, zones: &BTreeSet<&Zone>) -> Self {
-        let to_stop = self
-            .to_stop
-            .iter()
-            .copied()
-            .filter(|master| !zones.contains(&master.zone))
-            .collect();
-        Self {
-            to_stop,
-            others: self.others.clone(),
-            except: join(zones.iter().copied()),
+    // OLD PATH: see `of`.
+    pub(crate) fn up(&self, several: bool) -> Step {
+        if several {
+            self.start_together()
+        } else {
+            self.start_the_only_one()
         }
     }
 
-    /// All masters must be down before any of them starts: a member that goes back in time must not
-    /// meet one that kept running.
-    pub(crate) fn down(&self) -> Vec<Step> {
+    /// The steps that stop them. All masters must be down before any of them starts: a member that
+    /// goes back in time must not meet one that kept running.
+    pub(super) fn stop(&self) -> Vec<Step> {
         let mut steps = Vec::new();
-        let groups: Vec<_> = self
-            .groups()
-            .into_iter()
-            .filter(|(_, instances)| !instances.is_empty())
-            .collect();
-        if !groups.is_empty() {
-            let named: Vec<String> = groups
-                .iter()
-                .map(|(group, instances)| format!("{group} ({instances})"))
-                .collect();
-            let commands = Text::join(groups.iter().map(|(group, _)| resize(group, 0)), ", ");
-            let step = Step::new(text![
-                "Stop the control-plane nodes. Note the sizes of their Auto Scaling groups, and \
-                 set them to 0: ",
-                commands
-            ]);
-            steps.push(step.with(format!(
-                "That terminates the instances of {}",
-                named.join(", ")
-            )));
-        }
-        let single: Vec<&InstanceId> = self.single().collect();
-        if !single.is_empty() {
+        steps.extend(stop_groups(&self.concerned));
+        let ungrouped = ungrouped_instances(&self.concerned);
+        if !ungrouped.is_empty() {
             steps.push(Step::new(format!(
                 "Stop these instances, which belong to no Auto Scaling group, and detach their \
                  etcd volumes: {}",
-                join(single)
+                join(ungrouped)
             )));
         }
-        if !self.others.is_empty() {
-            let others = join(&self.others);
+        if !self.other_holders.is_empty() {
             steps.push(Step::new(format!(
-                "Stop etcd on these instances, and detach their etcd volumes: {others}"
+                "Stop etcd on these instances, and detach their etcd volumes: {}",
+                join(self.other_holders.iter().copied())
             )));
         }
         if steps.is_empty() {
@@ -111,65 +110,101 @@ impl<'a> Masters<'a> {
         steps
     }
 
-    /// Since 1.26, kops allows no other size than 1 (`pkg/apis/kops/validation/instancegroup.go`).
-    pub(crate) fn up(&self, several: bool) -> Step {
-        let resized = self.groups().into_iter().map(|(group, _)| resize(group, 1));
-        let single: Vec<&str> = self.single().map(InstanceId::as_str).collect();
-        let start = ["ec2", "start-instances", "--instance-ids"]
-            .iter()
-            .chain(&single);
-        let commands: Vec<Shell> = resized
-            .chain((!single.is_empty()).then(|| Shell::new(Tool::Aws, start)))
-            .collect();
-        let together = "together. If one has run since you stopped it, stop it again first";
-        let what = if !self.except.is_empty() {
-            format!(
-                "Start the control-plane nodes outside {} {together}",
-                self.except
-            )
-        } else if several {
-            format!("Start all control-plane nodes {together}")
-        } else {
-            "Start the control-plane node".to_owned()
-        };
-        let how = (!commands.is_empty()).then(|| {
-            text![
-                "Give each group the size that it had, which is usually 1: ",
-                Text::join(commands, ", ")
-            ]
-        });
-        Step::new(Text::from(what).and(how)).with(
-            "If a control-plane node kept running with its old volume, replace it: once \
-             etcd-manager has mounted a volume, it looks for no other",
+    /// The step that starts the masters of an etcd cluster with several members.
+    pub(crate) fn start_together(&self) -> Step {
+        start(
+            text!["Start all control-plane nodes {TOGETHER}"],
+            &self.concerned,
         )
     }
 
-    /// The groups, each with its instances that still exist.
-    fn groups(&self) -> Vec<(&'a str, String)> {
-        let names: BTreeSet<&str> = self
-            .to_stop
-            .iter()
-            .filter_map(|master| master.group.as_deref())
-            .collect();
-        let instances = |group: &str| {
-            let of_group = self
-                .to_stop
-                .iter()
-                .filter(|master| master.group.as_deref() == Some(group) && !master.is_terminated);
-            join(of_group.map(|master| &master.instance))
-        };
-        names
-            .into_iter()
-            .map(|group| (group, instances(group)))
-            .collect()
+    /// The step that starts the master of an etcd cluster with one member.
+    pub(super) fn start_the_only_one(&self) -> Step {
+        start(text!["Start the control-plane node"], &self.concerned)
     }
 
-    fn single(&self) -> impl Iterator<Item = &'a InstanceId> {
-        self.to_stop
-            .iter()
-            .filter(|master| master.group.is_none() && !master.is_terminated)
-            .map(|master| &master.instance)
+    /// The step that starts the masters outside these zones. Those inside must not start yet.
+    pub(super) fn start_outside(&self, zones: &BTreeSet<&Zone>) -> Step {
+        let mut outside = self.concerned.clone();
+        outside.retain(|master| !zones.contains(&master.zone));
+        let zones = join(zones.iter().copied());
+        start(
+            text!["Start the control-plane nodes outside {zones} {TOGETHER}"],
+            &outside,
+        )
     }
+}
+
+/// The step that empties the masters' groups. `None` if none of them has an instance.
+fn stop_groups(masters: &[&Master]) -> Option<Step> {
+    let mut commands = Vec::new();
+    let mut described = Vec::new();
+    for (group, instances) in instances_by_group(masters) {
+        if !instances.is_empty() {
+            commands.push(resize(group, STOPPED_SIZE));
+            described.push(format!("{group} ({})", join(instances)));
+        }
+    }
+    if commands.is_empty() {
+        return None;
+    }
+    let step = Step::new(text![
+        "Stop the control-plane nodes. Note the sizes of their Auto Scaling groups, and set them \
+         to 0: ",
+        Text::join(commands, ", ")
+    ]);
+    Some(step.with(format!(
+        "That terminates the instances of {}",
+        described.join(", ")
+    )))
+}
+
+/// A step that says `what` to start, with the commands that start these masters.
+fn start(mut what: Text, masters: &[&Master]) -> Step {
+    let mut commands: Vec<Shell> = instances_by_group(masters)
+        .into_keys()
+        .map(|group| resize(group, RUNNING_SIZE))
+        .collect();
+    let ungrouped = ungrouped_instances(masters);
+    if !ungrouped.is_empty() {
+        let call = ["ec2", "start-instances", "--instance-ids"];
+        let instances = ungrouped.into_iter().map(InstanceId::as_str);
+        commands.push(Shell::new(Tool::Aws, call.into_iter().chain(instances)));
+    }
+    if !commands.is_empty() {
+        what.push(text![
+            ". Give each group the size that it had, which is usually 1: ",
+            Text::join(commands, ", ")
+        ]);
+    }
+    Step::new(what).with(
+        "If a control-plane node kept running with its old volume, replace it: once etcd-manager \
+         has mounted a volume, it looks for no other",
+    )
+}
+
+/// The masters' groups, each with its instances that still exist. A group may have none.
+fn instances_by_group<'m>(masters: &[&'m Master]) -> BTreeMap<&'m str, Vec<&'m InstanceId>> {
+    let mut groups: BTreeMap<&str, Vec<&InstanceId>> = BTreeMap::new();
+    for master in masters {
+        let Some(group) = &master.group else {
+            continue;
+        };
+        let instances = groups.entry(group).or_default();
+        if !master.is_terminated {
+            instances.push(&master.instance);
+        }
+    }
+    groups
+}
+
+/// The masters that still exist, and belong to no group.
+fn ungrouped_instances<'m>(masters: &[&'m Master]) -> Vec<&'m InstanceId> {
+    masters
+        .iter()
+        .filter(|master| master.group.is_none() && !master.is_terminated)
+        .map(|master| &master.instance)
+        .collect()
 }
 
 fn resize(group: &str, size: u32) -> Shell {
@@ -180,9 +215,6 @@ fn resize(group: &str, size: u32) -> Shell {
         "--auto-scaling-group-name",
         group,
     ];
-    Shell::new(
-        Tool::Aws,
-        call.into_iter()
-            .chain(["--min-size", size, "--desired-capacity", size]),
-    )
+    let sizes = ["--min-size", size, "--desired-capacity", size];
+    Shell::new(Tool::Aws, call.into_iter().chain(sizes))
 }

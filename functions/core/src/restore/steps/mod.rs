@@ -1,7 +1,11 @@
 //! The operator's own steps before and after an apply.
 
+mod clients;
 pub(crate) mod common;
+mod growth;
 pub(crate) mod left_behind;
 pub(crate) mod masters;
-pub(crate) mod next_steps;
-pub(crate) mod spec;
+mod placeholder;
+pub(crate) mod planned;
+pub(crate) mod sequence;
+mod terraform;

@@ -6,14 +6,9 @@ use crate::restore::plan::progress::{Progress, progress};
 
 /// The progress in one word, with the volume or the reason.
 fn found(volumes: &[Volume]) -> String {
-    let plan = planned(&RestoreRequest::of_slot(SLOT), Vec::new(), snapshots());
-    match progress(
-        volumes,
-        &id(),
-        &lineage("a"),
-        (&plan.members[0].new, true),
-        None,
-    ) {
+    let request = RestoreRequest::of_slot(SLOT);
+    let plan = planned(&request, Vec::new(), snapshots());
+    match progress(volumes, &request, &lineage("a"), &plan.members[0].new) {
         Progress::None => "none".to_owned(),
         Progress::Created(volume) => format!("made {}", volume.id),
         Progress::Live(volume) => format!("live {}", volume.id),

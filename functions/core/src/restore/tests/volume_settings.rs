@@ -5,9 +5,9 @@ use proptest::prelude::*;
 use super::*;
 use crate::contract::advice::Text;
 use crate::model::ec2::recorded_volume::RecordedVolume;
-use crate::model::restoration::encryption::DefaultEncryption;
-use crate::model::restoration::new_volume::settings;
+use crate::model::restoration::encryption::{DefaultEncryption, Encryption};
 use crate::model::restoration::overrides::Overrides;
+use crate::model::restoration::volume_settings::settings;
 
 /// `type size iops throughput encrypted key`, as words, with `-` for missing values.
 fn in_words(settings: Result<VolumeSettings, Text>) -> String {
@@ -141,10 +141,8 @@ fn a_size_is_accepted_within_the_limits_of_its_type() {
             );
         }
         for size in [0, least - 1, most + 1] {
-            let (refused, accepted) = (
-                format!("size: {size} GiB"),
-                format!("can have {least} to {most} GiB"),
-            );
+            let refused = format!("size: {size} GiB");
+            let accepted = format!("can have {least} to {most} GiB");
             assert!(
                 of(size).starts_with(&refused) && of(size).ends_with(&accepted),
                 "{}",
@@ -228,8 +226,13 @@ proptest! {
     /// same ones.
     #[test]
     fn what_a_volume_was_recorded_to_be_it_becomes(
-        volume_type in prop::sample::select(vec!["gp3", "gp2", "io1", "io2", "st1", "sc1", "standard"]),
-        (size_gib, iops, throughput) in (1..16_384_u32, 1..64_000_u32, 1..1_000_u32), is_encrypted: bool,
+        volume_type in prop::sample::select(vec![
+            "gp3", "gp2", "io1", "io2", "st1", "sc1", "standard",
+        ]),
+        size_gib in 1..16_384_u32,
+        iops in 1..64_000_u32,
+        throughput in 1..1_000_u32,
+        is_encrypted: bool,
     ) {
         let volume = Volume {
             volume_type: volume_type.to_owned(),
@@ -240,7 +243,8 @@ proptest! {
             kms_key: is_encrypted.then(|| "arn:key".to_owned()),
             ..old_volume("a")
         };
-        let recorded = RecordedVolume::parse(&volume.recorded().to_string()).expect("it can be read");
+        let tag = volume.recorded().to_string();
+        let recorded = RecordedVolume::parse(&tag).expect("it can be read");
         prop_assert_eq!(&recorded.id, &VolumeId::parse("vol-a").expect("an id"));
         prop_assert_eq!(&recorded.zone, &Zone::parse("eu-central-1a").expect("a zone"));
         let snapshot = Snapshot { size_gib, ..snapshot(volume.kms_key.as_deref()) };
@@ -272,67 +276,67 @@ fn whose_key_encrypts_a_volume_follows_from_who_owns_the_snapshot() {
         kms_key: Some("arn:named".to_owned()),
         ..Overrides::default()
     };
-    for (key, own, overrides, default, expected) in [
-        (None, true, Overrides::default(), Some(&off), (false, None)),
-        (None, true, Overrides::default(), None, (false, None)),
+    let theirs = |key| Snapshot {
+        is_of_account: false,
+        ..snapshot(Some(key))
+    };
+    let own = |key| Snapshot {
+        is_of_account: true,
+        ..snapshot(key)
+    };
+    let unencrypted = || Encryption {
+        is_encrypted: false,
+        key: None,
+    };
+    let encrypted = |key: Option<&str>| Encryption {
+        is_encrypted: true,
+        key: key.map(str::to_owned),
+    };
+    let unnamed = Overrides::default;
+    for (snapshot, overrides, default, expected) in [
+        (own(None), unnamed(), Some(&off), unencrypted()),
+        (own(None), unnamed(), None, unencrypted()),
         (
-            None,
-            true,
-            Overrides::default(),
+            own(None),
+            unnamed(),
             Some(&on),
-            (true, Some("arn:default")),
+            encrypted(Some("arn:default")),
         ),
         (
-            Some("arn:own"),
-            true,
-            Overrides::default(),
+            own(Some("arn:own")),
+            unnamed(),
             Some(&on),
-            (true, Some("arn:own")),
+            encrypted(Some("arn:own")),
         ),
         (
-            Some("arn:theirs"),
-            false,
-            Overrides::default(),
+            theirs("arn:theirs"),
+            unnamed(),
             Some(&off),
-            (true, Some("arn:default")),
+            encrypted(Some("arn:default")),
         ),
+        (theirs("arn:theirs"), unnamed(), None, encrypted(None)),
         (
-            Some("arn:theirs"),
-            false,
-            Overrides::default(),
-            None,
-            (true, None),
-        ),
-        (
-            Some("arn:theirs"),
-            false,
+            theirs("arn:theirs"),
             named(),
             Some(&off),
-            (true, Some("arn:named")),
+            encrypted(Some("arn:named")),
         ),
         (
-            Some("arn:own"),
-            true,
+            own(Some("arn:own")),
             named(),
             None,
-            (true, Some("arn:named")),
+            encrypted(Some("arn:named")),
         ),
-        (None, true, named(), Some(&off), (true, Some("arn:named"))),
+        (own(None), named(), Some(&off), encrypted(Some("arn:named"))),
     ] {
-        let snapshot = Snapshot {
-            is_of_account: own,
-            ..snapshot(key)
-        };
         // What was recorded of the old volume's encryption does not matter.
         let recorded = recorded("type=gp2 size=20 encrypted=true kms=arn:recorded");
-        let VolumeSettings {
-            encrypted, kms_key, ..
-        } = settings(Some(&recorded), &snapshot, &overrides, default).expect("settings");
-        assert_eq!(
-            (encrypted, kms_key.as_deref()),
-            expected,
-            "{key:?} {own} {overrides:?} {default:?}"
-        );
+        let settings = settings(Some(&recorded), &snapshot, &overrides, default).expect("settings");
+        let found = Encryption {
+            is_encrypted: settings.encrypted,
+            key: settings.kms_key,
+        };
+        assert_eq!(found, expected, "{snapshot:?} {overrides:?} {default:?}");
     }
 }
 
@@ -349,7 +353,9 @@ fn settings_that_changed_since_the_backup_are_told_once_with_what_keeps_them() {
     let plan = planned(&of_slot(), enlarged, snapshots());
     let keeps = r#"plan again with `"size": 64`"#;
     assert!(
-        plan.warnings.iter().any(|one| one.message.ends_with(keeps)),
+        plan.warnings
+            .iter()
+            .any(|warning| warning.message.ends_with(keeps)),
         "{:?}",
         plan.warnings
     );
@@ -360,14 +366,14 @@ fn settings_that_changed_since_the_backup_are_told_once_with_what_keeps_them() {
         ..volume
     };
     let volumes: Vec<Volume> = old_volumes().into_iter().map(faster).collect();
-    let told = |request: &RestoreRequest| {
+    let warnings_of = |request: &RestoreRequest| {
         let plan = planned(request, volumes.clone(), snapshots());
         let messages = plan.warnings.into_iter().map(|warning| warning.message);
         messages
             .filter(|message| message.contains("have changed since the backup"))
             .collect::<Vec<_>>()
     };
-    let of_all = told(&of_slot());
+    let of_all = warnings_of(&of_slot());
     assert_eq!(of_all.len(), 1, "{of_all:?}");
     assert!(
         of_all[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#),
@@ -375,7 +381,7 @@ fn settings_that_changed_since_the_backup_are_told_once_with_what_keeps_them() {
     );
     // What the event gives is no question any more. The rest still is.
     let with = |overrides| {
-        told(&RestoreRequest {
+        warnings_of(&RestoreRequest {
             overrides,
             ..of_slot()
         })

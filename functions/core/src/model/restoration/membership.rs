@@ -1,0 +1,163 @@
+//! Which members may meet after a restore.
+//!
+//! Under raft's rules, a member that kept running must not meet one that went back in time. And the
+//! members of an etcd cluster may have changed since the snapshots were taken: it grew, it shrank,
+//! or its members were renamed. After a restore, all live volumes must list the same members: those
+//! that the restored etcd knows.
+
+use std::collections::BTreeSet;
+
+use super::source::Sources;
+use crate::contract::advice::{Text, join, valued};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::links;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::printable;
+use crate::model::ec2::tags::Tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::{is_among, listed, live, members};
+use crate::model::restore_marks::id::RestoreId;
+use crate::model::restore_marks::parking::originals;
+use crate::model::restores::under_way::under_way;
+use crate::{field, text};
+
+/// The tags that a volume had before this restore retired it. `None` for any other volume.
+pub(super) fn tags_before_retirement(volume: &Volume, id: &RestoreId) -> Option<Tags> {
+    volume.role().replaced_in(id.as_str())?;
+    originals(&volume.tags)
+}
+
+/// The members that the restored etcd does not know, but that have a volume: a live one, one that
+/// this restore has retired, or one that another restore is making.
+pub(crate) fn unknown_members(
+    volumes: &[Volume],
+    id: &RestoreId,
+    sources: &Sources<'_>,
+) -> BTreeSet<Member> {
+    let etcd_cluster = &sources.etcd_cluster;
+    let mut with_a_volume = BTreeSet::new();
+    for (_, name) in live(volumes, etcd_cluster) {
+        with_a_volume.extend(Member::parse(name).ok());
+    }
+    for tags in volumes
+        .iter()
+        .filter_map(|volume| tags_before_retirement(volume, id))
+    {
+        if let Some(name) = members(&tags, etcd_cluster).next() {
+            with_a_volume.extend(Member::parse(name).ok());
+        }
+    }
+    for restore in under_way(volumes) {
+        if restore.etcd_cluster == *etcd_cluster {
+            with_a_volume.extend(restore.waiting.into_keys());
+        }
+    }
+    &with_a_volume - &sources.expected
+}
+
+/// The members that any live volume lists. Acceptance deals with unreadable tags.
+pub(crate) fn listed_today(volumes: &[Volume], etcd_cluster: &EtcdClusterId) -> BTreeSet<Member> {
+    live(volumes, etcd_cluster)
+        .filter_map(|(volume, _)| listed(&volume.tags, etcd_cluster))
+        .flatten()
+        .collect()
+}
+
+/// Whether the volume's etcd tag lists other members than the restored etcd knows.
+fn lists_other_members(volume: &Volume, sources: &Sources<'_>) -> bool {
+    listed(&volume.tags, &sources.etcd_cluster).is_some_and(|listed| listed != sources.expected)
+}
+
+/// Refuses a restore that has a [`rollback_hazard`].
+pub(crate) fn rollback_refusal(volumes: &[Volume], sources: &Sources<'_>) -> Option<Refusal> {
+    let message = text![
+        rollback_hazard(volumes, sources)?,
+        ". If you are sure that this is safe, set ",
+        field!(restore.allow_rollback)
+    ];
+    Some(Refusal::new(RefusalKind::MemberRollback, message))
+}
+
+/// The reason why the restored members must not meet the others, if there is one.
+pub(crate) fn rollback_hazard(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
+    if sources.is_whole() {
+        former_members_come_back(volumes, sources)
+    } else {
+        Some(only_some_go_back(sources))
+    }
+}
+
+fn only_some_go_back(sources: &Sources<'_>) -> Text {
+    let restored: BTreeSet<&Member> = sources.restored().collect();
+    text![
+        format!(
+            "{} has the members {}, and only {} would go back in time. A member that forgets what \
+             it acknowledged can break the etcd cluster. If the others are alive, restore \
+             nothing: ",
+            sources.etcd_cluster,
+            join(&sources.expected),
+            join(restored)
+        ),
+        links::ONE_OF_THREE_MEMBERS_IS_LOST,
+        ". If the restored members are a quorum, ",
+        valued(field!(restore.others), "empty"),
+        " replaces the other members by blank ones",
+    ]
+}
+
+/// The hazard that the live volumes, taken together, list other members than the snapshots.
+fn former_members_come_back(volumes: &[Volume], sources: &Sources<'_>) -> Option<Text> {
+    let etcd_cluster = &sources.etcd_cluster;
+    let today = listed_today(volumes, etcd_cluster);
+    if today == sources.expected {
+        return None;
+    }
+    let (example, _) =
+        live(volumes, etcd_cluster).find(|(volume, _)| lists_other_members(volume, sources))?;
+    Some(Text::from(format!(
+        "{etcd_cluster} had the members {} at this point, but the tags of its live volumes (for \
+         example {}) list {}. The restore would bring the former members back, and retire the \
+         volumes of all others",
+        join(&sources.expected),
+        example.id,
+        join(&today)
+    )))
+}
+
+/// Refusals because of volumes that would stay live, and would name no member or list other members
+/// than the restored ones. No `allow_…` overrides them.
+pub(crate) fn left_live(volumes: &[Volume], sources: &Sources<'_>) -> Vec<Refusal> {
+    let Sources {
+        etcd_cluster,
+        expected,
+        ..
+    } = sources;
+    let mut refusals = Vec::new();
+    for (volume, name) in live(volumes, etcd_cluster) {
+        if Member::parse(name).is_err() {
+            let message = format!(
+                "a control-plane node would use {} for {etcd_cluster}, but its etcd tag names no \
+                 member: `{}`. Correct or remove that tag",
+                volume.id,
+                printable::value(name)
+            );
+            refusals.push(Refusal::new(RefusalKind::MemberClaimed, message));
+            continue;
+        }
+        // A restore of the whole etcd cluster retires the volumes of unknown members too.
+        let is_retired =
+            sources.is_whole() || sources.restored().any(|member| member.as_str() == name);
+        let disagrees = lists_other_members(volume, sources) || !is_among(expected, name);
+        if !is_retired && disagrees {
+            let message = format!(
+                "{} of member {name} would stay live, and it does not list the members that the \
+                 restored volumes list: {}. Restore the whole etcd cluster, or take a recovery \
+                 point with today's members",
+                volume.id,
+                join(expected)
+            );
+            refusals.push(Refusal::new(RefusalKind::MemberRollback, message));
+        }
+    }
+    refusals
+}

@@ -1,0 +1,124 @@
+//! Takes the sources of members from one of our recovery points.
+
+use std::collections::BTreeMap;
+
+use super::source::{Source, Sources};
+use crate::contract::advice::Remedy;
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::restore::Mode;
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::lost::with_data;
+use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::raft::verdict::Verified;
+use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
+use crate::text;
+
+/// The recovery points of one etcd cluster.
+pub(crate) struct RecoveryPoints<'a> {
+    pub etcd_cluster: EtcdClusterId,
+    pub newest_first: Vec<RecoveryPoint>,
+    /// The snapshots as EC2 listed them.
+    listed: &'a [Snapshot],
+}
+
+impl<'a> RecoveryPoints<'a> {
+    /// Groups those of the listed snapshots that are ours, and of this etcd cluster.
+    pub(crate) fn new(etcd_cluster: &EtcdClusterId, listed: &'a [Snapshot]) -> Self {
+        let ours = listed
+            .iter()
+            .filter_map(Snapshot::ours)
+            .filter(|snapshot| snapshot.lineage.etcd_cluster == *etcd_cluster)
+            .collect();
+        Self {
+            etcd_cluster: etcd_cluster.clone(),
+            newest_first: group(ours).remove(etcd_cluster).unwrap_or_default(),
+            listed,
+        }
+    }
+
+    /// The point of this slot. The refusal says which points there are.
+    pub(crate) fn at(&self, slot: Slot) -> Result<&RecoveryPoint, Refusal> {
+        let points = &self.newest_first;
+        if let Some(point) = points.iter().find(|point| point.slot == slot) {
+            return Ok(point);
+        }
+        let existing = match (points.first(), points.last()) {
+            (Some(newest), Some(oldest)) => {
+                format!("there are points from {} to {}", oldest.slot, newest.slot)
+            }
+            _ => "there are none in this account and region".to_owned(),
+        };
+        let etcd_cluster = &self.etcd_cluster;
+        let message = text![
+            "{etcd_cluster} has no recovery point {slot}; {existing}. To see them, ",
+            Remedy::send(etcd_cluster.event(Mode::List)),
+        ];
+        Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
+    }
+
+    /// The sources for these snapshots of one of the points. No member joins empty.
+    pub(crate) fn sources(&self, point: &RecoveryPoint, chosen: &[&OurSnapshot]) -> Sources<'a> {
+        let expected = point.expected().into_iter().cloned().collect();
+        let members = chosen
+            .iter()
+            .filter_map(|ours| Source::from_ours(ours, self.listed))
+            .collect();
+        Sources {
+            with_data: self.snapshots_with_data(),
+            full: chosen
+                .iter()
+                .find_map(|ours| self.found_full_instead_of(ours)),
+            ..Sources::new(self.etcd_cluster.clone(), expected, members)
+        }
+    }
+
+    /// See [`Sources::with_data`].
+    fn snapshots_with_data(&self) -> BTreeMap<Member, OurSnapshot> {
+        let Some(point) = with_data(&self.newest_first) else {
+            return BTreeMap::new();
+        };
+        point
+            .chosen()
+            .into_iter()
+            .map(|(member, snapshot)| (member.clone(), snapshot.clone()))
+            .collect()
+    }
+
+    /// Another snapshot of the same volume that `verify` found full, if nobody has read the chosen
+    /// one. The newest one that was read counts.
+    fn found_full_instead_of(&self, chosen: &OurSnapshot) -> Option<SnapshotId> {
+        if verified(chosen).is_some() {
+            return None;
+        }
+        let newest_read = self
+            .newest_first
+            .iter()
+            .flat_map(|point| &point.snapshots)
+            .find(|other| other.volume.id == chosen.volume.id && verified(other).is_some())?;
+        newest_read.was_full().then(|| newest_read.id.clone())
+    }
+}
+
+fn verified(snapshot: &OurSnapshot) -> Option<Verified> {
+    Verified::parse(snapshot.verified.as_ref()?)
+}
+
+/// The snapshot that a member is restored from: the one that was decided earlier, or else the
+/// point's `best` one. A point can get a better snapshot later, but a restore that has begun
+/// continues with its own as long as the point has it.
+pub(crate) fn decided_or_best<'p>(
+    point: &'p RecoveryPoint,
+    decided: Option<&SnapshotId>,
+    best: &'p OurSnapshot,
+) -> &'p OurSnapshot {
+    let Some(decided) = decided else {
+        return best;
+    };
+    let still_usable = point.snapshots.iter().find(|snapshot| {
+        snapshot.id == *decided
+            && snapshot.lineage == best.lineage
+            && snapshot.state == SnapshotState::Completed
+    });
+    still_usable.unwrap_or(best)
+}

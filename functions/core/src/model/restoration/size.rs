@@ -1,0 +1,91 @@
+//! New volumes that are larger than the old ones.
+
+use super::source::{Source, Sources};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::claimants;
+use crate::{field, text};
+
+/// The size that the new volumes need, because an old one was full.
+pub(crate) struct Enlargement {
+    pub size_gib: u32,
+    /// Tells the operator why.
+    pub warning: Warning,
+}
+
+/// Twice the old size, if `verify` found a volume full. If somebody has enlarged a volume since,
+/// the new ones are at least as large.
+pub(crate) fn enlargement_if_full(
+    sources: &Sources<'_>,
+    volumes: &[Volume],
+) -> Option<Enlargement> {
+    let full = full_snapshot(sources)?;
+    let old = largest_backed_up(sources);
+    let size = largest_live(sources, volumes).max(old.saturating_mul(2));
+    let message = text![
+        "the volume of {full} was full, and etcd would not start from a new one of the same size. \
+         So the new volumes get {size} GiB instead of {old}, and kops will want `volumeSize: \
+         {size}`. You can choose another ",
+        field!(restore.size),
+    ];
+    Some(Enlargement {
+        size_gib: size,
+        warning: sources
+            .etcd_cluster
+            .warning(WarningType::NewVolumeDiffers, message),
+    })
+}
+
+/// The warning that the operator has asked for larger volumes than the members have, or had.
+pub(crate) fn larger_than_the_spec(
+    size: u32,
+    sources: &Sources<'_>,
+    volumes: &[Volume],
+) -> Option<Warning> {
+    let known = largest_backed_up(sources).max(largest_live(sources, volumes));
+    if size <= known {
+        return None;
+    }
+    let message = format!(
+        "the new volumes get {size} GiB instead of {known}. kops will want `volumeSize: {size}` \
+         for each member of `{}` in the cluster's spec, or `kops update cluster` fails",
+        sources.etcd_cluster.name
+    );
+    Some(
+        sources
+            .etcd_cluster
+            .warning(WarningType::NewVolumeDiffers, message),
+    )
+}
+
+/// A snapshot which shows that the volume of a restored member was full.
+fn full_snapshot<'s>(sources: &'s Sources<'_>) -> Option<&'s SnapshotId> {
+    for source in &sources.members {
+        if source.verified().is_some_and(|found| found.full) {
+            return Some(&source.snapshot.id);
+        }
+    }
+    sources.full.as_ref()
+}
+
+/// The size of the largest volume that the snapshots were taken of, in GiB. 0 if there are none.
+fn largest_backed_up(sources: &Sources<'_>) -> u32 {
+    sources
+        .members
+        .iter()
+        .map(Source::size_gib)
+        .max()
+        .unwrap_or_default()
+}
+
+/// The size of the largest volume that a restored member has now, in GiB. 0 if they have none.
+fn largest_live(sources: &Sources<'_>, volumes: &[Volume]) -> u32 {
+    let mut largest = 0;
+    for member in sources.restored() {
+        for volume in claimants(volumes, &sources.lineage(member)) {
+            largest = largest.max(volume.size_gib);
+        }
+    }
+    largest
+}

@@ -1,0 +1,155 @@
+//! Which member is restored from which snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::contract::advice::join;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, Zone};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::tags::{self, Membership, Tags};
+use crate::model::raft::verdict::Verified;
+use crate::model::snapshot::marks::unpack;
+use crate::model::snapshot::{OurSnapshot, Snapshot};
+
+/// The snapshot that one member is restored from, and what is known about the volume that it was
+/// taken of.
+#[derive(Debug)]
+pub(crate) struct Source<'a> {
+    pub membership: Membership,
+    /// The exact value of the etcd tag.
+    pub etcd_value: String,
+    pub snapshot: &'a Snapshot,
+    /// The volume's settings, if a tag of the snapshot has them.
+    pub recorded: Option<RecordedVolume>,
+    /// The zone of the new volume.
+    pub zone: Zone,
+}
+
+impl<'a> Source<'a> {
+    /// The source for one of our snapshots, in the zone that its volume was in. `None` if it is not
+    /// among the listed snapshots.
+    pub(crate) fn from_ours(ours: &OurSnapshot, listed: &'a [Snapshot]) -> Option<Self> {
+        let snapshot = listed.iter().find(|snapshot| snapshot.id == ours.id)?;
+        Some(Self {
+            membership: Membership {
+                member: ours.lineage.member.clone(),
+                members: (*ours.members).clone(),
+            },
+            etcd_value: snapshot.tags.get(tags::SNAPSHOT_MEMBER)?.clone(),
+            snapshot,
+            recorded: Some((*ours.volume).clone()),
+            zone: ours.volume.zone.clone(),
+        })
+    }
+
+    pub(crate) fn member(&self) -> &Member {
+        &self.membership.member
+    }
+
+    /// The tags that the volume had: those packed on the snapshot, or else those that another tool
+    /// copied.
+    pub(crate) fn volume_tags(&self) -> Tags {
+        match unpack(&self.snapshot.tags) {
+            Some(packed) if !packed.is_empty() => packed,
+            _ => self.snapshot.tags.clone(),
+        }
+    }
+
+    /// The size that the volume had, in GiB.
+    pub(crate) fn size_gib(&self) -> u32 {
+        match &self.recorded {
+            Some(recorded) => recorded.size_gib.max(self.snapshot.size_gib),
+            None => self.snapshot.size_gib,
+        }
+    }
+
+    /// What `verify` found in the snapshot, if it has read it.
+    pub(crate) fn verified(&self) -> Option<Verified> {
+        Verified::parse(self.snapshot.tags.get(tags::VERIFIED)?)
+    }
+}
+
+/// The sources of all members that are restored together.
+#[derive(Debug)]
+pub(crate) struct Sources<'a> {
+    pub etcd_cluster: EtcdClusterId,
+    /// The members that the etcd cluster had when the snapshots were taken.
+    pub expected: BTreeSet<Member>,
+    /// The members that are to join empty.
+    pub emptied: BTreeSet<Member>,
+    /// The members that are restored.
+    pub members: Vec<Source<'a>>,
+    /// The members' snapshots in the newest point that [shows which volumes had
+    /// data](crate::model::point::lost::with_data).
+    pub with_data: BTreeMap<Member, OurSnapshot>,
+    /// If nobody has read a chosen snapshot: another one of the same volume, which `verify` found
+    /// full.
+    pub full: Option<SnapshotId>,
+}
+
+impl<'a> Sources<'a> {
+    /// Sources without anything that other recovery points show. No member joins empty.
+    pub(crate) fn new(
+        etcd_cluster: EtcdClusterId,
+        expected: BTreeSet<Member>,
+        members: Vec<Source<'a>>,
+    ) -> Self {
+        Self {
+            etcd_cluster,
+            expected,
+            emptied: BTreeSet::new(),
+            members,
+            with_data: BTreeMap::new(),
+            full: None,
+        }
+    }
+
+    /// Whether each member is restored or joins empty.
+    pub(crate) fn is_whole(&self) -> bool {
+        self.members.len() + self.emptied.len() >= self.expected.len()
+    }
+
+    /// The names of the members that are restored.
+    pub(crate) fn restored(&self) -> impl Iterator<Item = &Member> {
+        self.members.iter().map(Source::member)
+    }
+
+    /// The source of a member, if it is restored.
+    pub(crate) fn find(&self, member: &Member) -> Option<&Source<'a>> {
+        self.members.iter().find(|source| source.member() == member)
+    }
+
+    /// The full name of a member of this etcd cluster.
+    pub(crate) fn lineage(&self, member: &Member) -> Lineage {
+        Lineage {
+            etcd_cluster: self.etcd_cluster.clone(),
+            member: member.clone(),
+        }
+    }
+
+    /// Makes every source list all expected members, and warns about each one that did not. kops
+    /// changes the volumes' lists one after the other, and a backup may have come between.
+    pub(crate) fn align_member_lists(&mut self) -> Vec<Warning> {
+        let mut warnings = Vec::new();
+        for source in &mut self.members {
+            if source.membership.members == self.expected {
+                continue;
+            }
+            let message = format!(
+                "when {} was taken, its volume had only the members {}, and the others have {}. \
+                 The new volume gets all of them. If the snapshots are not of one moment, take \
+                 others",
+                source.snapshot.id,
+                join(&source.membership.members),
+                join(&self.expected)
+            );
+            warnings.push(
+                self.etcd_cluster
+                    .warning(WarningType::MembersChanged, message),
+            );
+            source.membership.members.clone_from(&self.expected);
+            source.etcd_value = source.membership.to_string();
+        }
+        warnings
+    }
+}

@@ -1,0 +1,33 @@
+//! The stages in which members get their new volumes.
+
+use super::source::Sources;
+use crate::model::ec2::ids::Member;
+
+/// The members of each stage, in the order in which they are tagged. Never empty.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Stages(pub(crate) Vec<Vec<Member>>);
+
+impl Stages {
+    /// All restored members in one stage.
+    pub(crate) fn all_at_once(sources: &Sources<'_>) -> Self {
+        Self(vec![sources.restored().cloned().collect()])
+    }
+
+    /// The stage of a member, from 1. A member without a stage would wait for the last one.
+    pub(crate) fn stage_of(&self, member: &Member) -> usize {
+        match self.0.iter().position(|stage| stage.contains(member)) {
+            Some(index) => index + 1,
+            None => self.0.len(),
+        }
+    }
+
+    /// The value of the tag that names the stage of a member's new volume: `1/2`. `None` if there
+    /// is only one stage, because it needs no tag.
+    pub(crate) fn tag_value(&self, member: &Member) -> Option<String> {
+        let count = self.0.len();
+        if count <= 1 {
+            return None;
+        }
+        Some(format!("{}/{count}", self.stage_of(member)))
+    }
+}

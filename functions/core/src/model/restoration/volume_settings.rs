@@ -1,0 +1,173 @@
+//! The type, size and speed of a new volume: what was recorded, unless the operator asks for
+//! something else.
+
+use super::encryption::{DefaultEncryption, Encryption};
+use super::overrides::Overrides;
+use crate::contract::advice::{Text, about};
+use crate::contract::restore::VolumeSettings;
+use crate::field;
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::volume::{
+    iops_range, sizes, takes_iops, takes_throughput, throughput_range,
+};
+use crate::model::snapshot::Snapshot;
+
+const GP3: &str = "gp3";
+/// The volume type that kops uses since 1.20 (`pkg/model/master_volumes.go`).
+const DEFAULT_TYPE: &str = GP3;
+const GP3_IOPS: u32 = 3000;
+const GP3_THROUGHPUT: u32 = 125;
+
+/// The settings of a volume made from this snapshot. The error names the wrong field and what is
+/// accepted.
+pub(crate) fn settings(
+    recorded: Option<&RecordedVolume>,
+    snapshot: &Snapshot,
+    overrides: &Overrides,
+    default: Option<&DefaultEncryption>,
+) -> Result<VolumeSettings, Text> {
+    let recorded_type = recorded.map_or(DEFAULT_TYPE, |recorded| recorded.volume_type.as_str());
+    let volume_type = overrides.volume_type.as_deref().unwrap_or(recorded_type);
+    let keeps_type = volume_type == recorded_type;
+    check_type_takes_overrides(volume_type, overrides)?;
+
+    // The values of another volume type do not apply to this one.
+    let inherited = if keeps_type { recorded } else { None };
+    let iops = iops(volume_type, overrides, inherited)?;
+    let throughput = throughput(volume_type, overrides, inherited);
+
+    let recorded_size = recorded.map_or(0, |recorded| recorded.size_gib);
+    let old_size = recorded_size.max(snapshot.size_gib);
+    let size_gib = overrides.size.unwrap_or(old_size);
+
+    let encryption = Encryption::after_restore(snapshot, overrides.kms_key.as_ref(), default);
+    let settings = VolumeSettings {
+        volume_type: volume_type.to_owned(),
+        size_gib,
+        iops,
+        throughput,
+        encrypted: encryption.is_encrypted,
+        kms_key: encryption.key,
+        initialization_rate: overrides.initialization_rate,
+    };
+
+    // Only what the operator asks for is checked. EC2 has already accepted what was recorded, and
+    // may raise its limits.
+    if overrides.size.is_some() || !keeps_type {
+        check_size(&settings, old_size, snapshot)?;
+    }
+    if overrides.iops.is_some() {
+        check_iops(&settings)?;
+    }
+    if overrides.iops.is_some() || overrides.throughput.is_some() {
+        check_throughput(&settings)?;
+    }
+    Ok(settings)
+}
+
+/// Refuses IOPS or a throughput for a volume type that has none to set.
+fn check_type_takes_overrides(volume_type: &str, overrides: &Overrides) -> Result<(), Text> {
+    if overrides.iops.is_some() && !takes_iops(volume_type) {
+        let why = format!("a {volume_type} volume takes none; gp3, io1 and io2 do");
+        return Err(about(field!(restore.iops), why));
+    }
+    if overrides.throughput.is_some() && !takes_throughput(volume_type) {
+        let why = format!("a {volume_type} volume takes none; gp3 does");
+        return Err(about(field!(restore.throughput), why));
+    }
+    Ok(())
+}
+
+/// The IOPS, if the type takes them. Only gp3 has a default.
+fn iops(
+    volume_type: &str,
+    overrides: &Overrides,
+    inherited: Option<&RecordedVolume>,
+) -> Result<Option<u32>, Text> {
+    if !takes_iops(volume_type) {
+        return Ok(None);
+    }
+    match overrides.iops.or_else(|| inherited?.iops) {
+        Some(iops) => Ok(Some(iops)),
+        None if volume_type == GP3 => Ok(Some(GP3_IOPS)),
+        None => {
+            let why = format!("is missing, and a {volume_type} volume needs it");
+            Err(about(field!(restore.iops), why))
+        }
+    }
+}
+
+/// The throughput in MiB/s, if the type takes one.
+fn throughput(
+    volume_type: &str,
+    overrides: &Overrides,
+    inherited: Option<&RecordedVolume>,
+) -> Option<u32> {
+    if !takes_throughput(volume_type) {
+        return None;
+    }
+    match overrides.throughput.or_else(|| inherited?.throughput) {
+        None if volume_type == GP3 => Some(GP3_THROUGHPUT),
+        known => known,
+    }
+}
+
+/// Refuses a size that the type does not have, or that is smaller than the old one.
+fn check_size(settings: &VolumeSettings, old_size: u32, snapshot: &Snapshot) -> Result<(), Text> {
+    let VolumeSettings {
+        volume_type,
+        size_gib,
+        ..
+    } = settings;
+    let (least_of_type, most) = sizes(volume_type);
+    let least = old_size.max(least_of_type);
+    if (least..=most).contains(size_gib) {
+        return Ok(());
+    }
+    let why = format!(
+        "{size_gib} GiB is not accepted. A {volume_type} volume from {} can have {least} to \
+         {most} GiB",
+        snapshot.id
+    );
+    Err(about(field!(restore.size), why))
+}
+
+/// Refuses IOPS that a volume of this type and size cannot have.
+fn check_iops(settings: &VolumeSettings) -> Result<(), Text> {
+    let VolumeSettings {
+        volume_type,
+        size_gib,
+        ..
+    } = settings;
+    let Some(iops) = settings.iops else {
+        return Ok(());
+    };
+    let accepted = iops_range(volume_type, *size_gib);
+    if accepted.contains(&iops) {
+        return Ok(());
+    }
+    let why = format!(
+        "{iops} is not accepted. A {volume_type} volume of {size_gib} GiB can have {} to {} IOPS",
+        accepted.start(),
+        accepted.end()
+    );
+    Err(about(field!(restore.iops), why))
+}
+
+/// Refuses a throughput that a volume with these IOPS cannot have.
+fn check_throughput(settings: &VolumeSettings) -> Result<(), Text> {
+    let (Some(iops), Some(throughput)) = (settings.iops, settings.throughput) else {
+        return Ok(());
+    };
+    let accepted = throughput_range(iops);
+    if accepted.contains(&throughput) {
+        return Ok(());
+    }
+    let why = format!(
+        "{throughput} MiB/s is not accepted. A {} volume with {iops} IOPS can have {} to {} MiB/s",
+        settings.volume_type,
+        accepted.start(),
+        accepted.end()
+    );
+    Err(about(field!(restore.throughput), why))
+}

@@ -1,0 +1,107 @@
+//! New volumes that are encrypted in another way than the old ones. kops cannot change that.
+
+use crate::contract::advice::{Remedy, Text, join, valued};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::restoration::encryption::comparable;
+use crate::model::restoration::member_plan::MemberPlan;
+use crate::model::restoration::overrides::Overrides;
+use crate::model::restoration::source::Sources;
+use crate::{field, text};
+
+/// One warning for each way in which the encryption of these members changes.
+pub(crate) fn changed_encryption(
+    members: &[MemberPlan],
+    sources: &Sources<'_>,
+    overrides: &Overrides,
+) -> Vec<Warning> {
+    let mut messages = Vec::new();
+    if let Some(names) = names_where(members, becomes_encrypted) {
+        let why = if overrides.kms_key.is_some() {
+            text!["as ", field!(restore.kms_key), " asks"]
+        } else {
+            Text::from("as EBS does here by default")
+        };
+        messages.push(text![
+            "the new volumes of {names} are encrypted, ",
+            why,
+            ", but the old ones were not. `kops update cluster` would stop with `Field cannot be \
+             changed: Encrypted`, and Terraform would replace the restored volume by a blank one. \
+             Before the apply, set `encryptedVolume: true` for these members in the cluster's \
+             spec (`kops edit cluster`)",
+        ]);
+    }
+    if let Some(names) = names_where(members, becomes_unencrypted) {
+        messages.push(text![
+            "the new volumes of {names} are not encrypted, but those of the etcd cluster are. \
+             `kops update cluster` would stop with `Field cannot be changed: Encrypted`. ",
+            Remedy::PlanAgain(valued(field!(restore.kms_key), "alias/aws/ebs")),
+            ", or a key of yours",
+        ]);
+    }
+    if let Some(names) = names_where(members, gets_another_key) {
+        messages.push(text![
+            "the new volumes of {names} are encrypted with another key than the old ones. kops \
+             cannot change a volume's key: if the cluster's spec has `kmsKeyId` for these \
+             members, set it to the new key before the apply (`kops edit cluster`)",
+        ]);
+    }
+    if let Some(names) = names_where(members, |member| leaves_a_foreign_key(member, sources)) {
+        messages.push(text![
+            "the snapshots of {names} belong to another account and are encrypted with its key. \
+             EC2 encrypts the new volumes with this account's default key for EBS, unless ",
+            field!(restore.kms_key),
+            " names another",
+        ]);
+    }
+    messages
+        .into_iter()
+        .map(|message| {
+            sources
+                .etcd_cluster
+                .warning(WarningType::NewVolumeDiffers, message)
+        })
+        .collect()
+}
+
+/// The names of the members that meet the condition, for a message. `None` if none does.
+fn names_where(members: &[MemberPlan], condition: impl Fn(&MemberPlan) -> bool) -> Option<String> {
+    let matching = members.iter().filter(|member| condition(member));
+    let names = join(matching.map(|member| &member.lineage.member));
+    if names.is_empty() { None } else { Some(names) }
+}
+
+fn becomes_encrypted(member: &MemberPlan) -> bool {
+    let was_unencrypted = member
+        .encryption
+        .as_ref()
+        .is_some_and(|old| !old.is_encrypted);
+    was_unencrypted && member.new.settings.encrypted
+}
+
+fn becomes_unencrypted(member: &MemberPlan) -> bool {
+    let was_encrypted = member
+        .encryption
+        .as_ref()
+        .is_some_and(|old| old.is_encrypted);
+    was_encrypted && !member.new.settings.encrypted
+}
+
+fn gets_another_key(member: &MemberPlan) -> bool {
+    let Some(old_key) = member.encryption.as_ref().and_then(|old| old.key.as_ref()) else {
+        return false;
+    };
+    let Some(new_key) = comparable(member.new.settings.kms_key.as_ref()) else {
+        return false;
+    };
+    // A key may be named by its id alone, which is the end of its ARN.
+    !old_key.ends_with(new_key.as_str())
+}
+
+/// Whether the snapshot is encrypted with another account's key, and the operator has named no key
+/// for the new volume.
+fn leaves_a_foreign_key(member: &MemberPlan, sources: &Sources<'_>) -> bool {
+    let Some(source) = sources.find(&member.lineage.member) else {
+        return false;
+    };
+    !source.snapshot.is_of_account && source.snapshot.encrypted && member.new.kms_key.is_none()
+}

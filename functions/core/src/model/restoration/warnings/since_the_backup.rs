@@ -1,0 +1,113 @@
+//! Volumes that have got other settings since the backup. A restore would take those back.
+
+use std::collections::BTreeMap;
+
+use crate::contract::advice::{Remedy, Text, fields, join};
+use crate::contract::restore::{Event, VolumeSettings};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::volume::Volume;
+use crate::model::restoration::member_plan::MemberPlan;
+use crate::model::restoration::overrides::Overrides;
+use crate::text;
+
+/// A change of a volume's settings, in words.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Change {
+    today: String,
+    restored: String,
+    how_to_keep: Text,
+}
+
+/// Warnings about members whose volume has got other settings since the backup, and how to keep
+/// these. Members with the same change share a warning.
+pub(crate) fn changes_since_the_backup(
+    etcd_cluster: &EtcdClusterId,
+    members: &[MemberPlan],
+    volumes: &[Volume],
+    overrides: &Overrides,
+) -> Vec<Warning> {
+    let mut members_by_change: BTreeMap<Change, Vec<&Member>> = BTreeMap::new();
+    for member in members {
+        if let Some(change) = change(member, volumes, overrides) {
+            members_by_change
+                .entry(change)
+                .or_default()
+                .push(&member.lineage.member);
+        }
+    }
+    let mut warnings = Vec::new();
+    for (change, names) in members_by_change {
+        let message = text![
+            format!(
+                "the settings of the volumes have changed since the backup (members {}): they are \
+                 {}, and the new volumes will be {}, as then. To keep today's settings, ",
+                join(names),
+                change.today,
+                change.restored
+            ),
+            change.how_to_keep,
+        ];
+        warnings.push(etcd_cluster.warning(WarningType::NewVolumeDiffers, message));
+    }
+    warnings
+}
+
+/// `None` if the member has no volume today, or would lose none of its settings.
+fn change(member: &MemberPlan, volumes: &[Volume], overrides: &Overrides) -> Option<Change> {
+    let today = volumes
+        .iter()
+        .find(|volume| member.old.contains(&volume.id))?
+        .recorded();
+    let new = &member.new.settings;
+    let keeping = fields_that_keep(&today, new, overrides);
+    if keeping == Event::default() {
+        return None;
+    }
+    Some(Change {
+        today: in_words(
+            &today.volume_type,
+            today.size_gib,
+            today.iops,
+            today.throughput,
+        ),
+        restored: in_words(&new.volume_type, new.size_gib, new.iops, new.throughput),
+        how_to_keep: Remedy::PlanAgain(fields(&keeping)).into(),
+    })
+}
+
+/// The fields with which a plan would keep today's settings. What the operator has chosen herself
+/// is left alone.
+fn fields_that_keep(today: &RecordedVolume, new: &VolumeSettings, overrides: &Overrides) -> Event {
+    let mut event = Event::default();
+    if overrides.size.is_none() && today.size_gib > new.size_gib {
+        event.size = Some(today.size_gib);
+    }
+    // Today's IOPS and throughput do not apply to a type that she has chosen.
+    if overrides.volume_type.is_some() {
+        return event;
+    }
+    if today.volume_type != new.volume_type {
+        event.volume_type = Some(today.volume_type.clone());
+    }
+    if overrides.iops.is_none() && today.iops != new.iops {
+        event.iops = today.iops;
+    }
+    if overrides.throughput.is_none() && today.throughput != new.throughput {
+        event.throughput = today.throughput;
+    }
+    event
+}
+
+/// `gp3, 20 GiB, 3000 IOPS, 125 MiB/s`
+fn in_words(volume_type: &str, size: u32, iops: Option<u32>, throughput: Option<u32>) -> String {
+    let mut words = vec![volume_type.to_owned(), format!("{size} GiB")];
+    if let Some(iops) = iops {
+        words.push(format!("{iops} IOPS"));
+    }
+    if let Some(throughput) = throughput {
+        words.push(format!("{throughput} MiB/s"));
+    }
+    words.join(", ")
+}

@@ -1,0 +1,150 @@
+//! Events that may only continue a restore that has begun, and the way back if they cannot.
+
+use jiff::SignedDuration;
+
+use super::phase::{Phase, one_lacks_its_volume};
+use super::situation::Situation;
+use crate::contract::advice::{Remedy, about};
+use crate::contract::error::Refusal;
+use crate::contract::links;
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::volume::Volume;
+use crate::model::restoration::member_plan::{MemberPlan, MemberState};
+use crate::model::restores::made::{undo_event, volumes_of_restore};
+use crate::restore::request::accept::PLAN_FIRST;
+use crate::restore::request::accepted::{RestoreRequest, WhichSnapshots};
+use crate::{field, text};
+
+/// How long a plan can be applied. An event that stayed in a console must not retire live volumes
+/// months later.
+const PLAN_HOLDS: SignedDuration = SignedDuration::from_hours(24);
+
+/// Whether it is an apply of version 0.1, whose plans did not show what an apply would do. It may
+/// only continue a restore that has all its volumes.
+fn is_unpinned(request: &RestoreRequest) -> bool {
+    request
+        .apply
+        .as_ref()
+        .is_some_and(|apply| apply.pins.are_missing)
+}
+
+fn pins_are_missing() -> Refusal {
+    Refusal::invalid(about(
+        field!(restore.snapshots),
+        format!("is missing; {PLAN_FIRST}"),
+    ))
+}
+
+/// An error for an apply of version 0.1 whose restore of a recovery point never began.
+pub(super) fn check_unpinned_has_begun(
+    request: &RestoreRequest,
+    volumes: &[Volume],
+) -> Result<(), Refusal> {
+    if is_unpinned(request)
+        && let WhichSnapshots::Point { etcd_cluster, .. } = &request.which
+        && volumes_of_restore(volumes, etcd_cluster, request.id.as_str()).is_empty()
+    {
+        return Err(pins_are_missing());
+    }
+    Ok(())
+}
+
+/// An error if the event would have to make a volume, and may not.
+pub(super) fn check_may_make_volumes(
+    situation: &Situation<'_>,
+    phase: Phase,
+    members: &[MemberPlan],
+) -> Result<(), Refusal> {
+    if !one_lacks_its_volume(members) {
+        return Ok(());
+    }
+    let request = situation.request;
+    if phase == Phase::MakingVolumes
+        && request.apply.is_some()
+        && let Some(refusal) = new_volume_is_gone(members)
+    {
+        return Err(refusal);
+    }
+    if is_unpinned(request) {
+        let etcd_cluster = &situation.sources.etcd_cluster;
+        return Err(with_way_back(
+            pins_are_missing(),
+            situation.volumes,
+            request,
+            etcd_cluster,
+        ));
+    }
+    let age = situation.now.duration_since(request.id.planned());
+    if phase == Phase::MakingVolumes && age > PLAN_HOLDS {
+        let why = text![
+            format!("the plan {} is more than a day old; ", request.id),
+            Remedy::plan_again()
+        ];
+        return Err(Refusal::invalid(about(field!(restore.id), why)));
+    }
+    Ok(())
+}
+
+/// A restore makes all volumes before the first member gets one. So if a member has its volume and
+/// another one's does not exist, that volume is gone. Its member must not go back in time while the
+/// others keep running.
+///
+/// Or a later plan from the same recovery point was applied: the new volume of a member that had no
+/// old one does not show which restore made it.
+fn new_volume_is_gone(members: &[MemberPlan]) -> Option<Refusal> {
+    let live = members
+        .iter()
+        .find(|member| member.state == MemberState::Live)?;
+    let gone = members
+        .iter()
+        .find(|member| member.state == MemberState::New && member.old.is_empty())?;
+    let why = text![
+        format!(
+            "member {} has a volume from its snapshot, but {} has none. If another restore from \
+             this recovery point was applied after this plan, ",
+            live.lineage.member, gone.lineage
+        ),
+        Remedy::plan_again(),
+        format!(
+            ". If the volume of {} was lost, do not restore that member alone, because it would \
+             go back in time: replace the member (",
+            gone.lineage.member
+        ),
+        links::ONE_OF_THREE_MEMBERS_IS_LOST,
+        "), or undo the whole restore",
+    ];
+    Some(Refusal::invalid(about(field!(restore.id), why)))
+}
+
+/// Adds to a refusal how to undo the restore, if that has already made volumes.
+pub(super) fn with_way_back(
+    refusal: Refusal,
+    volumes: &[Volume],
+    request: &RestoreRequest,
+    etcd_cluster: &EtcdClusterId,
+) -> Refusal {
+    let made = volumes_of_restore(volumes, etcd_cluster, request.id.as_str());
+    if made.is_empty() {
+        return refusal;
+    }
+    // Others can write marks too. So an apply only believes the volumes that its plan showed.
+    let is_believed = |volume: &&Volume| match &request.apply {
+        Some(apply) => apply.pins.retire.contains(&volume.id),
+        None => true,
+    };
+    let believed: Vec<Volume> = volumes.iter().filter(is_believed).cloned().collect();
+    let mut undo = undo_event(etcd_cluster, &made, &believed);
+    if is_unpinned(request) {
+        // Version 0.1 did not show them. An undo without them finds those that EC2 confirms.
+        undo.old_volumes = None;
+    }
+    let message = text![
+        refusal.message,
+        format!(
+            ". But the restore {} has already begun. To undo it, ",
+            request.id
+        ),
+        Remedy::send(undo),
+    ];
+    Refusal::new(refusal.kind, message)
+}

@@ -1,0 +1,155 @@
+//! The reasons against giving the members their new volumes, and what the operator should know
+//! before. Volumes for inspection go to no member, so there are none for them.
+
+use super::situation::Situation;
+use crate::contract::advice::join;
+use crate::contract::error::Refusal;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{Lineage, VolumeId};
+use crate::model::kops::discovery::claimants;
+use crate::model::point::lost::{Lost, is_blank};
+use crate::model::restoration::changed_members::ChangedMembers;
+use crate::model::restoration::member_plan::MemberPlans;
+use crate::model::restoration::membership::{left_live, rollback_hazard, rollback_refusal};
+use crate::model::restoration::warnings::{
+    changed_encryption, changes_since_the_backup, differences_from_the_backup,
+};
+use crate::restore::request::accepted::Allow;
+use crate::restore::steps::left_behind::LeftBehind;
+use crate::{field, text};
+
+/// Why the restored members must not meet the volumes that stay.
+pub(super) fn refusals(situation: &Situation<'_>) -> Vec<Refusal> {
+    let Situation {
+        request,
+        sources,
+        volumes,
+        ..
+    } = *situation;
+    let mut refusals = Vec::new();
+    if !request.cut_over {
+        return refusals;
+    }
+    if !request.allows(Allow::Rollback) {
+        refusals.extend(rollback_refusal(volumes, sources));
+    }
+    refusals.extend(left_live(volumes, sources));
+    refusals
+}
+
+/// What the operator should know before the members get the new volumes.
+pub(super) fn warnings(situation: &Situation<'_>, plans: &MemberPlans) -> Vec<Warning> {
+    let Situation {
+        request,
+        sources,
+        volumes,
+        ..
+    } = *situation;
+    let overrides = &request.overrides;
+    let mut warnings = Vec::new();
+    if !request.cut_over {
+        return warnings;
+    }
+    if let Some(changed) = ChangedMembers::find(volumes, &request.id, sources) {
+        warnings.push(changed.warning());
+    }
+    warnings.extend(changed_encryption(&plans.restored, sources, overrides));
+    if request.allows(Allow::Rollback)
+        && let Some(hazard) = rollback_hazard(volumes, sources)
+    {
+        let message = text!["allowed by ", field!(restore.allow_rollback), ": ", hazard];
+        warnings.push(
+            sources
+                .etcd_cluster
+                .warning(WarningType::RefusalOverridden, message),
+        );
+    }
+    warnings.extend(blank_volumes(situation));
+    warnings.extend(differences_from_the_backup(sources, overrides));
+    warnings.extend(changes_since_the_backup(
+        &sources.etcd_cluster,
+        &plans.restored,
+        volumes,
+        overrides,
+    ));
+    if request.allows(Allow::Attached) {
+        warnings.extend(retired_while_attached(situation, plans));
+    }
+    warnings
+}
+
+/// Warnings about blank volumes that restored members have got since their snapshots.
+fn blank_volumes(situation: &Situation<'_>) -> Vec<Warning> {
+    // In a living etcd cluster, a member on a blank volume has joined the others.
+    if situation.lost.as_ref().is_some_and(Lost::leaves_quorum) {
+        return Vec::new();
+    }
+    let mut warnings = Vec::new();
+    for source in &situation.sources.members {
+        let lineage = situation.sources.lineage(source.member());
+        for volume in claimants(situation.volumes, &lineage) {
+            if !is_blank(volume, source.snapshot.started) {
+                continue;
+            }
+            let message = format!(
+                "{} was made blank after this snapshot, as kops does when it finds no volume. An \
+                 etcd that started on it is a new etcd cluster. Stop all of its members before \
+                 the restored {lineage} starts",
+                volume.id
+            );
+            warnings.push(lineage.warning(WarningType::VolumeReplaced, message));
+        }
+    }
+    warnings
+}
+
+/// Warnings about old volumes that may be retired although they are attached.
+fn retired_while_attached(situation: &Situation<'_>, plans: &MemberPlans) -> Vec<Warning> {
+    let left_behind = LeftBehind::find(situation.volumes, situation.request, plans);
+    let mut warnings = Vec::new();
+    for volume in situation
+        .volumes
+        .iter()
+        .filter(|volume| volume.is_attached())
+    {
+        let Some(lineage) = member_that_retires(&volume.id, plans) else {
+            continue;
+        };
+        let what_to_do = if left_behind.has(volume) {
+            "If its zone is down, nobody can stop it, and it may come back with newer data. \
+             Follow the steps, which keep it away from the restored members"
+        } else {
+            "Stop it before a restored member starts; otherwise a member with newer data meets \
+             one that went back in time"
+        };
+        let message = text![
+            "allowed by ",
+            field!(restore.allow_attached),
+            format!(
+                ": {} is `{}` ({}). An etcd that runs on it keeps running when its tags are \
+                 removed. {what_to_do}",
+                volume.id,
+                volume.state,
+                join(&volume.attached_to)
+            ),
+        ];
+        warnings.push(lineage.warning(WarningType::RefusalOverridden, message));
+    }
+    warnings
+}
+
+/// The member whose plan has this volume still to retire. If several have, it is the last one.
+fn member_that_retires<'p>(volume: &VolumeId, plans: &'p MemberPlans) -> Option<&'p Lineage> {
+    if let Some(member) = plans
+        .emptied
+        .iter()
+        .rfind(|member| member.old.contains(volume))
+    {
+        return Some(&member.lineage);
+    }
+    let member = plans
+        .restored
+        .iter()
+        .rfind(|member| member.old.contains(volume))?;
+    Some(&member.lineage)
+}

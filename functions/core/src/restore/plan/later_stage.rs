@@ -1,0 +1,129 @@
+//! The reasons why a later stage must not be tagged yet. Its members may only join when those of
+//! the first stage run, and no etcd with newer data does.
+
+use jiff::SignedDuration;
+
+use super::situation::Situation;
+use crate::contract::advice::{Remedy, about, join};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::model::restoration::member_plan::{MemberPlan, MemberState};
+use crate::model::restore_marks::id::RestoreId;
+use crate::restore::request::accepted::Allow;
+use crate::{field, text};
+
+/// How long the volumes of the first stage must have been attached before the next stage is tagged.
+/// etcd-manager mounts a volume and starts etcd within that time.
+const UP_FOR: SignedDuration = SignedDuration::from_secs(60);
+
+/// The reasons against the later stage that the request applies.
+pub(super) fn refusals(situation: &Situation<'_>, members: &[MemberPlan]) -> Vec<Refusal> {
+    let request = situation.request;
+    let Some(apply) = &request.apply else {
+        return Vec::new();
+    };
+    let of_this_stage: Vec<&MemberPlan> = members
+        .iter()
+        .filter(|member| member.stage == apply.stage)
+        .collect();
+    // An earlier try has tagged them all, so there is nothing left to hold back.
+    if of_this_stage
+        .iter()
+        .all(|member| member.state == MemberState::Live)
+    {
+        return Vec::new();
+    }
+
+    let mut refusals = Vec::new();
+    for member in of_this_stage {
+        if member.state < MemberState::Available {
+            refusals.push(no_volume_waits(&request.id, member));
+        }
+    }
+    if !request.allows(Allow::Attached) {
+        refusals.extend(retired_but_attached(situation));
+    }
+    let not_running: Vec<String> = members
+        .iter()
+        .filter(|member| member.stage < apply.stage)
+        .filter_map(|member| why_not_running(situation, member))
+        .collect();
+    if !not_running.is_empty() {
+        refusals.push(first_stage_is_not_up(&not_running));
+    }
+    refusals
+}
+
+fn no_volume_waits(id: &RestoreId, member: &MemberPlan) -> Refusal {
+    let lineage = &member.lineage;
+    let why = text![
+        "the restore {id} has no volume waiting for {lineage}. Replace the member; or ",
+        Remedy::Undo,
+        ", and ",
+        Remedy::plan_again(),
+    ];
+    Refusal::invalid(about(field!(restore.id), why))
+}
+
+/// Refusals because of old volumes that are still attached. An etcd that runs on one has newer data
+/// than the recovery point, and would meet the members that are tagged now. The old volume has lost
+/// its tags, so only this check finds it.
+fn retired_but_attached(situation: &Situation<'_>) -> Vec<Refusal> {
+    let id = situation.request.id.as_str();
+    let mut refusals = Vec::new();
+    for volume in situation.volumes {
+        if volume.role().replaced_in(id).is_none() || !volume.is_attached() {
+            continue;
+        }
+        let message = text![
+            format!(
+                "this restore has retired {}, but it is still `{}` ({}). An etcd that runs on it \
+                 has newer data than the recovery point, and must not meet the restored members. \
+                 Set its control-plane node's Auto Scaling group to 0, or detach the volume, and ",
+                volume.id,
+                volume.state,
+                join(&volume.attached_to)
+            ),
+            Remedy::again(),
+            "; or set ",
+            field!(restore.allow_attached),
+            " if no etcd runs on it",
+        ];
+        refusals.push(Refusal::new(RefusalKind::VolumeAttached, message));
+    }
+    refusals
+}
+
+/// Why a member of an earlier stage cannot be running yet, as far as its volume shows it.
+fn why_not_running(situation: &Situation<'_>, member: &MemberPlan) -> Option<String> {
+    let lineage = &member.lineage;
+    if member.state != MemberState::Live {
+        return Some(format!(
+            "{lineage} has no volume of this restore yet: apply the first stage"
+        ));
+    }
+    let made = member.made.as_ref()?;
+    let volume = situation.volumes.iter().find(|volume| volume.id == *made)?;
+    let has_had_time = volume
+        .attached_since
+        .is_some_and(|since| situation.now.duration_since(since) >= UP_FOR);
+    if has_had_time || situation.request.allows(Allow::Unattached) {
+        return None;
+    }
+    Some(format!(
+        "{made} of {lineage} has not been attached for {} s",
+        UP_FOR.as_secs()
+    ))
+}
+
+fn first_stage_is_not_up(reasons: &[String]) -> Refusal {
+    let reasons = reasons.join("; ");
+    let message = text![
+        "the members of the first stage must run and be healthy before the others may join: \
+         {reasons}. Start their control-plane nodes, wait until `etcdctl endpoint health \
+         --cluster` reports each as healthy, and ",
+        Remedy::again(),
+        "; or set ",
+        field!(restore.allow_unattached),
+    ];
+    Refusal::new(RefusalKind::QuorumNotUp, message)
+}

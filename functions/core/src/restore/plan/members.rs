@@ -1,0 +1,271 @@
+//! Plans each member, and finds what is in its way.
+
+use super::progress::{Progress, is_younger_than_plan, progress};
+use super::situation::Situation;
+use crate::contract::advice::{Remedy, Text, about, switch};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::restoration::blueprint::{Blueprint, VolumeTemplate};
+use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState};
+use crate::model::restoration::membership::unknown_members;
+use crate::model::restoration::obstacles;
+use crate::model::restoration::old_volumes::OldVolumes;
+use crate::model::restore_marks::parking::is_retired_for;
+use crate::restore::request::accepted::Allow;
+use crate::{field, text};
+
+/// Plans the members that get a new volume, and adds what is in their way to `refusals`.
+pub(super) fn plan_restored_members(
+    situation: &Situation<'_>,
+    template: &VolumeTemplate<'_>,
+    refusals: &mut Vec<Refusal>,
+) -> Result<Vec<MemberPlan>, Refusal> {
+    let Situation {
+        request,
+        sources,
+        volumes,
+        now,
+        ..
+    } = *situation;
+    let mut plans = Vec::new();
+    for source in &sources.members {
+        let blueprint = template.blueprint(source)?;
+        let EarlierTry { made, state } = earlier_try(situation, &blueprint)?;
+        let mut old = OldVolumes::default();
+        if request.cut_over {
+            old = old_volumes(situation, &blueprint.lineage, made);
+            refusals.extend(cannot_be_taken_over(
+                situation,
+                &blueprint.lineage,
+                &old,
+                made,
+            ));
+            for volume in &old.to_retire {
+                refusals.extend(obstacles::cannot_be_retired(volume, &request.id, made, now));
+            }
+        }
+        if state != MemberState::Live {
+            refusals.extend(obstacles::too_many_tags(&blueprint, template));
+        }
+        plans.push(MemberPlan {
+            made: made.cloned(),
+            state,
+            ..MemberPlan::new(blueprint, &old, source, sources, volumes)
+        });
+    }
+    Ok(plans)
+}
+
+/// Plans the members that only lose their volumes, and adds what is in their way to `refusals`.
+pub(super) fn plan_emptied_members(
+    situation: &Situation<'_>,
+    restored: &[MemberPlan],
+    refusals: &mut Vec<Refusal>,
+) -> Vec<EmptiedPlan> {
+    let Situation {
+        request,
+        sources,
+        now,
+        ..
+    } = *situation;
+    // Their retired volumes name this one as their replacement, see `RestorePlan::heir`.
+    let heir = restored.first().and_then(|member| member.made.as_ref());
+    let mut plans = Vec::new();
+    for member in members_to_empty(situation) {
+        let lineage = sources.lineage(&member);
+        let mut old = old_volumes(situation, &lineage, heir);
+        if heir.is_some() {
+            // The restore has begun. A blank volume that was made since the plan is the one that
+            // kops made for the member.
+            let is_new_and_blank = |volume: &Volume| {
+                volume.snapshot.is_none() && is_younger_than_plan(volume, request)
+            };
+            old.to_retire.retain(|volume| !is_new_and_blank(volume));
+        }
+        refusals.extend(cannot_be_taken_over(situation, &lineage, &old, heir));
+        for volume in &old.to_retire {
+            refusals.extend(obstacles::cannot_be_emptied(volume, &request.id, heir, now));
+        }
+        plans.push(EmptiedPlan::new(lineage, &old, sources));
+    }
+    plans
+}
+
+/// The members that are to join empty. A restore of the whole etcd cluster also empties those that
+/// the restored etcd does not know.
+fn members_to_empty(situation: &Situation<'_>) -> Vec<Member> {
+    let Situation {
+        request,
+        sources,
+        volumes,
+        ..
+    } = *situation;
+    let mut members: Vec<Member> = sources.emptied.iter().cloned().collect();
+    if request.cut_over && (sources.is_whole() || request.is_later_stage()) {
+        members.extend(unknown_members(volumes, &request.id, sources));
+    }
+    members
+}
+
+/// What earlier tries of this restore have done for a member.
+struct EarlierTry<'a> {
+    made: Option<&'a VolumeId>,
+    state: MemberState,
+}
+
+/// It is an error if the restore cannot continue with this member.
+fn earlier_try<'a>(
+    situation: &Situation<'a>,
+    blueprint: &Blueprint,
+) -> Result<EarlierTry<'a>, Refusal> {
+    let id = &situation.request.id;
+    let lineage = &blueprint.lineage;
+    let has_made = |volume: &'a Volume, state| {
+        Ok(EarlierTry {
+            made: Some(&volume.id),
+            state,
+        })
+    };
+    let cannot_continue = |why: Text| Err(Refusal::invalid(about(field!(restore.id), why)));
+    match progress(
+        situation.volumes,
+        situation.request,
+        lineage,
+        &blueprint.new,
+    ) {
+        Progress::None => Ok(EarlierTry {
+            made: None,
+            state: MemberState::New,
+        }),
+        Progress::Created(volume) if volume.state == VolumeState::Creating => {
+            has_made(volume, MemberState::Creating)
+        }
+        Progress::Created(volume) => has_made(volume, MemberState::Available),
+        Progress::Live(volume) => has_made(volume, MemberState::Live),
+        Progress::Over(why) => cannot_continue(text![
+            "the restore {id} is over for {lineage}: {why}; ",
+            Remedy::plan_again()
+        ]),
+        Progress::Unclear(first, second) => cannot_continue(text![
+            format!(
+                "{} and {} both have the marks of the restore {id}, which makes only one volume \
+                 for {lineage}. Find in CloudTrail which of them its CreateVolume call made, \
+                 delete the other, and ",
+                first.id, second.id
+            ),
+            Remedy::again(),
+        ]),
+    }
+}
+
+/// The member's old volumes. `replacement` is the new volume that they name when they are retired,
+/// if it exists already.
+fn old_volumes<'a>(
+    situation: &Situation<'a>,
+    lineage: &Lineage,
+    replacement: Option<&VolumeId>,
+) -> OldVolumes<'a> {
+    let id = &situation.request.id;
+    match replacement {
+        Some(new) => OldVolumes::replaced_by(new, situation.volumes, id, lineage),
+        None => OldVolumes::at_the_start(situation.volumes, id, lineage),
+    }
+}
+
+/// Why the restore may not touch this member: another restore is at work on it, or one of its old
+/// volumes must stay as it is.
+fn cannot_be_taken_over(
+    situation: &Situation<'_>,
+    lineage: &Lineage,
+    old: &OldVolumes<'_>,
+    replacement: Option<&VolumeId>,
+) -> Vec<Refusal> {
+    let Situation {
+        request,
+        volumes,
+        snapshots,
+        ..
+    } = *situation;
+    let mut refusals = obstacles::other_restores(lineage, &request.id, volumes, snapshots);
+    for volume in &old.to_retire {
+        // If an earlier try has begun to retire the volume, it has passed these two checks.
+        let has_begun =
+            replacement.is_some() && is_retired_for(&volume.tags, Some(&request.id), replacement);
+        if !has_begun {
+            if !request.replace {
+                refusals.push(already_has_a_volume(situation, lineage, volume));
+            }
+            refusals.extend(obstacles::lacks_cluster_tag(volume, lineage));
+        }
+        if volume.is_attached() && !request.allows(Allow::Attached) {
+            refusals.push(still_attached(lineage, volume));
+        }
+    }
+    refusals
+}
+
+/// The refusal for a request that does not say `replace`.
+fn already_has_a_volume(situation: &Situation<'_>, lineage: &Lineage, volume: &Volume) -> Refusal {
+    let has_lost_quorum = situation
+        .lost
+        .as_ref()
+        .is_some_and(|lost| !lost.leaves_quorum());
+    let replace = text![
+        Remedy::PlanAgain(switch(field!(restore.replace))),
+        ", which retires this volume"
+    ];
+    let advice = if situation.request.is_later_stage() {
+        text![
+            "This stage retires no volume. Remove its etcd tag and its `Name`, and ",
+            Remedy::again(),
+            "; or ",
+            Remedy::Undo,
+            ", and ",
+            Remedy::plan_again(),
+        ]
+    } else if has_lost_quorum {
+        text![
+            "Too few members for a quorum have their data. To restore them all, ",
+            replace
+        ]
+    } else {
+        text![
+            "Restore nothing, unless etcd must go back in time, or too few members for a quorum \
+             have their data. Then ",
+            replace
+        ]
+    };
+    let message = text![
+        format!(
+            "{lineage} already has a volume, {} ({}). ",
+            volume.id,
+            state_in_words(volume)
+        ),
+        advice
+    ];
+    Refusal::new(RefusalKind::MemberClaimed, message)
+}
+
+fn still_attached(lineage: &Lineage, volume: &Volume) -> Refusal {
+    let message = text![
+        format!(
+            "{} has the tags of {lineage} and is {}: etcd may be running on it. Set its \
+             control-plane node's Auto Scaling group to 0 and wait until the volume is \
+             `available`, or set ",
+            volume.id,
+            state_in_words(volume)
+        ),
+        field!(restore.allow_attached),
+    ];
+    Refusal::new(RefusalKind::VolumeAttached, message)
+}
+
+/// The volume's state, and the instances that it is attached to.
+fn state_in_words(volume: &Volume) -> String {
+    let mut words = vec![format!("`{}`", volume.state)];
+    for instance in &volume.attached_to {
+        words.push(format!("attached to {instance}"));
+    }
+    words.join(", ")
+}

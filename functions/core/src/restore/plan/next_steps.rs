@@ -1,0 +1,85 @@
+//! Which of the operator's steps a plan shows.
+
+use super::restore_plan::RestorePlan;
+use crate::contract::advice::{Remedy, Step, Steps, Text};
+use crate::model::point::lost::Lost;
+use crate::model::restoration::member_plan::NewVolumes;
+use crate::restore::steps::planned::PlannedStep;
+use crate::text;
+
+impl RestorePlan {
+    /// The steps before and after the apply. There are none if something else has to be decided
+    /// first. But if lost members can join the others empty, that comes first.
+    pub(crate) fn next_steps(&self) -> Steps {
+        let cluster = Some(&self.etcd_cluster.cluster);
+        let can_join_empty: Option<&Lost> = self.lost.as_ref().filter(|lost| lost.leaves_quorum());
+        if !self.only_waits_for_masters() {
+            return match can_join_empty {
+                Some(lost) => instead_of_a_restore(lost.steps(cluster)),
+                None => Steps::default(),
+            };
+        }
+        let mut steps = Vec::new();
+        if let Some(lost) = can_join_empty {
+            let step = Step::new("Do the next steps only if etcd must go back in time");
+            steps.push(step.with(text!["If it need not, ", lost.advice(cluster)]));
+        }
+        let made = self.made();
+        for step in self.steps_before.iter().chain(&self.steps_after) {
+            steps.push(step.worded(&self.refusals, &made));
+        }
+        steps.into_iter().collect()
+    }
+
+    /// The steps after the apply, which has made these volumes.
+    pub(crate) fn steps_after(&self, made: &NewVolumes) -> Steps {
+        self.steps_after
+            .iter()
+            .map(|step| step.worded(&self.refusals, made))
+            .collect()
+    }
+
+    /// Adds the step that asks EC2, before the first step that changes something. The function
+    /// `plan` needs it, because it may not change anything.
+    pub fn ask_restore(&mut self) {
+        let ask = Step::new(text![
+            "To learn whether a policy would deny the restore, ",
+            Remedy::AskRestore
+        ])
+        .with(
+            "That changes nothing either, and warns you while your control-plane nodes still run",
+        );
+        // A restore for inspection pauses nothing. There it becomes the first step.
+        let pause = self
+            .steps_before
+            .iter()
+            .position(|step| *step == PlannedStep::Pause);
+        self.steps_before
+            .insert(pause.unwrap_or_default(), PlannedStep::Worded(ask));
+    }
+}
+
+/// The advice for lost members as steps. Its first piece continues a sentence.
+fn instead_of_a_restore(mut advice: Vec<Text>) -> Steps {
+    if let Some(first) = advice.first_mut() {
+        *first = text!["Unless etcd must go back in time, ", &*first];
+    }
+    advice.into_iter().map(Step::new).collect()
+}
+
+/// The steps before and after the apply, as the functions say them.
+#[cfg(test)]
+impl RestorePlan {
+    pub(crate) fn before(&self) -> Vec<String> {
+        let made = self.made();
+        let steps = self
+            .steps_before
+            .iter()
+            .map(|step| step.worded(&self.refusals, &made));
+        steps.collect::<Steps>().sentences()
+    }
+
+    pub(crate) fn after(&self) -> Vec<String> {
+        self.steps_after(&self.made()).sentences()
+    }
+}

@@ -1,0 +1,193 @@
+//! What an apply names of its plan, so that it does exactly what the plan showed, or nothing: the
+//! snapshots, the volumes to retire, and a digest of everything else.
+
+use std::collections::BTreeSet;
+
+use super::begun::with_way_back;
+use super::restore_plan::RestorePlan;
+use crate::contract::advice::{Remedy, join};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::restore::VolumeSettings;
+use crate::model::ec2::digest::Digest;
+use crate::model::ec2::ids::{SnapshotId, VolumeId};
+use crate::model::ec2::tags::Tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::restoration::member_plan::MemberState;
+use crate::restore::request::accepted::{Pins, RestoreRequest};
+use crate::text;
+
+/// The edition of the digest's contents. If it changes, older plans have to be made again.
+const EDITION: u8 = 2;
+
+/// Takes from a plan what its apply has to name.
+pub(super) fn pins(plan: &RestorePlan) -> Pins {
+    Pins {
+        snapshots: plan
+            .members
+            .iter()
+            .map(|member| (member.lineage.member.clone(), member.new.snapshot.clone()))
+            .collect(),
+        retire: plan.retire.clone(),
+        digest: Some(digest(plan, &plan.retire)),
+        are_missing: false,
+    }
+}
+
+/// Refuses an apply that would do something else than its plan showed. `supplanted` says why it
+/// would now select another snapshot, if so.
+pub(super) fn hold_to_pins(
+    plan: &mut RestorePlan,
+    request: &RestoreRequest,
+    supplanted: Option<&str>,
+    volumes: &[Volume],
+) {
+    let Some(apply) = &request.apply else {
+        return;
+    };
+    // A later stage has no digest, and neither has an event of version 0.1.
+    if apply.pins.digest.is_none() || !plan.refusals.is_empty() {
+        return;
+    }
+    let Some(change) = change_since_the_plan(plan, &apply.pins, supplanted) else {
+        // An undo gives back what the plan showed, not what is listed now.
+        plan.retire.clone_from(&apply.pins.retire);
+        return;
+    };
+    let message = text![
+        "something has changed since the plan: {change}; ",
+        Remedy::plan_again()
+    ];
+    let refusal = Refusal::new(RefusalKind::PlanChanged, message);
+    plan.refusals
+        .push(with_way_back(refusal, volumes, request, &plan.etcd_cluster));
+}
+
+/// The first way in which today's plan differs from the one that the apply names.
+fn change_since_the_plan(
+    plan: &RestorePlan,
+    pinned: &Pins,
+    supplanted: Option<&str>,
+) -> Option<String> {
+    // A restore that has begun continues with its snapshots, even if there are better ones now.
+    if let Some(supplanted) = supplanted
+        && !has_begun(plan)
+    {
+        return Some(supplanted.to_owned());
+    }
+    if let Some(change) = other_snapshot(plan, pinned) {
+        return Some(change);
+    }
+    if let Some(change) = other_volumes_to_retire(plan, pinned) {
+        return Some(change);
+    }
+    if pinned.digest != Some(digest(plan, &pinned.retire)) {
+        return Some(
+            "settings, tags, zones or members are no longer those that the plan showed".to_owned(),
+        );
+    }
+    None
+}
+
+fn has_begun(plan: &RestorePlan) -> bool {
+    plan.members
+        .iter()
+        .any(|member| member.state != MemberState::New)
+}
+
+fn other_snapshot(plan: &RestorePlan, pinned: &Pins) -> Option<String> {
+    for member in &plan.members {
+        let name = &member.lineage.member;
+        let snapshot = &member.new.snapshot;
+        let shown = pinned.snapshots.get(name);
+        if shown != Some(snapshot) {
+            let shown = shown.map_or("none", SnapshotId::as_str);
+            return Some(format!(
+                "member {name} would now be restored from {snapshot}, the plan showed {shown}"
+            ));
+        }
+    }
+    None
+}
+
+fn other_volumes_to_retire(plan: &RestorePlan, pinned: &Pins) -> Option<String> {
+    let has_begun = has_begun(plan);
+    // After the restore has begun, only the volumes that it would still retire count. A volume that
+    // the plan did not show is ignored, even if it has the marks of a retired one.
+    let mut more: BTreeSet<&VolumeId> = if has_begun {
+        let of_restored = plan.members.iter().flat_map(|member| &member.old);
+        let of_emptied = plan.emptied.iter().flat_map(|member| &member.old);
+        of_restored.chain(of_emptied).collect()
+    } else {
+        plan.retire.iter().collect()
+    };
+    more.retain(|volume| !pinned.retire.contains(*volume));
+    if !more.is_empty() {
+        return Some(format!(
+            "{} would be retired too, which the plan did not show",
+            join(more)
+        ));
+    }
+    // After it has begun, volumes that the plan named may be retired or deleted.
+    let fewer: Vec<&VolumeId> = pinned.retire.difference(&plan.retire).collect();
+    if !has_begun && !fewer.is_empty() {
+        return Some(format!("{} would no longer be retired", join(fewer)));
+    }
+    None
+}
+
+/// A digest of everything that a plan would do. It does not cover the plan's id, nor the progress
+/// of an earlier try.
+fn digest(plan: &RestorePlan, retire: &BTreeSet<VolumeId>) -> String {
+    let mut digest = Digest::new();
+    digest.text(&EDITION);
+    digest.text(&plan.etcd_cluster);
+    digest.text(&plan.slot.map(|slot| slot.to_string()).unwrap_or_default());
+    digest.text(&plan.cut_over);
+    for member in &plan.members {
+        let new = &member.new;
+        digest.text(&member.lineage);
+        digest.text(&member.stage);
+        digest.text(&new.snapshot);
+        digest.text(&new.zone);
+        add_settings(&mut digest, &new.settings);
+        digest.text(&new.kms_key.as_deref().unwrap_or_default());
+        add_tags(&mut digest, &member.full);
+        add_tags(&mut digest, &new.labels);
+        add_tags(&mut digest, &new.required);
+    }
+    // Only its volumes show a member that does not join, and they follow.
+    for emptied in plan.emptied.iter().filter(|member| member.joins) {
+        digest.text(&emptied.lineage);
+    }
+    for volume in retire {
+        digest.text(volume);
+    }
+    digest.finish()
+}
+
+fn add_settings(digest: &mut Digest, settings: &VolumeSettings) {
+    let VolumeSettings {
+        volume_type,
+        size_gib,
+        iops,
+        throughput,
+        encrypted,
+        kms_key,
+        initialization_rate,
+    } = settings;
+    digest.text(volume_type);
+    digest.text(size_gib);
+    for number in [iops, throughput, initialization_rate] {
+        digest.text(&number.unwrap_or_default());
+    }
+    digest.text(encrypted);
+    digest.text(&kms_key.as_deref().unwrap_or_default());
+}
+
+fn add_tags(digest: &mut Digest, tags: &Tags) {
+    for (key, value) in tags {
+        digest.text(key);
+        digest.text(value);
+    }
+    digest.end();
+}

@@ -1,0 +1,202 @@
+//! Finds out whose a snapshot is that an event names by its id.
+
+use crate::contract::advice::{Text, about};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::fields::FieldName;
+use crate::contract::links;
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, SnapshotId, Zone};
+use crate::model::ec2::recorded_volume::RecordedVolume;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::tags::{self, Membership};
+use crate::model::restoration::source::Source;
+use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::marks::Named;
+use crate::restore::request::accepted::Described;
+use crate::{field, text};
+
+/// A snapshot whose member is known.
+pub(super) struct Identified<'a> {
+    pub etcd_cluster: EtcdClusterId,
+    pub source: Source<'a>,
+}
+
+/// The zone that the event names for the new volume, if it names one.
+#[derive(Clone, Copy)]
+pub(super) enum ZoneChoice<'z> {
+    /// For a single snapshot, in `zone`.
+    Single(Option<&'z Zone>),
+    /// For one of several snapshots, in `zones`.
+    InSet(Option<&'z Zone>),
+}
+
+impl ZoneChoice<'_> {
+    /// The named zone, or else the one that the volume was in.
+    fn or_recorded(self, recorded: Option<&RecordedVolume>) -> Option<Zone> {
+        let (Self::Single(named) | Self::InSet(named)) = self;
+        named.or(recorded.map(|recorded| &recorded.zone)).cloned()
+    }
+
+    fn how_to_name(self) -> Text {
+        match self {
+            Self::Single(_) => field!(restore.zone).into(),
+            Self::InSet(_) => text!["the zone of each member, in ", field!(restore.zones)],
+        }
+    }
+}
+
+/// The listed snapshot with this id.
+pub(super) fn find_snapshot<'a>(
+    id: &SnapshotId,
+    snapshots: &'a [Snapshot],
+) -> Result<&'a Snapshot, Refusal> {
+    if let Some(snapshot) = snapshots.iter().find(|snapshot| snapshot.id == *id) {
+        return Ok(snapshot);
+    }
+    let why = format!("there is no {id} that this account may see in this region");
+    Err(Refusal::new(
+        RefusalKind::NoSuchRecoveryPoint,
+        about(field!(restore.snapshot), why),
+    ))
+}
+
+/// The member that a snapshot belongs to. The event must provide what the tags lack.
+pub(super) fn identify<'a>(
+    snapshot: &'a Snapshot,
+    described: &Described,
+    zone_choice: ZoneChoice<'_>,
+    clusters: &ClusterSet,
+) -> Result<Identified<'a>, Refusal> {
+    let Some(tagged) = Named::by(&snapshot.tags) else {
+        let why = format!(
+            "{} has several tags `{}<name>`; remove all but one",
+            snapshot.id,
+            tags::ETCD_PREFIX
+        );
+        return Err(Refusal::invalid(about(field!(restore.snapshot), why)));
+    };
+    let by_tags = Described {
+        cluster: tagged.cluster.and_then(|name| Cluster::parse(name).ok()),
+        etcd_cluster: tagged
+            .etcd_cluster
+            .and_then(|name| EtcdCluster::parse(name).ok()),
+        membership: tagged
+            .member
+            .and_then(|value| Membership::parse(value).ok()),
+    };
+    let known = merge(&by_tags, described)?;
+    let recorded = snapshot
+        .tags
+        .get(tags::VOLUME)
+        .and_then(|value| RecordedVolume::parse(value));
+    let zone = zone_choice.or_recorded(recorded.as_ref());
+
+    let (Some(cluster), Some(name), Some(membership), Some(zone)) = (
+        &known.cluster,
+        &known.etcd_cluster,
+        &known.membership,
+        &zone,
+    ) else {
+        let mut missing = missing_fields(&known);
+        if zone.is_none() {
+            missing.push(zone_choice.how_to_name());
+        }
+        let id = &snapshot.id;
+        let message = text![
+            "the tags of {id} lack something that a restore needs. Add ",
+            Text::join(missing, ", ")
+        ];
+        return Err(Refusal::new(RefusalKind::NotOurs, message));
+    };
+    clusters.named(cluster.as_str()).map_err(Refusal::invalid)?;
+
+    // The new volume gets the tag's exact value, if that can be read.
+    let etcd_value = match tagged.member {
+        Some(value) if by_tags.membership.is_some() => value.to_owned(),
+        _ => membership.to_string(),
+    };
+    Ok(Identified {
+        etcd_cluster: EtcdClusterId {
+            cluster: cluster.clone(),
+            name: name.clone(),
+        },
+        source: Source {
+            membership: membership.clone(),
+            etcd_value,
+            snapshot,
+            recorded,
+            zone: zone.clone(),
+        },
+    })
+}
+
+/// What the tags say, completed by what the event says.
+fn merge(by_tags: &Described, by_event: &Described) -> Result<Described, Refusal> {
+    Ok(Described {
+        cluster: agreed(
+            field!(restore.cluster),
+            by_tags.cluster.as_ref(),
+            by_event.cluster.as_ref(),
+        )?,
+        etcd_cluster: agreed(
+            field!(restore.etcd_cluster),
+            by_tags.etcd_cluster.as_ref(),
+            by_event.etcd_cluster.as_ref(),
+        )?,
+        membership: agreed(
+            field!(restore.member),
+            by_tags.membership.as_ref(),
+            by_event.membership.as_ref(),
+        )?,
+    })
+}
+
+/// The value of the tag, or else of the event. The two must not contradict each other.
+fn agreed<T: PartialEq + Clone + ToString>(
+    field: FieldName,
+    tagged: Option<&T>,
+    given: Option<&T>,
+) -> Result<Option<T>, Refusal> {
+    match (tagged, given) {
+        (Some(tagged), Some(given)) if tagged != given => Err(contradiction(
+            field,
+            &tagged.to_string(),
+            &given.to_string(),
+        )),
+        _ => Ok(tagged.or(given).cloned()),
+    }
+}
+
+fn contradiction(field: FieldName, tagged: &str, given: &str) -> Refusal {
+    // etcd's members know each other by the cluster's name.
+    let instead = if field == field!(restore.cluster) {
+        text![
+            ". A volume cannot be restored for a cluster with another name. Its database can: ",
+            links::THE_CLUSTER_HAS_A_NEW_NAME
+        ]
+    } else {
+        Text::from("; omit it")
+    };
+    let why = text![
+        "`{given}` contradicts the snapshot's tags, which say `{tagged}`",
+        instead
+    ];
+    Refusal::invalid(about(field, why))
+}
+
+/// The fields that the event has to add.
+fn missing_fields(known: &Described) -> Vec<Text> {
+    let mut missing = Vec::new();
+    if known.cluster.is_none() {
+        missing.push(field!(restore.cluster).into());
+    }
+    if known.etcd_cluster.is_none() {
+        missing.push(field!(restore.etcd_cluster).into());
+    }
+    if known.membership.is_none() {
+        missing.push(text![
+            field!(restore.member),
+            " (`<member>/<all members>`, e.g. `a/a,b,c`)"
+        ]);
+    }
+    missing
+}

@@ -1,0 +1,160 @@
+//! Finds the recovery point that `latest` stands for.
+
+use crate::contract::advice::{Remedy, Text};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::restore::Mode;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::slot::Slot;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use crate::model::inventory::uncounted::Existing;
+use crate::model::point::advice::verify_event;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::raft::set::Set;
+use crate::model::raft::verdict::Verdict;
+use crate::model::restoration::point::RecoveryPoints;
+use crate::text;
+
+/// How many of the skipped points are reported with their reasons.
+const MOST_SKIPPED_SHOWN: usize = 3;
+
+/// What `latest` must be, besides complete and without a flaw.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Requirements {
+    /// Every member was found `ok`.
+    pub verified: bool,
+    /// The members can start in a known order. Volumes for inspection need none.
+    pub known_order: bool,
+}
+
+/// The point that `latest` stands for.
+pub(super) struct Latest<'p> {
+    pub point: &'p RecoveryPoint,
+    /// The warning that newer points were skipped, and why.
+    pub skipped: Option<Warning>,
+}
+
+/// The newest point that meets the requirements.
+pub(super) fn latest<'p>(
+    points: &'p RecoveryPoints<'_>,
+    requirements: Requirements,
+) -> Result<Latest<'p>, Refusal> {
+    let etcd_cluster = &points.etcd_cluster;
+    let mut skipped = Vec::new();
+    let mut how_to_read = None;
+    for point in &points.newest_first {
+        if how_to_read.is_none() && requirements.known_order && only_lacks_reading(point) {
+            let verify = Remedy::send(verify_event(etcd_cluster, point.slot));
+            how_to_read = Some(text![format!("To have {} read, ", point.slot), verify]);
+        }
+        let Some(why) = reason_to_skip(point, requirements) else {
+            return Ok(Latest {
+                point,
+                skipped: skipped_warning(etcd_cluster, point.slot, &skipped, how_to_read),
+            });
+        };
+        skipped.push(text![format!("{} (", point.slot), why, ")"]);
+    }
+    let message = if skipped.is_empty() {
+        text!["{etcd_cluster} has no recovery points in this account and region"]
+    } else {
+        text![
+            "no recovery point of {etcd_cluster} can be `latest`: ",
+            Text::first_of(&skipped, MOST_SKIPPED_SHOWN, ", "),
+            ". You can name one by its time. To see them all, ",
+            Remedy::send(etcd_cluster.event(Mode::List)),
+        ]
+    };
+    Err(Refusal::new(
+        RefusalKind::NoSuchRecoveryPoint,
+        message.and(how_to_read),
+    ))
+}
+
+fn skipped_warning(
+    etcd_cluster: &EtcdClusterId,
+    latest: Slot,
+    skipped: &[Text],
+    how_to_read: Option<Text>,
+) -> Option<Warning> {
+    if skipped.is_empty() {
+        return None;
+    }
+    let message = text![
+        "`latest` is {latest}; newer points were skipped: ",
+        Text::first_of(skipped, MOST_SKIPPED_SHOWN, ", "),
+    ];
+    Some(etcd_cluster.warning(WarningType::NewerPointPassedOver, message.and(how_to_read)))
+}
+
+/// Why the point cannot be `latest`, if there is a reason.
+fn reason_to_skip(point: &RecoveryPoint, requirements: Requirements) -> Option<Text> {
+    if point.state() != PointState::Complete {
+        return Some(format!("it is {}", point.state()).into());
+    }
+    if let Some(flaw) = point.flaw() {
+        return Some(flaw.to_string().into());
+    }
+    if point.is_corrupt() {
+        return Some(text!["it was found corrupt"]);
+    }
+    if requirements.known_order
+        && let Some(why) = why_it_cannot_start(point)
+    {
+        return Some(why);
+    }
+    if requirements.verified && point.verdict() != Some(Verdict::Ok) {
+        return Some(text!["not every member was found `ok`"]);
+    }
+    None
+}
+
+/// Why the point's members cannot start in a known order, if they cannot.
+fn why_it_cannot_start(point: &RecoveryPoint) -> Option<Text> {
+    if let Some(member) = point.unstartable().first() {
+        return Some(text!["etcd-manager cannot start its member {member}"]);
+    }
+    match point.set() {
+        Set::Ordered(_) => None,
+        Set::Contradicts(contradiction) => {
+            Some(text!["its members contradict each other: {contradiction}"])
+        }
+        Set::Unknown { why, .. } => Some(why.into()),
+    }
+}
+
+/// The newest point after `latest` that could take its place, if only `verify` had read it.
+pub(super) fn newer_unread(points: &RecoveryPoints<'_>, latest: Slot) -> Option<Slot> {
+    let mut newer = points
+        .newest_first
+        .iter()
+        .take_while(|point| point.slot > latest);
+    Some(newer.find(|point| only_lacks_reading(point))?.slot)
+}
+
+/// Whether the point counts, and `verify` could find out the order of its members.
+fn only_lacks_reading(point: &RecoveryPoint) -> bool {
+    point.counts() && matches!(point.set(), Set::Unknown { unread: true, .. })
+}
+
+/// The warning that there are newer snapshots than those of `latest`, which do not count.
+pub(super) fn newer_uncounted(
+    etcd_cluster: &EtcdClusterId,
+    snapshots: &OwnAndDoubtful,
+    latest: &RecoveryPoint,
+) -> Option<Warning> {
+    let uncounted = Existing::of(snapshots).uncounted.remove(etcd_cluster)?;
+    let last_of_latest = latest
+        .snapshots
+        .iter()
+        .map(|snapshot| snapshot.started)
+        .max();
+    if uncounted.newest <= last_of_latest {
+        return None;
+    }
+    let message = text![
+        format!("`latest` is {}, but newer snapshots exist. ", latest.slot),
+        uncounted.told
+    ];
+    Some(etcd_cluster.warning(WarningType::NewerPointPassedOver, message))
+}

@@ -1,0 +1,103 @@
+//! Selects the snapshots of a request, however it names them, and checks that each can be used.
+
+use super::identify::{ZoneChoice, find_snapshot, identify};
+use super::named::{select_set, select_snapshot};
+use super::point::select_point;
+use super::selected::Selection;
+use crate::contract::advice::{Text, valued};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::scope::ClusterSet;
+use crate::model::ec2::tags;
+use crate::model::raft::verdict::{Verdict, Verified};
+use crate::model::settings::RestoreSettings;
+use crate::model::snapshot::{Snapshot, not_ok};
+use crate::restore::request::accepted::{Allow, RestoreRequest, WhichSnapshots};
+use crate::{field, text};
+
+/// The etcd cluster that a request is about. A snapshot's tags name it, or else the event must.
+pub fn subject(
+    request: &RestoreRequest,
+    snapshots: &[Snapshot],
+    clusters: &ClusterSet,
+) -> Result<EtcdClusterId, Refusal> {
+    match &request.which {
+        WhichSnapshots::Point { etcd_cluster, .. } => Ok(etcd_cluster.clone()),
+        WhichSnapshots::Set(set) => Ok(set.etcd_cluster.clone()),
+        WhichSnapshots::Snapshot(id, described) => {
+            let snapshot = find_snapshot(id, snapshots)?;
+            let zone = ZoneChoice::Single(request.zone.as_ref());
+            Ok(identify(snapshot, described, zone, clusters)?.etcd_cluster)
+        }
+    }
+}
+
+/// Selects among the listed snapshots. The error is a refusal that leaves nothing to plan.
+pub(crate) fn select<'a>(
+    request: &RestoreRequest,
+    snapshots: &'a [Snapshot],
+    settings: &RestoreSettings,
+) -> Result<Selection<'a>, Refusal> {
+    let mut selection = match &request.which {
+        WhichSnapshots::Point {
+            etcd_cluster,
+            point,
+            members,
+        } => select_point(request, etcd_cluster, *point, members.as_ref(), snapshots)?,
+        WhichSnapshots::Set(set) => select_set(request, set, snapshots, settings)?,
+        WhichSnapshots::Snapshot(id, described) => {
+            select_snapshot(request, find_snapshot(id, snapshots)?, described, settings)?
+        }
+    };
+    let aligned = selection.sources.align_member_lists();
+    selection.warnings.extend(aligned);
+    for source in &selection.sources.members {
+        let snapshot = source.snapshot;
+        selection.refusals.extend(unusable(snapshot, request));
+        // This is also reported for a refused snapshot, because a restore that has begun continues
+        // with it.
+        if let Some(found) = findings(snapshot) {
+            let lineage = selection.sources.lineage(source.member());
+            selection
+                .warnings
+                .extend(not_ok::warning(&snapshot.id, &lineage, &found));
+        }
+    }
+    Ok(selection)
+}
+
+/// What `verify` found in the snapshot, for messages.
+fn findings(snapshot: &Snapshot) -> Option<Verified> {
+    Verified::parse_to_show(snapshot.tags.get(tags::VERIFIED)?)
+}
+
+/// Refuses a snapshot from which EC2 can make no volume now, or that `verify` found corrupt.
+fn unusable(snapshot: &Snapshot, request: &RestoreRequest) -> Option<Refusal> {
+    if let Some(refusal) = snapshot.unready() {
+        return Some(refusal);
+    }
+    let found = findings(snapshot)?;
+    if found.verdict != Verdict::Corrupt || request.allows(Allow::Corrupt) {
+        return None;
+    }
+    let instead = match request.which {
+        WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_) => {
+            Text::from("Take another snapshot")
+        }
+        WhichSnapshots::Point { .. } => text![
+            "Take another point; or name the other members in ",
+            field!(restore.members),
+            ", at least a quorum, with ",
+            valued(field!(restore.others), "empty"),
+            ", and replace this member afterwards",
+        ],
+    };
+    let message = text![
+        not_ok::was_found(&snapshot.id, &found),
+        ". ",
+        instead,
+        "; or set ",
+        field!(restore.allow_corrupt)
+    ];
+    Some(Refusal::new(RefusalKind::CorruptSnapshot, message))
+}

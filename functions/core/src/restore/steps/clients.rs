@@ -1,0 +1,69 @@
+//! What etcd's clients need after it went back in time.
+
+use crate::contract::advice::{Shell, Step};
+use crate::contract::links;
+use crate::model::raft::quorum;
+use crate::restore::selection::selected::{RollBack, Selection};
+use crate::text;
+
+/// The etcd cluster in which the API servers keep their addresses.
+const MAIN: &str = "main";
+
+/// The steps for the clients. If fewer than a quorum are restored, etcd does not go back, and there
+/// are none.
+pub(super) fn refresh_clients(selection: &Selection<'_>) -> Vec<Step> {
+    let sources = &selection.sources;
+    if sources.members.len() < quorum(sources.expected.len()) {
+        return Vec::new();
+    }
+    let mut steps = vec![replace_nodes(selection)];
+    if sources.etcd_cluster.name.as_str() == MAIN {
+        steps.push(remove_leases());
+    }
+    steps.push(restart_outside_clients());
+    steps
+}
+
+fn replace_nodes(selection: &Selection<'_>) -> Step {
+    let cluster = &selection.sources.etcd_cluster.cluster;
+    let roll = Shell::kops("rolling-update", cluster, &["--force", "--yes"]);
+    Step::new(text!["Replace all nodes: ", roll]).with(format!(
+        "{}. Nodes, controllers and kube-proxy remember revisions that etcd will now use a second \
+         time, so they would miss changes (kubernetes#107457, #131115)",
+        how_far_back(selection)
+    ))
+}
+
+fn how_far_back(selection: &Selection<'_>) -> String {
+    let etcd_cluster = &selection.sources.etcd_cluster;
+    if let Some(RollBack { to, newest, from }) = selection.roll_back {
+        let back = from - to;
+        return format!(
+            "{etcd_cluster} goes back by at least {back} revisions, from {from} (point {newest}) \
+             to about {to}"
+        );
+    }
+    let moment = match selection.slot {
+        Some(slot) => slot.to_string(),
+        None => "when the snapshot was taken".to_owned(),
+    };
+    format!("{etcd_cluster} goes back to {moment}: what was written since is lost")
+}
+
+fn remove_leases() -> Step {
+    Step::new(
+        "If API servers of the recovery point no longer exist, remove their addresses: `etcdctl \
+         del --prefix /registry/masterleases/`",
+    )
+    .with("The running ones write theirs again")
+}
+
+fn restart_outside_clients() -> Step {
+    Step::new("If clients outside the cluster also watch etcd, restart them").with(text![
+        "They remember old revisions too. If you cannot, make an etcd with new revisions from one \
+         member's snapshot instead: `etcdutl snapshot restore … --bump-revision 1000000000 \
+         --mark-compacted` (",
+        links::MAKE_AN_ETCD_FROM_ONE_MEMBER,
+        ")",
+    ])
+}

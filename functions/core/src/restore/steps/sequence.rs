@@ -1,0 +1,303 @@
+//! Puts the operator's steps in order.
+
+use std::collections::BTreeSet;
+
+use super::clients::refresh_clients;
+use super::common::{check_store, resume_kops};
+use super::growth::Growth;
+use super::left_behind::LeftBehind;
+use super::masters::Masters;
+use super::planned::PlannedStep;
+use super::terraform::Terraform;
+use crate::contract::advice::{Remedy, Shell, Step, Text, Tool, join};
+use crate::contract::links;
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::advice::verify_event;
+use crate::model::point::lost;
+use crate::model::restoration::changed_members::ChangedMembers;
+use crate::model::restoration::member_plan::MemberPlans;
+use crate::model::restoration::stages::Stages;
+use crate::restore::observed::Observed;
+use crate::restore::request::accepted::RestoreRequest;
+use crate::restore::selection::selected::Selection;
+use crate::text;
+
+/// The operator's steps around an apply, each list in order.
+pub(crate) struct OperatorSteps {
+    /// The last one applies the plan.
+    pub before: Vec<PlannedStep>,
+    pub after: Vec<PlannedStep>,
+}
+
+/// The steps of a restore with these members.
+pub(crate) fn operator_steps(
+    observed: &Observed,
+    request: &RestoreRequest,
+    selection: &Selection<'_>,
+    plans: &MemberPlans,
+    stages: &Stages,
+) -> OperatorSteps {
+    let zones: BTreeSet<&Zone> = plans
+        .restored
+        .iter()
+        .map(|member| &member.new.zone)
+        .collect();
+    if !request.cut_over {
+        return OperatorSteps {
+            before: vec![PlannedStep::Apply],
+            after: vec![PlannedStep::Worded(inspect(zones))],
+        };
+    }
+    let volumes = &observed.volumes;
+    let sources = &selection.sources;
+    let attached: Vec<&Volume> = volumes
+        .iter()
+        .filter(|volume| {
+            volume.is_attached() && plans.still_to_retire().any(|old| *old == volume.id)
+        })
+        .collect();
+    let masters = if sources.is_whole() {
+        Masters::all(observed, &attached)
+    } else {
+        Masters::in_zones(observed, &zones, &attached)
+    };
+    let cut_over = CutOver {
+        volumes,
+        request,
+        selection,
+        plans,
+        stages,
+        attached,
+        masters,
+        left_behind: LeftBehind::find(volumes, request, plans),
+        changed_members: ChangedMembers::find(volumes, &request.id, sources),
+        growth: Growth::find(&plans.restored, sources, volumes),
+    };
+    OperatorSteps {
+        before: cut_over.before_the_apply(),
+        after: cut_over.after_the_apply(),
+    }
+}
+
+/// What the steps depend on, if the members get the new volumes.
+struct CutOver<'a> {
+    volumes: &'a [Volume],
+    request: &'a RestoreRequest,
+    selection: &'a Selection<'a>,
+    plans: &'a MemberPlans,
+    stages: &'a Stages,
+    /// The old volumes that are still attached.
+    attached: Vec<&'a Volume>,
+    masters: Masters<'a>,
+    left_behind: LeftBehind<'a>,
+    changed_members: Option<ChangedMembers<'a>>,
+    growth: Option<Growth>,
+}
+
+impl CutOver<'_> {
+    fn etcd_cluster(&self) -> &EtcdClusterId {
+        &self.selection.sources.etcd_cluster
+    }
+
+    fn before_the_apply(&self) -> Vec<PlannedStep> {
+        let mut steps = Vec::new();
+        // These two end with a new plan, so they come before anything is paused or stopped.
+        if let Some(newer) = self.selection.newer_unread {
+            steps.push(PlannedStep::Worded(read_newer_point(
+                self.etcd_cluster(),
+                newer,
+            )));
+        }
+        if let Some(changed) = &self.changed_members {
+            steps.extend(worded(changed.step_before()));
+        }
+        steps.push(PlannedStep::Pause);
+        steps.extend(worded(self.masters.stop()));
+        steps.extend(worded(self.wait_until_detached()));
+        steps.extend(worded(self.left_behind.do_not_wait()));
+        steps.push(PlannedStep::Apply);
+        steps
+    }
+
+    /// The wait for the old volumes, without those that EC2 may be unable to detach.
+    fn wait_until_detached(&self) -> Option<Step> {
+        let detaching: Vec<&str> = self
+            .attached
+            .iter()
+            .filter(|volume| !self.left_behind.has(volume))
+            .map(|volume| volume.id.as_str())
+            .collect();
+        if detaching.is_empty() {
+            return None;
+        }
+        let call = ["ec2", "wait", "volume-available", "--volume-ids"];
+        let wait = Shell::new(Tool::Aws, call.into_iter().chain(detaching));
+        Some(Step::new(text![
+            "Wait until the old volumes are `available`: ",
+            wait
+        ]))
+    }
+
+    fn after_the_apply(&self) -> Vec<PlannedStep> {
+        let mut steps = self.bring_etcd_up();
+        let emptied = &self.selection.sources.emptied;
+        let clients = worded(refresh_clients(self.selection));
+        if emptied.is_empty() {
+            steps.extend(clients);
+            steps.extend(self.hand_back_to_kops());
+        } else {
+            // The steps for the clients replace all nodes. Until the empty members have joined,
+            // replacing one master would cost the quorum.
+            steps.extend(self.hand_back_to_kops());
+            steps.push(PlannedStep::Worded(join_empty(
+                &self.etcd_cluster().cluster,
+                emptied,
+            )));
+            steps.extend(clients);
+        }
+        steps.extend(worded(keep_retired_volumes(self.plans)));
+        steps
+    }
+
+    /// From the start of the masters to the check of etcd. In a later stage the masters run
+    /// already.
+    fn bring_etcd_up(&self) -> Vec<PlannedStep> {
+        let is_first_stage = !self.request.is_later_stage();
+        let mut steps = Vec::new();
+        if is_first_stage {
+            steps.extend(worded([check_store(), self.start_masters()]));
+            steps.extend(worded(self.left_behind.remove_from_etcd()));
+        }
+        if let Some(growth) = &self.growth {
+            steps.push(PlannedStep::Grow(growth.clone()));
+        }
+        if is_first_stage {
+            steps.extend(worded(second_stage(self.stages)));
+        }
+        steps.push(PlannedStep::Worded(check_etcd(self.etcd_cluster())));
+        steps
+    }
+
+    fn start_masters(&self) -> Step {
+        if let Some(step) = self
+            .left_behind
+            .start_in_the_new_zone(&self.etcd_cluster().cluster)
+        {
+            return step;
+        }
+        let zones_left_behind = self.left_behind.zones();
+        if !zones_left_behind.is_empty() {
+            self.masters.start_outside(&zones_left_behind)
+        } else if self.selection.sources.expected.len() > 1 {
+            self.masters.start_together()
+        } else {
+            self.masters.start_the_only_one()
+        }
+    }
+
+    /// What has to be true before kops or Terraform runs again, and then the step that lets them.
+    fn hand_back_to_kops(&self) -> Vec<PlannedStep> {
+        let etcd_cluster = self.etcd_cluster();
+        let mut steps = Vec::new();
+        steps.extend(worded(self.left_behind.wait_for_the_zone()));
+        if let Some(changed) = &self.changed_members {
+            steps.push(PlannedStep::Worded(changed.step_after()));
+        }
+        if let Some(growth) = &self.growth {
+            steps.push(PlannedStep::Worded(growth.change_spec(etcd_cluster)));
+        }
+        steps.push(PlannedStep::Terraform(Terraform::new(
+            self.plans,
+            self.volumes,
+        )));
+        let resume = resume_kops(&etcd_cluster.cluster, &self.selection.sources.emptied);
+        steps.push(PlannedStep::Worded(resume));
+        steps
+    }
+}
+
+fn worded(steps: impl IntoIterator<Item = Step>) -> impl Iterator<Item = PlannedStep> {
+    steps.into_iter().map(PlannedStep::Worded)
+}
+
+/// The only step after volumes were made for inspection.
+fn inspect(zones: BTreeSet<&Zone>) -> Step {
+    let zones = join(zones);
+    Step::new(text![
+        "Attach each new volume to an instance in its zone ({zones}) and mount it read-only \
+         (`mount -o ro`; ",
+        links::INSPECT_A_VOLUME,
+        "). Delete it by hand when you are done",
+    ])
+}
+
+fn read_newer_point(etcd_cluster: &EtcdClusterId, newer: Slot) -> Step {
+    Step::new(text![
+        "There is a newer recovery point, {newer}, which `verify` has not read yet. To lose less, \
+         have it read, and then make a new plan. To read it, ",
+        Remedy::send(verify_event(etcd_cluster, newer)),
+    ])
+}
+
+/// The wait for the first stage, and the step that tags the second. None if there is only one
+/// stage.
+fn second_stage(stages: &Stages) -> Vec<Step> {
+    let [first, second, ..] = stages.0.as_slice() else {
+        return Vec::new();
+    };
+    let first = join(first);
+    let second = join(second);
+    let wait = Step::new(text![
+        "Wait until the members of the first stage are healthy: {first}. `etcdctl endpoint health \
+         --cluster` must report each of them as healthy (",
+        links::ETCDCTL_ON_A_MASTER,
+        ")",
+    ])
+    .with(format!(
+        "The control-plane nodes of the others ({second}) may already run: they wait for their \
+         volumes, which do not have the members' tags yet. Do not add these tags by hand: a \
+         member that starts too early can leave another one stuck for ever, without an error"
+    ));
+    let tag = Step::new(text![
+        "To tag the volumes of the others ({second}), ",
+        Remedy::NextStage
+    ])
+    .with("It is refused until the volumes of the first stage have been attached for a minute");
+    vec![wait, tag]
+}
+
+fn check_etcd(etcd_cluster: &EtcdClusterId) -> Step {
+    Step::new(text![
+        "Check etcd ({etcd_cluster}; ",
+        links::ETCDCTL_ON_A_MASTER,
+        "): run `etcdctl endpoint status --cluster` and `etcdctl endpoint hashkv --cluster`; \
+         members with equal revisions must have equal hashes. Then run `kubectl get nodes`",
+    ])
+    .with(text![
+        "If something is wrong, take the control-plane nodes down again and ",
+        Remedy::Undo
+    ])
+}
+
+/// How the members whose volumes were retired join again.
+fn join_empty(cluster: &Cluster, emptied: &BTreeSet<Member>) -> Step {
+    let names = join(emptied);
+    let how = lost::join_empty(emptied.len(), &lost::Leftovers::default(), Some(cluster));
+    Step::new(text![
+        "When the others are healthy, replace {names}. ",
+        Text::join(how, ". ")
+    ])
+}
+
+fn keep_retired_volumes(plans: &MemberPlans) -> Option<Step> {
+    let retired: BTreeSet<&VolumeId> = plans.all_old_volumes().collect();
+    if retired.is_empty() {
+        return None;
+    }
+    Some(Step::new(format!(
+        "Keep the retired volumes as long as you may want to undo, then delete them by hand: {}",
+        join(retired)
+    )))
+}

@@ -1,0 +1,80 @@
+//! What the operator does with Terraform's state before its next apply. Otherwise Terraform gives
+//! the retired volumes their tags back, or makes blank ones.
+
+use super::placeholder::new_volume_or_placeholder;
+use crate::contract::advice::{Step, join};
+use crate::model::ec2::ids::Lineage;
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::terraform::{before_terraform, exchange, forget, is_named_in};
+use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberPlans, NewVolumes};
+use crate::text;
+
+/// The members whose volumes have to change in Terraform's state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Terraform {
+    /// Whether a tag shows that the cluster uses Terraform.
+    is_certainly_used: bool,
+    restored: Vec<Lineage>,
+    emptied: Vec<EmptiedPlan>,
+}
+
+impl Terraform {
+    pub(super) fn new(plans: &MemberPlans, volumes: &[Volume]) -> Self {
+        Self {
+            is_certainly_used: plans
+                .restored
+                .iter()
+                .any(|member| shows_terraform(member, volumes)),
+            restored: plans
+                .restored
+                .iter()
+                .map(|member| member.lineage.clone())
+                .collect(),
+            emptied: plans.emptied.clone(),
+        }
+    }
+
+    /// The step that exchanges the volumes in the state.
+    pub(super) fn update_state(&self, made: &NewVolumes) -> Step {
+        let mut commands = Vec::new();
+        for lineage in &self.restored {
+            commands.extend(exchange(
+                lineage,
+                &new_volume_or_placeholder(&lineage.member, made),
+            ));
+        }
+        for member in &self.emptied {
+            commands.push(forget(&member.lineage));
+        }
+        let run = before_terraform(commands.into_iter());
+        let check = self.how_to_check();
+        if self.is_certainly_used {
+            return Step::new(text!["Terraform knows the old volumes. ", run]).with(check);
+        }
+        Step::new(
+            "If you run `kops update cluster` for this cluster with `--target=terraform`, its \
+             state must learn the new volumes",
+        )
+        .with(text![run, ". {check}"])
+    }
+
+    fn how_to_check(&self) -> String {
+        let joining = self.emptied.iter().filter(|member| member.joins);
+        let joining = join(joining.map(|member| &member.lineage.member));
+        let blank = if joining.is_empty() {
+            String::new()
+        } else {
+            format!(", and make a blank one for {joining}")
+        };
+        format!(
+            "After that `terraform plan` must change none of these volumes{blank} (`terraform \
+             state list` shows their addresses)"
+        )
+    }
+}
+
+/// Whether a tag of the member's old or new volume names Terraform.
+fn shows_terraform(member: &MemberPlan, volumes: &[Volume]) -> bool {
+    let mut old = volumes.iter().filter(|volume| member.gives_up(&volume.id));
+    is_named_in(&member.full) || old.any(|volume| is_named_in(&volume.tags))
+}
