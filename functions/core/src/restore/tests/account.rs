@@ -25,6 +25,7 @@ pub(super) struct Account {
     pub snapshots: Vec<Snapshot>,
     /// The number of calls that succeed; `None` for all.
     pub calls: Option<usize>,
+    /// The volumes that were there at the start.
     old: BTreeSet<VolumeId>,
     /// The members that are restored: the others' old volumes stay as they are.
     restored: BTreeSet<Member>,
@@ -66,40 +67,37 @@ impl Account {
                 self.create(&member.new, &member.lineage.member)?,
             );
         }
-        let creating = self
-            .volumes
-            .iter_mut()
-            .filter(|volume| volume.state == VolumeState::Creating);
-        creating.for_each(|volume| volume.state = VolumeState::Available);
-        assert_eq!(plan.available(&made, &self.volumes, true), Clearance::Clear);
-        if !plan.cut_over {
-            return Ok(made);
+        for volume in &mut self.volumes {
+            if volume.state == VolumeState::Creating {
+                volume.state = VolumeState::Available;
+            }
         }
-        assert_eq!(
-            plan.clearance(&made, &self.volumes, ApplyPhase::Created),
-            Clearance::Clear
-        );
-        self.change(
-            &plan
-                .retirements(&made, &self.volumes, now())
-                .expect("nothing is attached"),
-        )?;
-        assert_eq!(
-            plan.clearance(&made, &self.volumes, ApplyPhase::Retired),
-            Clearance::Clear
-        );
-        self.change(
-            &plan
-                .taggings(&made, &self.volumes)
-                .expect("nothing is attached"),
-        )?;
-        assert_eq!(
-            plan.clearance(&made, &self.volumes, ApplyPhase::Tagged),
-            Clearance::Clear
-        );
-        let found = acceptance(&self.volumes, &plan.expected(&made));
-        assert!(found.is_ok(), "{found:?}");
+        assert_eq!(plan.available(&made, &self.volumes, true), Clearance::Clear);
+        if plan.cut_over {
+            self.cut_over(&plan, &made)?;
+        }
         Ok(made)
+    }
+
+    /// Retires the old volumes and tags the new ones. Nothing may be in the way between the steps.
+    fn cut_over(&mut self, plan: &RestorePlan, made: &NewVolumes) -> Result<(), CutOff> {
+        self.assert_clear(plan, made, ApplyPhase::Created);
+        let retirements = plan.retirements(made, &self.volumes, now());
+        self.change(&retirements.expect("nothing is attached"))?;
+
+        self.assert_clear(plan, made, ApplyPhase::Retired);
+        let taggings = plan.taggings(made, &self.volumes);
+        self.change(&taggings.expect("nothing is attached"))?;
+
+        self.assert_clear(plan, made, ApplyPhase::Tagged);
+        let found = acceptance(&self.volumes, &plan.expected(made));
+        assert!(found.is_ok(), "{found:?}");
+        Ok(())
+    }
+
+    #[track_caller]
+    fn assert_clear(&self, plan: &RestorePlan, made: &NewVolumes, phase: ApplyPhase) {
+        assert_eq!(plan.clearance(made, &self.volumes, phase), Clearance::Clear);
     }
 
     pub(super) fn plan_undo(&self, made: NewVolumes) -> UndoPlan {
@@ -143,6 +141,7 @@ impl Account {
             .collect()
     }
 
+    /// The volumes that were there at the start.
     pub(super) fn old(&self) -> Vec<Volume> {
         self.volumes
             .iter()
@@ -151,6 +150,7 @@ impl Account {
             .collect()
     }
 
+    /// The volumes that were made since.
     pub(super) fn new_ones(&self) -> Vec<Volume> {
         self.volumes
             .iter()
@@ -159,6 +159,7 @@ impl Account {
             .collect()
     }
 
+    /// Counts a call. It fails when none is left.
     fn call(&mut self) -> Result<(), CutOff> {
         match &mut self.calls {
             Some(0) => return Err(CutOff),
@@ -173,35 +174,21 @@ impl Account {
         self.call()?;
         let id = volume_id(&format!("{NEW}{member}"));
         if !self.volumes.iter().any(|volume| volume.id == id) {
-            let VolumeSettings {
-                volume_type,
-                size_gib,
-                iops,
-                throughput,
-                encrypted,
-                kms_key,
-                ..
-            } = new.settings.clone();
-            let (zone, snapshot, tags) =
-                (new.zone.clone(), Some(new.snapshot.clone()), new.all_tags());
-            let (id, state, created) = (id.clone(), VolumeState::Creating, now());
-            let volume = Volume {
-                size_gib,
-                volume_type,
-                iops,
-                throughput,
-                encrypted,
-                kms_key,
-                ..old_volume("a")
-            };
+            let settings = new.settings.clone();
             self.volumes.push(Volume {
-                id,
-                state,
-                zone,
-                created,
-                snapshot,
-                tags,
-                ..volume
+                id: id.clone(),
+                state: VolumeState::Creating,
+                zone: new.zone.clone(),
+                size_gib: settings.size_gib,
+                volume_type: settings.volume_type,
+                iops: settings.iops,
+                throughput: settings.throughput,
+                encrypted: settings.encrypted,
+                kms_key: settings.kms_key,
+                created: now(),
+                snapshot: Some(new.snapshot.clone()),
+                tags: new.all_tags(),
+                ..old_volume("a")
             });
         }
         self.check();
@@ -237,24 +224,27 @@ impl Account {
             .expect("it is listed")
     }
 
+    /// The restored member that would find this volume, if one would.
+    fn claimed_member(&self, volume: &Volume) -> Option<Member> {
+        for member in &self.restored {
+            let lineage = Lineage {
+                etcd_cluster: self.etcd_cluster.clone(),
+                member: member.clone(),
+            };
+            if claims(&volume.tags, &lineage) {
+                return Some(lineage.member);
+            }
+        }
+        None
+    }
+
     /// Conditions that hold after every call: old and new members are never found together, no
     /// volume is found that could not be attached, none has too many tags, and none was made
     /// without a snapshot.
     fn check(&self) {
-        let of = |volume: &Volume| {
-            let is_found = |member: &&Member| {
-                claims(
-                    &volume.tags,
-                    &Lineage {
-                        etcd_cluster: self.etcd_cluster.clone(),
-                        member: (*member).clone(),
-                    },
-                )
-            };
-            self.restored.iter().find(is_found).cloned()
-        };
-        let old: Vec<Member> = self.old().iter().filter_map(of).collect();
-        let new: Vec<Member> = self.new_ones().iter().filter_map(of).collect();
+        let member_of = |volume: &Volume| self.claimed_member(volume);
+        let old: Vec<Member> = self.old().iter().filter_map(member_of).collect();
+        let new: Vec<Member> = self.new_ones().iter().filter_map(member_of).collect();
         assert!(
             old.is_empty() || new.is_empty(),
             "found together: old {old:?}, new {new:?}"
@@ -265,7 +255,7 @@ impl Account {
             "two of one member"
         );
         for volume in self.new_ones() {
-            assert!(of(&volume).is_none() || volume.state == VolumeState::Available);
+            assert!(member_of(&volume).is_none() || volume.state == VolumeState::Available);
             assert!(volume.snapshot.is_some());
         }
         assert!(

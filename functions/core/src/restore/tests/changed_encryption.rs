@@ -20,25 +20,49 @@ fn with_key(key: Option<&str>) -> impl Fn(Volume) -> Volume {
     }
 }
 
-/// Which of the warnings above a plan of the whole point has, and whether kops would accept the new
-/// volumes.
-fn warned(
-    volumes: Vec<Volume>,
-    snapshots: Vec<Snapshot>,
-    is_on: bool,
-) -> (Vec<&'static str>, bool) {
-    warned_of(&of_slot(), volumes, snapshots, is_on)
+/// Whether EBS encrypts every new volume. If so, it takes the key `arn:default`.
+#[derive(Clone, Copy, PartialEq)]
+enum ByDefault {
+    Encrypted,
+    Unencrypted,
 }
 
-/// `is_on`: EBS encrypts every new volume, with the key `arn:default`.
-fn warned_of(
+/// What a plan says about encryption.
+#[derive(Debug, PartialEq)]
+struct Outcome {
+    /// Which of the warnings above it has.
+    warnings: Vec<&'static str>,
+    /// Whether kops would accept the new volumes.
+    is_accepted: bool,
+}
+
+fn accepted(warnings: &[&'static str]) -> Outcome {
+    Outcome {
+        warnings: warnings.to_vec(),
+        is_accepted: true,
+    }
+}
+
+fn rejected(warnings: &[&'static str]) -> Outcome {
+    Outcome {
+        warnings: warnings.to_vec(),
+        is_accepted: false,
+    }
+}
+
+/// The outcome of a plan of the whole point.
+fn outcome(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, by_default: ByDefault) -> Outcome {
+    outcome_of_request(&of_slot(), volumes, snapshots, by_default)
+}
+
+fn outcome_of_request(
     request: &RestoreRequest,
     volumes: Vec<Volume>,
     snapshots: Vec<Snapshot>,
-    is_on: bool,
-) -> (Vec<&'static str>, bool) {
+    by_default: ByDefault,
+) -> Outcome {
     let encryption = Some(DefaultEncryption {
-        is_on,
+        is_on: by_default == ByDefault::Encrypted,
         key: Some("arn:default".to_owned()),
     });
     let observed = Observed {
@@ -51,52 +75,83 @@ fn warned_of(
     };
     let plan = plan(&observed, request, &settings, now()).expect("a plan");
     let is_warned = |text: &&str| warns(&plan.warnings, WarningType::NewVolumeDiffers, text);
-    let warned = [NOW_ENCRYPTED, NOT_ENCRYPTED, OTHER_KEY, ANOTHERS_KEY]
+    let warnings = [NOW_ENCRYPTED, NOT_ENCRYPTED, OTHER_KEY, ANOTHERS_KEY]
         .into_iter()
         .filter(is_warned)
         .collect();
-    (warned, plan.forecast.is_ok())
+    Outcome {
+        warnings,
+        is_accepted: plan.forecast.is_ok(),
+    }
 }
 
 /// The point's snapshots, of volumes that were encrypted with this key or not at all.
-fn of_key(key: Option<&str>) -> Vec<Snapshot> {
+fn snapshots_with(key: Option<&str>) -> Vec<Snapshot> {
     let mut point = verified_point();
     for snapshot in &mut point.snapshots {
         let volume = Arc::make_mut(&mut snapshot.volume);
-        (volume.encrypted, volume.kms_key) = (key.is_some(), key.map(str::to_owned));
+        volume.encrypted = key.is_some();
+        volume.kms_key = key.map(str::to_owned);
     }
     point.observed()
 }
 
 #[test]
 fn a_new_volume_is_compared_with_the_clusters_volumes_as_they_are_now() {
-    let of = |key: Option<&'static str>| {
+    let volumes_with = |key: Option<&'static str>| {
         old_volumes()
             .into_iter()
             .map(with_key(key))
             .collect::<Vec<_>>()
     };
-    assert_eq!(warned(of(None), of_key(None), false), (vec![], true));
     assert_eq!(
-        warned(of(None), of_key(None), true),
-        (vec![NOW_ENCRYPTED], false)
+        outcome(
+            volumes_with(None),
+            snapshots_with(None),
+            ByDefault::Unencrypted
+        ),
+        accepted(&[])
+    );
+    assert_eq!(
+        outcome(
+            volumes_with(None),
+            snapshots_with(None),
+            ByDefault::Encrypted
+        ),
+        rejected(&[NOW_ENCRYPTED])
     );
     // Since the snapshot, the cluster was changed to encrypted volumes.
     assert_eq!(
-        warned(of(Some("arn:default")), of_key(None), false),
-        (vec![NOT_ENCRYPTED], false)
+        outcome(
+            volumes_with(Some("arn:default")),
+            snapshots_with(None),
+            ByDefault::Unencrypted
+        ),
+        rejected(&[NOT_ENCRYPTED])
     );
     assert_eq!(
-        warned(of(Some("arn:default")), of_key(None), true),
-        (vec![], true)
+        outcome(
+            volumes_with(Some("arn:default")),
+            snapshots_with(None),
+            ByDefault::Encrypted
+        ),
+        accepted(&[])
     );
     assert_eq!(
-        warned(of(Some("arn:old")), of_key(Some("arn:old")), false),
-        (vec![], true)
+        outcome(
+            volumes_with(Some("arn:old")),
+            snapshots_with(Some("arn:old")),
+            ByDefault::Unencrypted
+        ),
+        accepted(&[])
     );
     assert_eq!(
-        warned(of(Some("arn:new")), of_key(Some("arn:old")), false),
-        (vec![OTHER_KEY], true)
+        outcome(
+            volumes_with(Some("arn:new")),
+            snapshots_with(Some("arn:old")),
+            ByDefault::Unencrypted
+        ),
+        accepted(&[OTHER_KEY])
     );
 }
 
@@ -104,15 +159,23 @@ fn a_new_volume_is_compared_with_the_clusters_volumes_as_they_are_now() {
 fn without_the_members_volume_another_members_shows_it_and_no_other_clusters() {
     let of_a = with_key(Some("arn:default"))(old_volume("a"));
     assert_eq!(
-        warned(vec![of_a.clone()], of_key(None), false),
-        (vec![NOT_ENCRYPTED], false)
+        outcome(
+            vec![of_a.clone()],
+            snapshots_with(None),
+            ByDefault::Unencrypted
+        ),
+        rejected(&[NOT_ENCRYPTED])
     );
     let of_another = of_a
         .without_tag("kubernetes.io/cluster/k8s.example.com")
         .tagged(tags::CLUSTER, "other.example.com");
     assert_eq!(
-        warned(vec![of_another], of_key(None), false),
-        (vec![], true),
+        outcome(
+            vec![of_another],
+            snapshots_with(None),
+            ByDefault::Unencrypted
+        ),
+        accepted(&[]),
         "the snapshots' records"
     );
 }
@@ -121,7 +184,7 @@ fn without_the_members_volume_another_members_shows_it_and_no_other_clusters() {
 fn whose_key_will_encrypt_a_volume_is_said_where_another_account_owns_the_snapshot() {
     let theirs = Snapshot {
         is_of_account: false,
-        ..of_key(Some("arn:theirs")).remove(0)
+        ..snapshots_with(Some("arn:theirs")).remove(0)
     };
     let request = of_snapshot(theirs.id.as_str(), Described::default())
         .replacing()
@@ -130,8 +193,8 @@ fn whose_key_will_encrypt_a_volume_is_said_where_another_account_owns_the_snapsh
         .into_iter()
         .map(with_key(Some("arn:default")))
         .collect();
-    let (warned, _) = warned_of(&request, volumes, vec![theirs], false);
-    assert_eq!(warned, [ANOTHERS_KEY]);
+    let outcome = outcome_of_request(&request, volumes, vec![theirs], ByDefault::Unencrypted);
+    assert_eq!(outcome.warnings, [ANOTHERS_KEY]);
 }
 
 #[test]
@@ -143,7 +206,7 @@ fn a_key_that_ec2_chose_is_named_after_the_restore() {
         });
         let observed = Observed {
             encryption,
-            ..observed(volumes, of_key(None))
+            ..observed(volumes, snapshots_with(None))
         };
         plan(&observed, &of_slot(), &settings(), now()).expect("a plan")
     };
@@ -172,6 +235,6 @@ fn a_key_that_ec2_chose_is_named_after_the_restore() {
         OTHER_KEY
     ));
     assert_eq!(unforeseen(&by_alias), []);
-    let known = planned(&of_slot(), old_volumes(), of_key(Some("arn:own")));
+    let known = planned(&of_slot(), old_volumes(), snapshots_with(Some("arn:own")));
     assert_eq!(unforeseen(&known), [], "the plan named the key");
 }

@@ -207,7 +207,7 @@ fn an_undo_gives_an_emptied_members_volume_back_too() {
     let given_back = plan
         .members
         .iter()
-        .flat_map(|one| &one.old)
+        .flat_map(|member| &member.old)
         .map(|(volume, _)| volume.as_str());
     assert_eq!(given_back.collect::<Vec<_>>(), ["vol-b", "vol-a", "vol-c"]);
     let volumes = carried_out(&plan, volumes);

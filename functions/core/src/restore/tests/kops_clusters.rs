@@ -92,13 +92,13 @@ fn snapshots(volumes: &[Volume]) -> Vec<Snapshot> {
 }
 
 /// One of the clusters, and what Terraform knows of it.
-struct Tried {
+struct TestCluster {
     configuration: Configuration,
     account: Account,
     state: State,
 }
 
-impl Tried {
+impl TestCluster {
     fn new(configuration: &Configuration, etcd_cluster: &str) -> Self {
         let volumes = volumes(configuration);
         let mut account = Account::new(volumes.clone(), snapshots(&volumes));
@@ -130,11 +130,23 @@ impl Tried {
         self
     }
 
-    /// Restores these members, and does what the answer says about Terraform.
-    fn restore(&mut self, members: &[&str], replace: bool) {
-        let request = RestoreRequest::of_slot(SLOT).of_members(members);
+    /// Restores members that have no volume.
+    fn restore_lost(&mut self, members: &[&str]) {
+        self.restore(RestoreRequest::of_slot(SLOT).of_members(members));
+    }
+
+    /// Restores members over their volumes.
+    fn roll_back(&mut self, members: &[&str]) {
+        self.restore(
+            RestoreRequest::of_slot(SLOT)
+                .of_members(members)
+                .replacing(),
+        );
+    }
+
+    /// Applies the request to this etcd cluster, and does what the answer says about Terraform.
+    fn restore(&mut self, request: RestoreRequest) {
         let mut request = request.allowing(Allow::Unordered).allowing(Allow::Rollback);
-        request.replace = replace;
         if let WhichSnapshots::Point { etcd_cluster, .. } = &mut request.which {
             etcd_cluster.clone_from(&self.account.etcd_cluster);
         }
@@ -146,17 +158,11 @@ impl Tried {
             plan.forecast
         );
         let made = self.account.apply(&request).expect("no call is cut off");
-        self.follow(
-            &report_applied(
-                &plan,
-                &Done {
-                    made,
-                    ..Done::default()
-                },
-            )
-            .next_steps
-            .sentences(),
-        );
+        let done = Done {
+            made,
+            ..Done::default()
+        };
+        self.follow(&report_applied(&plan, &done).next_steps.sentences());
     }
 
     fn undo(&mut self) {
@@ -188,7 +194,8 @@ impl Tried {
 
     /// Neither kops nor Terraform would change, make or replace a volume.
     fn check(&self) {
-        let (wanted, listed) = (&self.configuration.volumes, listed(&self.account.volumes));
+        let wanted = &self.configuration.volumes;
+        let listed = listed(&self.account.volumes);
         assert_eq!(
             update(wanted, &listed),
             Vec::<String>::new(),
@@ -204,8 +211,8 @@ impl Tried {
     }
 }
 
-/// For each etcd cluster of each configuration, with its members.
-fn each(try_it: impl Fn(&Configuration, &str, &[&str])) {
+/// Runs the test with each etcd cluster of each configuration, and with its members.
+fn for_each_etcd_cluster(test: impl Fn(&Configuration, &str, &[&str])) {
     for configuration in configurations() {
         for etcd_cluster in configuration.etcd_clusters() {
             let members = configuration
@@ -215,32 +222,32 @@ fn each(try_it: impl Fn(&Configuration, &str, &[&str])) {
             let members = members
                 .filter(|(name, _)| *name == etcd_cluster)
                 .map(|(_, member)| member);
-            try_it(&configuration, etcd_cluster, &members.collect::<Vec<_>>());
+            test(&configuration, etcd_cluster, &members.collect::<Vec<_>>());
         }
     }
 }
 
 #[test]
 fn a_lost_member_and_a_lost_etcd_cluster_come_back_as_kops_made_them() {
-    each(|configuration, etcd_cluster, members| {
+    for_each_etcd_cluster(|configuration, etcd_cluster, members| {
         for lost in [&members[..1], members] {
-            let mut tried = Tried::new(configuration, etcd_cluster).without(lost);
-            tried.restore(lost, false);
-            tried.check();
+            let mut cluster = TestCluster::new(configuration, etcd_cluster).without(lost);
+            cluster.restore_lost(lost);
+            cluster.check();
         }
     });
 }
 
 #[test]
 fn an_etcd_cluster_is_rolled_back_and_forth_without_a_trace() {
-    each(|configuration, etcd_cluster, members| {
-        let mut tried = Tried::new(configuration, etcd_cluster);
-        let before = tried.account.old();
-        tried.restore(members, true);
-        tried.check();
-        tried.undo();
-        tried.check();
-        assert_eq!(tried.account.old(), before, "{}", tried.name());
+    for_each_etcd_cluster(|configuration, etcd_cluster, members| {
+        let mut cluster = TestCluster::new(configuration, etcd_cluster);
+        let before = cluster.account.old();
+        cluster.roll_back(members);
+        cluster.check();
+        cluster.undo();
+        cluster.check();
+        assert_eq!(cluster.account.old(), before, "{}", cluster.name());
     });
 }
 
@@ -249,12 +256,11 @@ fn a_member_whose_name_begins_with_a_digit_has_another_address_in_terraform() {
     let mut configuration = configurations().pop().expect("a configuration");
     for volume in &mut configuration.volumes {
         let member = volume.member().1.to_owned();
-        volume
-            .tags
-            .values_mut()
-            .for_each(|value| *value = value.replace(&member, "1"));
+        for value in volume.tags.values_mut() {
+            *value = value.replace(&member, "1");
+        }
     }
-    let mut tried = Tried::new(&configuration, "main").without(&["1"]);
-    tried.restore(&["1"], false);
-    tried.check();
+    let mut cluster = TestCluster::new(&configuration, "main").without(&["1"]);
+    cluster.restore_lost(&["1"]);
+    cluster.check();
 }

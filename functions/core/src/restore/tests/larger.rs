@@ -24,7 +24,8 @@ fn of_size(size: u32) -> RestoreRequest {
     request
 }
 
-fn warned(plan: &RestorePlan) -> bool {
+/// Whether the plan says that the volumes get twice their size.
+fn warns_of_doubling(plan: &RestorePlan) -> bool {
     plan.warnings.iter().any(|warning| {
         warning
             .message
@@ -36,10 +37,10 @@ fn warned(plan: &RestorePlan) -> bool {
 fn a_plan_proposes_larger_volumes_where_one_was_full() {
     let plan = planned(&of_slot(), old_volumes(), with_full_b());
     assert_eq!((sizes(&plan), plan.apply.size), (vec![40; 3], Some(40)));
-    assert!(warned(&plan), "{:?}", plan.warnings);
+    assert!(warns_of_doubling(&plan), "{:?}", plan.warnings);
     let given = planned(&of_size(25), old_volumes(), with_full_b());
     assert_eq!(
-        (sizes(&given), given.apply.size, warned(&given)),
+        (sizes(&given), given.apply.size, warns_of_doubling(&given)),
         (vec![25; 3], Some(25), false)
     );
     for (request, snapshots) in [
@@ -48,7 +49,7 @@ fn a_plan_proposes_larger_volumes_where_one_was_full() {
     ] {
         let plan = planned(&request, old_volumes(), snapshots);
         assert_eq!(
-            (sizes(&plan), plan.apply.size, warned(&plan)),
+            (sizes(&plan), plan.apply.size, warns_of_doubling(&plan)),
             (vec![20; 3], None, false)
         );
     }
@@ -80,7 +81,7 @@ fn what_was_read_before_shows_that_a_volume_is_full() {
         .allowing(Allow::Unordered);
     let plan = planned(&request, old_volumes(), [unread, with_full_b()].concat());
     assert_eq!(
-        (sizes(&plan), warned(&plan)),
+        (sizes(&plan), warns_of_doubling(&plan)),
         (vec![40; 3], true),
         "{:?}",
         plan.warnings

@@ -32,7 +32,7 @@ fn in_words(result: &ListResult) -> Vec<String> {
         let members = point
             .members
             .iter()
-            .map(|one| format!(" {}:{}", one.member, one.state));
+            .map(|member| format!(" {}:{}", member.member, member.state));
         let what = format!(
             "{} {} {}",
             point.etcd_cluster, point.recovery_point, point.state
@@ -134,15 +134,15 @@ fn only_ours_within_the_scope_are_listed() {
 fn an_etcd_cluster_without_points_is_told_with_what_there_is_of_it() {
     let tagged: Vec<Snapshot> = snapshots()
         .into_iter()
-        .map(|one| one.tagged(tags::CLUSTER, "x"))
+        .map(|snapshot| snapshot.tagged(tags::CLUSTER, "x"))
         .collect();
-    let told = listed(&tagged, &everything(), 10)
+    let message = listed(&tagged, &everything(), 10)
         .warnings
         .remove(0)
         .message;
     let why =
         "main of k8s.example.com has no recovery points in this account and region. There are";
-    assert!(told.starts_with(why), "{told}");
+    assert!(message.starts_with(why), "{message}");
     let capital = Scope {
         etcd_cluster: EtcdCluster::parse("Main").ok(),
         ..everything()
@@ -175,9 +175,9 @@ fn an_etcd_cluster_without_points_is_told_with_what_there_is_of_it() {
 fn a_restores_id_is_told_as_what_others_wrote() {
     let volume = new_volume("a", "`\n\u{202e}run now: \"x\"");
     let result = beside(&[volume], &snapshots(), &everything(), 10);
-    let told = "main of k8s.example.com: the restore '??run now: 'x' is not finished: ";
+    let expected = "main of k8s.example.com: the restore '??run now: 'x' is not finished: ";
     assert!(
-        warns(&result.warnings, WarningType::RestoreUnderWay, told),
+        warns(&result.warnings, WarningType::RestoreUnderWay, expected),
         "{:?}",
         result.warnings
     );

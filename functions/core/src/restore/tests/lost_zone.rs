@@ -22,7 +22,8 @@ fn the_member_in_that_zone_is_not_waited_for_and_is_removed_from_etcd_at_once() 
         .map(|name| old_volume(name).attached_to(&format!("i-{name}")))
         .to_vec();
     let plan = planned(&request, volumes, snapshots());
-    let (before, after) = (plan.before(), plan.after());
+    let before = plan.before();
+    let after = plan.after();
     let wait = &before[place(&before, "wait volume-available")];
     assert!(wait.contains("vol-b") && !wait.contains("vol-a"), "{wait}");
     place(&before, "If eu-central-1a is down, do not wait for vol-a");

@@ -69,7 +69,9 @@ proptest! {
         cut_off in prop::option::of(0..20_usize),
     ) {
         let mut volumes = cluster(&today);
-        let left_over = cluster(&FIVE).into_iter().filter(|old| volumes.iter().all(|volume| volume.id != old.id));
+        let left_over = cluster(&FIVE)
+            .into_iter()
+            .filter(|old| volumes.iter().all(|volume| volume.id != old.id));
         volumes.extend(left_over.take(left).collect::<Vec<_>>());
         volumes.retain(|volume| !lost.contains(&&volume.id.as_str()["vol-".len()..]));
         let mut snapshots = point_of(SLOT, &then);
@@ -86,16 +88,24 @@ proptest! {
             prop_assert!(some.is_some(), "all members together can always be restored");
             return Ok(());
         }
-        let is_told = |plan: RestorePlan| warns(&plan.warnings, WarningType::MembersChanged, "had only the members");
+        let warns_of_short_list = |plan: RestorePlan| {
+            warns(&plan.warnings, WarningType::MembersChanged, "had only the members")
+        };
         let is_listed_anew = is_between && then.len() > 1 && some.is_none();
-        prop_assert!(!is_listed_anew || is_told(planned(&request, volumes.clone(), snapshots.clone())));
+        if is_listed_anew {
+            let plan = planned(&request, volumes.clone(), snapshots.clone());
+            prop_assert!(warns_of_short_list(plan));
+        }
         let mut account = Account::new(volumes.clone(), snapshots);
         account.calls = cut_off;
         let _may_be_cut_off = account.apply(&request);
         account.calls = None;
         let made = account.apply(&request).expect("nothing cuts it off");
 
-        let lists: BTreeSet<&str> = live(&account).into_iter().filter_map(|tag| Some(tag.split_once('/')?.1)).collect();
+        let lists: BTreeSet<&str> = live(&account)
+            .into_iter()
+            .filter_map(|tag| Some(tag.split_once('/')?.1))
+            .collect();
         prop_assert_eq!(Vec::from_iter(lists), [then.join(",")]);
         account.undo(made).expect("nothing cuts it off");
         prop_assert_eq!(account.old(), volumes);
@@ -145,7 +155,7 @@ fn the_volume_of_a_member_that_the_point_does_not_know_is_guarded_like_any_old_o
 
 #[test]
 fn the_plan_says_what_to_change_in_the_spec() {
-    let told = |volumes: Vec<Volume>, snapshots: Vec<Snapshot>| {
+    let advice = |volumes: Vec<Volume>, snapshots: Vec<Snapshot>| {
         let plan = planned(&going_back(), volumes, snapshots);
         let has_warning = plan
             .warnings
@@ -156,9 +166,9 @@ fn the_plan_says_what_to_change_in_the_spec() {
         assert!(!steps.contains("healthy, replace"), "{steps}");
         steps
     };
-    assert!(!told(cluster(&MEMBERS), point_of(SLOT, &MEMBERS)).contains("`etcdMembers`"));
+    assert!(!advice(cluster(&MEMBERS), point_of(SLOT, &MEMBERS)).contains("`etcdMembers`"));
 
-    let grown = told(cluster(&MEMBERS), point_of(SLOT, &["a"]));
+    let grown = advice(cluster(&MEMBERS), point_of(SLOT, &["a"]));
     assert!(
         grown.contains("must list these members of `main`: a (")
             && grown.contains("If you keep b, c"),
@@ -169,7 +179,7 @@ fn the_plan_says_what_to_change_in_the_spec() {
         "{grown}"
     );
 
-    let shrunk = told(cluster(&MEMBERS), point_of(SLOT, &FIVE));
+    let shrunk = advice(cluster(&MEMBERS), point_of(SLOT, &FIVE));
     assert!(
         shrunk.starts_with(
             "First give these members a control-plane node, if they have none: d in \
@@ -178,7 +188,7 @@ fn the_plan_says_what_to_change_in_the_spec() {
         "{shrunk}"
     );
 
-    let left_over = told(
+    let left_over = advice(
         [cluster(&["a"]), cluster(&MEMBERS).split_off(1)].concat(),
         point_of(SLOT, &MEMBERS),
     );
@@ -192,13 +202,13 @@ fn the_plan_says_what_to_change_in_the_spec() {
         zone: old_volume("a").zone,
         ..cluster(&["x"]).remove(0)
     };
-    let renamed = told(vec![in_same_zone], point_of(SLOT, &["a"]));
+    let renamed = advice(vec![in_same_zone], point_of(SLOT, &["a"]));
     assert!(
         renamed.contains("If you keep x") && !renamed.contains("First give"),
         "{renamed}"
     );
 
-    let all_lost = told(
+    let all_lost = advice(
         Vec::new(),
         [
             point_of(SLOT, &["a"]),

@@ -32,7 +32,8 @@ fn accounts() -> impl Strategy<Value = Account> {
 }
 
 fn requests() -> impl Strategy<Value = RestoreRequest> {
-    prop_oneof![3 => Just(of_slot()), 1 => Just(of_slot().of_members(&["a", "c"]).allowing(Allow::Rollback))]
+    let two_members = of_slot().of_members(&["a", "c"]).allowing(Allow::Rollback);
+    prop_oneof![3 => Just(of_slot()), 1 => Just(two_members)]
 }
 
 /// Sends the same event until it succeeds. It is cut off after these numbers of calls.

@@ -195,7 +195,8 @@ fn an_attached_volume_is_refused_unless_that_is_allowed() {
         volume.clone().attached_to("i-1"),
         volume.in_state(VolumeState::InUse),
     ] {
-        let (volumes, snapshots) = (vec![attached], vec![snapshot.clone()]);
+        let volumes = vec![attached];
+        let snapshots = vec![snapshot.clone()];
         let refusal = only_refusal(&of_slot().replacing(), volumes.clone(), snapshots.clone());
         assert!(
             refusal.starts_with("VolumeAttached: vol-a") && refusal.contains("`in-use`"),
@@ -263,7 +264,8 @@ fn a_membership_that_is_no_more_is_refused_unless_that_is_allowed() {
         assert_eq!(against(&of_slot(), vec![nobodys], snapshots()), NOTHING);
     }
     // If the volumes disagreed in the same way at the point, this is no change.
-    let (mut volumes, mut snapshots) = (old_volumes(), snapshots());
+    let mut volumes = old_volumes();
+    let mut snapshots = snapshots();
     volumes[1]
         .tags
         .insert("k8s.io/etcd/main".to_owned(), "b/a,b".to_owned());

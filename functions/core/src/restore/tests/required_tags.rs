@@ -5,20 +5,22 @@ use crate::model::ec2::required_tags;
 use crate::model::restore_marks::parking::TagChange;
 use crate::model::settings::RestoreSettings;
 
+/// Settings with which policies require these tags.
+fn requiring(required: &str) -> RestoreSettings {
+    RestoreSettings {
+        required_tags: required_tags::parse(required).expect("tags"),
+        ..settings()
+    }
+}
+
 /// The plan of a single member, whose volume had the labels `team=etcd` and `stage=live`.
-fn planned(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> RestorePlan {
-    let snapshot = of_one()
-        .1
-        .of_volume_with(&tags_of([("team", "etcd"), ("stage", "live")]));
-    let required_tags = required_tags::parse(required).expect("tags");
+fn planned(settings: &RestoreSettings, volumes: Vec<Volume>) -> RestorePlan {
+    let (_, snapshot) = of_one();
+    let snapshot = snapshot.of_volume_with(&tags_of([("team", "etcd"), ("stage", "live")]));
     plan(
         &observed(volumes, vec![snapshot]),
         &of_slot(),
-        &RestoreSettings {
-            required_tags,
-            copy_labels,
-            ..settings()
-        },
+        settings,
         now(),
     )
     .expect("a plan")
@@ -26,7 +28,7 @@ fn planned(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> RestorePl
 
 #[test]
 fn they_are_in_the_create_call_whatever_becomes_of_the_labels() {
-    let new = &planned("CostCenter=42,Team=platform", true, Vec::new()).members[0].new;
+    let new = &planned(&requiring("CostCenter=42,Team=platform"), Vec::new()).members[0].new;
     let all = new.all_tags();
     assert_eq!(
         (all["CostCenter"].as_str(), all["stage"].as_str()),
@@ -39,9 +41,11 @@ fn they_are_in_the_create_call_whatever_becomes_of_the_labels() {
     );
     let without_labels = new.without_labels().all_tags();
     assert!(without_labels.contains_key("CostCenter") && !without_labels.contains_key("stage"));
-    let without_copies = planned("CostCenter=42", false, Vec::new()).members[0]
-        .new
-        .all_tags();
+    let not_copying = RestoreSettings {
+        copy_labels: false,
+        ..requiring("CostCenter=42")
+    };
+    let without_copies = planned(&not_copying, Vec::new()).members[0].new.all_tags();
     assert!(without_copies.contains_key("CostCenter") && !without_copies.contains_key("stage"));
 }
 
@@ -53,8 +57,7 @@ fn only_what_the_member_does_not_bear_is_taken_away_again() {
         .tagged("Owner", "changed");
     let volume = volume.tagged("k8s.io/etcd/main", "a/a");
     let plan = planned(
-        "CostCenter=42,team=platform,Owner=x",
-        true,
+        &requiring("CostCenter=42,team=platform,Owner=x"),
         vec![volume.clone()],
     );
     let take = tags_of([("CostCenter", "42")]);
@@ -78,10 +81,10 @@ fn they_count_towards_what_a_volume_can_bear() {
             .join(",")
     };
     assert_eq!(
-        in_the_way(&planned(&required(37), true, Vec::new())),
+        in_the_way(&planned(&requiring(&required(37)), Vec::new())),
         NOTHING
     );
-    let plan = planned(&required(42), true, Vec::new());
+    let plan = planned(&requiring(&required(42)), Vec::new());
     assert_eq!(in_the_way(&plan), ["TooManyTags"]);
     assert!(
         plan.refusals[0]

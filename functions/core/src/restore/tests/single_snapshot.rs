@@ -84,19 +84,18 @@ fn whose_snapshots_may_be_restored_is_configured_and_said_in_the_event() {
         owner: "999988887777".to_owned(),
         ..snapshot
     };
-    for (snapshot, least, needs_word) in [
-        (ours.clone(), Off, false),
-        (ours.clone().copied(), Off, true),
-        (ours.clone().tagged(tags::TRIGGER, "manual"), Off, true),
-        (
-            ours.clone().without_tag(tags::RECOVERY_POINT),
-            Account,
-            true,
-        ),
-        (foreign(), Account, true),
-        (anothers(foreign()), Any, true),
-        (anothers(ours.copied()), Any, true),
-    ] {
+    // Each snapshot with the least setting that allows it. Only our own needs no flag.
+    let own = [(ours.clone(), Off)];
+    let doubtful_or_foreign = [
+        (ours.clone().copied(), Off),
+        (ours.clone().tagged(tags::TRIGGER, "manual"), Off),
+        (ours.clone().without_tag(tags::RECOVERY_POINT), Account),
+        (foreign(), Account),
+        (anothers(foreign()), Any),
+        (anothers(ours.clone().copied()), Any),
+    ];
+    for (snapshot, least) in own.into_iter().chain(doubtful_or_foreign) {
+        let needs_flag = snapshot != ours;
         let described = if snapshot.tags.is_empty() {
             described()
         } else {
@@ -104,16 +103,14 @@ fn whose_snapshots_may_be_restored_is_configured_and_said_in_the_event() {
         };
         let request = in_zone(of_snapshot(snapshot.id.as_str(), described));
         for foreign in [Off, Account, Any] {
-            for (request, said) in [
-                (request.clone(), false),
-                (request.clone().allowing(Allow::Foreign), true),
-            ] {
+            for request in [request.clone(), request.clone().allowing(Allow::Foreign)] {
+                let has_flag = request.allows(Allow::Foreign);
                 let plan = planned_with(foreign, &request, snapshot.clone());
                 let refused = in_the_way(&plan).contains(&"Foreign");
                 assert_eq!(
                     refused,
-                    foreign < least || (needs_word && !said),
-                    "{snapshot:?} {foreign:?} {said}"
+                    foreign < least || (needs_flag && !has_flag),
+                    "{snapshot:?} {foreign:?} {has_flag}"
                 );
                 assert_eq!(plan.members[0].owner, snapshot.owner);
             }

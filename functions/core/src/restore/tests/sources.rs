@@ -103,11 +103,11 @@ fn latest_passes_over_what_cannot_be_started_in_a_known_order_and_says_why() {
         } else {
             assert!(first.starts_with("Pause "), "{first}");
         }
-        let (slot, told) = latest(plan);
-        assert_eq!((slot.as_str(), told.len()), (SLOT, 1), "{why}");
+        let (slot, warnings) = latest(plan);
+        assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1), "{why}");
         assert!(
-            told[0].contains(&format!("newer points were skipped: {NEWEST_SLOT} ({why}")),
-            "{told:?}"
+            warnings[0].contains(&format!("newer points were skipped: {NEWEST_SLOT} ({why}")),
+            "{warnings:?}"
         );
     }
     let all = [whole(NEWEST_SLOT).found("c", "").observed(), snapshots()].concat();
@@ -122,11 +122,11 @@ fn latest_passes_over_what_cannot_be_started_in_a_known_order_and_says_why() {
 fn of_many_points_that_were_passed_over_a_few_are_told() {
     let at = |hour| point(&format!("2026-11-23T{hour:02}:00:00Z"), &[Completed; 3]).observed();
     let all = (3..9).flat_map(at).chain(snapshots()).collect();
-    let (slot, told) = latest(planned(&RestoreRequest::of_latest(), Vec::new(), all));
-    assert_eq!((slot.as_str(), told.len()), (SLOT, 1));
+    let (slot, warnings) = latest(planned(&RestoreRequest::of_latest(), Vec::new(), all));
+    assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1));
     assert!(
-        told[0].contains(", and 3 more. To have 2026-11-23T08:00:00Z read"),
-        "{told:?}"
+        warnings[0].contains(", and 3 more. To have 2026-11-23T08:00:00Z read"),
+        "{warnings:?}"
     );
 }
 
@@ -141,34 +141,34 @@ fn the_only_member_of_an_etcd_cluster_needs_no_position() {
 
 #[test]
 fn latest_tells_newer_snapshots_that_do_not_count() {
-    let told = |others: Vec<Snapshot>| {
-        let (slot, told) = latest(planned(
+    let warnings_beside = |others: Vec<Snapshot>| {
+        let (slot, warnings) = latest(planned(
             &RestoreRequest::of_latest(),
             Vec::new(),
             [others, snapshots()].concat(),
         ));
         assert_eq!(slot, SLOT);
-        told.concat()
+        warnings.concat()
     };
     let tagged = |slot| {
         whole(slot)
             .observed()
             .into_iter()
-            .map(|one| one.tagged(tags::CLUSTER, "x"))
+            .map(|snapshot| snapshot.tagged(tags::CLUSTER, "x"))
             .collect()
     };
-    let newer = told(tagged(NEWEST_SLOT));
+    let newer = warnings_beside(tagged(NEWEST_SLOT));
     assert!(
         newer.contains("newer snapshots exist. ") && newer.contains("aws ec2 delete-tags"),
         "{newer}"
     );
-    assert_eq!(told(tagged(OLDER_SLOT)), "");
+    assert_eq!(warnings_beside(tagged(OLDER_SLOT)), "");
     let copies = whole(NEWEST_SLOT)
         .observed()
         .into_iter()
         .map(Snapshot::copied)
         .collect();
-    assert_eq!(told(copies), "", "they are nobody's points");
+    assert_eq!(warnings_beside(copies), "", "they are nobody's points");
 }
 
 #[test]

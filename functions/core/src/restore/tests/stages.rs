@@ -59,7 +59,7 @@ fn a_set_that_could_get_stuck_is_planned_in_stages_and_says_why_whatever_is_allo
         let marks = plan
             .members
             .iter()
-            .map(|one| (one.stage, one.new.tags[tags::STAGE].as_str()));
+            .map(|member| (member.stage, member.new.tags[tags::STAGE].as_str()));
         assert_eq!(
             marks.collect::<Vec<_>>(),
             [(1, "1/2"), (2, "2/2"), (1, "1/2")]
@@ -234,7 +234,7 @@ fn the_first_stage_retires_all_old_volumes_and_tags_its_own_alone() {
     let expected: Vec<VolumeId> = plan
         .expected(&plan.made())
         .into_iter()
-        .map(|one| one.volume)
+        .map(|expected| expected.volume)
         .collect();
     assert_eq!(expected, [volume_id("vol-new-a"), volume_id("vol-new-c")]);
     assert!(planned(&first(), after, staged()).is_done());
@@ -455,7 +455,7 @@ fn after_a_roll_back_the_plan_says_how_clients_notice_it_and_by_how_many_revisio
             only_the_time,
         ),
     ] {
-        let told = planned(
+        let steps = planned(
             &of_slot(),
             old_volumes(),
             [staged(), newer.observed()].concat(),
@@ -468,7 +468,7 @@ fn after_a_roll_back_the_plan_says_how_clients_notice_it_and_by_how_many_revisio
             "etcdctl del --prefix /registry/masterleases/",
             "--bump-revision 1000000000 --mark-compacted",
         ] {
-            assert!(told.contains(words), "{words}: {told}");
+            assert!(steps.contains(words), "{words}: {steps}");
         }
     }
 }
@@ -489,8 +489,9 @@ fn a_member_that_cannot_start_is_in_the_last_stage_and_latest_passes_over_its_po
 
     let exactly = planned(&RestoreRequest::of_slot(later), Vec::new(), both());
     assert_eq!(stages_of(&exactly), [vec!["b", "c"], vec!["a"]]);
-    let warned = exactly.warnings.iter().any(|one| {
-        one.message
+    let warned = exactly.warnings.iter().any(|warning| {
+        warning
+            .message
             .contains("etcd-manager cannot start member a of main")
     });
     assert!(warned, "{:?}", exactly.warnings);
