@@ -2,8 +2,9 @@
 
 use crate::contract::restore::Acceptance;
 use crate::model::ec2::ids::{Lineage, VolumeId, Zone};
+use crate::model::ec2::printable;
+use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
-use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::{etcd_manager, is_among, kops, listed, live, protokube};
 use crate::model::kops::generation::Generation;
 
@@ -23,6 +24,11 @@ pub struct Expected {
     pub generation: Option<Generation>,
 }
 
+/// What protokube and etcd-manager do if they find several volumes of a member.
+const PICKS_ANY: &str = "ambiguous, it may pick any of them";
+/// What kops does then.
+const KOPS_STOPS: &str = "it stops with the error `found multiple Volumes with name`";
+
 /// Applies the filters of the cluster's programs to the volumes that EC2 lists.
 #[must_use]
 pub fn acceptance(volumes: &[Volume], expected: &[Expected]) -> Acceptance {
@@ -30,189 +36,199 @@ pub fn acceptance(volumes: &[Volume], expected: &[Expected]) -> Acceptance {
         .iter()
         .filter(|volume| !volume.is_leaving())
         .collect();
-    let verdict = |judge: &dyn Fn(&Expected) -> Option<String>| {
-        let complaints: Vec<String> = expected
-            .iter()
-            .filter_map(|one| {
-                judge(one).map(|complaint| format!("member {}: {complaint}", one.lineage.member))
-            })
-            .collect();
-        if complaints.is_empty() {
-            Acceptance::OK.to_owned()
-        } else {
-            complaints.join("; ")
-        }
-    };
+    let searches: Vec<Search<'_>> = expected
+        .iter()
+        .map(|expected| Search {
+            volumes: &present,
+            expected,
+        })
+        .collect();
     Acceptance {
-        protokube: verdict(&|one| protokube_finds(&present, one)),
-        etcd_manager: verdict(&|one| etcd_manager_finds(&present, one)),
-        kops: verdict(&|one| kops_finds(&present, one)),
+        protokube: verdict(&searches, Search::protokube_complaint),
+        etcd_manager: verdict(&searches, Search::etcd_manager_complaint),
+        kops: verdict(&searches, Search::kops_complaint),
+    }
+}
+
+/// What one program says: `ok`, or its complaints about all members.
+fn verdict<'a>(searches: &[Search<'a>], complaint_of: fn(&Search<'a>) -> Option<String>) -> String {
+    let mut complaints = Vec::new();
+    for search in searches {
+        if let Some(complaint) = complaint_of(search) {
+            complaints.push(format!("member {}: {complaint}", search.member()));
+        }
+    }
+    if complaints.is_empty() {
+        Acceptance::OK.to_owned()
+    } else {
+        complaints.join("; ")
     }
 }
 
 /// What the programs would do instead; programs without a complaint are left out.
 pub(crate) fn complaints(acceptance: &Acceptance) -> String {
-    let said = [
+    let verdicts = [
         ("protokube", &acceptance.protokube),
         ("etcd-manager", &acceptance.etcd_manager),
         ("kops", &acceptance.kops),
     ];
-    let complaints = said.iter().filter(|(_, said)| *said != Acceptance::OK);
-    complaints
-        .map(|(program, said)| format!("{program}: {said}"))
-        .collect::<Vec<_>>()
-        .join("; ")
-}
-
-fn protokube_finds(volumes: &[&Volume], expected: &Expected) -> Option<String> {
-    let generation = generation(volumes, expected);
-    let takes = |volume: &&&Volume| {
-        protokube(&volume.tags, &expected.lineage.etcd_cluster) == Some(member(expected))
-    };
-    let complaint = complaint(
-        volumes,
-        takes,
-        expected,
-        "ambiguous, it may pick any of them",
-    );
-    let complaint = complaint.or_else(|| unlisted(volumes, expected))?;
-    match generation {
-        Generation::UpTo1_8 => Some(complaint),
-        Generation::UpTo1_25 => Some(format!(
-            "{complaint}. This matters only if the cluster has a legacy etcd, without etcd-manager"
-        )),
-        Generation::From1_26 => None,
-    }
-}
-
-fn etcd_manager_finds(volumes: &[&Volume], expected: &Expected) -> Option<String> {
-    let roles = generation(volumes, expected).roles();
-    if roles.is_empty() {
-        return None;
-    }
-    let role_complaint = |role: &&str| {
-        let takes = |volume: &&&Volume| {
-            etcd_manager(&volume.tags, &expected.lineage.etcd_cluster, role)
-                == Some(member(expected))
-        };
-        let complaint = complaint(
-            volumes,
-            takes,
-            expected,
-            "ambiguous, it may pick any of them",
-        )?;
-        Some(format!("looking for the tag `{role}`, {complaint}"))
-    };
-    let complaint = roles.iter().find_map(role_complaint);
-    complaint
-        .or_else(|| cannot_attach(volumes, expected))
-        .or_else(|| unlisted(volumes, expected))
-}
-
-/// A master also starts etcd on a volume of a member that the expected volume does not list, and
-/// etcd-manager takes it for a peer (`pkg/volumes/aws/discovery.go`).
-fn unlisted(volumes: &[&Volume], expected: &Expected) -> Option<String> {
-    let etcd_cluster = &expected.lineage.etcd_cluster;
-    let members = listed(
-        &volumes
-            .iter()
-            .find(|volume| volume.id == expected.volume)?
-            .tags,
-        etcd_cluster,
-    )?;
-    let (other, name) =
-        live(volumes.iter().copied(), etcd_cluster).find(|(_, name)| !is_among(&members, name))?;
-    Some(format!(
-        "it also finds {} of member {}, which {} does not list",
-        other.id,
-        printable::value(name),
-        expected.volume
-    ))
-}
-
-fn kops_finds(volumes: &[&Volume], expected: &Expected) -> Option<String> {
-    let takes = |volume: &&&Volume| kops(&volume.tags, &expected.lineage);
-    complaint(
-        volumes,
-        takes,
-        expected,
-        "it stops with the error `found multiple Volumes with name`",
-    )
-    .or_else(|| otherwise_encrypted(volumes, expected))
-}
-
-/// The generation of kops, which the plan knows. After an undo, the old volume's own tags show it
-/// again.
-fn generation(volumes: &[&Volume], expected: &Expected) -> Generation {
-    let by_tags = || {
-        let volume = volumes.iter().find(|volume| volume.id == expected.volume)?;
-        Generation::of_tags(&volume.tags, &expected.lineage.etcd_cluster.cluster)
-    };
-    expected
-        .generation
-        .or_else(by_tags)
-        .unwrap_or(Generation::From1_26)
-}
-
-fn member(one: &Expected) -> &str {
-    one.lineage.member.as_str()
-}
-
-/// What is wrong if the program does not find exactly the expected volume, in its zone.
-fn complaint(
-    volumes: &[&Volume],
-    takes: impl Fn(&&&Volume) -> bool,
-    expected: &Expected,
-    of_several: &str,
-) -> Option<String> {
-    let found: Vec<&&Volume> = volumes.iter().filter(takes).collect();
-    match found.as_slice() {
-        [] => Some(format!("it does not find {}", expected.volume)),
-        [volume] if volume.id == expected.volume && volume.zone == expected.zone => None,
-        [volume] if volume.id == expected.volume => Some(format!(
-            "it finds {} in {}, while its control-plane node is in {}",
-            volume.id, volume.zone, expected.zone
-        )),
-        [volume] => Some(format!("it finds {}, not {}", volume.id, expected.volume)),
-        several => {
-            let ids: Vec<&str> = several.iter().map(|volume| volume.id.as_str()).collect();
-            Some(format!("it finds {}: {of_several}", ids.join(", ")))
+    let mut complaints = Vec::new();
+    for (program, verdict) in verdicts {
+        if verdict != Acceptance::OK {
+            complaints.push(format!("{program}: {verdict}"));
         }
     }
+    complaints.join("; ")
 }
 
-/// kops compares the volume with the cluster's spec, and cannot change it (`awstasks/ebsvolume.go`,
-/// `CheckChanges`).
-fn otherwise_encrypted(volumes: &[&Volume], expected: &Expected) -> Option<String> {
-    let volume = volumes.iter().find(|volume| volume.id == expected.volume)?;
-    let differs = expected
-        .encrypted
-        .is_some_and(|encrypted| encrypted != volume.encrypted);
-    let is = if volume.encrypted {
-        "is encrypted"
-    } else {
-        "is not encrypted"
-    };
-    differs.then(|| {
-        format!(
-            "it stops with `Field cannot be changed: Encrypted`, unless the cluster's spec has \
-             been changed: {} {is}, unlike the volume that it replaces",
+/// The search of the programs for the volume of one member. Each check returns its complaint, or
+/// `None` if all is well.
+struct Search<'a> {
+    /// The volumes that are not being deleted.
+    volumes: &'a [&'a Volume],
+    expected: &'a Expected,
+}
+
+impl Search<'_> {
+    fn protokube_complaint(&self) -> Option<String> {
+        let caveat = match self.generation() {
+            Generation::UpTo1_8 => "",
+            Generation::UpTo1_25 => {
+                ". This matters only if the cluster has a legacy etcd, without etcd-manager"
+            }
+            Generation::From1_26 => return None,
+        };
+        let etcd_cluster = &self.expected.lineage.etcd_cluster;
+        let finds = |tags: &Tags| protokube(tags, etcd_cluster) == Some(self.member());
+        let complaint = self
+            .not_found_alone(finds, PICKS_ANY)
+            .or_else(|| self.unlisted_member())?;
+        Some(format!("{complaint}{caveat}"))
+    }
+
+    fn etcd_manager_complaint(&self) -> Option<String> {
+        let roles = self.generation().roles();
+        let has_etcd_manager = !roles.is_empty();
+        if !has_etcd_manager {
+            return None;
+        }
+        let etcd_cluster = &self.expected.lineage.etcd_cluster;
+        // kops may have started it with any of these tags, so it must work with each.
+        for role in roles {
+            let finds = |tags: &Tags| etcd_manager(tags, etcd_cluster, role) == Some(self.member());
+            if let Some(complaint) = self.not_found_alone(finds, PICKS_ANY) {
+                return Some(format!("looking for the tag `{role}`, {complaint}"));
+            }
+        }
+        self.cannot_attach().or_else(|| self.unlisted_member())
+    }
+
+    fn kops_complaint(&self) -> Option<String> {
+        let finds = |tags: &Tags| kops(tags, &self.expected.lineage);
+        self.not_found_alone(finds, KOPS_STOPS)
+            .or_else(|| self.encryption_differs())
+    }
+
+    /// Complains unless a program finds exactly the expected volume, in its zone. `finds`: the
+    /// program's filter. `if_several`: what it does if it finds more than one.
+    fn not_found_alone(&self, finds: impl Fn(&Tags) -> bool, if_several: &str) -> Option<String> {
+        let expected = self.expected;
+        let found: Vec<&Volume> = self
+            .volumes
+            .iter()
+            .copied()
+            .filter(|volume| finds(&volume.tags))
+            .collect();
+        match found.as_slice() {
+            [] => Some(format!("it does not find {}", expected.volume)),
+            [volume] if volume.id != expected.volume => {
+                Some(format!("it finds {}, not {}", volume.id, expected.volume))
+            }
+            [volume] if volume.zone != expected.zone => Some(format!(
+                "it finds {} in {}, while its control-plane node is in {}",
+                volume.id, volume.zone, expected.zone
+            )),
+            [_] => None,
+            several => {
+                let ids: Vec<&str> = several.iter().map(|volume| volume.id.as_str()).collect();
+                Some(format!("it finds {}: {if_several}", ids.join(", ")))
+            }
+        }
+    }
+
+    /// Complains of a volume of a member that the expected volume does not list. A master also
+    /// starts etcd on that one, and etcd-manager takes it for a peer
+    /// (`pkg/volumes/aws/discovery.go`).
+    fn unlisted_member(&self) -> Option<String> {
+        let etcd_cluster = &self.expected.lineage.etcd_cluster;
+        let volume = self.expected_volume()?;
+        let members = listed(&volume.tags, etcd_cluster)?;
+        let (other, name) = live(self.volumes.iter().copied(), etcd_cluster)
+            .find(|(_, name)| !is_among(&members, name))?;
+        Some(format!(
+            "it also finds {} of member {}, which {} does not list",
+            other.id,
+            printable::value(name),
             volume.id
-        )
-    })
-}
+        ))
+    }
 
-/// The masters' own role may only attach volumes that have these two tags (kops
-/// `pkg/model/iam/iam_builder.go`, since 1.22).
-fn cannot_attach(volumes: &[&Volume], expected: &Expected) -> Option<String> {
-    let volume = volumes.iter().find(|volume| volume.id == expected.volume)?;
-    let cluster = expected.lineage.etcd_cluster.cluster.as_str();
-    let may = tags::is(&volume.tags, tags::ROLE_MASTER, tags::ROLE)
-        && tags::is(&volume.tags, tags::CLUSTER, cluster);
-    (!may).then(|| {
-        format!(
+    /// Complains if the volume is not encrypted like the one that it replaces. kops compares the
+    /// volume with the cluster's spec, and cannot change it (`awstasks/ebsvolume.go`,
+    /// `CheckChanges`).
+    fn encryption_differs(&self) -> Option<String> {
+        let volume = self.expected_volume()?;
+        if self.expected.encrypted? == volume.encrypted {
+            return None;
+        }
+        let encryption = if volume.encrypted {
+            "is encrypted"
+        } else {
+            "is not encrypted"
+        };
+        Some(format!(
+            "it stops with `Field cannot be changed: Encrypted`, unless the cluster's spec has \
+             been changed: {} {encryption}, unlike the volume that it replaces",
+            volume.id
+        ))
+    }
+
+    /// Complains if the volume lacks one of the two tags without which the masters' own role may
+    /// not attach it (kops `pkg/model/iam/iam_builder.go`, since 1.22).
+    fn cannot_attach(&self) -> Option<String> {
+        let volume = self.expected_volume()?;
+        let cluster = self.expected.lineage.etcd_cluster.cluster.as_str();
+        if tags::is(&volume.tags, tags::ROLE_MASTER, tags::ROLE)
+            && tags::is(&volume.tags, tags::CLUSTER, cluster)
+        {
+            return None;
+        }
+        Some(format!(
             "its role may not attach {}, which lacks kops' tags",
             volume.id
-        )
-    })
+        ))
+    }
+
+    /// The generation of kops, which the plan knows. After an undo, the old volume's own tags show
+    /// it again.
+    fn generation(&self) -> Generation {
+        if let Some(generation) = self.expected.generation {
+            return generation;
+        }
+        let cluster = &self.expected.lineage.etcd_cluster.cluster;
+        self.expected_volume()
+            .and_then(|volume| Generation::of_tags(&volume.tags, cluster))
+            .unwrap_or(Generation::From1_26)
+    }
+
+    fn expected_volume(&self) -> Option<&Volume> {
+        self.volumes
+            .iter()
+            .copied()
+            .find(|volume| volume.id == self.expected.volume)
+    }
+
+    fn member(&self) -> &str {
+        self.expected.lineage.member.as_str()
+    }
 }

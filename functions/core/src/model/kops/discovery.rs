@@ -16,17 +16,15 @@ pub(crate) const ROLES: [&str; 2] = [tags::ROLE_CONTROL_PLANE, tags::ROLE_MASTER
 /// (`pkg/etcd/cluster_spec.go`).
 pub(crate) fn protokube<'a>(tags: &'a Tags, etcd_cluster: &EtcdClusterId) -> Option<&'a str> {
     let is_of_cluster = tags::is(tags, tags::CLUSTER, etcd_cluster.cluster.as_str());
-    let value = tags
-        .get(&etcd_cluster.etcd_key())
-        .filter(|_| is_of_cluster && tags.contains_key(tags::ROLE_MASTER))?;
-    let (member, members) = value
-        .trim()
-        .split_once('/')
-        .filter(|(_, members)| !members.contains('/'))?;
-    members
-        .split(',')
-        .any(|one| one == member)
-        .then_some(member)
+    if !is_of_cluster || !tags.contains_key(tags::ROLE_MASTER) {
+        return None;
+    }
+    let value = tags.get(&etcd_cluster.etcd_key())?;
+    let (member, all_members) = value.trim().split_once('/')?;
+    if all_members.contains('/') {
+        return None;
+    }
+    all_members.split(',').find(|name| *name == member)
 }
 
 /// The member for which etcd-manager uses the volume, if kops started it with this role tag. Every
@@ -37,21 +35,23 @@ pub(crate) fn etcd_manager<'a>(
     etcd_cluster: &EtcdClusterId,
     role: &str,
 ) -> Option<&'a str> {
-    let is_found =
-        tags::is(tags, &etcd_cluster.owned_key(), tags::OWNED) && tags::is(tags, role, tags::ROLE);
-    let value = tags.get(&etcd_cluster.etcd_key()).filter(|_| is_found)?;
+    let is_owned = tags::is(tags, &etcd_cluster.owned_key(), tags::OWNED);
+    if !is_owned || !tags::is(tags, role, tags::ROLE) {
+        return None;
+    }
+    let value = tags.get(&etcd_cluster.etcd_key())?;
     value.split('/').next()
 }
 
 /// Whether kops uses the volume for the member. It looks at `Name` and `KubernetesCluster`, in any
 /// state and zone (`upup/pkg/fi/cloudup/awstasks/ebsvolume.go`, `Find`).
 pub(crate) fn kops(tags: &Tags, lineage: &Lineage) -> bool {
-    tags::is(tags, tags::CLUSTER, lineage.etcd_cluster.cluster.as_str())
-        && tags::is(
-            tags,
-            tags::NAME,
-            &lineage.etcd_cluster.volume_name(lineage.member.as_str()),
-        )
+    let Lineage {
+        etcd_cluster,
+        member,
+    } = lineage;
+    tags::is(tags, tags::CLUSTER, etcd_cluster.cluster.as_str())
+        && tags::is(tags, tags::NAME, &etcd_cluster.volume_name(member.as_str()))
 }
 
 /// Whether a volume with these tags claims the member: protokube or etcd-manager would use it, with
@@ -61,16 +61,17 @@ pub(crate) fn claims(tags: &Tags, lineage: &Lineage) -> bool {
 }
 
 /// The members of the etcd cluster for which protokube or etcd-manager would use a volume with
-/// these tags.
+/// these tags. A member comes once for each way in which they find the volume.
 pub(crate) fn members<'a>(
     tags: &'a Tags,
     etcd_cluster: &EtcdClusterId,
 ) -> impl Iterator<Item = &'a str> {
-    protokube(tags, etcd_cluster).into_iter().chain(
-        ROLES
-            .iter()
-            .filter_map(move |role| etcd_manager(tags, etcd_cluster, role)),
-    )
+    let for_etcd_manager = ROLES
+        .iter()
+        .filter_map(move |role| etcd_manager(tags, etcd_cluster, role));
+    protokube(tags, etcd_cluster)
+        .into_iter()
+        .chain(for_etcd_manager)
 }
 
 /// The volumes that claim a member. A volume that is being deleted claims nothing.
@@ -90,16 +91,17 @@ pub(crate) fn live<'v>(
     etcd_cluster: &EtcdClusterId,
 ) -> impl Iterator<Item = (&'v Volume, &'v str)> {
     let present = volumes.into_iter().filter(|volume| !volume.is_leaving());
-    present.filter_map(|volume| Some((volume, members(&volume.tags, etcd_cluster).next()?)))
+    present.filter_map(|volume| {
+        let member = members(&volume.tags, etcd_cluster).next()?;
+        Some((volume, member))
+    })
 }
 
 /// The members that a volume with these tags lists. `None` if that cannot be read.
 pub(crate) fn listed(tags: &Tags, etcd_cluster: &EtcdClusterId) -> Option<BTreeSet<Member>> {
-    Some(
-        Membership::parse(tags.get(&etcd_cluster.etcd_key())?)
-            .ok()?
-            .members,
-    )
+    let value = tags.get(&etcd_cluster.etcd_key())?;
+    let membership = Membership::parse(value).ok()?;
+    Some(membership.members)
 }
 
 /// Whether one of these members has this name.

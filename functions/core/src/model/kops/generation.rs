@@ -25,14 +25,18 @@ impl Generation {
     /// The generation that wrote a volume's tags. `None` if it is not an etcd volume of this
     /// cluster.
     pub(crate) fn of_tags(tags: &Tags, cluster: &Cluster) -> Option<Self> {
-        let owned = tags.contains_key(&format!("{}{cluster}", tags::OWNED_PREFIX));
-        let is_of_cluster = owned || tags::is(tags, tags::CLUSTER, cluster.as_str());
-        tags::etcd_tags(tags).next().filter(|_| is_of_cluster)?;
-        Some(match (tags.contains_key(tags::ROLE_CONTROL_PLANE), owned) {
-            (true, _) => Self::From1_26,
-            (false, true) => Self::UpTo1_25,
-            (false, false) => Self::UpTo1_8,
-        })
+        let has_owned_tag = tags.contains_key(&format!("{}{cluster}", tags::OWNED_PREFIX));
+        let is_of_cluster = has_owned_tag || tags::is(tags, tags::CLUSTER, cluster.as_str());
+        if !is_of_cluster || tags::etcd_tags(tags).next().is_none() {
+            return None;
+        }
+        if tags.contains_key(tags::ROLE_CONTROL_PLANE) {
+            Some(Self::From1_26)
+        } else if has_owned_tag {
+            Some(Self::UpTo1_25)
+        } else {
+            Some(Self::UpTo1_8)
+        }
     }
 
     /// The newest generation that the cluster's volumes and snapshots show. A snapshot may be older
@@ -40,34 +44,42 @@ impl Generation {
     /// tags. If nothing shows a generation, it is the newest one: an extra tag does no harm until
     /// kops removes it.
     pub(crate) fn known(volumes: &[Volume], snapshots: &[Snapshot], cluster: &Cluster) -> Self {
-        let of_volumes = volumes
+        let by_volumes = volumes
             .iter()
-            .map(|volume| Self::of_volume(volume, cluster));
-        let is_of_cluster = |tags: &&Tags| tags::is(tags, tags::SNAPSHOT_CLUSTER, cluster.as_str());
-        // Other tools may have copied only some of the volume's tags to their snapshots. Ours have
-        // all of them.
-        let ours = snapshots
+            .filter_map(|volume| Self::of_volume(volume, cluster));
+        let by_snapshots = snapshots
             .iter()
-            .map(|snapshot| &snapshot.tags)
-            .filter(is_of_cluster);
-        let of_snapshots = ours.map(|tags| Self::of_tags(&unpack(tags)?, cluster));
-        let mut known = None;
-        for told in of_volumes.chain(of_snapshots) {
-            known = known.max(told);
-            if known == Some(Self::From1_26) {
-                break;
+            .filter_map(|snapshot| Self::of_snapshot(snapshot, cluster));
+        let mut newest = None;
+        for generation in by_volumes.chain(by_snapshots) {
+            // None is newer, so the other snapshots need not be unpacked.
+            if generation == Self::From1_26 {
+                return generation;
             }
+            newest = newest.max(Some(generation));
         }
-        known.unwrap_or(Self::From1_26)
+        newest.unwrap_or(Self::From1_26)
     }
 
-    /// The generation by the tags that a volume has, or had before it was retired. A volume that
-    /// was made from a snapshot does not count, because kops never makes one: a person did, and may
-    /// have left out tags.
+    /// The generation by the volume's tags that a snapshot has recorded. Only our snapshots count,
+    /// because they have all of them. Other tools may have copied only some.
+    fn of_snapshot(snapshot: &Snapshot, cluster: &Cluster) -> Option<Self> {
+        if !tags::is(&snapshot.tags, tags::SNAPSHOT_CLUSTER, cluster.as_str()) {
+            return None;
+        }
+        Self::of_tags(&unpack(&snapshot.tags)?, cluster)
+    }
+
+    /// The generation by the tags that a volume has, or had before it was retired.
     fn of_volume(volume: &Volume, cluster: &Cluster) -> Option<Self> {
-        let before = originals(&volume.tags).and_then(|tags| Self::of_tags(&tags, cluster));
-        let told = Self::of_tags(&volume.tags, cluster).max(before)?;
-        (volume.snapshot.is_none() || told == Self::From1_26).then_some(told)
+        let before = originals(&volume.tags).and_then(|parked| Self::of_tags(&parked, cluster));
+        let generation = Self::of_tags(&volume.tags, cluster).max(before)?;
+        // kops never makes a volume from a snapshot: a person did, and may have left out tags. So
+        // such a volume counts only if it has those of the newest generation.
+        if volume.snapshot.is_some() && generation != Self::From1_26 {
+            return None;
+        }
+        Some(generation)
     }
 
     /// The role tags with which this generation may have started etcd-manager. None: it starts etcd
@@ -82,10 +94,13 @@ impl Generation {
 
     /// The tags that only some generations write.
     pub(crate) fn tags(self, etcd_cluster: &EtcdClusterId) -> Tags {
-        let owned =
-            (self >= Self::UpTo1_25).then(|| (etcd_cluster.owned_key(), tags::OWNED.to_owned()));
-        let role = (self >= Self::From1_26)
-            .then(|| (tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned()));
-        owned.into_iter().chain(role).collect()
+        let mut written = Tags::new();
+        if self >= Self::UpTo1_25 {
+            written.insert(etcd_cluster.owned_key(), tags::OWNED.to_owned());
+        }
+        if self >= Self::From1_26 {
+            written.insert(tags::ROLE_CONTROL_PLANE.to_owned(), tags::ROLE.to_owned());
+        }
+        written
     }
 }

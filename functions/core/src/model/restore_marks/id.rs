@@ -9,7 +9,8 @@ use jiff::tz::TimeZone;
 use crate::model::ec2::ids::{EtcdCluster, Member};
 use crate::model::ec2::slot::CLOCKS_DIFFER;
 
-const FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
+const TIME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
+const RANDOM_DIGITS: usize = 8;
 
 /// `<time of planning>-<eight random hex digits>`, e.g. `20261123T021500.041Z-1a2b3c4d`. Ids sort
 /// by time of planning.
@@ -25,20 +26,16 @@ impl RestoreId {
     /// The id of a restore planned now.
     #[must_use]
     pub fn new(now: Timestamp, random: u32) -> Self {
-        Self(format!("{}-{random:08x}", now.strftime(FORMAT)))
+        Self(format!("{}-{random:08x}", now.strftime(TIME_FORMAT)))
     }
 
     /// Reads an id that [`Self::new`] made.
     pub fn parse(text: &str) -> Result<Self, InvalidRestoreId> {
-        let is_hex = |c: char| c.is_ascii_digit() || matches!(c, 'a'..='f');
-        let read = text
-            .split_once('-')
-            .filter(|(_, random)| random.len() == 8 && random.chars().all(is_hex));
-        let time = read
-            .and_then(|(time, _)| planned(time))
-            .filter(|time| text.starts_with(&time.strftime(FORMAT).to_string()));
-        time.map(|_| Self(text.to_owned()))
-            .ok_or_else(|| InvalidRestoreId(text.to_owned()))
+        if is_well_formed(text) {
+            Ok(Self(text.to_owned()))
+        } else {
+            Err(InvalidRestoreId(text.to_owned()))
+        }
     }
 
     /// The time of planning, by the function's clock, truncated to milliseconds like EC2's times.
@@ -46,7 +43,7 @@ impl RestoreId {
     pub fn planned(&self) -> Timestamp {
         self.0
             .split_once('-')
-            .and_then(|(time, _)| planned(time))
+            .and_then(|(time, _)| parse_time(time))
             .unwrap_or(Timestamp::UNIX_EPOCH)
     }
 
@@ -63,10 +60,8 @@ impl RestoreId {
     /// member's name may be longer.
     #[must_use]
     pub fn client_token(&self, etcd_cluster: &EtcdCluster, member: &Member) -> String {
-        format!(
-            "{self}-{:016x}",
-            fnv1a(format!("{etcd_cluster}/{member}").as_bytes())
-        )
+        let hash = fnv1a(format!("{etcd_cluster}/{member}").as_bytes());
+        format!("{self}-{hash:016x}")
     }
 
     /// The text itself.
@@ -82,22 +77,34 @@ impl fmt::Display for RestoreId {
     }
 }
 
-fn planned(time: &str) -> Option<Timestamp> {
-    Some(
-        DateTime::strptime(FORMAT, time)
-            .ok()?
-            .to_zoned(TimeZone::UTC)
-            .ok()?
-            .timestamp(),
-    )
+/// Whether [`RestoreId::new`] could have made this text.
+fn is_well_formed(text: &str) -> bool {
+    let Some((time, random)) = text.split_once('-') else {
+        return false;
+    };
+    let is_lower_hex = |digit: char| matches!(digit, '0'..='9' | 'a'..='f');
+    if random.len() != RANDOM_DIGITS || !random.chars().all(is_lower_hex) {
+        return false;
+    }
+    // Ids are compared as texts, so the time must be written exactly as `new` writes it.
+    parse_time(time).is_some_and(|time| text.starts_with(&time.strftime(TIME_FORMAT).to_string()))
+}
+
+fn parse_time(text: &str) -> Option<Timestamp> {
+    let time = DateTime::strptime(TIME_FORMAT, text).ok()?;
+    Some(time.to_zoned(TimeZone::UTC).ok()?.timestamp())
 }
 
 /// FNV-1a. It gives the same result in every version of this project; the standard library's hasher
 /// does not promise that.
 fn fnv1a(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
-        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
-    })
+    const OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+    const PRIME: u64 = 0x0100_0000_01b3;
+    let mut hash = OFFSET_BASIS;
+    for byte in bytes {
+        hash = (hash ^ u64::from(*byte)).wrapping_mul(PRIME);
+    }
+    hash
 }
 
 #[cfg(test)]

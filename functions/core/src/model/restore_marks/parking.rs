@@ -1,12 +1,11 @@
 //! Removes a volume's discovery tags and its `Name`, and can give them back exactly.
 //!
-//! The removed tags are parked: packed into numbered tags of the volume itself. The text starts
-//! with their number and `;`. Each tag follows as `<length of the key>:<length of the
-//! value>:<key><value>`, with lengths in characters. The text is cut into values of 256 characters.
-//! Because of the lengths, no character needs escaping.
+//! The removed tags are parked in other tags of the volume itself. `packing` has their format.
 
 use jiff::Timestamp;
 
+pub(crate) use super::packing::originals;
+use super::packing::pack;
 use super::role::Role;
 use crate::contract::advice::Text;
 use crate::contract::error::{Refusal, RefusalKind};
@@ -27,6 +26,41 @@ pub struct TagChange {
     pub write: Tags,
     /// The tags to remove, with their values. A tag whose value was changed in the meantime stays.
     pub take: Tags,
+}
+
+impl TagChange {
+    /// Whether EC2 shows the written tags.
+    #[must_use]
+    pub fn is_written(&self, volumes: &[Volume]) -> bool {
+        volumes
+            .iter()
+            .any(|volume| volume.id == self.volume && self.is_written_in(&volume.tags))
+    }
+
+    fn is_written_in(&self, shown: &Tags) -> bool {
+        self.write.iter().all(|(key, value)| {
+            if key == tags::RETIRED_AT {
+                // The same apply may run twice at once, and each run writes its own time.
+                shown.contains_key(key)
+            } else {
+                tags::is(shown, key, value)
+            }
+        })
+    }
+
+    /// Whether EC2 no longer shows the removed tags. That is also so if it does not list the
+    /// volume.
+    #[must_use]
+    pub fn is_taken(&self, volumes: &[Volume]) -> bool {
+        let shows_one = |shown: &Tags| {
+            self.take
+                .iter()
+                .any(|(key, value)| tags::is(shown, key, value))
+        };
+        !volumes
+            .iter()
+            .any(|volume| volume.id == self.volume && shows_one(&volume.tags))
+    }
 }
 
 /// Why a volume's tags cannot be changed as needed.
@@ -50,7 +84,7 @@ pub(crate) enum TagsError {
 }
 
 impl TagsError {
-    /// Makes a refusal from it.
+    /// Makes a refusal from it. `what` names the volume.
     pub(crate) fn refusal(self, what: impl Into<Text>) -> Refusal {
         let kind = match self {
             Self::TooManyTags(_) => RefusalKind::TooManyTags,
@@ -68,6 +102,12 @@ pub(crate) fn fits<'a>(keys: impl IntoIterator<Item = &'a String>) -> Result<(),
     }
 }
 
+/// Refuses to write tags that do not fit beside those that a resource has.
+pub(crate) fn fits_with(present: &Tags, written: &Tags) -> Result<(), TagsError> {
+    let added = written.keys().filter(|key| !present.contains_key(*key));
+    fits(present.keys().chain(added))
+}
+
 /// Retires a volume, in favour of another one if there is one. If the same restore has already
 /// begun to retire it, this continues, and keeps what was parked then.
 pub(crate) fn retire(
@@ -76,7 +116,7 @@ pub(crate) fn retire(
     replaced_by: Option<&VolumeId>,
     now: Timestamp,
 ) -> Result<TagChange, TagsError> {
-    let (write, take) = retired(&volume.tags, restore, replaced_by, now)?;
+    let Retirement { write, take } = retirement(&volume.tags, restore, replaced_by, now)?;
     Ok(TagChange {
         volume: volume.id.clone(),
         write,
@@ -93,19 +133,13 @@ pub(crate) fn retire_emptied(
     now: Timestamp,
 ) -> Result<TagChange, TagsError> {
     let mut change = retire(volume, Some(restore), restored, now)?;
+    // If there is nothing to write, an earlier try has written all marks.
     if !change.write.is_empty() {
         change
             .write
             .insert(tags::JOINS_EMPTY.to_owned(), "true".to_owned());
     }
-    fits(
-        volume.tags.keys().chain(
-            change
-                .write
-                .keys()
-                .filter(|key| !volume.tags.contains_key(*key)),
-        ),
-    )?;
+    fits_with(&volume.tags, &change.write)?;
     Ok(change)
 }
 
@@ -116,50 +150,65 @@ pub(crate) fn placeholder() -> Option<VolumeId> {
 
 /// Whether a volume with these tags could be retired without a replacement.
 pub(crate) fn could_be_retired(tags: &Tags, now: Timestamp) -> Result<(), TagsError> {
-    retired(tags, None, None, now).map(|_| ())
+    retirement(tags, None, None, now).map(|_| ())
 }
 
-/// The tags to write, and the tags to remove.
-fn retired(
+/// A [`TagChange`] of a volume that need not exist yet.
+struct Retirement {
+    write: Tags,
+    take: Tags,
+}
+
+/// The change that retires a volume with these tags.
+fn retirement(
     tags: &Tags,
     restore: Option<&RestoreId>,
     replaced_by: Option<&VolumeId>,
     now: Timestamp,
-) -> Result<(Tags, Tags), TagsError> {
+) -> Result<Retirement, TagsError> {
     let mut take = discovery(tags);
-    let interrupted = is_retired_for(tags, restore, replaced_by);
+    let has_begun = is_retired_for(tags, restore, replaced_by);
+
     // If another restore retired the volume, and its undo was interrupted, the volume has only some
     // of its tags. The others stay parked.
-    let before = match originals(tags).filter(|_| Role::of(tags).is_retired()) {
-        None if interrupted => return Err(TagsError::Unreadable),
-        before => before.unwrap_or_default(),
+    let already_parked = match originals(tags) {
+        Some(parked) if Role::of(tags).is_retired() => parked,
+        // They must not be written over, because some tags are nowhere else.
+        None if has_begun => return Err(TagsError::Unreadable),
+        _ => Tags::new(),
     };
-    let mut all = before.clone();
-    all.extend(take.clone());
-    if interrupted && all == before {
-        return Ok((Tags::new(), take));
+    if has_begun && tags::has(&already_parked, &take) {
+        return Ok(Retirement {
+            write: Tags::new(),
+            take,
+        });
     }
-    let mut park = pack(&all);
-    park.insert(tags::RETIRED_AT.to_owned(), Slot::at(now).to_string());
-    park.extend(restore.map(|id| (tags::RESTORE.to_owned(), id.to_string())));
-    park.extend(replaced_by.map(|id| (tags::REPLACED_BY.to_owned(), id.to_string())));
+
+    let mut to_park = already_parked;
+    to_park.extend(take.clone());
+    let mut write = pack(&to_park);
+    write.insert(tags::RETIRED_AT.to_owned(), Slot::at(now).to_string());
+    if let Some(restore) = restore {
+        write.insert(tags::RESTORE.to_owned(), restore.to_string());
+    }
+    if let Some(new) = replaced_by {
+        write.insert(tags::REPLACED_BY.to_owned(), new.to_string());
+    }
+
     // Parked tags of an earlier retirement would be read as part of the new ones. So the same call
     // empties them, and then they are removed.
-    let stale: Tags = tags
-        .keys()
-        .filter(|key| key.starts_with(tags::WAS_PREFIX) && !park.contains_key(*key))
-        .map(|key| (key.clone(), String::new()))
-        .collect();
-    park.extend(stale.clone());
-    take.extend(stale);
-    fits(
-        tags.keys()
-            .chain(park.keys().filter(|key| !tags.contains_key(*key))),
-    )?;
-    Ok((park, take))
+    for key in tags.keys() {
+        if key.starts_with(tags::WAS_PREFIX) && !write.contains_key(key) {
+            write.insert(key.clone(), String::new());
+            take.insert(key.clone(), String::new());
+        }
+    }
+    fits_with(tags, &write)?;
+    Ok(Retirement { write, take })
 }
 
-/// Whether these are the tags of a volume that this restore has retired, or has begun to retire.
+/// Whether these are the tags of a volume that this restore has retired, or has begun to retire, in
+/// favour of `replaced_by`. Without a `restore`, any restore counts.
 pub(crate) fn is_retired_for(
     tags: &Tags,
     restore: Option<&RestoreId>,
@@ -185,95 +234,20 @@ pub(crate) fn discovery(tags: &Tags) -> Tags {
 
 /// Gives a retired volume its tags back. `None` if the parked tags cannot be read.
 pub(crate) fn give_back(volume: &Volume) -> Option<TagChange> {
-    let bookkeeping = |key: &str| {
-        [
-            tags::RETIRED_AT,
-            tags::REPLACED_BY,
-            tags::RESTORE,
-            tags::JOINS_EMPTY,
-        ]
-        .contains(&key)
-            || key.starts_with(tags::WAS_PREFIX)
-    };
-    let take = volume.tags.iter().filter(|(key, _)| bookkeeping(key));
     Some(TagChange {
         volume: volume.id.clone(),
         write: originals(&volume.tags)?,
-        take: take
-            .map(|(key, value)| (key.clone(), value.clone()))
-            .collect(),
+        take: tags::those(&volume.tags, is_written_by_retirement),
     })
 }
 
-fn pack(originals: &Tags) -> Tags {
-    let each = |(key, value): (&String, &String)| {
-        [
-            key.chars().count().to_string(),
-            value.chars().count().to_string(),
-            key.clone() + value,
-        ]
-        .join(":")
-    };
-    let whole = format!(
-        "{};{}",
-        originals.len(),
-        originals.iter().map(each).collect::<String>()
-    );
-    tags::cut(&whole, tags::WAS_PREFIX)
-}
-
-/// The tags that were removed from a retired volume. `None` if somebody has changed the parked
-/// tags.
-pub(crate) fn originals(tags: &Tags) -> Option<Tags> {
-    let whole = tags::joined(tags, tags::WAS_PREFIX)?;
-    let (count, mut rest) = whole.split_once(';')?;
-    let mut originals = Tags::new();
-    for _ in 0..count.parse().ok()? {
-        let (key, value, after) = next(rest)?;
-        originals.insert(key.to_owned(), value.to_owned());
-        rest = after;
-    }
-    rest.is_empty().then_some(originals)
-}
-
-/// The next key and value, and the rest of the text.
-fn next(packed: &str) -> Option<(&str, &str, &str)> {
-    let (key, rest) = packed.split_once(':')?;
-    let (value, rest) = rest.split_once(':')?;
-    let (key, rest) = split_at_char(rest, key.parse().ok()?)?;
-    let (value, rest) = split_at_char(rest, value.parse().ok()?)?;
-    Some((key, value, rest))
-}
-
-fn split_at_char(text: &str, characters: usize) -> Option<(&str, &str)> {
-    let ends = text.char_indices().map(|(at, _)| at).chain([text.len()]);
-    ends.into_iter().nth(characters).map(|at| text.split_at(at))
-}
-
-impl TagChange {
-    /// Whether EC2 shows the written tags. The same apply may run twice at once, and each run
-    /// writes its own time.
-    #[must_use]
-    pub fn is_written(&self, volumes: &[Volume]) -> bool {
-        let shows = |volume: &Volume, (key, value): (&String, &String)| {
-            volume
-                .tags
-                .get(key)
-                .is_some_and(|shown| shown == value || key == tags::RETIRED_AT)
-        };
-        volumes.iter().any(|volume| {
-            volume.id == self.volume && self.write.iter().all(|tag| shows(volume, tag))
-        })
-    }
-
-    /// Whether EC2 no longer shows the removed tags.
-    #[must_use]
-    pub fn is_taken(&self, volumes: &[Volume]) -> bool {
-        let mut shown = volumes.iter().filter(|volume| volume.id == self.volume);
-        shown.all(|volume| {
-            self.take
-                .iter()
-                .all(|(key, value)| volume.tags.get(key) != Some(value))
-        })
-    }
+/// Whether the key is that of a mark of a retired volume, or of its parked tags.
+fn is_written_by_retirement(key: &str) -> bool {
+    let marks = [
+        tags::RETIRED_AT,
+        tags::REPLACED_BY,
+        tags::RESTORE,
+        tags::JOINS_EMPTY,
+    ];
+    marks.contains(&key) || key.starts_with(tags::WAS_PREFIX)
 }

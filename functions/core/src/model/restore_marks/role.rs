@@ -27,6 +27,7 @@ pub(crate) struct Made<'a> {
     pub member: &'a str,
     /// Whether the restore has several stages, and this volume is of the last one.
     pub is_of_last_stage: bool,
+    /// All volumes of the restore, with commas between them.
     all: Option<&'a str>,
 }
 
@@ -34,38 +35,32 @@ pub(crate) struct Made<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Replaced<'a> {
     pub restore: Option<&'a str>,
+    /// When it was retired; `None` if that cannot be read.
     pub at: Option<Slot>,
     /// The new volume. If the member is to join empty, it is that of another member.
     pub by: &'a str,
+    /// Whether its member gets no restored volume.
     pub joins_empty: bool,
 }
 
 impl<'a> Role<'a> {
+    /// Reads the marks among a volume's tags.
     pub(crate) fn of(tags: &'a Tags) -> Self {
-        let mark = |key| tags.get(key).map(String::as_str);
-        let made = || {
-            let (etcd_cluster, member) = mark(tags::LINEAGE)?.split_once('/')?;
-            let stage = mark(tags::STAGE).and_then(|mark| mark.split_once('/'));
-            let is_of_last_stage = stage.is_some_and(|(stage, of)| stage == of);
-            let (restore, all) = (mark(tags::RESTORE)?, mark(tags::RESTORED_VOLUMES));
-            Some(Made {
-                restore,
-                etcd_cluster,
-                member,
-                is_of_last_stage,
-                all,
-            })
+        let Some(retired_at) = mark(tags, tags::RETIRED_AT) else {
+            return match Made::of(tags) {
+                Some(made) => Self::New(made),
+                None => Self::Live,
+            };
         };
-        match (mark(tags::RETIRED_AT), mark(tags::REPLACED_BY)) {
-            (Some(at), Some(by)) => Self::Replaced(Replaced {
-                restore: mark(tags::RESTORE),
-                at: Slot::parse(at),
-                by,
-                joins_empty: mark(tags::JOINS_EMPTY).is_some(),
-            }),
-            (Some(_), None) => Self::Withdrawn(made()),
-            (None, _) => made().map_or(Self::Live, Self::New),
-        }
+        let Some(by) = mark(tags, tags::REPLACED_BY) else {
+            return Self::Withdrawn(Made::of(tags));
+        };
+        Self::Replaced(Replaced {
+            restore: mark(tags, tags::RESTORE),
+            at: Slot::parse(retired_at),
+            by,
+            joins_empty: tags.contains_key(tags::JOINS_EMPTY),
+        })
     }
 
     pub(crate) fn is_retired(self) -> bool {
@@ -80,6 +75,7 @@ impl<'a> Role<'a> {
         }
     }
 
+    /// Its marks, if a restore has replaced it.
     pub(crate) fn replaced(self) -> Option<Replaced<'a>> {
         if let Self::Replaced(replaced) = self {
             Some(replaced)
@@ -95,7 +91,26 @@ impl<'a> Role<'a> {
     }
 }
 
+fn mark<'a>(tags: &'a Tags, key: &str) -> Option<&'a str> {
+    tags.get(key).map(String::as_str)
+}
+
 impl<'a> Made<'a> {
+    /// `None` unless the tags name both a member and a restore.
+    fn of(tags: &'a Tags) -> Option<Self> {
+        let (etcd_cluster, member) = mark(tags, tags::LINEAGE)?.split_once('/')?;
+        // The mark is `<stage>/<number of stages>`.
+        let stage = mark(tags, tags::STAGE).and_then(|value| value.split_once('/'));
+        Some(Self {
+            restore: mark(tags, tags::RESTORE)?,
+            etcd_cluster,
+            member,
+            is_of_last_stage: stage.is_some_and(|(stage, stages)| stage == stages),
+            all: mark(tags, tags::RESTORED_VOLUMES),
+        })
+    }
+
+    /// Whether the marks name this member and its etcd cluster. They do not name the kops cluster.
     pub(crate) fn is_for(self, lineage: &Lineage) -> bool {
         self.etcd_cluster == lineage.etcd_cluster.name.as_str()
             && self.member == lineage.member.as_str()
@@ -119,10 +134,10 @@ impl Volume {
 
     /// The volume in whose favour this one was retired, unless this one is being deleted.
     pub(crate) fn replacement(&self) -> Option<&str> {
-        self.role()
-            .replaced()
-            .filter(|_| !self.is_leaving())
-            .map(|replaced| replaced.by)
+        if self.is_leaving() {
+            return None;
+        }
+        Some(self.role().replaced()?.by)
     }
 
     pub(crate) fn is_replaced_by(&self, new: &VolumeId) -> bool {
@@ -135,6 +150,9 @@ impl Volume {
         let Role::New(made) = self.role() else {
             return None;
         };
+        if self.is_leaving() || self.state == VolumeState::Error {
+            return None;
+        }
         let etcd_cluster = EtcdClusterId {
             cluster: Cluster::parse(self.tags.get(tags::CLUSTER)?).ok()?,
             name: EtcdCluster::parse(made.etcd_cluster).ok()?,
@@ -143,6 +161,6 @@ impl Volume {
             etcd_cluster,
             member: Member::parse(made.member).ok()?,
         };
-        (!self.is_leaving() && self.state != VolumeState::Error).then_some((lineage, made))
+        Some((lineage, made))
     }
 }

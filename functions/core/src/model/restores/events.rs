@@ -22,10 +22,20 @@ pub(crate) fn undo_of(
     }
 }
 
+/// The volume of each member, as an event names them.
+pub(crate) fn volumes_by_member(volumes: &BTreeMap<Member, VolumeId>) -> BTreeMap<String, String> {
+    volumes
+        .iter()
+        .map(|(member, volume)| (member.to_string(), volume.to_string()))
+        .collect()
+}
+
+/// Volumes, as an event names them.
 pub(crate) fn volume_names(ids: &BTreeSet<VolumeId>) -> Vec<String> {
     ids.iter().map(ToString::to_string).collect()
 }
 
+/// The members of each stage, as an event names them.
 pub(crate) fn names(stages: &[Vec<Member>]) -> Vec<Vec<String>> {
     stages
         .iter()

@@ -6,7 +6,7 @@ use super::made::{undo_event, volumes_of_restore};
 use crate::contract::restore::Event;
 use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member};
 use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claims;
 use crate::model::restore_marks::parking::originals;
@@ -28,41 +28,55 @@ pub struct Finished {
 /// no trace.
 #[must_use]
 pub fn finished(etcd_cluster: &EtcdClusterId, volumes: &[Volume]) -> Vec<Finished> {
-    let mut restores: BTreeMap<&str, Slot> = BTreeMap::new();
-    for old in volumes
-        .iter()
-        .filter(|volume| was_of(volume, etcd_cluster) && !volume.is_leaving())
-    {
-        restores.extend(
-            old.role()
-                .replaced()
-                .and_then(|replaced| replaced.restore.zip(replaced.at)),
-        );
-    }
-    let finished = restores.into_iter().rev().filter_map(|(id, at)| {
-        let made = volumes_of_restore(volumes, etcd_cluster, id);
-        let is_whole = !made.is_empty()
+    let mut finished = Vec::new();
+    // Ids sort by the time of planning.
+    for (restore, at) in retirement_times(etcd_cluster, volumes).into_iter().rev() {
+        let made = volumes_of_restore(volumes, etcd_cluster, restore);
+        let all_are_live = !made.is_empty()
             && made
                 .iter()
                 .all(|(member, volume)| is_live(etcd_cluster, member, volume, volumes));
         let is_undo_begun = made.values().any(|volume| is_taken_back(volume, volumes));
-        (is_whole || is_undo_begun).then(|| Finished {
-            at,
-            is_undo_begun,
-            undo: undo_event(etcd_cluster, &made, volumes),
-        })
-    });
-    finished.collect()
+        if all_are_live || is_undo_begun {
+            finished.push(Finished {
+                at,
+                is_undo_begun,
+                undo: undo_event(etcd_cluster, &made, volumes),
+            });
+        }
+    }
+    finished
+}
+
+/// For each restore that has replaced a volume of the etcd cluster, by its id: when it did so.
+fn retirement_times<'v>(
+    etcd_cluster: &EtcdClusterId,
+    volumes: &'v [Volume],
+) -> BTreeMap<&'v str, Slot> {
+    let mut times = BTreeMap::new();
+    for old in volumes {
+        if let Some(marks) = old.role().replaced()
+            && let Some(restore) = marks.restore
+            && let Some(at) = marks.at
+            && was_of(old, etcd_cluster)
+            && !old.is_leaving()
+        {
+            times.insert(restore, at);
+        }
+    }
+    times
 }
 
 /// Whether a retired volume was one of the etcd cluster's.
-fn was_of(volume: &Volume, etcd_cluster: &EtcdClusterId) -> bool {
-    let is_of_cluster = |was: &Tags| tags::is(was, tags::CLUSTER, etcd_cluster.cluster.as_str());
-    volume.role().replaced().is_some()
-        && originals(&volume.tags)
-            .is_some_and(|was| was.contains_key(&etcd_cluster.etcd_key()) && is_of_cluster(&was))
+fn was_of(retired: &Volume, etcd_cluster: &EtcdClusterId) -> bool {
+    let Some(parked) = originals(&retired.tags) else {
+        return false;
+    };
+    parked.contains_key(&etcd_cluster.etcd_key())
+        && tags::is(&parked, tags::CLUSTER, etcd_cluster.cluster.as_str())
 }
 
+/// Whether the member has the volume with this id.
 fn is_live(etcd_cluster: &EtcdClusterId, member: &str, id: &str, volumes: &[Volume]) -> bool {
     let Ok(member) = Member::parse(member) else {
         return false;
@@ -78,9 +92,8 @@ fn is_live(etcd_cluster: &EtcdClusterId, member: &str, id: &str, volumes: &[Volu
 
 /// Whether an undo has retired a restored volume: then the volume names no replacement.
 fn is_taken_back(id: &str, volumes: &[Volume]) -> bool {
-    let is_it = |volume: &&Volume| volume.id.as_str() == id && !volume.is_leaving();
-    volumes
+    let volume = volumes
         .iter()
-        .find(is_it)
-        .is_some_and(|volume| matches!(volume.role(), Role::Withdrawn(_)))
+        .find(|volume| volume.id.as_str() == id && !volume.is_leaving());
+    volume.is_some_and(|volume| matches!(volume.role(), Role::Withdrawn(_)))
 }

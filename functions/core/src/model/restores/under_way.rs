@@ -13,7 +13,6 @@ use crate::model::kops::discovery::claimants;
 use crate::model::raft::quorum;
 use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::role::Made;
 use crate::model::restores::events::{names, volume_names};
 use crate::model::snapshot::OurSnapshot;
 use crate::text;
@@ -44,7 +43,8 @@ pub struct NextEvents {
 impl NextEvents {
     /// How to continue or undo the restore. `waiting`: the members whose volumes wait.
     pub(crate) fn advice<'m>(self, waiting: impl Iterator<Item = &'m Member>) -> Text {
-        let (waiting, undo) = (join(waiting), Remedy::send(self.undo));
+        let waiting = join(waiting);
+        let undo = Remedy::send(self.undo);
         let Some(then) = self.then else {
             return text![
                 "if it was interrupted, apply its plan again. Or, to undo it, ",
@@ -64,33 +64,32 @@ impl NextEvents {
 /// count.
 #[must_use]
 pub fn under_way(volumes: &[Volume]) -> Vec<UnderWay> {
-    let mut all: BTreeMap<(EtcdClusterId, String), UnderWay> = BTreeMap::new();
+    let mut restores: BTreeMap<(EtcdClusterId, &str), UnderWay> = BTreeMap::new();
     for volume in volumes {
-        let Some((
-            lineage,
-            Made {
-                restore: id,
-                is_of_last_stage,
-                ..
-            },
-        )) = volume.waits_for()
-        else {
+        let Some((lineage, marks)) = volume.waits_for() else {
             continue;
         };
-        let none = || UnderWay {
-            etcd_cluster: lineage.etcd_cluster.clone(),
-            id: id.to_owned(),
-            waiting: BTreeMap::new(),
-            is_between_stages: true,
-        };
-        let one = all
-            .entry((lineage.etcd_cluster.clone(), id.to_owned()))
-            .or_insert_with(none);
-        one.is_between_stages &= is_of_last_stage;
-        one.waiting
-            .insert(lineage.member, (volume.id.clone(), volume.snapshot.clone()));
+        let Lineage {
+            etcd_cluster,
+            member,
+        } = lineage;
+        let restore = restores
+            .entry((etcd_cluster.clone(), marks.restore))
+            .or_insert_with(|| UnderWay {
+                etcd_cluster,
+                id: marks.restore.to_owned(),
+                waiting: BTreeMap::new(),
+                is_between_stages: true,
+            });
+        // While a volume of the first stage still waits, that stage is not over.
+        if !marks.is_of_last_stage {
+            restore.is_between_stages = false;
+        }
+        restore
+            .waiting
+            .insert(member, (volume.id.clone(), volume.snapshot.clone()));
     }
-    all.into_values().collect()
+    restores.into_values().collect()
 }
 
 impl UnderWay {
@@ -134,13 +133,14 @@ impl UnderWay {
     pub fn next_events(&self, volumes: &[Volume], ours: &[OurSnapshot]) -> NextEvents {
         let made = volumes_of_restore(volumes, &self.etcd_cluster, &self.id);
         NextEvents {
-            then: self.then(&made, volumes, ours),
+            then: self.second_stage(&made, volumes, ours),
             undo: undo_event(&self.etcd_cluster, &made, volumes),
         }
     }
 
-    /// The event of the stage for which its volumes wait.
-    fn then(
+    /// The event of the stage for which its volumes wait. `None` if the first stage is not tagged,
+    /// or if the second one cannot be applied any more.
+    fn second_stage(
         &self,
         made: &BTreeMap<String, String>,
         volumes: &[Volume],
@@ -149,72 +149,90 @@ impl UnderWay {
         if !self.is_between_stages {
             return None;
         }
-        let made_from = self
-            .waiting
-            .values()
-            .find_map(|(_, snapshot)| snapshot.as_ref())?;
-        let ours = ours.iter().find(|snapshot| snapshot.id == *made_from)?;
-        let first: BTreeMap<&Member, &Volume> = ours
-            .members
-            .iter()
-            .filter_map(|member| Some((member, self.live(member, made, volumes)?)))
-            .collect();
-        let waiting: Vec<Member> = self.waiting.keys().cloned().collect();
+        // Any of its snapshots names the recovery point and all members.
+        let made_from = self.made_from().next()?;
+        let snapshot = ours.iter().find(|snapshot| snapshot.id == *made_from)?;
+
+        let mut first_stage: BTreeMap<&Member, &Volume> = BTreeMap::new();
+        for member in snapshot.members.iter() {
+            if let Some(volume) = self.live_volume(member, made, volumes) {
+                first_stage.insert(member, volume);
+            }
+        }
         // If one of them is gone, the others are no quorum, and no member may join them.
-        if first.len() < quorum(ours.members.len()) {
+        if first_stage.len() < quorum(snapshot.members.len()) {
             return None;
         }
-        let of_first = first
-            .iter()
-            .filter_map(|(member, volume)| Some((*member, volume.snapshot.as_ref()?)));
-        let of_waiting = self
-            .waiting
-            .iter()
-            .filter_map(|(member, (_, snapshot))| Some((member, snapshot.as_ref()?)));
-        let snapshots = of_first
-            .chain(of_waiting)
-            .map(|(member, snapshot)| (member.to_string(), snapshot.to_string()));
+
+        let stages = [
+            first_stage.keys().copied().cloned().collect(),
+            self.waiting.keys().cloned().collect(),
+        ];
         Some(Event {
             mode: Some(Mode::Apply),
             cluster: Some(self.etcd_cluster.cluster.to_string()),
             etcd_cluster: Some(self.etcd_cluster.name.to_string()),
-            recovery_point: Some(ours.slot.to_string()),
-            snapshots: Some(snapshots.collect()),
+            recovery_point: Some(snapshot.slot.to_string()),
+            snapshots: Some(self.snapshots_of_both_stages(&first_stage)),
             retire: Some(volume_names(&old_volumes(made, volumes))),
-            stages: Some(names(&[first.into_keys().cloned().collect(), waiting])),
+            stages: Some(names(&stages)),
             stage: Some(2),
             id: Some(self.id.clone()),
             ..Event::default()
         })
     }
 
+    /// The snapshot that each member's new volume was made from, as an event names them.
+    fn snapshots_of_both_stages(
+        &self,
+        first_stage: &BTreeMap<&Member, &Volume>,
+    ) -> BTreeMap<String, String> {
+        let mut snapshots = BTreeMap::new();
+        for (member, volume) in first_stage {
+            if let Some(snapshot) = &volume.snapshot {
+                snapshots.insert(member.to_string(), snapshot.to_string());
+            }
+        }
+        for (member, (_, snapshot)) in &self.waiting {
+            if let Some(snapshot) = snapshot {
+                snapshots.insert(member.to_string(), snapshot.to_string());
+            }
+        }
+        snapshots
+    }
+
     /// The volume of this restore that the member already has.
-    fn live<'v>(
+    fn live_volume<'v>(
         &self,
         member: &Member,
         made: &BTreeMap<String, String>,
         volumes: &'v [Volume],
     ) -> Option<&'v Volume> {
-        let made = made
-            .get(member.as_str())
-            .filter(|_| !self.waiting.contains_key(member))?;
+        if self.waiting.contains_key(member) {
+            return None;
+        }
+        let id = made.get(member.as_str())?;
         let lineage = Lineage {
             etcd_cluster: self.etcd_cluster.clone(),
             member: member.clone(),
         };
-        claimants(volumes, &lineage).find(|volume| volume.id.as_str() == made)
+        claimants(volumes, &lineage).find(|volume| volume.id.as_str() == id)
     }
 }
 
 /// The volumes that other restores than `id` are making for the member, each with its restore.
+/// Without an `id`, those of all restores.
 pub(crate) fn rivals<'a>(
     volumes: &'a [Volume],
     lineage: &Lineage,
     id: Option<&RestoreId>,
 ) -> impl Iterator<Item = (&'a str, &'a Volume)> {
     volumes.iter().filter_map(move |volume| {
-        let (member, Made { restore, .. }) = volume.waits_for()?;
-        (member == *lineage && id.is_none_or(|id| restore != id.as_str()))
-            .then_some((restore, volume))
+        let (waits_for, marks) = volume.waits_for()?;
+        let is_own = id.is_some_and(|id| marks.restore == id.as_str());
+        if waits_for != *lineage || is_own {
+            return None;
+        }
+        Some((marks.restore, volume))
     })
 }
