@@ -31,7 +31,9 @@ pub use crate::model::restoration::member_plan::{
     EmptiedPlan, MemberPlan, MemberState, NewVolumes,
 };
 
+pub use answer::report::UndoOutcome;
 pub use answer::report::{report_applied, report_interrupted, report_plan, report_undo};
+pub use apply::availability::Unlisted;
 pub use apply::clearance::{ApplyPhase, Clearance};
 pub use apply::done::Done;
 pub use observed::{Master, Observed};
@@ -44,4 +46,5 @@ pub use request::accepted::{
 };
 pub use selection::select::subject;
 pub use undo::planner::plan_undo;
+pub use undo::undo_plan::MadeFrom;
 pub use undo::undo_plan::{UndoMember, UndoPlan};

@@ -1,3 +1,4 @@
 //! The answer: what was done, and the events that can follow.
 
 pub(crate) mod report;
+mod steps;

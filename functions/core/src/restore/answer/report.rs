@@ -1,25 +1,22 @@
 //! Makes the answer from a plan and from what was done.
 
+use super::steps::{restore_steps, undo_steps};
 use crate::contract::advice::Steps;
 use crate::contract::point::SetReport;
-use crate::contract::restore::{
-    Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
-};
+use crate::contract::restore::{Event, MemberReport, Outcome, RestoreResult, StepName, StepReport};
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::acceptance::complaints;
 use crate::model::point::recovery_point::millis;
 use crate::model::restore_marks::parking::discovery;
-use crate::model::restores::events::{names, undo_of};
+use crate::model::restores::events::{names, undo_of, volumes_by_member};
 use crate::restore::apply::done::Done;
-use crate::restore::plan::restore_plan::{
-    EmptiedPlan, MemberPlan, MemberState, NewVolumes, RestorePlan,
-};
+use crate::restore::plan::restore_plan::{MemberState, RestorePlan};
 use crate::restore::undo::undo_plan::{UndoMember, UndoPlan};
 
-/// The answer to a plan.
+/// The answer to a plan. It shows the steps of all stages, with the tags and settings of each.
 #[must_use]
 pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     let done = Done {
@@ -28,331 +25,248 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     };
     let mut result = report(plan, &done, Outcome::Planned, plan.stages.len());
     for step in &mut result.steps {
-        let planned = plan
-            .members
-            .iter()
-            .find(|one| step.member.as_deref() == Some(one.lineage.member.as_str()));
-        match (step.step, planned) {
-            (StepName::Create, Some(member)) => {
-                step.settings = Some(member.new.settings.clone());
-                step.tags =
-                    Some(member.new.required.clone()).filter(|required| !required.is_empty());
-            }
-            (StepName::Tag, Some(member)) => step.tags = Some(member.full.clone()),
-            (StepName::Retire, _) => {
-                let volume = volumes
-                    .iter()
-                    .find(|volume| step.volume.as_deref() == Some(volume.id.as_str()));
-                step.tags = volume.map(|volume| discovery(&volume.tags));
-            }
-            _ => {}
-        }
+        add_details(step, plan, volumes);
     }
-    result.acceptance = plan.cut_over.then(|| plan.forecast.clone());
     result.next_steps = plan.next_steps();
     result.refusals.clone_from(&plan.refusals);
-    // If the first stage is already tagged, the restore continues with the second one.
-    let next = plan
-        .then
-        .as_ref()
-        .filter(|_| plan.is_done())
-        .unwrap_or(&plan.apply);
-    result.apply = plan.refusals.is_empty().then(|| next.clone());
-    result.stages = (plan.cut_over && plan.members.len() > 1).then(|| names(&plan.stages));
-    result.undo = None;
+    if plan.refusals.is_empty() {
+        result.apply = Some(event_to_apply(plan).clone());
+    }
+    if plan.cut_over {
+        result.acceptance = Some(plan.forecast.clone());
+        if plan.members.len() > 1 {
+            result.stages = Some(names(&plan.stages));
+        }
+    }
     result
+}
+
+/// Adds to a step of a plan the settings and tags that it writes, or the tags that it removes.
+fn add_details(step: &mut StepReport, plan: &RestorePlan, volumes: &[Volume]) {
+    let member = plan
+        .members
+        .iter()
+        .find(|member| step.member.as_deref() == Some(member.lineage.member.as_str()));
+    match (step.step, member) {
+        (StepName::Create, Some(member)) => {
+            step.settings = Some(member.new.settings.clone());
+            if !member.new.required.is_empty() {
+                step.tags = Some(member.new.required.clone());
+            }
+        }
+        (StepName::Tag, Some(member)) => step.tags = Some(member.full.clone()),
+        (StepName::Retire, _) => {
+            let volume = volumes
+                .iter()
+                .find(|volume| step.volume.as_deref() == Some(volume.id.as_str()));
+            step.tags = volume.map(|volume| discovery(&volume.tags));
+        }
+        _ => {}
+    }
+}
+
+/// The plan's `apply`. If the first stage is already tagged, the restore continues with the second
+/// one.
+fn event_to_apply(plan: &RestorePlan) -> &Event {
+    match &plan.then {
+        Some(next_stage) if plan.is_done() => next_stage,
+        _ => &plan.apply,
+    }
 }
 
 /// The answer to an apply that finished.
 #[must_use]
 pub fn report_applied(plan: &RestorePlan, done: &Done) -> RestoreResult {
-    let mut result = report(plan, done, Outcome::Applied, plan.stage);
+    let mut result = report_apply(plan, done, Outcome::Applied);
     result.next_steps = plan.steps_after(&done.made);
-    let is_last = plan
+    let a_member_waits = plan
         .members
         .iter()
-        .all(|member| member.stage <= plan.stage || member.state == MemberState::Live);
-    result.then = plan.then.clone().filter(|_| !is_last);
-    count_stages(plan, &mut result);
+        .any(|member| member.stage > plan.stage && member.state != MemberState::Live);
+    if a_member_waits {
+        result.then.clone_from(&plan.then);
+    }
     result
         .warnings
         .extend(not_accepted(&plan.etcd_cluster, done));
     result
 }
 
-pub(crate) fn not_accepted(etcd_cluster: &EtcdClusterId, done: &Done) -> Option<Warning> {
-    let complaints = done
-        .acceptance
-        .as_ref()
-        .filter(|said| !said.is_ok())
-        .map(complaints)?;
-    let message = format!("kops' programs do not accept the volumes as they are: {complaints}");
-    Some(etcd_cluster.warning(WarningType::VolumesNotAccepted, message))
-}
-
 /// The answer to an apply that was interrupted.
 #[must_use]
 pub fn report_interrupted(plan: &RestorePlan, done: &Done) -> RestoreResult {
-    let mut result = report(plan, done, Outcome::Interrupted, plan.stage);
-    count_stages(plan, &mut result);
+    report_apply(plan, done, Outcome::Interrupted)
+}
+
+/// What the answer to an apply has, however it ended.
+fn report_apply(plan: &RestorePlan, done: &Done, outcome: Outcome) -> RestoreResult {
+    let mut result = report(plan, done, outcome, plan.stage);
+    // Volumes for inspection have no stages, and there is nothing to undo: no member gets them.
+    if !plan.cut_over {
+        return result;
+    }
+    result.stage = Some(plan.stage);
+    result.of_stages = Some(plan.stages.len());
+    if !done.made.is_empty() {
+        let made = volumes_by_member(&done.made);
+        result.undo = Some(undo_of(&plan.etcd_cluster, made, &plan.retire));
+    }
     result
 }
 
-fn count_stages(plan: &RestorePlan, result: &mut RestoreResult) {
-    if plan.cut_over {
-        result.stage = Some(plan.stage);
-        result.of_stages = Some(plan.stages.len());
-    }
-}
-
-/// `up_to`: the last stage whose steps are shown.
-fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, up_to: usize) -> RestoreResult {
-    let member = |one: &MemberPlan| MemberReport {
-        member: one.lineage.member.to_string(),
-        snapshot: Some(one.new.snapshot.to_string()),
-        owner: Some(one.owner.clone()),
-        zone: Some(one.new.zone.to_string()),
-        old_volume: one
-            .old
-            .first()
-            .or(one.retired.first())
-            .map(ToString::to_string),
-        new_volume: done.made.get(&one.lineage.member).map(ToString::to_string),
-        stage: plan.cut_over.then_some(one.stage),
-    };
-    let emptied = |one: &EmptiedPlan| MemberReport {
-        member: one.lineage.member.to_string(),
-        snapshot: None,
-        owner: None,
-        zone: None,
-        old_volume: one
-            .old
-            .first()
-            .or(one.retired.first())
-            .map(ToString::to_string),
-        new_volume: None,
-        stage: None,
-    };
+/// What the answers to a plan and to an apply share. It shows the steps up to `last_stage`.
+fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, last_stage: usize) -> RestoreResult {
     RestoreResult {
-        outcome,
-        cluster: plan.etcd_cluster.cluster.to_string(),
-        etcd_cluster: plan.etcd_cluster.name.to_string(),
         recovery_point: plan.slot.map(Slot::time),
         skew_ms: plan.skew.map(millis),
         set: plan.set.as_ref().map(SetReport::from),
-        stages: None,
-        stage: None,
-        of_stages: None,
-        members: plan
-            .members
-            .iter()
-            .map(member)
-            .chain(plan.emptied.iter().map(emptied))
-            .collect(),
-        steps: steps(plan, done, up_to),
+        members: restored_members(plan, done),
+        steps: restore_steps(plan, done, last_stage),
         acceptance: done.acceptance.clone(),
-        refusals: Vec::new(),
-        next_steps: Steps::default(),
         warnings: plan
             .warnings
             .iter()
             .chain(&done.warnings)
             .cloned()
             .collect(),
-        apply: None,
-        then: None,
-        undo: undo_event(plan, &done.made),
+        ..bare_result(&plan.etcd_cluster, outcome)
     }
 }
 
-/// There is nothing to undo while no volume exists, or if no member gets the volumes.
-fn undo_event(plan: &RestorePlan, made: &NewVolumes) -> Option<Event> {
-    let volumes = made
-        .iter()
-        .map(|(member, volume)| (member.to_string(), volume.to_string()));
-    (plan.cut_over && !made.is_empty())
-        .then(|| undo_of(&plan.etcd_cluster, volumes.collect(), &plan.retire))
+/// The members that get a new volume, and then those that only lose their old ones.
+fn restored_members(plan: &RestorePlan, done: &Done) -> Vec<MemberReport> {
+    let mut reports = Vec::new();
+    for member in &plan.members {
+        let name = &member.lineage.member;
+        reports.push(MemberReport {
+            member: name.to_string(),
+            snapshot: Some(member.new.snapshot.to_string()),
+            owner: Some(member.owner.clone()),
+            zone: Some(member.new.zone.to_string()),
+            old_volume: first_old_volume(&member.old, &member.retired),
+            new_volume: done.made.get(name).map(ToString::to_string),
+            stage: if plan.cut_over {
+                Some(member.stage)
+            } else {
+                None
+            },
+        });
+    }
+    for member in &plan.emptied {
+        reports.push(MemberReport {
+            member: member.lineage.member.to_string(),
+            snapshot: None,
+            owner: None,
+            zone: None,
+            old_volume: first_old_volume(&member.old, &member.retired),
+            new_volume: None,
+            stage: None,
+        });
+    }
+    reports
 }
 
-/// The answer to an undo. `interrupted`: it stopped before its end, and the same event continues
-/// it.
-#[must_use]
-pub fn report_undo(plan: &UndoPlan, done: &Done, interrupted: bool) -> RestoreResult {
-    let member = |one: &UndoMember| MemberReport {
-        member: one.lineage.member.to_string(),
-        snapshot: one
-            .made_from
-            .as_ref()
-            .map(|(snapshot, _)| snapshot.to_string()),
-        owner: None,
-        zone: one
-            .old
-            .first()
-            .map(|(_, zone)| zone)
-            .or(one.made_from.as_ref().map(|(_, zone)| zone))
-            .map(ToString::to_string),
-        old_volume: one.old.first().map(|(old, _)| old.to_string()),
-        new_volume: one.new.as_ref().map(ToString::to_string),
-        stage: None,
-    };
-    let mut steps: Vec<StepReport> = Vec::new();
-    for one in &plan.members {
-        let member = &one.lineage.member;
-        let state = done.state(StepName::Retire, Some(member), !one.retire);
-        steps.extend(
-            one.new
-                .iter()
-                .map(|new| step(StepName::Retire, Some(member), Some(new), state)),
-        );
-    }
-    for one in &plan.members {
-        let member = &one.lineage.member;
-        for (old, _) in &one.old {
-            steps.push(step(
-                StepName::Tag,
-                Some(member),
-                Some(old),
-                done.state(StepName::Tag, Some(member), false),
-            ));
+/// A member's report has room for one old volume. The steps list all of them.
+fn first_old_volume(to_retire: &[VolumeId], retired: &[VolumeId]) -> Option<String> {
+    to_retire
+        .first()
+        .or(retired.first())
+        .map(ToString::to_string)
+}
+
+/// How an undo ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum UndoOutcome {
+    /// It took all its steps.
+    Finished,
+    /// It stopped before its end, and the same event continues it.
+    Interrupted,
+}
+
+/// For the tests that still say whether it was interrupted.
+#[cfg(test)]
+impl From<bool> for UndoOutcome {
+    fn from(is_interrupted: bool) -> Self {
+        if is_interrupted {
+            Self::Interrupted
+        } else {
+            Self::Finished
         }
     }
-    steps.push(step(
-        StepName::Accept,
-        None,
-        None,
-        done.state(StepName::Accept, None, false),
-    ));
-    let volumes = plan
-        .named
-        .iter()
-        .map(|(member, volume)| (member.to_string(), volume.to_string()));
+}
+
+/// The answer to an undo.
+#[must_use]
+pub fn report_undo(plan: &UndoPlan, done: &Done, outcome: impl Into<UndoOutcome>) -> RestoreResult {
+    let mut result = RestoreResult {
+        members: plan.members.iter().map(undone_member).collect(),
+        steps: undo_steps(plan, done),
+        acceptance: done.acceptance.clone(),
+        warnings: plan.warnings.clone(),
+        ..bare_result(&plan.etcd_cluster, Outcome::Undone)
+    };
+    result
+        .warnings
+        .extend(not_accepted(&plan.etcd_cluster, done));
+    match outcome.into() {
+        UndoOutcome::Finished => result.next_steps.clone_from(&plan.steps_after),
+        UndoOutcome::Interrupted => {
+            result.outcome = Outcome::Interrupted;
+            let named = volumes_by_member(&plan.named);
+            result.undo = Some(undo_of(&plan.etcd_cluster, named, &plan.named_old));
+        }
+    }
+    result
+}
+
+fn undone_member(member: &UndoMember) -> MemberReport {
+    MemberReport {
+        member: member.lineage.member.to_string(),
+        snapshot: member
+            .made_from
+            .as_ref()
+            .map(|origin| origin.snapshot.to_string()),
+        owner: None,
+        zone: member.zones().next().map(ToString::to_string),
+        old_volume: member.old_ids().next().map(ToString::to_string),
+        new_volume: member.new.as_ref().map(ToString::to_string),
+        stage: None,
+    }
+}
+
+/// The warning if kops' programs would not find the right volumes.
+fn not_accepted(etcd_cluster: &EtcdClusterId, done: &Done) -> Option<Warning> {
+    let acceptance = done.acceptance.as_ref()?;
+    if acceptance.is_ok() {
+        return None;
+    }
+    let message = format!(
+        "kops' programs do not accept the volumes as they are: {}",
+        complaints(acceptance)
+    );
+    Some(etcd_cluster.warning(WarningType::VolumesNotAccepted, message))
+}
+
+/// An answer that only names its etcd cluster and its outcome.
+fn bare_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult {
     RestoreResult {
-        outcome: if interrupted {
-            Outcome::Interrupted
-        } else {
-            Outcome::Undone
-        },
-        cluster: plan.etcd_cluster.cluster.to_string(),
-        etcd_cluster: plan.etcd_cluster.name.to_string(),
+        outcome,
+        cluster: etcd_cluster.cluster.to_string(),
+        etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: None,
         skew_ms: None,
         set: None,
         stages: None,
         stage: None,
         of_stages: None,
-        members: plan.members.iter().map(member).collect(),
-        steps,
-        acceptance: done.acceptance.clone(),
+        members: Vec::new(),
+        steps: Vec::new(),
+        acceptance: None,
         refusals: Vec::new(),
-        next_steps: if interrupted {
-            Steps::default()
-        } else {
-            plan.steps_after.clone()
-        },
-        warnings: plan
-            .warnings
-            .iter()
-            .cloned()
-            .chain(not_accepted(&plan.etcd_cluster, done))
-            .collect(),
+        next_steps: Steps::default(),
+        warnings: Vec::new(),
         apply: None,
         then: None,
-        undo: interrupted.then(|| undo_of(&plan.etcd_cluster, volumes.collect(), &plan.named_old)),
-    }
-}
-
-/// The steps of all stages up to this one.
-pub(crate) fn steps(plan: &RestorePlan, done: &Done, up_to: usize) -> Vec<StepReport> {
-    let mut steps = Vec::new();
-    for (name, from) in [
-        (StepName::Create, MemberState::Creating),
-        (StepName::Wait, MemberState::Available),
-    ] {
-        for one in &plan.members {
-            let member = &one.lineage.member;
-            let state = done.state(name, Some(member), one.state >= from);
-            steps.push(step(name, Some(member), done.made.get(member), state));
-        }
-    }
-    if !plan.cut_over {
-        return steps;
-    }
-    let replaced = plan
-        .members
-        .iter()
-        .map(|one| (&one.lineage.member, &one.old, &one.retired));
-    let emptied = plan
-        .emptied
-        .iter()
-        .map(|one| (&one.lineage.member, &one.old, &one.retired));
-    for (member, old, retired) in replaced.chain(emptied) {
-        let state = done.state(StepName::Retire, Some(member), false);
-        let retired = retired.iter().map(|volume| (volume, StepState::Already));
-        let all = retired.chain(old.iter().map(|volume| (volume, state)));
-        steps.extend(
-            all.map(|(volume, state)| step(StepName::Retire, Some(member), Some(volume), state)),
-        );
-    }
-    for stage in 1..=up_to {
-        steps.extend(of_stage(plan, done, stage));
-    }
-    steps
-}
-
-fn of_stage(plan: &RestorePlan, done: &Done, stage: usize) -> Vec<StepReport> {
-    // This run's progress says nothing about another stage.
-    let how_far = |name, member: Option<&Member>, before| match (stage == plan.stage, before) {
-        (true, _) => done.state(name, member, before),
-        (false, true) => StepState::Already,
-        (false, false) => StepState::Planned,
-    };
-    let mut steps = Vec::new();
-    for one in plan.members.iter().filter(|one| one.stage == stage) {
-        let member = &one.lineage.member;
-        let tagged = how_far(StepName::Tag, Some(member), one.state == MemberState::Live);
-        steps.push(step(
-            StepName::Tag,
-            Some(member),
-            done.made.get(member),
-            tagged,
-        ));
-    }
-    let is_live = plan
-        .members
-        .iter()
-        .all(|one| one.stage > stage || one.state == MemberState::Live);
-    let accepted = if stage == plan.stage {
-        plan.is_done()
-    } else {
-        is_live
-    };
-    steps.push(step(
-        StepName::Accept,
-        None,
-        None,
-        how_far(StepName::Accept, None, accepted),
-    ));
-    if plan.stages.len() > 1 {
-        for step in &mut steps {
-            step.stage = Some(stage);
-        }
-    }
-    steps
-}
-
-pub(crate) fn step(
-    step: StepName,
-    member: Option<&Member>,
-    volume: Option<&VolumeId>,
-    state: StepState,
-) -> StepReport {
-    StepReport {
-        step,
-        member: member.map(ToString::to_string),
-        volume: volume.map(ToString::to_string),
-        stage: None,
-        state,
-        settings: None,
-        tags: None,
+        undo: None,
     }
 }

@@ -2,34 +2,34 @@
 
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::{Member, VolumeId};
+use super::lookup::find;
+use crate::model::ec2::ids::Member;
 use crate::model::ec2::volume::Volume;
 use crate::model::restore_marks::parking::{self, TagChange, placeholder};
 use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
-    /// The tag changes of the old volumes, each with its member. They are used to ask EC2 whether
-    /// it would allow them. An undo writes the removed tags again, so these are among the written
-    /// ones.
+    /// The tag changes of the old volumes, each with its member. They are only used to ask EC2
+    /// whether it would allow them.
     #[must_use]
     pub fn would_retire(&self, volumes: &[Volume], now: Timestamp) -> Vec<(Member, TagChange)> {
-        let members = self
-            .members
-            .iter()
-            .map(|one| (&one.lineage.member, &one.old));
-        let all = members.chain(
-            self.emptied
-                .iter()
-                .map(|one| (&one.lineage.member, &one.old)),
-        );
-        let each = all.flat_map(|(member, old)| old.iter().map(move |id| (member, id)));
-        let change = |(member, id): (&Member, &VolumeId)| {
-            let volume = volumes.iter().find(|volume| volume.id == *id)?;
-            let mut change =
-                parking::retire(volume, Some(&self.id), placeholder().as_ref(), now).ok()?;
-            change.write.extend(change.take.clone());
-            Some((member.clone(), change))
-        };
-        each.filter_map(change).collect()
+        let replaced = self.members.iter().map(|plan| (&plan.lineage, &plan.old));
+        let emptied = self.emptied.iter().map(|plan| (&plan.lineage, &plan.old));
+        // A plan asks too, before any new volume exists.
+        let replacement = placeholder();
+
+        let mut changes = Vec::new();
+        for (lineage, old) in replaced.chain(emptied) {
+            for volume in old.iter().filter_map(|id| find(volumes, id)) {
+                let retirement = parking::retire(volume, Some(&self.id), replacement.as_ref(), now);
+                let Ok(mut change) = retirement else {
+                    continue;
+                };
+                // An undo writes the removed tags again, so EC2 must allow that too.
+                change.write.extend(change.take.clone());
+                changes.push((lineage.member.clone(), change));
+            }
+        }
+        changes
     }
 }

@@ -1,8 +1,9 @@
 //! Between two steps of an apply: compares what EC2 now lists with the plan.
 
+use super::lookup::find;
 use crate::contract::advice::join;
 use crate::model::ec2::ids::{Lineage, Member, VolumeId};
-use crate::model::ec2::volume::{Volume, VolumeState, failed};
+use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::{claimants, claims, is_among, live};
 use crate::model::restore_marks::parking::discovery;
@@ -27,6 +28,36 @@ pub enum Clearance {
     Over(String),
 }
 
+impl Clearance {
+    /// The worse of two findings, because one problem is a problem of the whole restore. Of two
+    /// that are equally bad, it is the later one.
+    pub(super) fn or_worse(self, later: Self) -> Self {
+        if later.severity() >= self.severity() {
+            later
+        } else {
+            self
+        }
+    }
+
+    fn severity(&self) -> u8 {
+        match self {
+            Self::Clear => 0,
+            Self::Wait(_) => 1,
+            Self::WaitForRival(_) => 2,
+            Self::Withdraw(_) => 3,
+            Self::Over(_) => 4,
+        }
+    }
+
+    /// The member's new volume is retired.
+    pub(super) fn undone(member: &Member, id: &VolumeId) -> Self {
+        Self::Over(format!(
+            "member {member}: somebody undid this restore while it ran (volume {id}): undo it \
+             once more"
+        ))
+    }
+}
+
 /// How far an apply has come, for [`RestorePlan::clearance`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ApplyPhase {
@@ -39,268 +70,237 @@ pub enum ApplyPhase {
 }
 
 impl RestorePlan {
-    /// Whether every new volume can be used. When `patience` has run out, a volume that is not
-    /// listed counts as gone; before that, EC2's listing may just be late.
-    #[must_use]
-    pub fn available(&self, made: &NewVolumes, volumes: &[Volume], patience: bool) -> Clearance {
-        let of_one = |(member, id): (&Member, &VolumeId)| match volumes
-            .iter()
-            .find(|volume| volume.id == *id)
-        {
-            Some(volume) if volume.is_retired() => undone(member, id),
-            Some(volume) if matches!(volume.state, VolumeState::Available | VolumeState::InUse) => {
-                Clearance::Clear
-            }
-            Some(volume) if volume.state == VolumeState::Creating => {
-                Clearance::Wait(format!("{id} is still `creating`"))
-            }
-            Some(volume) => Clearance::Withdraw(format!("member {member}: {}", failed(volume))),
-            None if patience => Clearance::Wait(format!("{id} is not listed yet")),
-            None => Clearance::Withdraw(format!(
-                "member {member}: its volume {id} has vanished{}",
-                self.key_of(member)
-            )),
-        };
-        // A volume that is live may be attached, and this run has nothing to do with it any more.
-        worst(
-            made.iter()
-                .filter(|(member, _)| self.is_about(member))
-                .map(of_one),
-        )
-    }
-
-    /// Whether the run has work to do for this member: after the first stage, only if its volume
-    /// still waits for its tags.
-    pub(crate) fn is_about(&self, member: &Member) -> bool {
-        let waits = |plan: &MemberPlan| plan.stage == self.stage && plan.state != MemberState::Live;
-        self.stage == 1
-            || self
-                .members
-                .iter()
-                .any(|plan| plan.lineage.member == *member && waits(plan))
-    }
-
-    /// EC2 makes a volume and deletes it again if it may not use the KMS key.
-    fn key_of(&self, member: &Member) -> String {
-        let plan = self
-            .members
-            .iter()
-            .find(|plan| plan.lineage.member == *member);
-        let key = plan.and_then(|plan| plan.new.settings.kms_key.as_ref());
-        key.map_or(String::new(), |key| {
-            format!(": EC2 deletes a new volume if it may not use its KMS key ({key})")
-        })
-    }
-
     /// Whether no other restore or volume is in the way of these members, and EC2 shows the last
     /// change.
     #[must_use]
     pub fn clearance(&self, made: &NewVolumes, volumes: &[Volume], phase: ApplyPhase) -> Clearance {
-        let members = self
-            .members
-            .iter()
-            .map(|member| self.of_member(member, made, volumes, phase));
-        let emptied = self
-            .emptied
-            .iter()
-            .map(|member| self.of_emptied(member, volumes, phase));
-        let unknown = self
-            .unknown(volumes)
-            .filter(|_| phase < ApplyPhase::Tagged)
-            .map(Clearance::Withdraw);
-        worst(members.chain(emptied).chain(unknown))
-    }
-
-    /// A volume with old data that somebody makes, or has made since the plan, for a member that
-    /// the restored etcd does not know.
-    fn unknown(&self, volumes: &[Volume]) -> Option<String> {
-        let others = under_way(volumes)
-            .into_iter()
-            .filter(|one| one.etcd_cluster == self.etcd_cluster);
-        let mut waiting = others
-            .flat_map(|one| one.waiting)
-            .map(|(member, (volume, _))| (volume, member.to_string()));
-        let shares_no_member = |(_, name): &(VolumeId, String)| !is_among(&self.known, name);
-        let is_new =
-            |volume: &&Volume| volume.snapshot.is_some() && !self.retire.contains(&volume.id);
-        let mut living = live(volumes.iter().filter(is_new), &self.etcd_cluster)
-            .map(|(volume, name)| (volume.id.clone(), name.to_owned()));
-        let (volume, name) = living
-            .find(shares_no_member)
-            .or_else(|| waiting.find(shares_no_member))?;
-        Some(format!(
-            "{volume} has old data of member {}, which the restored etcd does not know",
-            printable::value(&name)
-        ))
-    }
-
-    /// A retired volume that somebody has attached since. An etcd that runs on it keeps running
-    /// although its tags were removed, and must not meet the restored members.
-    fn attached(
-        &self,
-        old: &[VolumeId],
-        retired: &[VolumeId],
-        volumes: &[Volume],
-        phase: ApplyPhase,
-    ) -> Option<String> {
-        let is_retired = |id: &VolumeId| {
-            retired.contains(id) || (phase == ApplyPhase::Retired && old.contains(id))
+        let check = Check {
+            restore: self,
+            volumes,
+            phase,
         };
-        let attached = |volume: &&Volume| volume.is_attached() && is_retired(&volume.id);
-        let volume = volumes
-            .iter()
-            .find(attached)
-            .filter(|_| !self.allow_attached && phase < ApplyPhase::Tagged)?;
-        Some(format!(
-            "{}, which is retired, is attached ({}): detach it, or take its control-plane node \
-             down",
-            volume.id,
-            join(&volume.attached_to)
-        ))
-    }
-
-    /// A member that is to join empty only has to lose its old volumes. A volume that kops makes
-    /// for it afterwards is right. But if another restore gives it old data before the others are
-    /// tagged, this restore withdraws. The other one cannot do so: no mark tells it who joins
-    /// empty.
-    fn of_emptied(&self, plan: &EmptiedPlan, volumes: &[Volume], phase: ApplyPhase) -> Clearance {
-        if let Some(why) = self
-            .refilled(plan, volumes)
-            .filter(|_| plan.joins && phase < ApplyPhase::Tagged)
-        {
-            return Clearance::Withdraw(why);
+        let mut clearance = Clearance::Clear;
+        for member in &self.members {
+            clearance = clearance.or_worse(check.restored_member(member, made));
         }
-        let shown = still_shown((&plan.lineage, &plan.old), None, volumes, phase);
-        shown
-            .or(self.attached(&plan.old, &plan.retired, volumes, phase))
-            .map_or(Clearance::Clear, Clearance::Wait)
-    }
-
-    /// The volume with old data that somebody makes, or has made, for a member that is to join
-    /// empty.
-    fn refilled(&self, plan: &EmptiedPlan, volumes: &[Volume]) -> Option<String> {
-        let EmptiedPlan {
-            lineage,
-            old,
-            retired,
-            ..
-        } = plan;
-        if let Some((restore, volume)) = rivals(volumes, lineage, Some(&self.id)).next() {
-            return Some(format!(
-                "restore {restore} is making {} for {lineage}",
-                volume.id
-            ));
+        for member in &self.emptied {
+            clearance = clearance.or_worse(check.emptied_member(member));
         }
-        let is_old = |volume: &Volume| old.contains(&volume.id) || retired.contains(&volume.id);
-        let other = claimants(volumes, lineage)
-            .find(|volume| volume.snapshot.is_some() && !is_old(volume))?;
-        Some(format!(
-            "{lineage} must be replaced by a blank member, but {} now has its tags, and old data",
-            other.id
-        ))
+        clearance.or_worse(check.unknown_members())
     }
+}
 
-    fn of_member(
-        &self,
-        plan: &MemberPlan,
-        made: &NewVolumes,
-        volumes: &[Volume],
-        phase: ApplyPhase,
-    ) -> Clearance {
+/// One comparison of a plan with the volumes that EC2 lists.
+struct Check<'a> {
+    restore: &'a RestorePlan,
+    volumes: &'a [Volume],
+    phase: ApplyPhase,
+}
+
+impl Check<'_> {
+    /// Checks a member that gets a new volume.
+    fn restored_member(&self, plan: &MemberPlan, made: &NewVolumes) -> Clearance {
         let lineage = &plan.lineage;
-        let Some(own) = made.get(&lineage.member) else {
+        let Some(new) = made.get(&lineage.member) else {
             return Clearance::Wait(format!("{lineage} has no volume yet"));
         };
-        let (mut wait, mut rival) = (None, None);
-        match volumes.iter().find(|volume| volume.id == *own) {
-            Some(volume) if volume.is_retired() => return undone(&lineage.member, own),
-            Some(volume)
-                if phase == ApplyPhase::Tagged
-                    && plan.stage <= self.stage
-                    && plan.state < MemberState::Live
-                    && !tags::has(&volume.tags, &plan.kops_tags()) =>
-            {
-                wait = Some(format!("EC2 does not show the tags of {own} yet"));
-            }
-            Some(_) => {}
-            None => wait = Some(format!("EC2 does not list {own} yet")),
+        let so_far = self
+            .new_volume(plan, new)
+            .or_worse(self.retired_are_detached(&plan.old, &plan.retired))
+            .or_worse(self.rival_restores(lineage, new));
+        if matches!(so_far, Clearance::Withdraw(_) | Clearance::Over(_)) {
+            return so_far;
         }
-        if let Some(attached) = self.attached(&plan.old, &plan.retired, volumes, phase) {
-            wait = Some(attached);
-        }
-        // Both restores mark their volumes before they look for others, so at least one of them
-        // sees the other. When two restores collide, the one whose volume cannot be discovered yet
-        // withdraws; in a tie, the later plan does. The other one waits until that has happened.
-        let is_mine = volumes
-            .iter()
-            .any(|volume| volume.id == *own && claims(&volume.tags, lineage));
-        for (restore, volume) in rivals(volumes, lineage, Some(&self.id)) {
-            let why = format!("restore {restore} is making {} for {lineage}", volume.id);
-            match (is_mine, claims(&volume.tags, lineage)) {
-                (false, true) => return Clearance::Withdraw(why),
-                (true, false) => wait = Some(format!("{why} and has not withdrawn yet")),
-                _ if restore < self.id.as_str() => return Clearance::Withdraw(why),
-                _ => rival = Some(format!("{why} and has not withdrawn yet")),
-            }
-        }
-        let is_rival = |volume: &Volume| {
-            rivals(volumes, lineage, Some(&self.id)).any(|(_, rival)| rival.id == volume.id)
+        so_far
+            .or_worse(self.other_claimants(plan, new))
+            .or_worse(self.removed_tags_are_gone(lineage, &plan.old, Some(new)))
+    }
+
+    /// Checks that EC2 lists the member's new volume, and shows the tags that it has got.
+    fn new_volume(&self, plan: &MemberPlan, new: &VolumeId) -> Clearance {
+        let Some(volume) = find(self.volumes, new) else {
+            return Clearance::Wait(format!("EC2 does not list {new} yet"));
         };
-        for volume in
-            claimants(volumes, lineage).filter(|volume| volume.id != *own && !is_rival(volume))
-        {
-            if !plan.old.contains(&volume.id) {
+        if volume.is_retired() {
+            return Clearance::undone(&plan.lineage.member, new);
+        }
+        let was_just_tagged = self.phase == ApplyPhase::Tagged
+            && plan.stage <= self.restore.stage
+            && plan.state < MemberState::Live;
+        if was_just_tagged && !tags::has(&volume.tags, &plan.kops_tags()) {
+            return Clearance::Wait(format!("EC2 does not show the tags of {new} yet"));
+        }
+        Clearance::Clear
+    }
+
+    /// Decides who withdraws if another restore makes a volume for the same member.
+    ///
+    /// Both restores mark their volumes before they look for others, so at least one of them sees
+    /// the other. The one whose volume cannot be discovered yet withdraws; in a tie, the later plan
+    /// does. The other one waits until that has happened.
+    fn rival_restores(&self, lineage: &Lineage, new: &VolumeId) -> Clearance {
+        let is_tagged = |volume: &Volume| claims(&volume.tags, lineage);
+        let own_is_tagged = self
+            .volumes
+            .iter()
+            .any(|volume| volume.id == *new && is_tagged(volume));
+
+        let mut clearance = Clearance::Clear;
+        for (rival, volume) in rivals(self.volumes, lineage, Some(&self.restore.id)) {
+            let why = format!("restore {rival} is making {} for {lineage}", volume.id);
+            let is_tie = own_is_tagged == is_tagged(volume);
+            // Ids sort by the time of planning.
+            let rival_wins = if is_tie {
+                rival < self.restore.id.as_str()
+            } else {
+                is_tagged(volume)
+            };
+            if rival_wins {
+                return Clearance::Withdraw(why);
+            }
+            let why = format!("{why} and has not withdrawn yet");
+            clearance = clearance.or_worse(if is_tie {
+                Clearance::WaitForRival(why)
+            } else {
+                Clearance::Wait(why)
+            });
+        }
+        clearance
+    }
+
+    /// Checks that no volume claims the member that the plan does not know. Those of rivals are
+    /// left to [`Self::rival_restores`].
+    fn other_claimants(&self, plan: &MemberPlan, new: &VolumeId) -> Clearance {
+        let lineage = &plan.lineage;
+        for volume in claimants(self.volumes, lineage) {
+            if volume.id == *new || plan.old.contains(&volume.id) {
+                continue;
+            }
+            let is_of_rival = rivals(self.volumes, lineage, Some(&self.restore.id))
+                .any(|(_, rival)| rival.id == volume.id);
+            if !is_of_rival {
                 return Clearance::Withdraw(format!("{} now has the tags of {lineage}", volume.id));
             }
         }
-        if let Some(shown) = still_shown((lineage, &plan.old), Some(own), volumes, phase) {
-            wait = Some(shown);
-        }
-        rival
-            .map(Clearance::WaitForRival)
-            .or(wait.map(Clearance::Wait))
-            .unwrap_or(Clearance::Clear)
+        Clearance::Clear
     }
-}
 
-/// A problem with one member is a problem of the whole restore.
-fn worst(standings: impl Iterator<Item = Clearance>) -> Clearance {
-    let badness = |clearance: &Clearance| match clearance {
-        Clearance::Clear => 0,
-        Clearance::Wait(_) => 1,
-        Clearance::WaitForRival(_) => 2,
-        Clearance::Withdraw(_) => 3,
-        Clearance::Over(_) => 4,
-    };
-    standings.max_by_key(badness).unwrap_or(Clearance::Clear)
-}
+    /// Checks a member that only has to lose its old volumes.
+    fn emptied_member(&self, plan: &EmptiedPlan) -> Clearance {
+        self.stays_empty(plan)
+            .or_worse(self.retired_are_detached(&plan.old, &plan.retired))
+            .or_worse(self.removed_tags_are_gone(&plan.lineage, &plan.old, None))
+    }
 
-/// A retired old volume for which EC2 still shows a tag by which kops' programs find it. After an
-/// interrupted undo, that can be its `Name` alone.
-fn still_shown(
-    (lineage, old): (&Lineage, &[VolumeId]),
-    new: Option<&VolumeId>,
-    volumes: &[Volume],
-    phase: ApplyPhase,
-) -> Option<String> {
-    // The client token may have led to a volume that is already live.
-    let is_old = |volume: &&Volume| {
-        old.contains(&volume.id) && new != Some(&volume.id) && !volume.is_leaving()
-    };
-    let was_taken = |volume: &&Volume| claims(&volume.tags, lineage) || volume.is_retired();
-    let mut old = volumes.iter().filter(is_old).filter(was_taken);
-    let shown = old
-        .find(|volume| !discovery(&volume.tags).is_empty())
-        .filter(|_| phase > ApplyPhase::Created)?;
-    Some(format!(
-        "EC2 still shows tags of {} that were removed",
-        shown.id
-    ))
-}
+    /// Checks that nobody gives old data to a member that is to join empty. A blank volume that
+    /// kops makes for it is right. But if another restore gives it old data before the others are
+    /// tagged, this restore withdraws. The other one cannot do so: no mark tells it who joins
+    /// empty.
+    fn stays_empty(&self, plan: &EmptiedPlan) -> Clearance {
+        if !plan.joins || self.phase == ApplyPhase::Tagged {
+            return Clearance::Clear;
+        }
+        let lineage = &plan.lineage;
+        if let Some((rival, volume)) = rivals(self.volumes, lineage, Some(&self.restore.id)).next()
+        {
+            return Clearance::Withdraw(format!(
+                "restore {rival} is making {} for {lineage}",
+                volume.id
+            ));
+        }
+        for volume in claimants(self.volumes, lineage) {
+            let is_old = plan.old.contains(&volume.id) || plan.retired.contains(&volume.id);
+            if volume.snapshot.is_some() && !is_old {
+                return Clearance::Withdraw(format!(
+                    "{lineage} must be replaced by a blank member, but {} now has its tags, and \
+                     old data",
+                    volume.id
+                ));
+            }
+        }
+        Clearance::Clear
+    }
 
-fn undone(member: &Member, id: &VolumeId) -> Clearance {
-    Clearance::Over(format!(
-        "member {member}: somebody undid this restore while it ran (volume {id}): undo it once \
-         more"
-    ))
+    /// Checks that nobody has attached a retired volume. An etcd that runs on it keeps running
+    /// although its tags were removed, and must not meet the restored members.
+    ///
+    /// `old`: the volumes that this run retires. `retired`: those that an earlier try has retired.
+    fn retired_are_detached(&self, old: &[VolumeId], retired: &[VolumeId]) -> Clearance {
+        if self.restore.allow_attached || self.phase == ApplyPhase::Tagged {
+            return Clearance::Clear;
+        }
+        for volume in self.volumes {
+            let was_just_retired = self.phase == ApplyPhase::Retired && old.contains(&volume.id);
+            if volume.is_attached() && (was_just_retired || retired.contains(&volume.id)) {
+                return Clearance::Wait(format!(
+                    "{}, which is retired, is attached ({}): detach it, or take its control-plane \
+                     node down",
+                    volume.id,
+                    join(&volume.attached_to)
+                ));
+            }
+        }
+        Clearance::Clear
+    }
+
+    /// Checks that EC2 no longer shows a tag by which kops' programs find a retired volume. After
+    /// an interrupted undo, that can be its `Name` alone.
+    fn removed_tags_are_gone(
+        &self,
+        lineage: &Lineage,
+        old: &[VolumeId],
+        new: Option<&VolumeId>,
+    ) -> Clearance {
+        if self.phase == ApplyPhase::Created {
+            return Clearance::Clear;
+        }
+        for volume in self.volumes {
+            // The client token may have led to a volume that is already live. Then the new volume
+            // is among the old ones.
+            if !old.contains(&volume.id) || new == Some(&volume.id) || volume.is_leaving() {
+                continue;
+            }
+            let had_tags_removed = claims(&volume.tags, lineage) || volume.is_retired();
+            if had_tags_removed && !discovery(&volume.tags).is_empty() {
+                return Clearance::Wait(format!(
+                    "EC2 still shows tags of {} that were removed",
+                    volume.id
+                ));
+            }
+        }
+        Clearance::Clear
+    }
+
+    /// Checks that nobody makes, or has made since the plan, a volume with old data for a member
+    /// that the restored etcd does not know.
+    fn unknown_members(&self) -> Clearance {
+        if self.phase == ApplyPhase::Tagged {
+            return Clearance::Clear;
+        }
+        let restore = self.restore;
+        let withdraw = |volume: &VolumeId, member: &str| {
+            Clearance::Withdraw(format!(
+                "{volume} has old data of member {}, which the restored etcd does not know",
+                printable::value(member)
+            ))
+        };
+        for (volume, member) in live(self.volumes, &restore.etcd_cluster) {
+            let stays_with_old_data =
+                volume.snapshot.is_some() && !restore.retire.contains(&volume.id);
+            if stays_with_old_data && !is_among(&restore.known, member) {
+                return withdraw(&volume.id, member);
+            }
+        }
+        for unfinished in under_way(self.volumes) {
+            if unfinished.etcd_cluster != restore.etcd_cluster {
+                continue;
+            }
+            for (member, (volume, _)) in &unfinished.waiting {
+                if !restore.known.contains(member) {
+                    return withdraw(volume, member.as_str());
+                }
+            }
+        }
+        Clearance::Clear
+    }
 }

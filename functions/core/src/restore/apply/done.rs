@@ -12,7 +12,7 @@ use crate::restore::plan::restore_plan::NewVolumes;
 pub struct Done {
     /// All new volumes that exist, from any run.
     pub made: NewVolumes,
-    /// The steps for which this run made calls.
+    /// The steps for which this run made calls, each with its member. `Accept` has none.
     pub steps: BTreeSet<(StepName, Option<Member>)>,
     /// The last step that is finished. All steps before it are finished too.
     pub passed: Option<StepName>,
@@ -28,10 +28,12 @@ impl Done {
         self.steps.insert((name, Some(member.clone())));
     }
 
-    pub(crate) fn state(&self, name: StepName, member: Option<&Member>, before: bool) -> StepState {
+    /// How far a step is, as far as this run knows. It is `Already` done if this run has passed it
+    /// without a call.
+    pub(crate) fn state(&self, name: StepName, member: Option<&Member>) -> StepState {
         if self.steps.contains(&(name, member.cloned())) {
             StepState::Done
-        } else if before || self.passed >= Some(name) {
+        } else if self.passed >= Some(name) {
             StepState::Already
         } else {
             StepState::Planned

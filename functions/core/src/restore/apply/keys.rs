@@ -1,5 +1,6 @@
 //! The KMS keys that the new volumes turn out to have.
 
+use super::lookup::new_volume_of;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::encryption::comparable;
@@ -10,25 +11,28 @@ impl RestorePlan {
     /// only its alias.
     #[must_use]
     pub fn unforeseen_keys(&self, made: &NewVolumes, volumes: &[Volume]) -> Vec<Warning> {
-        let warning = |plan: &MemberPlan| {
-            let id = made
-                .get(&plan.lineage.member)
-                .filter(|_| comparable(plan.new.settings.kms_key.as_ref()).is_none())?;
-            let key = volumes
-                .iter()
-                .find(|volume| volume.id == *id)?
-                .kms_key
-                .as_ref()?;
-            let before = plan.encryption.as_ref().and_then(|old| old.key.as_ref());
-            let message = format!(
-                "member {}: EC2 has encrypted {id} with the key {key}, which is not that of the \
-                 old volume. kops cannot change a volume's key: if the cluster's spec has \
-                 `kmsKeyId` for this member, set it to this key (`kops edit cluster`)",
-                plan.lineage.member
-            );
-            (before != Some(key))
-                .then(|| plan.lineage.warning(WarningType::NewVolumeDiffers, message))
-        };
-        self.tagged_by_now().filter_map(warning).collect()
+        self.tagged_by_now()
+            .filter_map(|plan| unforeseen_key(plan, new_volume_of(plan, made, volumes)?))
+            .collect()
     }
+}
+
+/// The warning if the plan could not compare the new volume's key, and it is not the old volume's.
+fn unforeseen_key(plan: &MemberPlan, volume: &Volume) -> Option<Warning> {
+    let plan_knew_the_key = comparable(plan.new.settings.kms_key.as_ref()).is_some();
+    if plan_knew_the_key {
+        return None;
+    }
+    let key = volume.kms_key.as_ref()?;
+    let old_key = plan.encryption.as_ref().and_then(|old| old.key.as_ref());
+    if old_key == Some(key) {
+        return None;
+    }
+    let message = format!(
+        "member {}: EC2 has encrypted {} with the key {key}, which is not that of the old volume. \
+         kops cannot change a volume's key: if the cluster's spec has `kmsKeyId` for this member, \
+         set it to this key (`kops edit cluster`)",
+        plan.lineage.member, volume.id
+    );
+    Some(plan.lineage.warning(WarningType::NewVolumeDiffers, message))
 }

@@ -1,5 +1,6 @@
 //! The tags of the new volumes that none of kops' programs looks for.
 
+use super::lookup::new_volume_of;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
@@ -7,21 +8,27 @@ use crate::model::restore_marks::parking::TagChange;
 use crate::restore::plan::restore_plan::{MemberPlan, MemberState, NewVolumes, RestorePlan};
 
 impl RestorePlan {
-    /// The labels that the new volumes still lack. No program looks for them, and a policy of the
-    /// organisation may refuse them.
+    /// The labels that the new volumes still lack: tags for costs and the like. No program looks
+    /// for them, and a policy of the organisation may refuse them.
     #[must_use]
     pub fn labelings(&self, made: &NewVolumes, volumes: &[Volume]) -> Vec<(Member, TagChange)> {
-        let labeling = |plan: &MemberPlan| {
-            let volume = own(plan, made, volumes)?;
-            let write = plan.labels();
+        let mut labelings = Vec::new();
+        for plan in self.tagged_by_now() {
+            let Some(volume) = new_volume_of(plan, made, volumes) else {
+                continue;
+            };
+            let labels = tags::those(&plan.full, |key| !tags::is_kops(key));
+            if tags::has(&volume.tags, &labels) {
+                continue;
+            }
             let change = TagChange {
                 volume: volume.id.clone(),
-                write,
+                write: labels,
                 take: Tags::new(),
             };
-            (!tags::has(&volume.tags, &change.write)).then(|| (plan.lineage.member.clone(), change))
-        };
-        self.tagged_by_now().filter_map(labeling).collect()
+            labelings.push((plan.lineage.member.clone(), change));
+        }
+        labelings
     }
 
     /// The tag changes that remove from the new volumes the tags that policies required only in the
@@ -31,43 +38,36 @@ impl RestorePlan {
     /// if this one stops here.
     #[must_use]
     pub fn unrequired(&self, made: &NewVolumes, volumes: &[Volume]) -> Vec<(Member, TagChange)> {
-        let unrequired = |plan: &MemberPlan| {
-            let volume = own(plan, made, volumes)?;
-            let is_left = |(key, value): &(&String, &String)| {
-                !plan.full.contains_key(*key) && volume.tags.get(*key) == Some(*value)
+        let mut removals = Vec::new();
+        for plan in self.tagged_by_now() {
+            if plan.state == MemberState::Live {
+                continue;
+            }
+            let Some(volume) = new_volume_of(plan, made, volumes) else {
+                continue;
             };
-            let take: Tags = plan
-                .new
-                .required
-                .iter()
-                .filter(is_left)
-                .map(|(key, value)| (key.clone(), value.clone()))
-                .collect();
+            let take = only_required_to_create(plan, volume);
+            if take.is_empty() {
+                continue;
+            }
             let change = TagChange {
                 volume: volume.id.clone(),
                 write: Tags::new(),
                 take,
             };
-            (!change.take.is_empty()).then(|| (plan.lineage.member.clone(), change))
-        };
-        self.tagged_by_now()
-            .filter(|plan| plan.state != MemberState::Live)
-            .filter_map(unrequired)
-            .collect()
+            removals.push((plan.lineage.member.clone(), change));
+        }
+        removals
     }
 }
 
-fn own<'v>(plan: &MemberPlan, made: &NewVolumes, volumes: &'v [Volume]) -> Option<&'v Volume> {
-    let id = made.get(&plan.lineage.member)?;
-    volumes.iter().find(|volume| volume.id == *id)
-}
-
-impl MemberPlan {
-    /// The tags that no program of kops looks for: labels, for costs and the like.
-    fn labels(&self) -> Tags {
-        let labels = self.full.iter().filter(|(key, _)| !tags::is_kops(key));
-        labels
-            .map(|(key, value)| (key.clone(), value.clone()))
-            .collect()
+/// The required tags that the volume still has, and that are not among those it is to keep.
+fn only_required_to_create(plan: &MemberPlan, volume: &Volume) -> Tags {
+    let mut left = Tags::new();
+    for (key, value) in &plan.new.required {
+        if !plan.full.contains_key(key) && volume.tags.get(key) == Some(value) {
+            left.insert(key.clone(), value.clone());
+        }
     }
+    left
 }

@@ -1,8 +1,11 @@
 //! Between the steps of an apply: may the next one be taken, and which tags does it change?
 
 pub(crate) mod asking;
+pub(crate) mod availability;
 pub(crate) mod clearance;
 pub(crate) mod cut_over;
 pub(crate) mod done;
 pub(crate) mod keys;
 pub(crate) mod labels;
+mod lookup;
+pub(crate) mod withdrawal;

@@ -1,9 +1,9 @@
-//! The accepted requests.
+//! The requests that events become once their fields are checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::ec2::ids::{
-    Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId, Zone,
+    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone,
 };
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -48,8 +48,9 @@ pub struct RestoreRequest {
 }
 
 impl RestoreRequest {
-    pub(crate) fn allows(&self, what: Allow) -> bool {
-        self.allowed.contains(&what)
+    /// Whether the operator accepts this risk.
+    pub(crate) fn allows(&self, risk: Allow) -> bool {
+        self.allowed.contains(&risk)
     }
 
     /// Whether the first stage is already done.
@@ -178,5 +179,13 @@ impl UndoRequest {
     /// Whether it undoes the volume with this id.
     pub(crate) fn names(&self, new: &str) -> bool {
         self.volumes.values().any(|volume| volume.as_str() == new)
+    }
+
+    /// This member of its etcd cluster.
+    pub(crate) fn lineage(&self, member: &Member) -> Lineage {
+        Lineage {
+            etcd_cluster: self.etcd_cluster.clone(),
+            member: member.clone(),
+        }
     }
 }

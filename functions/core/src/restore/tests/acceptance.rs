@@ -5,18 +5,20 @@ use proptest::prelude::*;
 use proptest::sample::select;
 
 use super::*;
-use crate::model::kops::acceptance::Expected;
-use crate::model::kops::acceptance::acceptance;
+use crate::model::kops::acceptance::{Expected, acceptance};
 use crate::model::kops::discovery::claimants;
 use crate::model::kops::generation::Generation;
 
 /// protokube's `FindVolumes`, run by the master of a zone, and `ParseEtcdClusterSpec`.
 fn protokube_finds(volume: &Volume, zone: &str, member: &str) -> bool {
     let tag = |key: &str| volume.tags.get(key).map(String::as_str);
-    let filters = tag("KubernetesCluster") == Some("k8s.example.com")
+    let passes_filters = tag("KubernetesCluster") == Some("k8s.example.com")
         && tag("k8s.io/role/master").is_some()
         && volume.zone.as_str() == zone;
-    let Some(spec) = tag("k8s.io/etcd/main").filter(|_| filters) else {
+    if !passes_filters {
+        return false;
+    }
+    let Some(spec) = tag("k8s.io/etcd/main") else {
         return false;
     };
     let tokens: Vec<&str> = spec.trim().split('/').collect();

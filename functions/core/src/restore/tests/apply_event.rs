@@ -18,7 +18,7 @@ fn text(texts: &'static [&'static str]) -> impl Strategy<Value = Option<String>>
 }
 
 /// What is restored, as an event says it.
-fn whats() -> impl Strategy<Value = Event> {
+fn selections() -> impl Strategy<Value = Event> {
     let members = option::of(btree_set(
         select(&MEMBERS[..]).prop_map(str::to_owned),
         1..3,
@@ -41,14 +41,16 @@ fn whats() -> impl Strategy<Value = Event> {
         ..main.clone()
     };
     let point = point.prop_map(
-        move |(recovery_point, members, allow_unordered, allow_partial, verified)| Event {
-            verified: verified
-                .filter(|_| recovery_point.as_deref().is_none_or(|at| at == "latest")),
-            recovery_point,
-            members: members.map(|members| members.into_iter().collect()),
-            allow_unordered,
-            allow_partial,
-            ..main.clone()
+        move |(recovery_point, members, allow_unordered, allow_partial, verified)| {
+            let is_latest = recovery_point.as_deref().is_none_or(|at| at == "latest");
+            Event {
+                verified: if is_latest { verified } else { None },
+                recovery_point,
+                members: members.map(|members| members.into_iter().collect()),
+                allow_unordered,
+                allow_partial,
+                ..main.clone()
+            }
         },
     );
     let described = (
@@ -79,25 +81,33 @@ fn events() -> impl Strategy<Value = Event> {
         option::of(100..=300_u32),
         option::of(20..60_u32),
     );
-    (whats(), flags, overrides, rest).prop_map(
-        |(what, flags, overrides, (zone, initialization_rate, size))| {
+    (selections(), flags, overrides, rest).prop_map(
+        |(selection, flags, overrides, (zone, initialization_rate, size))| {
             let (replace, cut_over, allow_attached, allow_rollback, allow_corrupt) = flags;
             let (volume_type, iops, throughput, kms_key) = overrides;
-            Event {
+            let mut event = Event {
                 zone,
-                replace: replace.filter(|_| cut_over != Some(false)),
+                replace,
                 cut_over,
                 allow_attached,
                 allow_rollback,
                 allow_corrupt,
-                throughput: throughput.filter(|_| volume_type.as_deref() != Some("io2")),
-                iops: iops.or((volume_type.as_deref() == Some("io2")).then_some(100)),
+                throughput,
+                iops,
                 volume_type,
                 size,
                 kms_key,
                 initialization_rate,
-                ..what
+                ..selection
+            };
+            if cut_over == Some(false) {
+                event.replace = None;
             }
+            if event.volume_type.as_deref() == Some("io2") {
+                event.throughput = None;
+                event.iops = iops.or(Some(100));
+            }
+            event
         },
     )
 }
@@ -161,10 +171,9 @@ proptest! {
     #[test]
     fn a_plan_in_whatever_order_ec2_lists_is_the_same(event in events()) {
         let Ok(Request::Plan(request)) = accepted(event) else { return Ok(()) };
-        let mut reversed = (old_volumes(), snapshots());
-        reversed.0.reverse();
-        reversed.1.reverse();
-        let other = try_plan(&request, reversed.0, reversed.1);
+        let volumes = old_volumes().into_iter().rev().collect();
+        let snapshots = snapshots().into_iter().rev().collect();
+        let other = try_plan(&request, volumes, snapshots);
         prop_assert_eq!(plan(&request).map(|plan| plan.members), other.ok().map(|plan| plan.members));
     }
 }

@@ -1,10 +1,9 @@
 //! Between the steps of an apply: whether the next step may be taken.
 
 use super::*;
-use crate::model::restore_marks::parking::TagChange;
-use crate::model::restore_marks::parking::discovery;
+use crate::model::restore_marks::parking::{TagChange, discovery};
 
-const EACH: [ApplyPhase; 3] = [ApplyPhase::Created, ApplyPhase::Retired, ApplyPhase::Tagged];
+const PHASES: [ApplyPhase; 3] = [ApplyPhase::Created, ApplyPhase::Retired, ApplyPhase::Tagged];
 
 /// Replaces all three.
 fn plan() -> RestorePlan {
@@ -78,7 +77,7 @@ fn where_nobody_else_is_the_next_step_is_taken() {
     let leaving = old_volume("a")
         .named("vol-x")
         .in_state(VolumeState::Deleting);
-    for phase in EACH {
+    for phase in PHASES {
         for volumes in [
             listed(phase),
             and(phase, stranger.clone()),
@@ -91,7 +90,7 @@ fn where_nobody_else_is_the_next_step_is_taken() {
 
 #[test]
 fn what_ec2_does_not_show_yet_is_waited_for() {
-    for phase in EACH {
+    for phase in PHASES {
         assert_eq!(
             clearance(&without(phase, "vol-new-b"), phase),
             "wait: EC2 does not list vol-new-b yet"
@@ -145,7 +144,7 @@ fn a_retirement_counts_with_the_time_that_a_second_run_of_the_same_apply_has_wri
 
 #[test]
 fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
-    for phase in EACH {
+    for phase in PHASES {
         let kops_blank = Volume {
             snapshot: None,
             ..live_volume("b").named("vol-blank")
@@ -162,7 +161,7 @@ fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
 fn a_restore_that_was_undone_meanwhile_is_over_whatever_else_is_there() {
     let over = "over: member c: somebody undid this restore while it ran (volume vol-new-c): undo \
                 it once more";
-    for phase in EACH {
+    for phase in PHASES {
         let mut volumes = with(phase, "vol-new-c", |volume| {
             volume.tagged(tags::RETIRED_AT, "2026-11-23T02:31:00Z")
         });
@@ -171,16 +170,22 @@ fn a_restore_that_was_undone_meanwhile_is_over_whatever_else_is_there() {
             ..live_volume("a").named("vol-blank")
         });
         assert_eq!(clearance(&volumes, phase), over);
-        assert_eq!(in_words(plan().available(&all(), &volumes, true)), over);
+        assert_eq!(
+            in_words(plan().available(&all(), &volumes, Unlisted::MayBeLate)),
+            over
+        );
     }
 }
 
-/// Another restore's marked volume of member b. If `is_tagged`, it has kops' tags too.
-fn rival(id: &str, is_tagged: bool) -> Volume {
-    let mut rival = new_volume("b", id).named("vol-rival");
-    if is_tagged {
-        rival.tags.extend(kops_tags("b"));
-    }
+/// Another restore's marked volume of member b.
+fn rival(id: &str) -> Volume {
+    new_volume("b", id).named("vol-rival")
+}
+
+/// The same volume when it has kops' tags too.
+fn tagged_rival(id: &str) -> Volume {
+    let mut rival = rival(id);
+    rival.tags.extend(kops_tags("b"));
     rival
 }
 
@@ -199,7 +204,12 @@ fn of_two_restores_that_see_each_other_exactly_one_gives_way() {
         (Tagged, false, "wait", "wait"),
     ] {
         for (id, does) in [(EARLIER_ID, beside_an_earlier), (LATER_ID, beside_a_later)] {
-            let said = clearance(&and(mine, rival(id, others_is_tagged)), mine);
+            let other = if others_is_tagged {
+                tagged_rival(id)
+            } else {
+                rival(id)
+            };
+            let said = clearance(&and(mine, other), mine);
             let then = if does == "withdraw" {
                 ""
             } else {
@@ -220,8 +230,9 @@ fn of_two_restores_that_see_each_other_exactly_one_gives_way() {
 #[test]
 fn new_volumes_are_used_once_all_of_them_can_be() {
     use VolumeState::{Available, Creating, Deleted, Deleting, Error, InUse};
-    let available =
-        |volumes: &[Volume], patience| in_words(plan().available(&all(), volumes, patience));
+    let available = |volumes: &[Volume], unlisted: Unlisted| {
+        in_words(plan().available(&all(), volumes, unlisted))
+    };
     for (state, said) in [
         (Available, "clear"),
         (InUse, "clear"),
@@ -240,14 +251,17 @@ fn new_volumes_are_used_once_all_of_them_can_be() {
             volume.in_state(state)
         });
         assert_eq!(
-            [true, false].map(|patience| available(&volumes, patience)),
+            [Unlisted::MayBeLate, Unlisted::IsGone].map(|unlisted| available(&volumes, unlisted)),
             [said; 2]
         );
     }
     let gone = without(ApplyPhase::Created, "vol-new-b");
-    assert_eq!(available(&gone, true), "wait: vol-new-b is not listed yet");
     assert_eq!(
-        available(&gone, false),
+        available(&gone, Unlisted::MayBeLate),
+        "wait: vol-new-b is not listed yet"
+    );
+    assert_eq!(
+        available(&gone, Unlisted::IsGone),
         "withdraw: member b: its volume vol-new-b has vanished"
     );
 }
@@ -264,7 +278,8 @@ fn a_volume_that_vanished_names_the_key() {
         old_volumes(),
         snapshots().into_iter().map(with_key).collect(),
     );
-    let gone = in_words(plan.available(&all(), &without(ApplyPhase::Created, "vol-new-a"), false));
+    let volumes = without(ApplyPhase::Created, "vol-new-a");
+    let gone = in_words(plan.available(&all(), &volumes, Unlisted::IsGone));
     assert!(
         gone.starts_with("withdraw: ") && gone.ends_with("may not use its KMS key (arn:key)"),
         "{gone}"
@@ -352,7 +367,7 @@ fn a_new_volume_gets_its_tags_before_its_marks_are_taken_and_only_while_it_is_av
     // The volume is already attached to its master. Only the marks have to be removed.
     let tagged = with_b(|volume| {
         Volume {
-            tags: rival(ID, true).tags,
+            tags: tagged_rival(ID).tags,
             ..volume
         }
         .attached_to("i-1")
@@ -386,7 +401,7 @@ fn a_volume_that_is_live_is_not_tagged_again_nor_are_its_labels_waited_for() {
 
 #[test]
 fn withdrawing_makes_this_restores_volumes_nobodys_and_leaves_others_alone() {
-    let volumes = and(ApplyPhase::Tagged, rival(EARLIER_ID, true));
+    let volumes = and(ApplyPhase::Tagged, tagged_rival(EARLIER_ID));
     let withdrawn = changed(volumes.clone(), plan().withdrawals(&all(), &volumes, now()));
     for volume in &withdrawn {
         let is_rival = volume.id.as_str() == "vol-rival";

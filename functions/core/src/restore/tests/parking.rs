@@ -5,8 +5,9 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::*;
-use crate::model::restore_marks::parking::TagChange;
-use crate::model::restore_marks::parking::{TagsError, discovery, give_back, originals, retire};
+use crate::model::restore_marks::parking::{
+    TagChange, TagsError, discovery, give_back, originals, retire,
+};
 
 /// Texts that would break a careless packing.
 fn texts(least: usize, most: usize) -> impl Strategy<Value = String> {
@@ -138,8 +139,10 @@ proptest! {
         let Ok(first) = retirement(&before) else { return Ok(()) };
         let mut half = written(before.clone(), &first);
         let keys: Vec<&String> = first.take.keys().collect();
-        for index in taken.into_iter().filter(|_| !keys.is_empty()) {
-            half.tags.remove(*index.get(keys.as_slice()));
+        if !keys.is_empty() {
+            for index in taken {
+                half.tags.remove(*index.get(keys.as_slice()));
+            }
         }
         let again = retirement(&half).expect("it fitted before");
         prop_assert!(again.write.is_empty(), "what is parked is parked");

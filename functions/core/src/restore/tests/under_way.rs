@@ -4,8 +4,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::model::restores::finished::finished;
-use crate::model::restores::under_way::UnderWay;
-use crate::model::restores::under_way::under_way;
+use crate::model::restores::under_way::{UnderWay, under_way};
 
 fn marked(member: &str, mark: &str) -> Volume {
     new_volume(member, ID).tagged(tags::STAGE, mark)
@@ -16,9 +15,11 @@ fn left(member: &str) -> Volume {
     marked(member, "2/2").tagged(tags::RESTORED_VOLUMES, ALL_NEW)
 }
 
-fn told(volumes: &[Volume]) -> String {
-    let [one]: [UnderWay; 1] = under_way(volumes).try_into().expect("one restore");
-    one.how_to_finish(volumes, &staged_point().snapshots)
+/// How to finish the only unfinished restore.
+fn advice_for(volumes: &[Volume]) -> String {
+    let [restore]: [UnderWay; 1] = under_way(volumes).try_into().expect("one restore");
+    restore
+        .how_to_finish(volumes, &staged_point().snapshots)
         .to_string()
 }
 
@@ -35,8 +36,8 @@ fn between_its_stages_the_event_that_goes_on_is_told() {
         retired("b"),
         retired("a"),
     ];
-    let told = told(&volumes);
-    let (_, events) = told
+    let advice = advice_for(&volumes);
+    let (_, events) = advice
         .split_once("To undo it, send this to the `restore` function: ")
         .expect("an event");
     let (undo, rest) = events.split_once(". To go on, ").expect("more");
@@ -80,28 +81,31 @@ fn within_its_first_stage_the_same_apply_goes_on() {
         // Nobody else is there.
         vec![left("b")],
     ] {
-        let told = told(&volumes);
+        let advice = advice_for(&volumes);
         let says = "if it was interrupted, apply its plan again";
-        assert!(told.starts_with(says) && told.contains(UNDO), "{told}");
+        assert!(
+            advice.starts_with(says) && advice.contains(UNDO),
+            "{advice}"
+        );
     }
 }
 
 #[test]
 fn an_undo_names_every_volume_that_it_made_even_if_no_old_one_does() {
     // Otherwise a restored member would meet members that got their old volumes back.
-    let told = told(&[live_volume("a"), left("b"), live_volume("c"), retired("b")]);
+    let advice = advice_for(&[live_volume("a"), left("b"), live_volume("c"), retired("b")]);
     assert!(
-        told.contains(&format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-b"]}}"#)),
-        "{told}"
+        advice.contains(&format!(r#"{UNDO}{ALL}, "old_volumes": ["vol-b"]}}"#)),
+        "{advice}"
     );
 }
 
 #[test]
 fn a_volume_that_another_restore_made_is_none_of_its_own() {
-    let told = told(&[new_volume("b", ID), live_volume("a")]);
+    let advice = advice_for(&[new_volume("b", ID), live_volume("a")]);
     assert!(
-        told.contains(&format!(r#"{UNDO}{{"b": "vol-new-b"}}"#)),
-        "{told}"
+        advice.contains(&format!(r#"{UNDO}{{"b": "vol-new-b"}}"#)),
+        "{advice}"
     );
 }
 
@@ -140,7 +144,7 @@ fn another_plan_is_refused_with_the_event_that_goes_on() {
 fn undos(volumes: &[Volume]) -> Vec<String> {
     finished(&main_of_example(), volumes)
         .into_iter()
-        .map(|one| one.undo.to_string())
+        .map(|restore| restore.undo.to_string())
         .collect()
 }
 

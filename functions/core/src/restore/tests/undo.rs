@@ -226,7 +226,7 @@ fn another_volume_of_the_member_is_refused() {
 #[test]
 fn too_many_tags_for_the_way_back_are_refused() {
     let full = |volume: Volume, most| {
-        (volume.tags.len()..most).fold(volume, |v, n| v.tagged(&format!("l-{n}"), ""))
+        (volume.tags.len()..most).fold(volume, |volume, nth| volume.tagged(&format!("l-{nth}"), ""))
     };
     for (volumes, id, surplus) in [
         (vec![full(live_volume("a"), 50)], "vol-new-a", 2),

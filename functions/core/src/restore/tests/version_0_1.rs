@@ -55,7 +55,7 @@ fn an_apply_continues_a_restore_but_begins_none() {
     );
     let plan = planned(&request, made(3), snapshots());
     assert!(
-        plan.refusals.is_empty() && plan.members.iter().all(|one| one.made.is_some()),
+        plan.refusals.is_empty() && plan.members.iter().all(|member| member.made.is_some()),
         "{:?}",
         plan.refusals
     );

@@ -11,30 +11,37 @@ use crate::restore::steps::common::{check_store, resume_kops};
 use crate::restore::steps::masters::Masters;
 
 /// The steps after an undo. The masters must be down before it.
-pub(crate) fn of_undo(observed: &Observed, cluster: &Cluster, members: &[UndoMember]) -> Steps {
+pub(super) fn steps_after_undo(
+    observed: &Observed,
+    cluster: &Cluster,
+    members: &[UndoMember],
+) -> Steps {
     let zones: BTreeSet<&Zone> = members.iter().flat_map(UndoMember::zones).collect();
-    let new = join(members.iter().filter_map(|member| member.new.as_ref()));
+    let restored = join(members.iter().filter_map(|member| member.new.as_ref()));
     let steps = [
         check_store(),
         Masters::of(observed, &zones, &[], true).up(true),
-        step_of_undo(members),
+        terraform_step(members),
         resume_kops(cluster, &BTreeSet::new()),
         Step::new(format!(
-            "The volumes that were restored are retired, not deleted: {new}"
+            "The volumes that were restored are retired, not deleted: {restored}"
         )),
     ];
     steps.into_iter().collect()
 }
 
-/// The same after an undo, for operators who have put the restored volumes into Terraform's state.
-pub(crate) fn step_of_undo(members: &[UndoMember]) -> Step {
-    let commands = members.iter().flat_map(|one| match one.old.first() {
-        Some((old, _)) => exchange(&one.lineage, old.as_str()).to_vec(),
-        None => vec![forget(&one.lineage)],
-    });
+/// The step for operators who have put the restored volumes into Terraform's state.
+fn terraform_step(members: &[UndoMember]) -> Step {
+    let mut commands = Vec::new();
+    for member in members {
+        match member.old_ids().next() {
+            Some(old) => commands.extend(exchange(&member.lineage, old.as_str())),
+            None => commands.push(forget(&member.lineage)),
+        }
+    }
     Step::new(
         "If you have put the restored volumes into Terraform's state, it must learn the old ones \
          again",
     )
-    .with(before_terraform(commands))
+    .with(before_terraform(commands.into_iter()))
 }

@@ -1,4 +1,4 @@
-//! The plan of an undo.
+//! The plan of an undo, and the tag changes of its steps.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,21 +40,30 @@ pub struct UndoMember {
     pub lineage: Lineage,
     /// The volume that the restore made; `None` for a member that was to join empty.
     pub new: Option<VolumeId>,
-    /// The snapshot that it was made from, and its zone, if the volume still exists.
-    pub made_from: Option<(SnapshotId, Zone)>,
-    /// Whether it still has tags to remove.
+    /// What that volume was made from, and where, if it still exists.
+    pub made_from: Option<MadeFrom>,
+    /// Whether that volume still has tags to remove.
     pub retire: bool,
-    /// The volumes that it had replaced.
+    /// The volumes that it had replaced, each with its zone.
     pub old: Vec<(VolumeId, Zone)>,
 }
 
+/// The origin of a restored volume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MadeFrom {
+    /// The snapshot that it was made from.
+    pub snapshot: SnapshotId,
+    /// The zone in which it was made.
+    pub zone: Zone,
+}
+
 impl UndoMember {
-    /// A volume that is attached to a master must not lose its tags, and the old one must not get
-    /// its own back.
-    pub(crate) fn attached(&self, volumes: &[Volume]) -> Option<Refusal> {
-        let is_taken =
-            |volume: &&Volume| self.new.as_ref() == Some(&volume.id) && volume.is_attached();
-        let volume = volumes.iter().find(is_taken)?;
+    /// The refusal if a master has attached the restored volume. That volume must not lose its
+    /// tags, and the old one must not get its own back.
+    pub(super) fn attached(&self, volumes: &[Volume]) -> Option<Refusal> {
+        let volume = volumes
+            .iter()
+            .find(|volume| self.is_new(&volume.id) && volume.is_attached())?;
         let instances = join(&volume.attached_to);
         let message = text![
             format!(
@@ -67,16 +76,20 @@ impl UndoMember {
         Some(Refusal::new(RefusalKind::VolumeAttached, message))
     }
 
-    /// Another volume or restore that is in the way of giving the old volume back. If the old
-    /// volume still has its tags, because the restore stopped before it removed them, there is
-    /// nothing to give back and no conflict.
-    pub(crate) fn rival(&self, volumes: &[Volume]) -> Option<Refusal> {
+    /// The refusal if another volume or restore is in the way of giving the old volume back.
+    pub(super) fn rival(&self, volumes: &[Volume]) -> Option<Refusal> {
         let lineage = &self.lineage;
-        let lacks_tags =
-            |volume: &&Volume| self.is_old(&volume.id) && !claims(&volume.tags, lineage);
-        volumes.iter().find(lacks_tags)?;
-        if let Some(volume) = claimants(volumes, lineage).find(|volume| !self.is_about(&volume.id))
-        {
+        // If the restore stopped before it removed the old volume's tags, there is nothing to give
+        // back and no conflict.
+        let gives_tags_back = volumes
+            .iter()
+            .any(|volume| self.is_old(&volume.id) && !claims(&volume.tags, lineage));
+        if !gives_tags_back {
+            return None;
+        }
+
+        let is_another = |volume: &Volume| !self.is_new(&volume.id) && !self.is_old(&volume.id);
+        if let Some(volume) = claimants(volumes, lineage).find(|volume| is_another(volume)) {
             let message = format!(
                 "{} now has the tags of {lineage}: undo the restore that made it, or remove its \
                  tags",
@@ -85,7 +98,7 @@ impl UndoMember {
             return Some(Refusal::new(RefusalKind::MemberClaimed, message));
         }
         let (restore, volume) =
-            rivals(volumes, lineage, None).find(|(_, rival)| !self.is_about(&rival.id))?;
+            rivals(volumes, lineage, None).find(|(_, volume)| is_another(volume))?;
         let message = format!(
             "restore {restore} is making {} for {lineage}: finish or undo that one first",
             volume.id
@@ -93,24 +106,85 @@ impl UndoMember {
         Some(Refusal::new(RefusalKind::RestoreInProgress, message))
     }
 
-    pub(crate) fn is_old(&self, volume: &VolumeId) -> bool {
-        self.old.iter().any(|(old, _)| old == volume)
+    /// Whether this is the volume that the restore made for the member.
+    pub(super) fn is_new(&self, volume: &VolumeId) -> bool {
+        self.new.as_ref() == Some(volume)
     }
 
-    /// Whether the undo retires this volume, or gives it its tags back.
-    fn is_about(&self, volume: &VolumeId) -> bool {
-        self.new.as_ref() == Some(volume) || self.is_old(volume)
+    /// Whether this is a volume that the member gets back.
+    fn is_old(&self, volume: &VolumeId) -> bool {
+        self.old_ids().any(|old| old == volume)
     }
 
+    /// The restored volume, if EC2 lists it.
+    pub(super) fn new_volume<'v>(&self, volumes: &'v [Volume]) -> Option<&'v Volume> {
+        volumes.iter().find(|volume| self.is_new(&volume.id))
+    }
+
+    /// Whether another volume than the restored one claims the member.
+    pub(super) fn has_other_than_new(&self, volumes: &[Volume]) -> bool {
+        claimants(volumes, &self.lineage).any(|volume| !self.is_new(&volume.id))
+    }
+
+    pub(crate) fn old_ids(&self) -> impl Iterator<Item = &VolumeId> {
+        self.old.iter().map(|(id, _)| id)
+    }
+
+    /// The zones of the old volumes, and then that of the restored one.
     pub(crate) fn zones(&self) -> impl Iterator<Item = &Zone> {
-        self.old
-            .iter()
-            .map(|(_, zone)| zone)
-            .chain(self.made_from.iter().map(|(_, zone)| zone))
+        let old = self.old.iter().map(|(_, zone)| zone);
+        old.chain(self.made_from.iter().map(|origin| &origin.zone))
     }
 }
 
+/// The volumes that these members get back, in the order in which EC2 lists them.
+pub(super) fn old_volumes_of<'v>(
+    members: &[UndoMember],
+    volumes: &'v [Volume],
+) -> impl Iterator<Item = &'v Volume> {
+    volumes
+        .iter()
+        .filter(move |volume| members.iter().any(|member| member.is_old(&volume.id)))
+}
+
+/// The steps, in the order in which an undo takes them.
 impl UndoPlan {
+    /// The tags that the old volumes get back first. With them, kops sees two volumes and stops,
+    /// instead of making a blank one while there is none. protokube and etcd-manager do not find a
+    /// volume by these tags.
+    #[must_use]
+    pub fn announcements(&self, volumes: &[Volume]) -> Vec<TagChange> {
+        let mut announcements = Vec::new();
+        for old in old_volumes_of(&self.members, volumes) {
+            let Some(parked) = originals(&old.tags) else {
+                continue;
+            };
+            let mut write = Tags::new();
+            for key in [tags::NAME, tags::CLUSTER] {
+                if let Some(value) = parked.get(key)
+                    && !old.tags.contains_key(key)
+                {
+                    write.insert(key.to_owned(), value.clone());
+                }
+            }
+            announcements.push(TagChange {
+                volume: old.id.clone(),
+                write,
+                take: Tags::new(),
+            });
+        }
+        announcements
+    }
+
+    /// What the undo will do to one of the old volumes. EC2 is asked about it before a restored
+    /// volume is retired. One is enough, because policies treat the members alike.
+    #[must_use]
+    pub fn would_give_back(&self, volumes: &[Volume]) -> Option<TagChange> {
+        old_volumes_of(&self.members, volumes)
+            .filter(|old| old.is_retired())
+            .find_map(parking::give_back)
+    }
+
     /// The tag changes that retire the restored volumes, each with its member. All of them are
     /// retired before any old volume gets its tags back. An error if one cannot be retired now.
     pub fn retirements(
@@ -118,95 +192,52 @@ impl UndoPlan {
         volumes: &[Volume],
         now: Timestamp,
     ) -> Result<Vec<(Member, TagChange)>, Text> {
-        let retirement = |member: &UndoMember| {
-            let volume = volumes
-                .iter()
-                .find(|volume| Some(&volume.id) == member.new.as_ref())?;
-            let retirement = parking::retire(volume, None, None, now);
-            let retirement = retirement.map_err(|unfit| format!("{}: {unfit}", volume.id).into());
-            Some(retirement.map(|change| (member.lineage.member.clone(), change)))
-        };
-        self.members
-            .iter()
-            .filter(|member| member.retire)
-            .filter_map(retirement)
-            .collect()
+        let mut retirements = Vec::new();
+        for member in &self.members {
+            if member.retire
+                && let Some(new) = member.new_volume(volumes)
+            {
+                let change = parking::retire(new, None, None, now)
+                    .map_err(|error| format!("{}: {error}", new.id))?;
+                retirements.push((member.lineage.member.clone(), change));
+            }
+        }
+        Ok(retirements)
     }
 
     /// Why the restored volumes must keep their tags: a master has attached one since the undo was
     /// planned.
     #[must_use]
     pub fn attached_meanwhile(&self, volumes: &[Volume]) -> Option<Text> {
-        self.members
+        let refusal = self
+            .members
             .iter()
-            .find_map(|member| member.attached(volumes))
-            .map(|refusal| refusal.message)
-    }
-
-    /// The tags that the old volumes get back first. With them, kops sees two volumes and stops,
-    /// instead of making a blank one while there is none. protokube and etcd-manager do not find a
-    /// volume by these tags.
-    #[must_use]
-    pub fn announcements(&self, volumes: &[Volume]) -> Vec<TagChange> {
-        let old = volumes
-            .iter()
-            .filter(|volume| self.members.iter().any(|member| member.is_old(&volume.id)));
-        let announcement = |volume: &Volume| {
-            let mut write = originals(&volume.tags)?;
-            write.retain(|key, _| {
-                [tags::NAME, tags::CLUSTER].contains(&key.as_str())
-                    && !volume.tags.contains_key(key)
-            });
-            Some(TagChange {
-                volume: volume.id.clone(),
-                write,
-                take: Tags::new(),
-            })
-        };
-        old.filter_map(announcement).collect()
-    }
-
-    /// What the undo will do to one of the old volumes. EC2 is asked about it before a restored
-    /// volume is retired. Policies treat the members alike.
-    #[must_use]
-    pub fn would_give_back(&self, volumes: &[Volume]) -> Option<TagChange> {
-        let is_old = |volume: &&Volume| self.members.iter().any(|member| member.is_old(&volume.id));
-        volumes
-            .iter()
-            .filter(is_old)
-            .filter(|volume| volume.is_retired())
-            .find_map(parking::give_back)
+            .find_map(|member| member.attached(volumes))?;
+        Some(refusal.message)
     }
 
     /// The tag changes that give the old volumes their tags back, each with its member. An error if
-    /// another volume belongs to the member by now.
+    /// the restored volume still claims the member, or another one does by now.
     pub fn give_backs(&self, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, Text> {
         let mut give_backs = Vec::new();
         for member in &self.members {
             let lineage = &member.lineage;
-            if let Some(new) =
-                claimants(volumes, lineage).find(|volume| Some(&volume.id) == member.new.as_ref())
+            if let Some(new) = claimants(volumes, lineage).find(|volume| member.is_new(&volume.id))
             {
-                return Err(Text::from(format!(
-                    "EC2 still shows tags of {} that were removed",
-                    new.id
-                )));
+                return Err(format!("EC2 still shows tags of {} that were removed", new.id).into());
             }
             if let Some(rival) = member.rival(volumes) {
                 return Err(rival.message);
             }
-            for volume in volumes
-                .iter()
-                .filter(|volume| member.is_old(&volume.id) && volume.is_retired())
-            {
-                let give_back = parking::give_back(volume);
-                let give_back = give_back.ok_or_else(|| {
-                    format!(
-                        "the old tags that were saved on {} cannot be read",
-                        volume.id
-                    )
-                })?;
-                give_backs.push((lineage.member.clone(), give_back));
+            for old in volumes {
+                if !member.is_old(&old.id) || !old.is_retired() {
+                    continue;
+                }
+                let Some(change) = parking::give_back(old) else {
+                    let why = format!("the old tags that were saved on {} cannot be read", old.id);
+                    return Err(why.into());
+                };
+                give_backs.push((lineage.member.clone(), change));
             }
         }
         Ok(give_backs)
@@ -215,16 +246,18 @@ impl UndoPlan {
     /// What the programs should find. Members that had no volume or several are left out.
     #[must_use]
     pub fn expected(&self) -> Vec<Expected> {
-        let expected = |member: &UndoMember| match member.old.as_slice() {
-            [(volume, zone)] => Some(Expected {
-                lineage: member.lineage.clone(),
-                volume: volume.clone(),
-                zone: zone.clone(),
-                encrypted: None,
-                generation: None,
-            }),
-            _ => None,
-        };
-        self.members.iter().filter_map(expected).collect()
+        let mut expected = Vec::new();
+        for member in &self.members {
+            if let [(volume, zone)] = member.old.as_slice() {
+                expected.push(Expected {
+                    lineage: member.lineage.clone(),
+                    volume: volume.clone(),
+                    zone: zone.clone(),
+                    encrypted: None,
+                    generation: None,
+                });
+            }
+        }
+        expected
     }
 }

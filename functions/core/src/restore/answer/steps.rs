@@ -1,0 +1,191 @@
+//! The steps that an answer lists, and how far each of them is.
+
+use crate::contract::restore::{StepName, StepReport, StepState};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::restore::apply::done::Done;
+use crate::restore::plan::restore_plan::{MemberState, RestorePlan};
+use crate::restore::undo::undo_plan::UndoPlan;
+
+/// The steps of a restore, up to the end of this stage.
+pub(super) fn restore_steps(plan: &RestorePlan, done: &Done, last_stage: usize) -> Vec<StepReport> {
+    let mut steps = volume_steps(plan, done, StepName::Create, MemberState::Creating);
+    steps.extend(volume_steps(
+        plan,
+        done,
+        StepName::Wait,
+        MemberState::Available,
+    ));
+    if !plan.cut_over {
+        return steps;
+    }
+    for member in &plan.members {
+        steps.extend(retire_steps(
+            &member.lineage.member,
+            &member.old,
+            &member.retired,
+            done,
+        ));
+    }
+    for member in &plan.emptied {
+        steps.extend(retire_steps(
+            &member.lineage.member,
+            &member.old,
+            &member.retired,
+            done,
+        ));
+    }
+    for stage in 1..=last_stage {
+        steps.extend(stage_steps(plan, done, stage));
+    }
+    steps
+}
+
+/// One step for each new volume. `leads_to`: the state that a member has after it.
+fn volume_steps(
+    plan: &RestorePlan,
+    done: &Done,
+    name: StepName,
+    leads_to: MemberState,
+) -> Vec<StepReport> {
+    let mut steps = Vec::new();
+    for planned in &plan.members {
+        let member = &planned.lineage.member;
+        let mut state = done.state(name, Some(member));
+        if planned.state >= leads_to {
+            state = done_earlier(state);
+        }
+        steps.push(step(name, Some(member), done.made.get(member), state));
+    }
+    steps
+}
+
+/// One step for each volume of the member that an earlier try has `retired`, and then one for each
+/// `old` volume that this run retires.
+fn retire_steps(
+    member: &Member,
+    old: &[VolumeId],
+    retired: &[VolumeId],
+    done: &Done,
+) -> Vec<StepReport> {
+    let retire = |volume, state| step(StepName::Retire, Some(member), Some(volume), state);
+    let mut steps = Vec::new();
+    for volume in retired {
+        steps.push(retire(volume, StepState::Already));
+    }
+    for volume in old {
+        steps.push(retire(volume, done.state(StepName::Retire, Some(member))));
+    }
+    steps
+}
+
+/// The steps of one stage: tag the volume of each of its members, and check what kops' programs
+/// find.
+fn stage_steps(plan: &RestorePlan, done: &Done, stage: usize) -> Vec<StepReport> {
+    let is_current = stage == plan.stage;
+    // This run's progress says nothing about another stage.
+    let progress = |name, member: Option<&Member>| {
+        if is_current {
+            done.state(name, member)
+        } else {
+            StepState::Planned
+        }
+    };
+
+    let mut steps = Vec::new();
+    for planned in plan.members.iter().filter(|planned| planned.stage == stage) {
+        let member = &planned.lineage.member;
+        let mut tagged = progress(StepName::Tag, Some(member));
+        if planned.state == MemberState::Live {
+            tagged = done_earlier(tagged);
+        }
+        steps.push(step(
+            StepName::Tag,
+            Some(member),
+            done.made.get(member),
+            tagged,
+        ));
+    }
+
+    let was_finished = if is_current {
+        plan.is_done()
+    } else {
+        are_live_up_to(plan, stage)
+    };
+    let mut accepted = progress(StepName::Accept, None);
+    if was_finished {
+        accepted = done_earlier(accepted);
+    }
+    steps.push(step(StepName::Accept, None, None, accepted));
+
+    if plan.stages.len() > 1 {
+        for step in &mut steps {
+            step.stage = Some(stage);
+        }
+    }
+    steps
+}
+
+/// Whether the members of this stage and of the earlier ones have their new volumes.
+fn are_live_up_to(plan: &RestorePlan, stage: usize) -> bool {
+    plan.members
+        .iter()
+        .all(|member| member.stage > stage || member.state == MemberState::Live)
+}
+
+/// The steps of an undo: retire all restored volumes, tag the old ones, and check what kops'
+/// programs find.
+pub(super) fn undo_steps(plan: &UndoPlan, done: &Done) -> Vec<StepReport> {
+    let mut steps = Vec::new();
+    for planned in &plan.members {
+        let Some(new) = &planned.new else {
+            continue;
+        };
+        let member = &planned.lineage.member;
+        let mut state = done.state(StepName::Retire, Some(member));
+        if !planned.retire {
+            state = done_earlier(state);
+        }
+        steps.push(step(StepName::Retire, Some(member), Some(new), state));
+    }
+    for planned in &plan.members {
+        let member = &planned.lineage.member;
+        for old in planned.old_ids() {
+            let state = done.state(StepName::Tag, Some(member));
+            steps.push(step(StepName::Tag, Some(member), Some(old), state));
+        }
+    }
+    steps.push(step(
+        StepName::Accept,
+        None,
+        None,
+        done.state(StepName::Accept, None),
+    ));
+    steps
+}
+
+/// The state of a step that the plan found done. It stays `Done` if this run made calls for it all
+/// the same.
+fn done_earlier(in_this_run: StepState) -> StepState {
+    if in_this_run == StepState::Done {
+        StepState::Done
+    } else {
+        StepState::Already
+    }
+}
+
+fn step(
+    name: StepName,
+    member: Option<&Member>,
+    volume: Option<&VolumeId>,
+    state: StepState,
+) -> StepReport {
+    StepReport {
+        step: name,
+        member: member.map(ToString::to_string),
+        volume: volume.map(ToString::to_string),
+        stage: None,
+        state,
+        settings: None,
+        tags: None,
+    }
+}

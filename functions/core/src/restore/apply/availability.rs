@@ -1,0 +1,83 @@
+//! After an apply has made its volumes: whether they can be used.
+
+use super::clearance::Clearance;
+use super::lookup::{find, has_work_for};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::volume::{Volume, VolumeState, failed};
+use crate::restore::plan::restore_plan::{NewVolumes, RestorePlan};
+
+/// What it means if EC2 does not list a new volume.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Unlisted {
+    /// EC2's listing may just be late.
+    MayBeLate,
+    /// EC2 has had enough time to list it.
+    IsGone,
+}
+
+/// For the tests that still say whether they have patience.
+#[cfg(test)]
+impl From<bool> for Unlisted {
+    fn from(has_patience: bool) -> Self {
+        if has_patience {
+            Self::MayBeLate
+        } else {
+            Self::IsGone
+        }
+    }
+}
+
+impl RestorePlan {
+    /// Whether every new volume can be used.
+    #[must_use]
+    pub fn available(
+        &self,
+        made: &NewVolumes,
+        volumes: &[Volume],
+        unlisted: impl Into<Unlisted>,
+    ) -> Clearance {
+        let unlisted = unlisted.into();
+        let mut clearance = Clearance::Clear;
+        for (member, id) in made {
+            // A volume that is live may be attached, and this run has nothing to do with it any
+            // more.
+            if !has_work_for(self, member) {
+                continue;
+            }
+            clearance = clearance.or_worse(match (find(volumes, id), unlisted) {
+                (Some(volume), _) => usable(member, volume),
+                (None, Unlisted::MayBeLate) => Clearance::Wait(format!("{id} is not listed yet")),
+                (None, Unlisted::IsGone) => vanished(self, member, id),
+            });
+        }
+        clearance
+    }
+}
+
+/// Whether a member's new volume, which EC2 lists, can be used.
+fn usable(member: &Member, volume: &Volume) -> Clearance {
+    if volume.is_retired() {
+        return Clearance::undone(member, &volume.id);
+    }
+    match volume.state {
+        VolumeState::Available | VolumeState::InUse => Clearance::Clear,
+        VolumeState::Creating => Clearance::Wait(format!("{} is still `creating`", volume.id)),
+        _ => Clearance::Withdraw(format!("member {member}: {}", failed(volume))),
+    }
+}
+
+/// A new volume is gone. If it had a KMS key, the message names that as the likely reason.
+fn vanished(plan: &RestorePlan, member: &Member, id: &VolumeId) -> Clearance {
+    let why = format!("member {member}: its volume {id} has vanished");
+    let planned = plan
+        .members
+        .iter()
+        .find(|planned| planned.lineage.member == *member);
+    let key = planned.and_then(|planned| planned.new.settings.kms_key.as_ref());
+    Clearance::Withdraw(match key {
+        Some(key) => {
+            format!("{why}: EC2 deletes a new volume if it may not use its KMS key ({key})")
+        }
+        None => why,
+    })
+}

@@ -1,0 +1,31 @@
+//! Finds the volumes of a plan among those that EC2 lists.
+
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::volume::Volume;
+use crate::restore::plan::restore_plan::{MemberPlan, MemberState, NewVolumes, RestorePlan};
+
+pub(super) fn find<'v>(volumes: &'v [Volume], id: &VolumeId) -> Option<&'v Volume> {
+    volumes.iter().find(|volume| volume.id == *id)
+}
+
+/// The member's new volume, if it has been made and EC2 lists it.
+pub(super) fn new_volume_of<'v>(
+    plan: &MemberPlan,
+    made: &NewVolumes,
+    volumes: &'v [Volume],
+) -> Option<&'v Volume> {
+    find(volumes, made.get(&plan.lineage.member)?)
+}
+
+/// Whether this run has work to do for the member: after the first stage, only if its volume still
+/// waits for its tags.
+pub(super) fn has_work_for(plan: &RestorePlan, member: &Member) -> bool {
+    if plan.stage == 1 {
+        return true;
+    }
+    plan.members.iter().any(|planned| {
+        planned.lineage.member == *member
+            && planned.stage == plan.stage
+            && planned.state != MemberState::Live
+    })
+}

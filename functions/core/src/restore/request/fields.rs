@@ -1,0 +1,146 @@
+//! Which fields of the event each mode has.
+//!
+//! All modes share one [`Event`] on the wire. The struct of a mode takes its own fields out of the
+//! event, so whatever is left does not belong to that mode.
+
+use std::collections::BTreeMap;
+
+use crate::contract::fields::FieldName;
+use crate::contract::restore::{Event, Mode};
+use crate::field;
+
+/// Defines a struct with some fields of the [`Event`], each of them optional. A field that the
+/// event lacks, or has with another type, does not compile.
+macro_rules! part_of_event {
+    ($(#[$about:meta])* struct $name:ident { $($field:ident: $type:ty,)+ }) => {
+        $(#[$about])*
+        #[derive(Debug, PartialEq, Eq)]
+        pub(super) struct $name {
+            $(pub(super) $field: Option<$type>,)+
+        }
+
+        impl $name {
+            const NAMES: &[FieldName] = &[$(field!(restore.$field),)+];
+
+            /// Moves these fields out of the event.
+            pub(super) fn take(event: &mut Event) -> Self {
+                Self { $($field: event.$field.take(),)+ }
+            }
+        }
+    };
+}
+
+/// The name of the first of these fields that is present: `first_present!(fields.zone, …)`.
+macro_rules! first_present {
+    ($($part:ident . $field:ident),+ $(,)?) => {
+        [$(($crate::field!(restore.$field), $part.$field.is_some()),)+]
+            .into_iter()
+            .find(|(_, is_present)| *is_present)
+            .map(|(name, _)| name)
+    };
+}
+pub(super) use first_present;
+
+part_of_event! {
+    /// The fields of a list.
+    struct ListFields {
+        cluster: String,
+        etcd_cluster: String,
+        limit: u32,
+    }
+}
+
+part_of_event! {
+    /// The fields of a plan. Its apply repeats them.
+    struct PlanFields {
+        id: String,
+
+        // What is restored.
+        cluster: String,
+        etcd_cluster: String,
+        recovery_point: String,
+        verified: bool,
+        members: Vec<String>,
+        snapshot: String,
+        member: String,
+        snapshots: BTreeMap<String, String>,
+
+        // What becomes of the members' volumes.
+        replace: bool,
+        cut_over: bool,
+        others: String,
+
+        // The new volumes.
+        zone: String,
+        zones: BTreeMap<String, String>,
+        volume_type: String,
+        size: u32,
+        iops: u32,
+        throughput: u32,
+        kms_key: String,
+        initialization_rate: u32,
+
+        // The risks.
+        allow_partial: bool,
+        allow_attached: bool,
+        allow_rollback: bool,
+        allow_unordered: bool,
+        allow_unattached: bool,
+        allow_foreign: bool,
+        allow_corrupt: bool,
+        // It has no effect, but events of version 0.1 may have it.
+        allow_skew: bool,
+    }
+}
+
+part_of_event! {
+    /// The fields that only an apply has. The answer to its plan gives them.
+    struct PinnedFields {
+        retire: Vec<String>,
+        stages: Vec<Vec<String>>,
+        stage: u32,
+        plan: String,
+    }
+}
+
+/// The fields of an apply.
+#[derive(Debug)]
+pub(super) struct ApplyFields {
+    pub(super) planned: PlanFields,
+    pub(super) pinned: PinnedFields,
+}
+
+impl ApplyFields {
+    /// Moves these fields out of the event.
+    pub(super) fn take(event: &mut Event) -> Self {
+        Self {
+            planned: PlanFields::take(event),
+            pinned: PinnedFields::take(event),
+        }
+    }
+}
+
+part_of_event! {
+    /// The fields of an undo.
+    struct UndoFields {
+        cluster: String,
+        etcd_cluster: String,
+        volumes: BTreeMap<String, String>,
+        old_volumes: Vec<String>,
+    }
+}
+
+/// Whether an event of this mode can have the field.
+#[must_use]
+pub fn accepts(mode: Mode, field: &str) -> bool {
+    let is_among = |names: &[FieldName]| names.iter().any(|name| name.as_str() == field);
+    if field == field!(restore.mode).as_str() {
+        return true;
+    }
+    match mode {
+        Mode::List => is_among(ListFields::NAMES),
+        Mode::Plan => is_among(PlanFields::NAMES),
+        Mode::Apply => is_among(PlanFields::NAMES) || is_among(PinnedFields::NAMES),
+        Mode::Undo => is_among(UndoFields::NAMES),
+    }
+}

@@ -1,0 +1,57 @@
+//! Checks the fields that give the new volumes other settings than the recorded ones.
+
+use super::fields::PlanFields;
+use crate::contract::advice::{Text, about};
+use crate::contract::fields::FieldName;
+use crate::field;
+use crate::model::ec2::volume::INITIALIZATION_RATES;
+use crate::model::restoration::overrides::Overrides;
+
+/// The volume types that EC2 has.
+const VOLUME_TYPES: [&str; 7] = ["gp3", "gp2", "io1", "io2", "st1", "sc1", "standard"];
+
+pub(super) fn overrides(fields: &PlanFields) -> Result<Overrides, Text> {
+    if let Some(volume_type) = fields.volume_type.as_deref()
+        && !VOLUME_TYPES.contains(&volume_type)
+    {
+        return Err(about(
+            field!(restore.volume_type),
+            format!("`{volume_type}` is not one of {}", VOLUME_TYPES.join(", ")),
+        ));
+    }
+    check_positive(field!(restore.iops), fields.iops)?;
+    check_positive(field!(restore.throughput), fields.throughput)?;
+    if let Some(rate) = fields.initialization_rate
+        && !INITIALIZATION_RATES.contains(&rate)
+    {
+        let (least, most) = INITIALIZATION_RATES.into_inner();
+        return Err(about(
+            field!(restore.initialization_rate),
+            format!("is not a whole number of MiB/s from {least} to {most}"),
+        ));
+    }
+    if fields.kms_key.as_deref() == Some("") {
+        return Err(about(
+            field!(restore.kms_key),
+            "is empty; omit it to use the snapshot's own key",
+        ));
+    }
+    Ok(Overrides {
+        volume_type: fields.volume_type.clone(),
+        size: fields.size,
+        iops: fields.iops,
+        throughput: fields.throughput,
+        kms_key: fields.kms_key.clone(),
+        initialization_rate: fields.initialization_rate,
+    })
+}
+
+/// Refuses 0, and a number that is too large for EC2's API, which takes an `i32`.
+fn check_positive(field: FieldName, number: Option<u32>) -> Result<(), Text> {
+    if let Some(number) = number
+        && (number == 0 || i32::try_from(number).is_err())
+    {
+        return Err(about(field, "is not a whole number from 1"));
+    }
+    Ok(())
+}

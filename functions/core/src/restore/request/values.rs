@@ -1,0 +1,49 @@
+//! Reads the names and ids in the fields that several modes have.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::contract::advice::Text;
+use crate::contract::fields::FieldName;
+use crate::field;
+use crate::model::ec2::fields::{self, parsed};
+use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId, VolumeId};
+use crate::model::ec2::scope::ClusterSet;
+
+/// Reads `cluster` and `etcd_cluster`, where both are needed.
+pub(super) fn etcd_cluster_id(
+    cluster: Option<&String>,
+    etcd_cluster: Option<&String>,
+    clusters: &ClusterSet,
+) -> Result<EtcdClusterId, Text> {
+    fields::etcd_cluster(
+        (cluster, etcd_cluster),
+        clusters,
+        "name the kops cluster and the etcd cluster, e.g. `main`",
+    )
+}
+
+pub(super) fn volume_ids(field: FieldName, ids: &[String]) -> Result<BTreeSet<VolumeId>, Text> {
+    ids.iter()
+        .map(|id| parsed(field, VolumeId::parse(id)))
+        .collect()
+}
+
+pub(super) fn member_names(field: FieldName, names: &[String]) -> Result<BTreeSet<Member>, Text> {
+    names
+        .iter()
+        .map(|name| parsed(field, Member::parse(name)))
+        .collect()
+}
+
+/// Reads `snapshots`.
+pub(super) fn snapshots_by_member(
+    named: &BTreeMap<String, String>,
+) -> Result<BTreeMap<Member, SnapshotId>, Text> {
+    let mut snapshots = BTreeMap::new();
+    for (member, snapshot) in named {
+        let member = parsed(field!(restore.snapshots), Member::parse(member))?;
+        let snapshot = parsed(field!(restore.snapshots), SnapshotId::parse(snapshot))?;
+        snapshots.insert(member, snapshot);
+    }
+    Ok(snapshots)
+}

@@ -1,0 +1,53 @@
+//! The warnings of an undo that can be done.
+
+use super::undo_plan::UndoMember;
+use crate::contract::advice::join;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::volume::Volume;
+
+/// What the undo loses, and what was ambiguous before the restore and will be again.
+pub(super) fn hazards(
+    etcd_cluster: &EtcdClusterId,
+    members: &[UndoMember],
+    volumes: &[Volume],
+) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for member in members {
+        if member.old.len() > 1 {
+            warnings.push(several_old_volumes(member));
+        }
+    }
+
+    let message = "everything written to the restored volumes since the apply is lost";
+    warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
+
+    // A restore that has only made its volumes has not retired the old ones, so the member may
+    // still have one.
+    let without_volume: Vec<&Member> = members
+        .iter()
+        .filter(|member| member.old.is_empty() && !member.has_other_than_new(volumes))
+        .map(|member| &member.lineage.member)
+        .collect();
+    if !without_volume.is_empty() {
+        let message = format!(
+            "these members had no volume before, and have none again: {}. kops would make blank \
+             ones",
+            join(without_volume)
+        );
+        warnings.push(etcd_cluster.warning(WarningType::NotFound, message));
+    }
+    warnings
+}
+
+fn several_old_volumes(member: &UndoMember) -> Warning {
+    let message = format!(
+        "{} all had the tags of {} before the restore, and have them again. A control-plane node \
+         may pick any of them: remove the etcd tag from all but one",
+        join(member.old_ids()),
+        member.lineage
+    );
+    member
+        .lineage
+        .warning(WarningType::VolumeTagsUnclear, message)
+}

@@ -1,0 +1,191 @@
+//! Plans the undo of one restored volume, if a restore has really made it for that member.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::undo_plan::{MadeFrom, UndoMember};
+use crate::contract::advice::about;
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::field;
+use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::tags::{self, Tags};
+use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::{claimants, claims};
+use crate::model::restore_marks::parking::{TagsError, discovery, originals};
+use crate::model::restores::made::member_of;
+
+/// The undo of one restored volume.
+pub(super) struct VolumeUndo {
+    /// The member that got the volume.
+    pub(super) restored: UndoMember,
+    /// The members that were to join empty beside it. Their old volumes name its new one.
+    pub(super) emptied: Vec<UndoMember>,
+}
+
+impl VolumeUndo {
+    pub(super) fn changes_nothing(&self) -> bool {
+        !self.restored.retire && self.restored.old.is_empty() && self.emptied.is_empty()
+    }
+}
+
+/// Plans the undo of the volume `new`, which the event names for this member. The volume may have
+/// been deleted: its old volumes then still get their tags back.
+pub(super) fn plan_member(
+    volumes: &[Volume],
+    lineage: &Lineage,
+    new: &VolumeId,
+    named_old: &BTreeSet<VolumeId>,
+) -> Result<VolumeUndo, Refusal> {
+    let new_volume = volumes
+        .iter()
+        .find(|volume| volume.id == *new && !volume.is_leaving());
+    let replaced: Vec<&Volume> = volumes
+        .iter()
+        .filter(|volume| named_old.contains(&volume.id) && volume.is_replaced_by(new))
+        .collect();
+
+    let mut restored = without_changes(lineage.clone());
+    restored.new = Some(new.clone());
+    if let Some(volume) = new_volume {
+        check_belongs_to(lineage, volume, &replaced)?;
+        // kops makes no volume from a snapshot. So this check keeps a mistaken event from retiring
+        // a healthy volume.
+        let Some(snapshot) = &volume.snapshot else {
+            return Err(not_ours(
+                new,
+                "was not made from a snapshot, so no restore made it",
+            ));
+        };
+        restored.made_from = Some(MadeFrom {
+            snapshot: snapshot.clone(),
+            zone: volume.zone.clone(),
+        });
+        restored.retire = !volume.is_retired() || !discovery(&volume.tags).is_empty();
+    } else if replaced.is_empty() {
+        let why = format!(
+            "does not belong to {lineage}, and did not replace one of its volumes in this account \
+             and region"
+        );
+        return Err(not_ours(new, &why));
+    }
+
+    let mut emptied: BTreeMap<Lineage, UndoMember> = BTreeMap::new();
+    for old in replaced {
+        let owner = former_owner(old, lineage, new)?;
+        let member = if owner == *lineage {
+            &mut restored
+        } else {
+            emptied
+                .entry(owner.clone())
+                .or_insert_with(|| without_changes(owner))
+        };
+        member.old.push((old.id.clone(), old.zone.clone()));
+    }
+    Ok(VolumeUndo {
+        restored,
+        emptied: emptied.into_values().collect(),
+    })
+}
+
+/// A member with no volume to retire, and none to give back.
+fn without_changes(lineage: Lineage) -> UndoMember {
+    UndoMember {
+        lineage,
+        new: None,
+        made_from: None,
+        retire: false,
+        old: Vec::new(),
+    }
+}
+
+/// Refuses a restored volume that is not the member's, and was not before it was retired.
+/// `replaced`: the old volumes that name it.
+fn check_belongs_to(
+    lineage: &Lineage,
+    volume: &Volume,
+    replaced: &[&Volume],
+) -> Result<(), Refusal> {
+    let id = &volume.id;
+    let cluster = lineage.etcd_cluster.cluster.as_str();
+    let is_marked_for_member = volume
+        .role()
+        .made()
+        .is_some_and(|made| made.is_for(lineage));
+    // The marks do not name the kops cluster. A volume that waits for its member has it in a tag.
+    let show_the_member = |tags: &Tags| {
+        claims(tags, lineage) || (is_marked_for_member && tags::is(tags, tags::CLUSTER, cluster))
+    };
+    let parked = originals(&volume.tags);
+    if show_the_member(&volume.tags) || parked.as_ref().is_some_and(show_the_member) {
+        return Ok(());
+    }
+
+    if is_marked_for_member && !volume.is_retired() && replaced.is_empty() {
+        let message = format!(
+            "{id} was made for inspection and belongs to no member: delete it by hand when you \
+             are done"
+        );
+        return Err(Refusal::new(RefusalKind::NothingToUndo, message));
+    }
+    if volume.is_retired() && parked.is_none() {
+        let why = format!(
+            "is retired, and its tags `{}<n>` cannot be read: were they changed? Leave it \
+             retired, and check that the old volume has kops' tags",
+            tags::WAS_PREFIX
+        );
+        return Err(not_ours(id, &why));
+    }
+    Err(not_ours(id, &format!("does not belong to {lineage}")))
+}
+
+/// The member that had an old volume before `new` replaced it. That is the restored member
+/// (`lineage`), or one that was to join empty.
+fn former_owner(old: &Volume, lineage: &Lineage, new: &VolumeId) -> Result<Lineage, Refusal> {
+    let Some(parked) = originals(&old.tags) else {
+        return Err(
+            TagsError::Unreadable.refusal(about(field!(restore.volumes), old.id.to_string()))
+        );
+    };
+    if claims(&parked, lineage) {
+        return Ok(lineage.clone());
+    }
+    let joins_empty = old.role().replaced().is_some_and(|marks| marks.joins_empty);
+    if joins_empty && let Some(other) = claimed_member(&parked, lineage) {
+        return Ok(other);
+    }
+    Err(not_ours(
+        new,
+        &format!("replaced {}, which was not of {lineage}", old.id),
+    ))
+}
+
+/// The member that these tags claim in the etcd cluster of `beside`.
+fn claimed_member(tags: &Tags, beside: &Lineage) -> Option<Lineage> {
+    let etcd_cluster = &beside.etcd_cluster;
+    let lineage = Lineage {
+        etcd_cluster: etcd_cluster.clone(),
+        member: Member::parse(&member_of(tags, etcd_cluster)?).ok()?,
+    };
+    if claims(tags, &lineage) {
+        Some(lineage)
+    } else {
+        None
+    }
+}
+
+fn not_ours(new: &VolumeId, why: &str) -> Refusal {
+    Refusal::new(
+        RefusalKind::NotOurs,
+        about(field!(restore.volumes), format!("{new} {why}")),
+    )
+}
+
+/// Whether nothing is left of a restored volume: it has replaced no volume, and its member has no
+/// other one now.
+pub(super) fn is_lost(volumes: &[Volume], lineage: &Lineage, new: &VolumeId) -> bool {
+    let exists = volumes
+        .iter()
+        .any(|volume| volume.id == *new && !volume.is_leaving());
+    let has_replaced_one = volumes.iter().any(|volume| volume.is_replaced_by(new));
+    let member_has_a_volume = claimants(volumes, lineage).next().is_some();
+    !exists && !has_replaced_one && !member_has_a_volume
+}
