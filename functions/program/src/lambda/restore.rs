@@ -1,9 +1,9 @@
 //! The functions `restore` and `plan`.
 
-use etcd_backup_core::console;
 use etcd_backup_core::contract::fields::Field;
 use etcd_backup_core::contract::restore::{Answer, Event, Mode};
 use etcd_backup_core::restore::accepts;
+use etcd_backup_core::{console, field};
 use serde_json::Value;
 
 use super::event::{accepted, read};
@@ -17,23 +17,26 @@ impl Function for Restore {
     const UNTOUCHED: &str = ". Nothing was changed";
 
     fn accepted(&self) -> String {
-        let (modes, how): (&[Mode], _) = match self.config.modes {
-            Modes::All => (
-                Mode::ALL,
-                ". For an apply, send the `apply` of a plan's response; for an undo, the `undo` \
-                 of an apply's",
-            ),
-            Modes::ReadOnly => (&[Mode::List, Mode::Plan], ""),
+        let modes: &[Mode] = match self.config.modes {
+            Modes::All => Mode::ALL,
+            Modes::ReadOnly => &[Mode::List, Mode::Plan],
         };
-        let is_accepted = |field: &&Field| modes.iter().any(|mode| accepts(*mode, field.name));
-        let fields = Event::FIELDS
-            .iter()
-            .filter(is_accepted)
-            .filter(|field| field.name != "mode");
+        let hint = match self.config.modes {
+            Modes::All => {
+                ". For an apply, send the `apply` of a plan's response; for an undo, the `undo` \
+                 of an apply's"
+            }
+            Modes::ReadOnly => "",
+        };
+        // `mode` is described after the others, with only the modes that this function has.
+        let is_listed = |field: &&Field| {
+            field.name != field!(restore.mode).as_str()
+                && modes.iter().any(|mode| accepts(*mode, field.name))
+        };
         let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
         accepted(
-            fields,
-            &format!("; `mode` is one of {}{how}", names.join(", ")),
+            Event::FIELDS.iter().filter(is_listed),
+            &format!("; `mode` is one of {}{hint}", names.join(", ")),
         )
     }
 
@@ -43,20 +46,20 @@ impl Function for Restore {
     async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
         let viewer = call.viewer(&mut event);
         let answered = async { self.answer(read(event)?, call.run).await }.await;
-        match (answered, viewer) {
-            (Ok(Answer::Restore(result)), Some(viewer)) => {
-                Ok(console::restore(&viewer, &result).into())
-            }
-            (Err(stopped), Some(viewer)) => {
+        let Some(viewer) = viewer else {
+            return answered.map(|result| answer(&result));
+        };
+        match answered {
+            Ok(Answer::Restore(result)) => Ok(console::restore(&viewer, &result).into()),
+            Ok(list) => Ok(answer(&list)),
+            Err(stopped) => {
+                // The error is logged, whichever view shows it.
                 let sentence = self.logged(&stopped);
-                Ok(match stopped.done.as_deref() {
-                    Some(Done::Restore(result)) => {
-                        console::interrupted(&viewer, &stopped.message, result).into()
-                    }
-                    _ => console::refused(&viewer, &sentence).into(),
-                })
+                if let Some(Done::Restore(result)) = stopped.done.as_deref() {
+                    return Ok(console::interrupted(&viewer, &stopped.message, result).into());
+                }
+                Ok(console::refused(&viewer, &sentence).into())
             }
-            (answered, _) => answered.map(|result| answer(&result)),
         }
     }
 }

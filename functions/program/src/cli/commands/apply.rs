@@ -5,9 +5,12 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use etcd_backup_core::contract::advice::fields;
 use etcd_backup_core::contract::{export, restore};
+use etcd_backup_core::field;
 
-use super::plan::Risks;
-use super::{Command, restored};
+use super::Command;
+use super::restored::change::change;
+use super::restored::related::again;
+use super::restored::risks::Risks;
 use crate::aws::config::{ExportConfig, RestoreConfig};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
@@ -53,32 +56,44 @@ impl Command for Apply {
         let has_undo = saved.contains_key("undo");
         let saved = saved::event(saved, &["apply", "then"], "apply").map_err(Stopped::invalid)?;
         // Only a plan of `export` names a backup.
-        if saved.contains_key("backup") {
-            let event = export::Event {
-                mode: Some(export::Mode::Apply),
-                ..typed(saved, export::Event::FIELDS)?
-            };
-            let plan = export::Event {
-                mode: Some(export::Mode::Restore),
-                plan: None,
-                ..event.clone()
-            };
-            session.related.asked = restored::again(Line::of(event.clone()), &self.file, session);
-            session.related.plan = Some(Line::of(plan));
-            let answered = session.ask::<Export>(event).await?;
-            return Ok(super::export::shown(answered, session));
+        if saved.contains_key(field!(export.backup).as_str()) {
+            return self.apply_export(session, saved).await;
         }
+
         let risks = self.risks.event();
         let saved = restore::Event {
             mode: Some(restore::Mode::Apply),
             ..typed(saved, restore::Event::FIELDS)?
         };
+        let save = session.options.save.as_deref();
         session.related.asked =
-            restored::again(Line::of(saved.clone()), &self.file, session).with(&fields(&risks));
+            again(Line::of(saved.clone()), &self.file, save).with(&fields(&risks));
         session.related.plan = Some(Line::of(saved.as_plan()));
-        session.related.undo = has_undo
-            .then(|| Line::reading("undo", &self.file))
-            .filter(|_| self.file.is_file());
-        restored::change(risks.or(saved), session).await
+        session.related.undo = if has_undo && self.file.is_file() {
+            Some(Line::reading("undo", &self.file))
+        } else {
+            None
+        };
+        change(risks.or(saved), session).await
+    }
+}
+
+impl Apply {
+    /// Applies a plan of `export`, which writes a command for etcd-manager.
+    async fn apply_export(&self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
+        let event = export::Event {
+            mode: Some(export::Mode::Apply),
+            ..typed(saved, export::Event::FIELDS)?
+        };
+        let plan = export::Event {
+            mode: Some(export::Mode::Restore),
+            plan: None,
+            ..event.clone()
+        };
+        let save = session.options.save.as_deref();
+        session.related.asked = again(Line::of(event.clone()), &self.file, save);
+        session.related.plan = Some(Line::of(plan));
+        let answered = session.ask::<Export>(event).await?;
+        Ok(super::export::shown(answered, session))
     }
 }

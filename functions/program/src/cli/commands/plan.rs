@@ -7,7 +7,10 @@ use etcd_backup_core::contract::restore::{Event, Mode};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
 use etcd_backup_core::model::restore_marks::id::RestoreId;
 
-use super::{Command, restored};
+use super::Command;
+use super::restored::related::after_plan;
+use super::restored::risks::Risks;
+use super::restored::screens::{IfRefused, shown};
 use crate::aws::config::RestoreConfig;
 use crate::cli::choose::named;
 use crate::cli::flags::{FromFile, When, Which, any_text, by_member, pair, text, trimmed};
@@ -19,6 +22,7 @@ use crate::cli::settings::{Given, Settings};
 use crate::operations::Stopped;
 use crate::operations::restore::Restore;
 
+/// The heading in the help.
 const SOME: &str = "Some members, or other snapshots";
 
 /// Shows what a restore would do, and changes nothing
@@ -109,50 +113,6 @@ struct NewVolumes {
     initialization_rate: Option<u32>,
 }
 
-#[derive(Debug, Args)]
-#[command(next_help_heading = "Risks, each against one refusal")]
-pub(super) struct Risks {
-    /// Restores the members that have a snapshot, although others have none
-    #[arg(long = "allow-partial", hide_short_help = true)]
-    partial: Option<bool>,
-    /// Retires volumes although they are attached
-    #[arg(long = "allow-attached", hide_short_help = true)]
-    attached: Option<bool>,
-    /// Lets restored members meet live ones that are ahead of them
-    #[arg(long = "allow-rollback", hide_short_help = true)]
-    rollback: Option<bool>,
-    /// Tags all members at once, although their safe order is not known
-    #[arg(long = "allow-unordered", hide_short_help = true)]
-    unordered: Option<bool>,
-    /// Applies the next stage although the volumes of the first are not attached
-    #[arg(long = "allow-unattached", hide_short_help = true)]
-    unattached: Option<bool>,
-    /// Restores a snapshot that this tool did not take, or that somebody has changed
-    #[arg(long = "allow-foreign", hide_short_help = true)]
-    foreign: Option<bool>,
-    /// Restores a snapshot that was found corrupt
-    #[arg(long = "allow-corrupt", hide_short_help = true)]
-    corrupt: Option<bool>,
-    #[arg(long = "allow-skew", hide = true)]
-    skew: Option<bool>,
-}
-
-impl Risks {
-    pub(super) fn event(&self) -> Event {
-        Event {
-            allow_partial: self.partial,
-            allow_attached: self.attached,
-            allow_rollback: self.rollback,
-            allow_unordered: self.unordered,
-            allow_unattached: self.unattached,
-            allow_foreign: self.foreign,
-            allow_corrupt: self.corrupt,
-            allow_skew: self.skew,
-            ..Event::default()
-        }
-    }
-}
-
 impl Command for Plan {
     fn name(&self) -> &'static str {
         "plan"
@@ -168,15 +128,38 @@ impl Command for Plan {
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         session.must_judge = self.exit_code;
-        let NewVolumes {
-            volume_type,
-            size,
-            iops,
-            throughput,
-            kms_key,
-            initialization_rate,
-        } = self.volumes;
-        let event = Event {
+        let if_refused = if self.exit_code {
+            IfRefused::Fail
+        } else {
+            IfRefused::Succeed
+        };
+        let asks_restore_function = self.check_policies && session.options.invoke;
+        let at = self.when.at.clone();
+        let save = session.options.save.clone();
+
+        // A flag takes precedence over the same field in the file.
+        let mut event = self.into_event().or(typed(saved, Event::FIELDS)?);
+        // This is set first, so that an error while choosing can name the command.
+        session.related.asked = Line::of(event.clone()).saving(save.as_deref());
+        let names_snapshots = event.snapshot.is_some() || event.snapshots.is_some();
+        if !names_snapshots || at.is_some() {
+            session.choose(named!(event), at.as_deref()).await?;
+        }
+        session.related = after_plan(Line::of(event.clone()), save.as_deref());
+
+        let answered = if asks_restore_function {
+            session.invoked("restore", &event).await?
+        } else {
+            session.ask::<Restore>(event).await?
+        };
+        shown(answered, session, if_refused)
+    }
+}
+
+impl Plan {
+    /// The event that its flags make.
+    fn into_event(self) -> Event {
+        Event {
             mode: Some(Mode::Plan),
             cluster: text(self.which.cluster),
             etcd_cluster: text(self.which.etcd_cluster),
@@ -194,28 +177,13 @@ impl Command for Plan {
             zone: text(self.zone),
             snapshots: by_member(self.snapshots),
             zones: by_member(self.zones),
-            volume_type,
-            size,
-            iops,
-            throughput,
-            kms_key,
-            initialization_rate,
+            volume_type: self.volumes.volume_type,
+            size: self.volumes.size,
+            iops: self.volumes.iops,
+            throughput: self.volumes.throughput,
+            kms_key: self.volumes.kms_key,
+            initialization_rate: self.volumes.initialization_rate,
             ..self.risks.event()
-        };
-        let mut event = event.or(typed(saved, Event::FIELDS)?);
-        let save = session.options.save.clone();
-        session.related.asked = Line::of(event.clone()).saving(save.as_deref());
-        if (event.snapshot.is_none() && event.snapshots.is_none()) || self.when.at.is_some() {
-            session
-                .choose(named!(event), self.when.at.as_deref())
-                .await?;
         }
-        session.related = restored::after_plan(Line::of(event.clone()), save.as_deref());
-        let answered = if self.check_policies && session.options.invoke {
-            session.invoked("restore", &event).await?
-        } else {
-            session.ask::<Restore>(event).await?
-        };
-        restored::shown(answered, session, self.exit_code)
     }
 }

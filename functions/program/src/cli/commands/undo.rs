@@ -5,7 +5,9 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use etcd_backup_core::contract::restore::{Event, Mode};
 
-use super::{Command, restored};
+use super::Command;
+use super::restored::change::change;
+use super::restored::related::again;
 use crate::aws::config::RestoreConfig;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
@@ -50,7 +52,8 @@ impl Command for Undo {
             mode: Some(Mode::Undo),
             ..typed(saved, Event::FIELDS)?
         };
-        session.related.asked = restored::again(Line::of(event.clone()), &self.file, session);
-        restored::change(event, session).await
+        let save = session.options.save.as_deref();
+        session.related.asked = again(Line::of(event.clone()), &self.file, save);
+        change(event, session).await
     }
 }

@@ -10,7 +10,7 @@ use crate::operations::{Done, Stopped};
 
 /// EC2 could not be asked. Nothing was changed.
 pub(super) fn unobserved(failure: Failure) -> Stopped {
-    let first = if failure.is_passing() {
+    let correction = if failure.is_passing() {
         ""
     } else {
         "correct that first, then "
@@ -18,9 +18,9 @@ pub(super) fn unobserved(failure: Failure) -> Stopped {
     let message = text![
         "nothing was changed: ",
         failure.message,
-        "; {first}",
+        "; {correction}",
         Remedy::again()
     ];
-    let nothing = json!({"outcome": "interrupted", "steps": [], "warnings": []});
-    Stopped::failed(FailureKind::RestoreInterrupted, message).after(Done::Other(nothing))
+    let nothing_done = json!({"outcome": "interrupted", "steps": [], "warnings": []});
+    Stopped::failed(FailureKind::RestoreInterrupted, message).after(Done::Other(nothing_done))
 }

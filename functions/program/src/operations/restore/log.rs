@@ -1,7 +1,7 @@
 //! Writes the result of a run to the log: a line for each warning, one with all facts, and the next
 //! events.
 
-use etcd_backup_core::restore::{RestoreResult, StepState};
+use etcd_backup_core::restore::{Acceptance, RestoreResult, StepState};
 use tracing::{info, warn};
 
 /// The result of an apply or an undo.
@@ -16,11 +16,9 @@ pub(crate) fn result(result: &RestoreResult) {
             .filter(|step| step.state == state)
             .count()
     };
-    let (done, already, planned) = (
-        count(StepState::Done),
-        count(StepState::Already),
-        count(StepState::Planned),
-    );
+    let done = count(StepState::Done);
+    let already = count(StepState::Already);
+    let planned = count(StepState::Planned);
     info!(
         outcome = ?result.outcome,
         cluster = %result.cluster,
@@ -30,19 +28,17 @@ pub(crate) fn result(result: &RestoreResult) {
         done,
         already,
         left = planned,
-        accepted = result.acceptance.as_ref().map(etcd_backup_core::restore::Acceptance::is_ok),
+        accepted = result.acceptance.as_ref().map(Acceptance::is_ok),
         warnings = result.warnings.len(),
         "{} of {}: {done} steps done, {already} found done, {planned} left",
         result.etcd_cluster,
         result.cluster
     );
-    // The caller's connection may be gone.
-    for (what, event) in [
-        ("starts the next stage", &result.then),
-        ("undoes it", &result.undo),
-    ] {
-        if let Some(event) = event {
-            info!("This event {what}: {event}");
-        }
+    // The caller's connection may be gone, so the log has the next events too.
+    if let Some(event) = &result.then {
+        info!("This event starts the next stage: {event}");
+    }
+    if let Some(event) = &result.undo {
+        info!("This event undoes it: {event}");
     }
 }

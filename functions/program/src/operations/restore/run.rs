@@ -1,4 +1,4 @@
-//! Observe, plan, execute, report.
+//! One run of a list, a plan, an apply or an undo: observe, plan, execute, report.
 
 use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::advice::{Text, about};
@@ -12,15 +12,16 @@ use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::inventory::list::list;
 use etcd_backup_core::model::restore_marks::id::RestoreId;
 use etcd_backup_core::restore::{
-    self, Event, ListResult, Mode, Outcome, Refusal, RefusalKind, Request, RestorePlan,
-    RestoreRequest, RestoreResult, UndoPlan, UndoRequest, WhichSnapshots,
+    self, Event, ListResult, Mode, Refusal, RefusalKind, Request, RestorePlan, RestoreRequest,
+    RestoreResult, UndoOutcome, UndoPlan, UndoRequest, WhichSnapshots,
 };
 use etcd_backup_core::{field, status};
 use serde_json::json;
 use tokio::time::{sleep, timeout_at};
 
 use super::error::unobserved;
-use super::execute::{self, Pause};
+use super::execute::{self, Executed, Pause};
+use super::observe::ForList;
 use super::{log, observe};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::{Modes, RestoreConfig};
@@ -57,19 +58,15 @@ impl Operation for Restore {
     }
 
     fn accept(&self, event: Event, _: Run<'_>) -> Result<Request, Text> {
-        if self.config.modes == Modes::ReadOnly
-            && matches!(event.mode, Some(Mode::Apply | Mode::Undo))
-        {
+        let changes_something = matches!(event.mode, Some(Mode::Apply | Mode::Undo));
+        if changes_something && self.config.modes == Modes::ReadOnly {
             return Err(about(
                 field!(restore.mode),
                 "the plan function changes nothing; send this to restore",
             ));
         }
-        Request::accept(
-            event,
-            &self.config.shared.clusters,
-            RestoreId::new(time::now(), fastrand::u32(..)),
-        )
+        let fresh = RestoreId::new(time::now(), fastrand::u32(..));
+        Request::accept(event, &self.config.shared.clusters, fresh)
     }
 
     async fn run(&self, request: Request, run: Run<'_>) -> Result<Answer, Stopped> {
@@ -87,6 +84,13 @@ impl Operation for Restore {
     }
 }
 
+/// A plan, and the volumes that it was made from.
+struct Planned<P> {
+    plan: P,
+    volumes: Vec<Volume>,
+}
+
+/// The operation during one request.
 struct Running<'a> {
     restore: &'a Restore,
     run: Run<'a>,
@@ -94,10 +98,14 @@ struct Running<'a> {
 
 impl Running<'_> {
     async fn list(&self, scope: &Scope, limit: usize) -> Result<ListResult, Stopped> {
-        let (observed, has_volumes) = self
+        let ForList {
+            observed,
+            has_volumes,
+        } = self
             .in_time(Box::pin(observe::for_list(&self.restore.ec2)))
             .await?;
-        let (config, now) = (&self.restore.config, time::now());
+        let config = &self.restore.config;
+        let now = time::now();
         let etcd_clusters = if has_volumes {
             status::of_list(&observed, scope, config.period, now)
         } else {
@@ -122,79 +130,75 @@ impl Running<'_> {
         })
     }
 
+    /// Answers with a plan, and changes nothing.
     async fn show(&self, request: &RestoreRequest) -> Result<RestoreResult, Stopped> {
-        let (mut plan, observed) = self.plan(request).await?;
-        match self.restore.config.modes {
-            _ if !plan.only_waits_for_masters() => {}
-            Modes::ReadOnly => plan.ask_restore(),
-            Modes::All => {
-                let denied = execute::denied(
-                    &plan,
-                    &observed.volumes,
-                    &self.restore.ec2,
-                    self.run.deadline,
-                )
-                .await;
-                plan.warnings.extend(denied);
+        let Planned { mut plan, volumes } = self.plan(request).await?;
+        // The operator stops the masters next. Before that, she should know whether a policy would
+        // deny the apply. Only the function that may change volumes can ask EC2 about it.
+        if plan.only_waits_for_masters() {
+            match self.restore.config.modes {
+                Modes::ReadOnly => plan.ask_restore(),
+                Modes::All => {
+                    let denied =
+                        execute::denied(&plan, &volumes, &self.restore.ec2, self.run.deadline)
+                            .await;
+                    plan.warnings.extend(denied);
+                }
             }
         }
-        Ok(restore::report_plan(&plan, &observed.volumes))
+        Ok(restore::report_plan(&plan, &volumes))
     }
 
-    async fn plan(
-        &self,
-        request: &RestoreRequest,
-    ) -> Result<(RestorePlan, restore::Observed), Stopped> {
+    /// Observes and plans. The plan may have refusals. An error if there is nothing to plan.
+    async fn plan(&self, request: &RestoreRequest) -> Result<Planned<RestorePlan>, Stopped> {
+        let ec2 = &self.restore.ec2;
         let settings = &self.restore.config.settings;
         let observed = self
-            .in_time(Box::pin(observe::for_restore(
-                &self.restore.ec2,
-                request,
-                settings,
-            )))
+            .in_time(Box::pin(observe::for_restore(ec2, request, settings)))
             .await?;
-        match restore::plan(&observed, request, settings, time::now()) {
-            Ok(plan) => Ok((plan, observed)),
-            Err(refusal) => Err(match &request.which {
-                WhichSnapshots::Point { etcd_cluster, .. } => {
-                    let until = self.run.deadline.stop_waiting;
-                    Box::pin(self.restore.ec2.or_instead(refusal, etcd_cluster, until)).await
-                }
-                WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_) => refusal,
+        let mut refusal = match restore::plan(&observed, request, settings, time::now()) {
+            Ok(plan) => {
+                let volumes = observed.volumes;
+                return Ok(Planned { plan, volumes });
             }
-            .into()),
+            Err(refusal) => refusal,
+        };
+        if let WhichSnapshots::Point { etcd_cluster, .. } = &request.which {
+            let until = self.run.deadline.stop_waiting;
+            refusal = Box::pin(ec2.or_instead(refusal, etcd_cluster, until)).await;
         }
+        Err(refusal.into())
     }
 
     async fn apply(&self, request: &RestoreRequest) -> Result<RestoreResult, Stopped> {
-        let (plan, observed) = self.plan(request).await?;
+        let Planned { plan, volumes } = self.plan(request).await?;
         if let Some(refusal) = Refusal::all(&plan.refusals) {
             return Err(refusal.into());
         }
-        let (done, stopped) =
-            execute::apply(&plan, observed.volumes, &self.restore.ec2, self.run).await;
-        let result = match stopped {
-            None => Ok(restore::report_applied(&plan, &done)),
-            Some(why) => Err((why, restore::report_interrupted(&plan, &done))),
-        };
-        self.end(result).await
+        let Executed { done, why_stopped } =
+            execute::apply(&plan, volumes, &self.restore.ec2, self.run).await;
+        if let Some(why) = why_stopped {
+            return Err(self.interrupted(restore::report_interrupted(&plan, &done), why));
+        }
+        let result = restore::report_applied(&plan, &done);
+        Ok(self
+            .finished(result, Metric::RestoresApplied, DetailType::RestoreApplied)
+            .await)
     }
 
     /// Plans an undo. If a restored volume is not listed, it counts as deleted only after EC2 had
     /// time to list it. Otherwise it could appear after the undo, and start its member with old
     /// data beside the others.
-    async fn plan_undo(&self, request: &UndoRequest) -> Result<(UndoPlan, Vec<Volume>), Stopped> {
+    async fn plan_undo(&self, request: &UndoRequest) -> Result<Planned<UndoPlan>, Stopped> {
         let mut pause = Pause::for_volumes();
         loop {
             let observed = observe::for_undo(&self.restore.ec2, request).await?;
-            let plan = restore::plan_undo(&observed, request).map_err(|refusals| {
-                let nothing =
-                    || Refusal::new(RefusalKind::NothingToUndo, "there is nothing to undo");
-                Refusal::all(&refusals).unwrap_or_else(nothing)
-            })?;
-            let is_listed = |id: &VolumeId| observed.volumes.iter().any(|volume| volume.id == *id);
+            let plan = restore::plan_undo(&observed, request)
+                .map_err(|refusals| refusal_of_undo(&refusals))?;
+            let volumes = observed.volumes;
+            let is_listed = |id: &VolumeId| volumes.iter().any(|volume| volume.id == *id);
             if request.volumes.values().all(is_listed) || pause.is_over() {
-                return Ok((plan, observed.volumes));
+                return Ok(Planned { plan, volumes });
             }
             self.run
                 .sink
@@ -204,52 +208,47 @@ impl Running<'_> {
     }
 
     async fn undo(&self, request: &UndoRequest) -> Result<RestoreResult, Stopped> {
-        let (plan, volumes) = self.in_time(Box::pin(self.plan_undo(request))).await?;
-        let (done, stopped) = execute::undo(&plan, volumes, &self.restore.ec2, self.run).await;
-        let result = match stopped {
-            None => Ok(restore::report_undo(&plan, &done, false)),
-            Some(why) => Err((why, restore::report_undo(&plan, &done, true))),
-        };
-        self.end(result).await
+        let Planned { plan, volumes } = self.in_time(Box::pin(self.plan_undo(request))).await?;
+        let Executed { done, why_stopped } =
+            execute::undo(&plan, volumes, &self.restore.ec2, self.run).await;
+        if let Some(why) = why_stopped {
+            let result = restore::report_undo(&plan, &done, UndoOutcome::Interrupted);
+            return Err(self.interrupted(result, why));
+        }
+        let result = restore::report_undo(&plan, &done, UndoOutcome::Finished);
+        Ok(self
+            .finished(result, Metric::RestoresUndone, DetailType::RestoreUndone)
+            .await)
     }
 
-    /// Writes the metrics and sends the notification. If one of them fails, the restore still
-    /// succeeds.
-    async fn end(
+    /// Ends an apply or an undo that took all its steps: writes the metric, sends the notification,
+    /// and logs the result. If the metric or the notification fails, that is only a warning.
+    async fn finished(
         &self,
-        result: Result<RestoreResult, (Text, RestoreResult)>,
-    ) -> Result<RestoreResult, Stopped> {
-        let (metric, detail_type) = match &result {
-            Err(_) => (Metric::RestoresInterrupted, None),
-            Ok(result) if result.outcome == Outcome::Undone => {
-                (Metric::RestoresUndone, Some(DetailType::RestoreUndone))
-            }
-            Ok(_) => (Metric::RestoresApplied, Some(DetailType::RestoreApplied)),
-        };
+        mut result: RestoreResult,
+        metric: Metric,
+        notification: DetailType,
+    ) -> RestoreResult {
         let written = self.run.sink.totals(&[(metric, 1.0)]);
-        let mut warnings: Vec<_> = written.err().into_iter().collect();
-        match result {
-            Ok(mut result) => {
-                if let Some(detail_type) = detail_type {
-                    let detail = fit(&Docs::from_env().linked(json!(result)), MOST_DETAIL);
-                    let published = self
-                        .restore
-                        .events
-                        .publish(detail_type, &detail, self.run.deadline.left())
-                        .await;
-                    warnings.extend(published.err());
-                }
-                result.warnings.extend(warnings);
-                log::result(&result);
-                Ok(result)
-            }
-            Err((why, mut result)) => {
-                result.warnings.extend(warnings);
-                log::result(&result);
-                Err(Stopped::failed(FailureKind::RestoreInterrupted, why)
-                    .after(Done::Restore(result)))
-            }
-        }
+        let detail = fit(&Docs::from_env().linked(json!(result)), MOST_DETAIL);
+        let published = self
+            .restore
+            .events
+            .publish(notification, &detail, self.run.deadline.left())
+            .await;
+        result.warnings.extend(written.err());
+        result.warnings.extend(published.err());
+        log::result(&result);
+        result
+    }
+
+    /// Ends an apply or an undo that stopped half-way: writes the metric, and logs the result. The
+    /// error has the result, because that names the event of the undo.
+    fn interrupted(&self, mut result: RestoreResult, why: Text) -> Stopped {
+        let written = self.run.sink.totals(&[(Metric::RestoresInterrupted, 1.0)]);
+        result.warnings.extend(written.err());
+        log::result(&result);
+        Stopped::failed(FailureKind::RestoreInterrupted, why).after(Done::Restore(result))
     }
 
     /// Stops waiting at the deadline. It is only used for calls that change nothing.
@@ -260,4 +259,10 @@ impl Running<'_> {
         let looked = timeout_at(self.run.deadline.stop_waiting, look).await;
         looked.unwrap_or_else(|_| Err(unobserved(Failure::no_answer("EC2"))))
     }
+}
+
+/// All reasons against an undo, as one refusal.
+fn refusal_of_undo(refusals: &[Refusal]) -> Refusal {
+    Refusal::all(refusals)
+        .unwrap_or_else(|| Refusal::new(RefusalKind::NothingToUndo, "there is nothing to undo"))
 }

@@ -2,76 +2,60 @@
 //! again, and the plan decides whether the next step may start.
 
 use etcd_backup_core::contract::advice::{Remedy, Text};
+use etcd_backup_core::contract::links;
 use etcd_backup_core::contract::warning::WarningType;
 use etcd_backup_core::model::ec2::ids::{Lineage, Member};
 use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::kops::acceptance::acceptance;
 use etcd_backup_core::model::restore_marks::parking::TagChange;
-use etcd_backup_core::restore::{ApplyPhase, Clearance, Done, RestorePlan, StepName};
+use etcd_backup_core::restore::{
+    ApplyPhase, Clearance, Done, MemberPlan, RestorePlan, StepName, Unlisted,
+};
 use etcd_backup_core::text;
 use futures::future::join_all;
 
-use super::calls::{Calls, Pause, changes};
-use super::interruption::Interruption;
+use super::calls::{Calls, without_members};
+use super::interruption::{Executed, FailedCall, Interruption};
+use super::pause::Pause;
 use crate::aws::ec2::Ec2;
 use crate::aws::failure::Meaning;
 use crate::aws::time;
 use crate::operations::Run;
 
-/// Executes a plan. Returns what was done, and why the run stopped early, if it did.
+/// Executes a plan. `volumes`: those that it was made from.
 pub(crate) async fn apply(
     plan: &RestorePlan,
     volumes: Vec<Volume>,
     ec2: &Ec2,
-    Run { deadline, sink, .. }: Run<'_>,
-) -> (Done, Option<Text>) {
-    let calls = Calls {
-        ec2,
-        deadline,
-        sink,
-        etcd_cluster: &plan.etcd_cluster,
-    };
-    let done = Done {
-        made: plan.made(),
-        ..Done::default()
-    };
-    let mut run = Applying {
+    run: Run<'_>,
+) -> Executed {
+    let mut applying = Applying {
         plan,
-        calls,
-        done,
-        has_taken: plan.has_retired(),
+        calls: Calls::new(ec2, run, &plan.etcd_cluster),
+        done: Done {
+            made: plan.made(),
+            ..Done::default()
+        },
+        has_removed_old_tags: plan.has_retired(),
     };
-    let stopped = match run.steps(volumes).await {
+    let why_stopped = match applying.steps(volumes).await {
         Ok(()) => None,
-        Err(Interruption::Withdraw(why)) => Some(match run.withdraw().await {
-            Ok(()) => {
-                let why = text![
-                    why,
-                    ", so this restore has withdrawn and retired its volumes"
-                ];
-                Interruption::PlanAgain(why).stopped(run.what_then())
-            }
-            Err(failed) => {
-                let why = text![
-                    why,
-                    ", but this restore's volumes could not be withdrawn (",
-                    failed,
-                    ")"
-                ];
-                Interruption::PlanAgain(why).stopped(text![Remedy::Undo])
-            }
-        }),
-        Err(interruption) => Some(interruption.stopped(run.what_then())),
+        Err(Interruption::Withdraw(why)) => Some(applying.withdraw(why).await),
+        Err(interruption) => Some(interruption.message_of_apply(applying.way_to_new_plan())),
     };
-    (run.done, stopped)
+    Executed {
+        done: applying.done,
+        why_stopped,
+    }
 }
 
+/// An apply while it runs. Each step takes the latest listing, and returns the one after it.
 struct Applying<'a> {
     plan: &'a RestorePlan,
     calls: Calls<'a>,
     done: Done,
     /// Whether this run, or an earlier one of the same event, has removed tags from old volumes.
-    has_taken: bool,
+    has_removed_old_tags: bool,
 }
 
 impl Applying<'_> {
@@ -80,22 +64,21 @@ impl Applying<'_> {
             self.accept(&volumes);
             return Ok(());
         }
-        let volumes = self.make_volumes().await?;
-        if self.plan.cut_over {
-            self.cut_over(volumes).await
-        } else {
-            Ok(())
-        }
-    }
 
-    /// No member finds them yet.
-    async fn make_volumes(&mut self) -> Result<Vec<Volume>, Interruption> {
+        // No member finds the new volumes yet.
         self.create().await?;
-        self.wait().await
-    }
+        let volumes = self.wait_until_usable().await?;
+        if !self.plan.cut_over {
+            return Ok(());
+        }
 
-    async fn cut_over(&mut self, volumes: Vec<Volume>) -> Result<(), Interruption> {
-        let volumes = self.settled(volumes, ApplyPhase::Created).await?;
+        // The new volumes have their marks now. So of two restores that look for each other here,
+        // at least one sees the other.
+        let volumes = self
+            .wait_for_clearance(volumes, ApplyPhase::Created)
+            .await?;
+        // All old volumes are retired before the first new one is tagged, so that old and new
+        // members never meet.
         let volumes = self.retire(volumes).await?;
         let volumes = self.tag(volumes).await?;
         self.done.steps.insert((StepName::Accept, None));
@@ -103,120 +86,99 @@ impl Applying<'_> {
         Ok(())
     }
 
-    /// What the operator does next if the same event cannot continue.
-    fn what_then(&self) -> Text {
-        if self.plan.stage > 1 {
-            text![
-                "the members of the first stage keep running: replace the others \
-                 (docs/restore.md#one-of-three-members-is-lost), or ",
-                Remedy::Undo,
-                " and ",
-                Remedy::plan_again(),
-            ]
-        } else if self.has_taken {
-            text![
-                "the old volumes are already retired. To get them back, ",
-                Remedy::Undo,
-                ". Then ",
-                Remedy::plan_again(),
-            ]
-        } else {
-            text![Remedy::plan_again()]
-        }
-    }
-
+    /// Makes the volumes that no earlier try has made.
     async fn create(&mut self) -> Result<(), Interruption> {
         self.calls.check_time()?;
-        let missing = self
+        let missing: Vec<&MemberPlan> = self
             .plan
             .members
             .iter()
-            .filter(|member| member.made.is_none());
-        let creating = missing.map(|member| async {
-            let create = async {
-                self.calls
-                    .ec2
-                    .create_volume_anyhow(&member.new, &self.calls.permit().await)
-                    .await
-            };
-            (&member.lineage.member, self.calls.call(create).await)
-        });
-        let mut failures = Vec::new();
-        for (member, created) in join_all(creating).await {
-            match created {
+            .filter(|member| member.made.is_none())
+            .collect();
+        let answers = join_all(missing.iter().map(|member| self.calls.create_one(member))).await;
+
+        let mut failed = Vec::new();
+        for (planned, answer) in missing.into_iter().zip(answers) {
+            let member = &planned.lineage.member;
+            match answer {
                 Ok(volume) => {
                     self.calls
                         .did(&format!("Created {volume} for member {member}"));
                     self.done.made.insert(member.clone(), volume);
-                    self.done
-                        .steps
-                        .insert((StepName::Create, Some(member.clone())));
+                    self.done.step(StepName::Create, member);
                 }
-                Err(failure) => failures.push((format!("member {member}: "), failure)),
+                Err(failure) => failed.push(FailedCall {
+                    prefix: format!("member {member}: "),
+                    failure,
+                }),
             }
         }
-        if !failures.is_empty() {
-            // The snapshot is gone, or EC2 does not offer such a volume.
-            let is_over = failures
-                .iter()
-                .any(|(_, one)| matches!(one.meaning, Meaning::NotFound | Meaning::Wrong));
-            let is_denied = failures
-                .iter()
-                .any(|(_, one)| one.meaning == Meaning::Denied);
-            return Err(match Interruption::of(&failures) {
-                Interruption::Refused(why) if is_over && self.done.made.is_empty() => {
-                    Interruption::PlanAgain(why)
-                }
-                Interruption::Refused(why) if is_over => {
-                    Interruption::PlanAgain(text![why, "; first ", Remedy::Undo])
-                }
-                Interruption::Refused(why) if is_denied => Interruption::Denied(why),
-                Interruption::Refused(why) if self.done.made.is_empty() => {
-                    Interruption::Refused(text![
-                        why,
-                        " (to restore with other values, make a new plan)"
-                    ])
-                }
-                Interruption::Refused(why) => Interruption::Refused(text![
-                    why,
-                    " (to restore with other values, undo this restore, and make a new plan)",
-                ]),
-                interruption => interruption,
-            });
+        if !failed.is_empty() {
+            return Err(self.not_created(&failed));
         }
         self.done.passed = Some(StepName::Create);
         Ok(())
     }
 
+    /// The interruption after these calls to make a volume have failed. If other volumes have been
+    /// made, a new plan needs an undo first.
+    fn not_created(&self, failed: &[FailedCall]) -> Interruption {
+        let why = match Interruption::of(failed) {
+            Interruption::Refused(why) => why,
+            passing => return passing,
+        };
+        let any_means =
+            |meaning: Meaning| failed.iter().any(|call| call.failure.meaning == meaning);
+        let needs_undo = !self.done.made.is_empty();
+
+        // The snapshot is gone, or EC2 does not offer such a volume.
+        if any_means(Meaning::NotFound) || any_means(Meaning::Wrong) {
+            if needs_undo {
+                return Interruption::PlanAgain(text![why, "; first ", Remedy::Undo]);
+            }
+            return Interruption::PlanAgain(why);
+        }
+        if any_means(Meaning::Denied) {
+            return Interruption::Denied(why);
+        }
+        let otherwise = if needs_undo {
+            "undo this restore, and make a new plan"
+        } else {
+            "make a new plan"
+        };
+        Interruption::Refused(text![why, " (to restore with other values, {otherwise})"])
+    }
+
     /// Waits until the new volumes can be used. The SDK's own waiter does not stop at the state
     /// `error`, and fails if a volume is not listed yet.
-    async fn wait(&mut self) -> Result<Vec<Volume>, Interruption> {
+    async fn wait_until_usable(&mut self) -> Result<Vec<Volume>, Interruption> {
         let mut pause = Pause::for_volumes();
-        loop {
+        let volumes = loop {
             let volumes = self.calls.list_volumes().await?;
-            match self
-                .plan
-                .available(&self.done.made, &volumes, !pause.is_over())
-            {
-                Clearance::Clear => {
-                    self.plan
-                        .waited_for()
-                        .for_each(|member| self.done.step(StepName::Wait, member));
-                    self.done.passed = Some(StepName::Wait);
-                    self.calls.did("The new volumes can be used");
-                    return Ok(volumes);
-                }
+            let unlisted = if pause.is_over() {
+                Unlisted::IsGone
+            } else {
+                Unlisted::MayBeLate
+            };
+            match self.plan.available(&self.done.made, &volumes, unlisted) {
+                Clearance::Clear => break volumes,
                 Clearance::Wait(why) | Clearance::WaitForRival(why) => {
-                    self.calls.pause(&mut pause, &why).await?
+                    self.calls.pause(&mut pause, &why).await?;
                 }
                 Clearance::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
                 Clearance::Over(why) => return Err(Interruption::PlanAgain(why.into())),
             }
+        };
+        for member in self.plan.waited_for() {
+            self.done.step(StepName::Wait, member);
         }
+        self.done.passed = Some(StepName::Wait);
+        self.calls.did("The new volumes can be used");
+        Ok(volumes)
     }
 
-    /// Waits until no other restore works on these members, and EC2 shows the written tags.
-    async fn settled(
+    /// Waits until no other restore works on these members, and EC2 shows the last change.
+    async fn wait_for_clearance(
         &self,
         mut volumes: Vec<Volume>,
         phase: ApplyPhase,
@@ -225,6 +187,7 @@ impl Applying<'_> {
         loop {
             match self.plan.clearance(&self.done.made, &volumes, phase) {
                 Clearance::Clear => return Ok(volumes),
+                // The other restore should have withdrawn and has not, so this one does.
                 Clearance::WaitForRival(why) if pause.is_over() => {
                     return Err(Interruption::Withdraw(why.into()));
                 }
@@ -232,7 +195,7 @@ impl Applying<'_> {
                     return Err(Interruption::Retry(why.into()));
                 }
                 Clearance::Wait(why) | Clearance::WaitForRival(why) => {
-                    self.calls.pause(&mut pause, &why).await?
+                    self.calls.pause(&mut pause, &why).await?;
                 }
                 Clearance::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
                 // Somebody has ended this restore. The tags that this run has written must not stay
@@ -246,8 +209,7 @@ impl Applying<'_> {
         }
     }
 
-    /// Retires all old volumes before the first new one is tagged, so that old and new members
-    /// never meet.
+    /// Parks the tags of the old volumes, and then removes them.
     async fn retire(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, Interruption> {
         let now = time::now();
         let retirements = self
@@ -258,82 +220,83 @@ impl Applying<'_> {
             self.done.passed = Some(StepName::Retire);
             return Ok(volumes);
         }
-        let taggings = self
-            .plan
-            .taggings(&self.done.made, &volumes)
-            .map_err(|why| Interruption::Retry(why.into()))?;
-        // Policies treat the members alike, so one old and one new volume are enough.
-        let asked = self
-            .plan
-            .would_retire(&volumes, now)
-            .into_iter()
-            .take(1)
-            .chain(taggings.into_iter().take(1));
-        self.calls.ask(&changes(&asked.collect::<Vec<_>>())).await?;
-        let changes = changes(&retirements);
+
+        // No old volume loses its tags if a policy would deny one of the later changes. Policies
+        // treat the members alike, so one old and one new volume are enough.
+        let taggings = self.taggings(&volumes)?;
+        let mut samples = Vec::new();
+        for changes in [self.plan.would_retire(&volumes, now), taggings] {
+            if let Some((_, first)) = changes.into_iter().next() {
+                samples.push(first);
+            }
+        }
+        self.calls.ask(&samples).await?;
+
+        // A tag is removed only after EC2 shows its parked copy, so an undo can give it back.
+        let changes = without_members(&retirements);
         let volumes = self.calls.write_and_see(&changes).await?;
         // If somebody has undone this restore, the old volumes keep their tags.
-        self.settled(volumes, ApplyPhase::Created).await?;
-        self.has_taken = true;
-        self.calls.take(changes.iter()).await?;
-        let volumes = self
-            .settled(self.calls.list_volumes().await?, ApplyPhase::Retired)
+        self.wait_for_clearance(volumes, ApplyPhase::Created)
             .await?;
-        self.did(StepName::Retire, &retirements, "Retired");
+
+        // This is noted before the calls, because some may succeed while another fails.
+        self.has_removed_old_tags = true;
+        self.calls.take(&changes).await?;
+        let volumes = self.calls.list_volumes().await?;
+        let volumes = self
+            .wait_for_clearance(volumes, ApplyPhase::Retired)
+            .await?;
+        self.finish_step(StepName::Retire, &retirements, "Retired");
         Ok(volumes)
     }
 
+    /// Gives the new volumes of this stage kops' tags, and then removes the restore's marks.
     async fn tag(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, Interruption> {
-        let taggings = self
-            .plan
-            .taggings(&self.done.made, &volumes)
-            .map_err(|why| Interruption::Retry(why.into()))?;
-        if taggings
+        let taggings = self.taggings(&volumes)?;
+        let changes = without_members(&taggings);
+        if changes
             .iter()
-            .all(|(_, change)| change.write.is_empty() && change.take.is_empty())
+            .all(|change| change.write.is_empty() && change.take.is_empty())
         {
             self.done.passed = Some(StepName::Tag);
             return Ok(volumes);
         }
-        let changes = changes(&taggings);
-        self.calls
-            .write(
-                changes
-                    .iter()
-                    .chain(&self.plan.waiting_marks(&self.done.made)),
-            )
-            .await?;
+
+        let mut writes = changes.clone();
+        writes.extend(self.plan.waiting_marks(&self.done.made));
+        self.calls.write(&writes).await?;
         // While the new volumes have the restores' own tags, two restores that missed each other
         // can still decide who withdraws.
-        let volumes = self
-            .settled(self.calls.list_volumes().await?, ApplyPhase::Tagged)
-            .await?;
-        // If this run stops here, the same tags show the next run that labels may be missing.
+        let volumes = self.calls.list_volumes().await?;
+        let volumes = self.wait_for_clearance(volumes, ApplyPhase::Tagged).await?;
+
+        // The marks go last. If this run stops before, they show the next run that labels may be
+        // missing.
         self.take_required(&volumes).await;
         self.label(&volumes).await;
         let volumes = self.calls.take_and_see(&changes).await?;
-        let volumes = self.settled(volumes, ApplyPhase::Tagged).await?;
-        self.did(StepName::Tag, &taggings, "Tagged");
+        let volumes = self.wait_for_clearance(volumes, ApplyPhase::Tagged).await?;
+        self.finish_step(StepName::Tag, &taggings, "Tagged");
         Ok(volumes)
+    }
+
+    fn taggings(&self, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, Interruption> {
+        self.plan
+            .taggings(&self.done.made, volumes)
+            .map_err(|why| Interruption::Retry(why.into()))
     }
 
     /// Removes the tags that only policies required. A failure is only a warning: the volumes also
     /// work with these tags.
     async fn take_required(&mut self, volumes: &[Volume]) {
         for (member, change) in self.plan.unrequired(&self.done.made, volumes) {
-            let take = async {
-                self.calls
-                    .ec2
-                    .untag_volume(&change.volume, &change.take, &self.calls.permit().await)
-                    .await
-            };
-            if let Err(failure) = self.calls.call(take).await {
+            if let Err(failure) = self.calls.take_one(&change).await {
                 let message = format!(
                     "member {member}: {} keeps the tags of `VOLUME_TAGS`, which `kops update \
                      cluster` will remove: {failure}",
                     change.volume
                 );
-                self.warn(member, message);
+                self.warn_of_labels(member, message);
             }
         }
     }
@@ -342,24 +305,18 @@ impl Applying<'_> {
     /// labels.
     async fn label(&mut self, volumes: &[Volume]) {
         for (member, change) in self.plan.labelings(&self.done.made, volumes) {
-            let label = async {
-                self.calls
-                    .ec2
-                    .tag_volume(&change.volume, &change.write, &self.calls.permit().await)
-                    .await
-            };
-            if let Err(failure) = self.calls.call(label).await {
+            if let Err(failure) = self.calls.write_one(&change).await {
                 let message = format!(
                     "member {member}: {} lacks custom tags that the old volume had; write them by \
                      hand where they are needed: {failure}",
                     change.volume
                 );
-                self.warn(member, message);
+                self.warn_of_labels(member, message);
             }
         }
     }
 
-    fn warn(&mut self, member: Member, message: String) {
+    fn warn_of_labels(&mut self, member: Member, message: String) {
         let lineage = Lineage {
             etcd_cluster: self.plan.etcd_cluster.clone(),
             member,
@@ -369,37 +326,75 @@ impl Applying<'_> {
             .push(lineage.warning(WarningType::LabelsRefused, message));
     }
 
-    fn did(&mut self, step: StepName, listed: &[(Member, TagChange)], what: &str) {
-        for (member, change) in listed {
+    /// Notes that a step has made these changes, and tells the operator with this verb.
+    fn finish_step(&mut self, step: StepName, changes: &[(Member, TagChange)], verb: &str) {
+        for (member, change) in changes {
             self.calls
-                .did(&format!("{what} {} of member {member}", change.volume));
+                .did(&format!("{verb} {} of member {member}", change.volume));
             self.done.step(step, member);
         }
         self.done.passed = Some(step);
     }
 
+    /// The last step: notes what kops' programs find among these volumes.
     fn accept(&mut self, volumes: &[Volume]) {
         self.done.passed = Some(StepName::Accept);
-        if self.plan.cut_over {
-            self.done
-                .warnings
-                .extend(self.plan.unforeseen_keys(&self.done.made, volumes));
-            self.done.acceptance = Some(acceptance(volumes, &self.plan.expected(&self.done.made)));
+        if !self.plan.cut_over {
+            return;
+        }
+        let unforeseen_keys = self.plan.unforeseen_keys(&self.done.made, volumes);
+        self.done.warnings.extend(unforeseen_keys);
+        self.done.acceptance = Some(acceptance(volumes, &self.plan.expected(&self.done.made)));
+    }
+
+    /// Withdraws this restore for that reason, and returns the message for the operator.
+    async fn withdraw(&self, why: Text) -> Text {
+        match self.retire_new_volumes().await {
+            Ok(()) => text![
+                why,
+                ", so this restore has withdrawn and retired its volumes; ",
+                self.way_to_new_plan()
+            ],
+            Err(interruption) => text![
+                why,
+                ", but this restore's volumes could not be withdrawn (",
+                interruption.why(),
+                "); ",
+                Remedy::Undo
+            ],
         }
     }
 
     /// Retires this restore's volumes, so that they belong to no member.
-    async fn withdraw(&self) -> Result<(), Text> {
-        let withdraw = async {
-            let volumes = self.calls.list_volumes().await?;
-            self.calls
-                .change(
-                    &self
-                        .plan
-                        .withdrawals(&self.done.made, &volumes, time::now()),
-                )
-                .await
-        };
-        withdraw.await.map(|_| ()).map_err(Interruption::why)
+    async fn retire_new_volumes(&self) -> Result<(), Interruption> {
+        let volumes = self.calls.list_volumes().await?;
+        let withdrawals = self
+            .plan
+            .withdrawals(&self.done.made, &volumes, time::now());
+        self.calls.change(&withdrawals).await?;
+        Ok(())
+    }
+
+    /// What the operator does next if the same event cannot continue.
+    fn way_to_new_plan(&self) -> Text {
+        if self.plan.stage > 1 {
+            text![
+                "the members of the first stage keep running: replace the others (",
+                links::ONE_OF_THREE_MEMBERS_IS_LOST,
+                "), or ",
+                Remedy::Undo,
+                " and ",
+                Remedy::plan_again(),
+            ]
+        } else if self.has_removed_old_tags {
+            text![
+                "the old volumes are already retired. To get them back, ",
+                Remedy::Undo,
+                ". Then ",
+                Remedy::plan_again(),
+            ]
+        } else {
+            text![Remedy::plan_again()]
+        }
     }
 }

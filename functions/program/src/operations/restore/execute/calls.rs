@@ -1,52 +1,60 @@
 //! Makes the calls of a run: several at once, and none after the deadline. It collects all
 //! failures.
 
-use std::time::Duration;
-
-use etcd_backup_core::model::ec2::ids::{EtcdClusterId, Member};
+use etcd_backup_core::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::restore::MemberPlan;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::interruption::Interruption;
-use crate::aws::ec2::{Ec2, Permit};
+use super::interruption::{FailedCall, Interruption};
+use super::pause::Pause;
+use crate::aws::ec2::Ec2;
 use crate::aws::failure::Failure;
-use crate::operations::Deadline;
 use crate::operations::sink::{Progress, Sink};
+use crate::operations::{Deadline, Run};
 
-/// How long EC2's listings may lag behind a change.
-const LAG: Duration = Duration::from_secs(30);
-
+/// The calls of one apply or undo.
 pub(super) struct Calls<'a> {
-    pub(super) ec2: &'a Ec2,
-    pub(super) deadline: Deadline,
-    pub(super) sink: &'a dyn Sink,
-    pub(super) etcd_cluster: &'a EtcdClusterId,
+    ec2: &'a Ec2,
+    deadline: Deadline,
+    sink: &'a dyn Sink,
+    etcd_cluster: &'a EtcdClusterId,
 }
 
-impl Calls<'_> {
-    /// The volumes as EC2 lists them now.
-    pub(super) async fn list_volumes(&self) -> Result<Vec<Volume>, Interruption> {
-        let listed = self.call(self.ec2.volumes_around(self.etcd_cluster)).await;
-        listed
-            .map(|(volumes, _)| volumes)
-            .map_err(|failure| Interruption::of(&[(String::new(), failure)]))
+impl<'a> Calls<'a> {
+    pub(super) fn new(ec2: &'a Ec2, run: Run<'a>, etcd_cluster: &'a EtcdClusterId) -> Self {
+        Self {
+            ec2,
+            deadline: run.deadline,
+            sink: run.sink,
+            etcd_cluster,
+        }
     }
 
-    /// Lists the volumes until `is_so` is true, or until EC2 has had enough time to show it.
-    pub(super) async fn list_until(
+    /// The volumes as EC2 lists them now.
+    pub(super) async fn list_volumes(&self) -> Result<Vec<Volume>, Interruption> {
+        match answered_in_time(self.deadline, self.ec2.volumes_around(self.etcd_cluster)).await {
+            Ok((volumes, _unreadable)) => Ok(volumes),
+            Err(failure) => Err(Interruption::of(&[FailedCall::from(failure)])),
+        }
+    }
+
+    /// Lists the volumes until they show a change, or until EC2 has had enough time to show it.
+    /// `change` names it for messages.
+    async fn list_until(
         &self,
-        what: &str,
-        is_so: impl Fn(&[Volume]) -> bool,
+        change: &str,
+        is_shown: impl Fn(&[Volume]) -> bool,
     ) -> Result<Vec<Volume>, Interruption> {
         let mut pause = Pause::for_tags();
         loop {
             let volumes = self.list_volumes().await?;
-            if is_so(&volumes) {
+            if is_shown(&volumes) {
                 return Ok(volumes);
             }
-            let why = format!("EC2 does not show {what}");
+            let why = format!("EC2 does not show {change}");
             if pause.is_over() {
                 return Err(Interruption::Retry(why.into()));
             }
@@ -57,80 +65,42 @@ impl Calls<'_> {
     /// Asks EC2 whether it would allow all these changes. If a policy denied one of them after the
     /// first volumes were retired, the members would have no volume.
     pub(super) async fn ask(&self, changes: &[TagChange]) -> Result<(), Interruption> {
-        let asked = join_all(changes.iter().map(
-            |TagChange {
-                 volume,
-                 write,
-                 take,
-             }| {
-                self.call(async {
-                    self.ec2
-                        .would_change_tags(volume, write, take, &self.ec2.permit().await)
-                        .await
-                })
-            },
-        ));
-        let failures = asked
-            .await
-            .into_iter()
-            .filter_map(Result::err)
-            .map(|failure| {
-                let why = if failure.is_passing() {
-                    "did not say whether it would allow it"
-                } else {
-                    "would not allow it"
-                };
-                (
-                    format!("this run has retired no volume, because EC2 {why}: "),
-                    failure,
-                )
+        let answers = join_all(changes.iter().map(|change| self.ask_one(change))).await;
+        let mut failed = Vec::new();
+        for failure in answers.into_iter().filter_map(Result::err) {
+            let why = if failure.is_passing() {
+                "did not say whether it would allow it"
+            } else {
+                "would not allow it"
+            };
+            failed.push(FailedCall {
+                prefix: format!("this run has retired no volume, because EC2 {why}: "),
+                failure,
             });
-        let failures: Vec<(String, Failure)> = failures.collect();
-        if failures.is_empty() {
-            Ok(())
-        } else {
-            Err(Interruption::of(&failures))
         }
+        Interruption::if_any(&failed)
     }
 
     /// Writes the tags of all these changes.
-    pub(super) async fn write(
-        &self,
-        changes: impl Iterator<Item = &TagChange>,
-    ) -> Result<(), Interruption> {
-        let write = |change: &TagChange| {
-            let TagChange { volume, write, .. } = change.clone();
-            async move {
-                self.call(async {
-                    self.ec2
-                        .tag_volume(&volume, &write, &self.ec2.permit().await)
-                        .await
-                })
-                .await
+    pub(super) async fn write(&self, changes: &[TagChange]) -> Result<(), Interruption> {
+        let mut calls = Vec::new();
+        for change in changes {
+            if !change.write.is_empty() {
+                calls.push(self.write_one(change));
             }
-        };
-        self.all(changes.filter(|change| !change.write.is_empty()).map(write))
-            .await
+        }
+        self.all_at_once(calls).await
     }
 
     /// Removes the tags of all these changes.
-    pub(super) async fn take(
-        &self,
-        changes: impl Iterator<Item = &TagChange>,
-    ) -> Result<(), Interruption> {
-        let take = |change: &TagChange| {
-            let TagChange { volume, take, .. } = change.clone();
-            async move {
-                self.call(async {
-                    self.ec2
-                        .untag_volume(&volume, &take, &self.ec2.permit().await)
-                        .await
-                })
-                .await
+    pub(super) async fn take(&self, changes: &[TagChange]) -> Result<(), Interruption> {
+        let mut calls = Vec::new();
+        for change in changes {
+            if !change.take.is_empty() {
+                calls.push(self.take_one(change));
             }
-        };
-        self.all(changes.filter(|change| !change.take.is_empty()).map(take))
-            .await
+        }
+        self.all_at_once(calls).await
     }
 
     /// Writes tags, and removes others only after EC2 shows the written ones. So no tag is ever
@@ -140,50 +110,87 @@ impl Calls<'_> {
         self.take_and_see(changes).await
     }
 
-    pub(super) async fn take_and_see(
-        &self,
-        changes: &[TagChange],
-    ) -> Result<Vec<Volume>, Interruption> {
-        self.take(changes.iter()).await?;
-        let taken = |volumes: &[Volume]| changes.iter().all(|change| change.is_taken(volumes));
-        self.list_until("that the tags are gone", taken).await
-    }
-
+    /// Writes tags, and returns the first listing that shows them.
     pub(super) async fn write_and_see(
         &self,
         changes: &[TagChange],
     ) -> Result<Vec<Volume>, Interruption> {
-        self.write(changes.iter()).await?;
-        let written = |volumes: &[Volume]| changes.iter().all(|change| change.is_written(volumes));
-        self.list_until("the tags that were written", written).await
+        self.write(changes).await?;
+        let are_written =
+            |volumes: &[Volume]| changes.iter().all(|change| change.is_written(volumes));
+        self.list_until("the tags that were written", are_written)
+            .await
     }
 
-    async fn all(
+    /// Removes tags, and returns the first listing without them.
+    pub(super) async fn take_and_see(
         &self,
-        calls: impl Iterator<Item = impl Future<Output = Result<(), Failure>>>,
+        changes: &[TagChange],
+    ) -> Result<Vec<Volume>, Interruption> {
+        self.take(changes).await?;
+        let are_taken = |volumes: &[Volume]| changes.iter().all(|change| change.is_taken(volumes));
+        self.list_until("that the tags are gone", are_taken).await
+    }
+
+    /// Makes the calls unless the deadline is near, and waits for all, also if one fails.
+    async fn all_at_once(
+        &self,
+        calls: Vec<impl Future<Output = Result<(), Failure>>>,
     ) -> Result<(), Interruption> {
         self.check_time()?;
-        let failed = join_all(calls).await.into_iter().filter_map(Result::err);
-        let failures: Vec<(String, Failure)> =
-            failed.map(|failure| (String::new(), failure)).collect();
-        if failures.is_empty() {
-            Ok(())
-        } else {
-            Err(Interruption::of(&failures))
-        }
+        let answers = join_all(calls).await;
+        let failed: Vec<FailedCall> = answers
+            .into_iter()
+            .filter_map(Result::err)
+            .map(FailedCall::from)
+            .collect();
+        Interruption::if_any(&failed)
     }
 
-    /// Makes one call, and stops waiting for it at the deadline.
-    pub(super) async fn call<T>(
-        &self,
-        call: impl Future<Output = Result<T, Failure>>,
-    ) -> Result<T, Failure> {
-        let answer = timeout_at(self.deadline.stop_waiting, call).await;
-        answer.unwrap_or_else(|_| Err(Failure::no_answer("EC2")))
+    /// Makes a member's new volume.
+    pub(super) async fn create_one(&self, member: &MemberPlan) -> Result<VolumeId, Failure> {
+        let call = async {
+            let permit = self.ec2.permit().await;
+            self.ec2.create_volume_anyhow(&member.new, &permit).await
+        };
+        answered_in_time(self.deadline, call).await
     }
 
-    pub(super) async fn permit(&self) -> Permit {
-        self.ec2.permit().await
+    async fn ask_one(&self, change: &TagChange) -> Result<(), Failure> {
+        let TagChange {
+            volume,
+            write,
+            take,
+        } = change;
+        let call = async {
+            let permit = self.ec2.permit().await;
+            self.ec2
+                .would_change_tags(volume, write, take, &permit)
+                .await
+        };
+        answered_in_time(self.deadline, call).await
+    }
+
+    /// Writes the tags of one change.
+    pub(super) async fn write_one(&self, change: &TagChange) -> Result<(), Failure> {
+        let call = async {
+            let permit = self.ec2.permit().await;
+            self.ec2
+                .tag_volume(&change.volume, &change.write, &permit)
+                .await
+        };
+        answered_in_time(self.deadline, call).await
+    }
+
+    /// Removes the tags of one change.
+    pub(super) async fn take_one(&self, change: &TagChange) -> Result<(), Failure> {
+        let call = async {
+            let permit = self.ec2.permit().await;
+            self.ec2
+                .untag_volume(&change.volume, &change.take, &permit)
+                .await
+        };
+        answered_in_time(self.deadline, call).await
     }
 
     /// An error if the deadline is near: then nothing new may start.
@@ -194,57 +201,30 @@ impl Calls<'_> {
         Err(Interruption::Retry("the deadline is near".into()))
     }
 
-    /// Tells what has been done.
+    /// Tells the operator what has been done.
     pub(super) fn did(&self, what: &str) {
         self.sink.progress(Progress::Did(self.etcd_cluster, what));
     }
 
+    /// Tells the operator why the run waits, and sleeps. An error if the deadline is near then.
     pub(super) async fn pause(&self, pause: &mut Pause, why: &str) -> Result<(), Interruption> {
         self.sink.progress(Progress::Waiting(why));
-        sleep_until((Instant::now() + pause.next()).min(self.deadline.stop_starting)).await;
+        let end = Instant::now() + pause.next();
+        sleep_until(end.min(self.deadline.stop_starting)).await;
         self.check_time()
     }
 }
 
+/// Makes one call, and stops waiting for it at the deadline.
+pub(super) async fn answered_in_time<T>(
+    deadline: Deadline,
+    call: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    let answer = timeout_at(deadline.stop_waiting, call).await;
+    answer.unwrap_or_else(|_| Err(Failure::no_answer("EC2")))
+}
+
 /// The changes without their members.
-pub(super) fn changes(listed: &[(Member, TagChange)]) -> Vec<TagChange> {
-    listed.iter().map(|(_, change)| change.clone()).collect()
-}
-
-/// Growing pauses between two listings.
-pub(crate) struct Pause {
-    next: Duration,
-    longest: Duration,
-    until: Instant,
-}
-
-impl Pause {
-    /// EC2 shows new tags within a moment.
-    pub(crate) fn for_tags() -> Self {
-        Self {
-            next: Duration::from_millis(200),
-            longest: Duration::from_secs(2),
-            until: Instant::now() + LAG,
-        }
-    }
-
-    /// A new volume takes seconds or minutes.
-    pub(crate) fn for_volumes() -> Self {
-        Self {
-            next: Duration::from_secs(1),
-            longest: Duration::from_secs(5),
-            until: Instant::now() + LAG,
-        }
-    }
-
-    /// Whether EC2 has had enough time to show what was done.
-    pub(crate) fn is_over(&self) -> bool {
-        Instant::now() >= self.until
-    }
-
-    pub(crate) fn next(&mut self) -> Duration {
-        let next = self.next;
-        self.next = (next * 2).min(self.longest);
-        next
-    }
+pub(super) fn without_members(changes: &[(Member, TagChange)]) -> Vec<TagChange> {
+    changes.iter().map(|(_, change)| change.clone()).collect()
 }

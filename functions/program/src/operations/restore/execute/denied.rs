@@ -7,8 +7,8 @@ use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::restore_marks::parking::TagChange;
 use etcd_backup_core::restore::{MemberPlan, RestorePlan};
 use futures::future::{join, join_all};
-use tokio::time::timeout_at;
 
+use super::calls::answered_in_time;
 use crate::aws::ec2::Ec2;
 use crate::aws::failure::{Failure, Meaning};
 use crate::aws::time;
@@ -21,41 +21,45 @@ pub(crate) async fn denied(
     ec2: &Ec2,
     deadline: Deadline,
 ) -> Vec<Warning> {
-    let asking = &Asking { ec2, deadline };
-    let missing = plan.members.iter().filter(|member| member.made.is_none());
-    let new = join_all(missing.map(|member| asking.new_volume(member)));
-    let retired = plan.would_retire(volumes, time::now());
-    let old = join_all(retired.into_iter().map(|(member, change)| async move {
-        asking
-            .old_volume(
-                &Lineage {
-                    etcd_cluster: plan.etcd_cluster.clone(),
-                    member,
-                },
-                &change,
-            )
-            .await
-    }));
-    let (new, old) = join(new, old).await;
-    let (mut warnings, mut unanswered) = (Vec::new(), None);
-    for answer in new.into_iter().chain(old) {
-        match answer {
-            Ok(warning) => warnings.extend(warning),
-            Err(failure) => unanswered = Some(failure),
+    let dry_runs = DryRuns { ec2, deadline };
+    let mut creations = Vec::new();
+    for member in &plan.members {
+        if member.made.is_none() {
+            creations.push(dry_runs.create(member));
         }
     }
-    warnings.extend(unanswered.map(|failure| {
+    let mut retirements = Vec::new();
+    for (member, change) in plan.would_retire(volumes, time::now()) {
+        let lineage = Lineage {
+            etcd_cluster: plan.etcd_cluster.clone(),
+            member,
+        };
+        retirements.push(dry_runs.retire(lineage, change));
+    }
+    let (creations, retirements) = join(join_all(creations), join_all(retirements)).await;
+
+    let mut warnings = Vec::new();
+    let mut last_unanswered = None;
+    for answer in creations.into_iter().chain(retirements) {
+        match answer {
+            Ok(warning) => warnings.extend(warning),
+            Err(failure) => last_unanswered = Some(failure),
+        }
+    }
+    if let Some(failure) = last_unanswered {
         let message = format!(
             "EC2 did not say of every change whether a policy would deny it, so plan again before \
              you stop the control-plane nodes: {failure}"
         );
-        plan.etcd_cluster
-            .warning(WarningType::AnswerIncomplete, message)
-    }));
+        warnings.push(
+            plan.etcd_cluster
+                .warning(WarningType::AnswerIncomplete, message),
+        );
+    }
     warnings
 }
 
-struct Asking<'a> {
+struct DryRuns<'a> {
     ec2: &'a Ec2,
     deadline: Deadline,
 }
@@ -63,70 +67,69 @@ struct Asking<'a> {
 /// The warning, if EC2 would refuse. An error if EC2 did not say.
 type Answer = Result<Option<Warning>, Failure>;
 
-impl Asking<'_> {
-    async fn new_volume(&self, plan: &MemberPlan) -> Answer {
-        let Lineage { member, .. } = &plan.lineage;
+impl DryRuns<'_> {
+    /// Asks whether EC2 would make the member's volume.
+    async fn create(&self, plan: &MemberPlan) -> Answer {
+        let lineage = &plan.lineage;
+        let member = &lineage.member;
         let permit = self.ec2.permit().await;
-        let Some(refusal) = self
+        let refusal = self
             .refusal(self.ec2.would_create_volume(&plan.new, &permit))
-            .await?
-        else {
+            .await?;
+        let Some(refusal) = refusal else {
             return Ok(None);
         };
-        let bare = plan.new.without_labels();
-        let is_of_labels = refusal.meaning == Meaning::Denied && !plan.new.labels.is_empty();
-        if is_of_labels
-            && self
+
+        // If a policy only objects to a label, the apply makes the volume without labels.
+        if refusal.meaning == Meaning::Denied && !plan.new.labels.is_empty() {
+            let bare = plan.new.without_labels();
+            let refusal_of_bare = self
                 .refusal(self.ec2.would_create_volume(&bare, &permit))
-                .await?
-                .is_none()
-        {
-            let message = format!(
-                "member {member}: its volume will be made without custom tags, because a policy \
-                 refuses one: {refusal}"
-            );
-            return Ok(Some(
-                plan.lineage.warning(WarningType::LabelsRefused, message),
-            ));
+                .await?;
+            if refusal_of_bare.is_none() {
+                let message = format!(
+                    "member {member}: its volume will be made without custom tags, because a \
+                     policy refuses one: {refusal}"
+                );
+                return Ok(Some(lineage.warning(WarningType::LabelsRefused, message)));
+            }
         }
         let message = format!("member {member}: EC2 would refuse to make its volume: {refusal}");
-        Ok(Some(
-            plan.lineage.warning(WarningType::ApplyWouldFail, message),
-        ))
+        Ok(Some(lineage.warning(WarningType::ApplyWouldFail, message)))
     }
 
-    async fn old_volume(
-        &self,
-        lineage: &Lineage,
-        TagChange {
+    /// Asks whether EC2 would allow the change that retires an old volume of the member.
+    async fn retire(&self, lineage: Lineage, change: TagChange) -> Answer {
+        let TagChange {
             volume,
             write,
             take,
-        }: &TagChange,
-    ) -> Answer {
+        } = &change;
         let permit = self.ec2.permit().await;
         let refusal = self
             .refusal(self.ec2.would_change_tags(volume, write, take, &permit))
             .await?;
-        Ok(refusal.map(|refusal| {
-            let message = format!(
-                "member {}: EC2 would not allow {volume} to be retired, so the apply would stop \
-                 there: {refusal}",
-                lineage.member
-            );
-            lineage.warning(WarningType::ApplyWouldFail, message)
-        }))
+        let Some(refusal) = refusal else {
+            return Ok(None);
+        };
+        let message = format!(
+            "member {}: EC2 would not allow {volume} to be retired, so the apply would stop \
+             there: {refusal}",
+            lineage.member
+        );
+        Ok(Some(lineage.warning(WarningType::ApplyWouldFail, message)))
     }
 
-    /// Why EC2 would refuse a call for good. `None` if it would accept the call.
+    /// Why EC2 would refuse a call for good. `None` if it would accept the call. An error if it did
+    /// not say.
     async fn refusal(
         &self,
-        asked: impl Future<Output = Result<(), Failure>>,
+        dry_run: impl Future<Output = Result<(), Failure>>,
     ) -> Result<Option<Failure>, Failure> {
-        let answer = timeout_at(self.deadline.stop_waiting, asked).await;
-        match answer.unwrap_or_else(|_| Err(Failure::no_answer("EC2"))) {
+        match answered_in_time(self.deadline, dry_run).await {
+            Ok(()) => Ok(None),
             Err(failure) if failure.is_passing() => Err(failure),
-            answer => Ok(answer.err()),
+            Err(refusal) => Ok(Some(refusal)),
         }
     }
 }

@@ -1,8 +1,33 @@
 //! Why a run ended before its last step, and what the operator does next.
 
-use crate::aws::failure::Failure;
 use etcd_backup_core::contract::advice::{Remedy, Text};
+use etcd_backup_core::restore::Done;
 use etcd_backup_core::text;
+
+use crate::aws::failure::Failure;
+
+/// How far an apply or an undo came.
+pub(crate) struct Executed {
+    pub(crate) done: Done,
+    /// Why it stopped before its last step, if it did, and what the operator does next.
+    pub(crate) why_stopped: Option<Text>,
+}
+
+/// A call that failed.
+pub(super) struct FailedCall {
+    /// The words before the failure's message, which say what the call was about.
+    pub(super) prefix: String,
+    pub(super) failure: Failure,
+}
+
+impl From<Failure> for FailedCall {
+    fn from(failure: Failure) -> Self {
+        Self {
+            prefix: String::new(),
+            failure,
+        }
+    }
+}
 
 /// Why a run was interrupted. Each kind needs another remedy.
 #[derive(Debug)]
@@ -22,22 +47,30 @@ pub(super) enum Interruption {
 }
 
 impl Interruption {
-    /// An interruption by failed calls. Each has a text that says what it was about.
-    pub(super) fn of(failures: &[(String, Failure)]) -> Self {
-        let is_passing = failures.iter().all(|(_, failure)| failure.is_passing());
-        let why = Text::join(
-            failures
-                .iter()
-                .map(|(of, failure)| text!["{of}", &failure.message]),
-            "; ",
-        );
-        if is_passing {
+    /// The interruption by these calls: `Retry` if every failure may pass by itself, and else
+    /// `Refused`.
+    pub(super) fn of(failed: &[FailedCall]) -> Self {
+        let messages = failed
+            .iter()
+            .map(|call| text![call.prefix.as_str(), &call.failure.message]);
+        let why = Text::join(messages, "; ");
+        if failed.iter().all(|call| call.failure.is_passing()) {
             Self::Retry(why)
         } else {
             Self::Refused(why)
         }
     }
 
+    /// An error if any call has failed.
+    pub(super) fn if_any(failed: &[FailedCall]) -> Result<(), Self> {
+        if failed.is_empty() {
+            Ok(())
+        } else {
+            Err(Self::of(failed))
+        }
+    }
+
+    /// The reason alone.
     pub(super) fn why(self) -> Text {
         let (Self::Retry(why)
         | Self::Refused(why)
@@ -47,21 +80,38 @@ impl Interruption {
         why
     }
 
-    /// The reason, and what the operator does next. `what_then`: how to go on if the same event
-    /// cannot continue.
-    pub(super) fn stopped(self, what_then: Text) -> Text {
-        let again = text![Remedy::again(), ": it continues where it stopped"];
+    /// The reason, and what the operator does next. `way_to_new_plan`: how to go on if the same
+    /// event cannot continue.
+    pub(super) fn message_of_apply(self, way_to_new_plan: Text) -> Text {
         match self {
-            Self::Retry(why) => text![why, "; ", again],
-            Self::Refused(why) => text![why, "; correct that first, then ", again],
-            Self::Denied(why) => {
-                text![
-                    why,
-                    ". If you change `VolumeTags`, make a new plan. After any other correction, ",
-                    again
-                ]
-            }
-            Self::PlanAgain(why) | Self::Withdraw(why) => text![why, "; ", what_then],
+            Self::Retry(why) => retry(why),
+            Self::Refused(why) => correct_and_retry(why),
+            Self::Denied(why) => text![
+                why,
+                ". If you change `VolumeTags`, make a new plan. After any other correction, ",
+                send_again()
+            ],
+            Self::PlanAgain(why) | Self::Withdraw(why) => text![why, "; ", way_to_new_plan],
         }
     }
+
+    /// The reason, and what the operator does next. The same event always continues an undo.
+    pub(super) fn message_of_undo(self) -> Text {
+        match self {
+            Self::Refused(why) => correct_and_retry(why),
+            other => retry(other.why()),
+        }
+    }
+}
+
+fn retry(why: Text) -> Text {
+    text![why, "; ", send_again()]
+}
+
+fn correct_and_retry(why: Text) -> Text {
+    text![why, "; correct that first, then ", send_again()]
+}
+
+fn send_again() -> Text {
+    text![Remedy::again(), ": it continues where it stopped"]
 }

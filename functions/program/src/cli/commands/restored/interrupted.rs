@@ -1,0 +1,23 @@
+//! The screen of an apply or an undo that stopped half-way.
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::restore::RestoreResult;
+use etcd_backup_core::text;
+
+use super::sections::{etcd_cluster, overview};
+use crate::cli::line::Line;
+use crate::cli::screen::{Screen, Tone};
+
+pub(in crate::cli) fn interrupted(result: &RestoreResult, why: &Text) -> Screen {
+    let verdict = format!(
+        "Failed: the work on {} is not finished",
+        etcd_cluster(result)
+    );
+    let mut screen = overview(Tone::Bad, verdict, result);
+    screen.say(text!["The reason: ", why]);
+    screen.otherwise(
+        "To see how to finish or undo it",
+        Line::status(Some(&result.cluster)).switch("verbose"),
+    );
+    screen
+}

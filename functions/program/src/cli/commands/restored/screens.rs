@@ -1,0 +1,240 @@
+//! The screens of a plan, and of an apply or an undo that finished.
+
+use etcd_backup_core::contract::advice::Remedy;
+use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::contract::restore::{Answer, Outcome, RestoreResult};
+use etcd_backup_core::{field, text};
+
+use super::sections::{
+    NEXT_STEPS, WITH_DETAILS, etcd_cluster, overview, refusals, steps, to_point,
+};
+use crate::cli::failure::way_on;
+use crate::cli::line::Line;
+use crate::cli::output::Shown;
+use crate::cli::screen::{Screen, Tone};
+use crate::cli::session::{Answered, Session};
+use crate::operations::Stopped;
+
+/// How the command ends if its answer is a refused plan.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::cli) enum IfRefused {
+    /// With the exit code 0.
+    Succeed,
+    /// With the exit code 1.
+    Fail,
+}
+
+/// The screen for an answer.
+pub(in crate::cli) fn shown(
+    answered: Answered<Answer>,
+    session: &Session,
+    if_refused: IfRefused,
+) -> Result<Shown, Stopped> {
+    let Answered { answer, json } = answered;
+    let Answer::Restore(result) = answer else {
+        return Err(Stopped::outside("the function returned a list"));
+    };
+    let in_full = session.options.verbose;
+    let is_refused = !result.refusals.is_empty();
+    let screen = match result.outcome {
+        Outcome::Planned if is_refused => refused(&result, &session.related.asked, in_full),
+        Outcome::Planned => ready(&result, in_full),
+        Outcome::Applied | Outcome::Interrupted => applied(&result, in_full),
+        Outcome::Undone => undone(&result),
+    };
+    Ok(Shown::Result {
+        screen,
+        json,
+        is_trouble: is_refused && if_refused == IfRefused::Fail,
+    })
+}
+
+/// A plan that can be applied.
+fn ready(result: &RestoreResult, in_full: bool) -> Screen {
+    let etcd = etcd_cluster(result);
+    let to = to_point(result);
+    // kops' programs get no volumes for inspection, so such a plan has no acceptance.
+    let is_for_inspection = result.acceptance.is_none();
+    let verdict = if !is_for_inspection {
+        text![
+            "Ready: {etcd} can be restored",
+            to,
+            ". What was written since is lost then"
+        ]
+    } else if to.is_empty() {
+        text!["Ready: volumes to look at can be made of {etcd}, going back to the snapshot"]
+    } else {
+        text![
+            "Ready: volumes to look at can be made of {etcd}, going back",
+            to
+        ]
+    };
+    let verdict = text![verdict, ". Nothing was changed yet"];
+    let mut screen = overview(Tone::Good, verdict, result);
+    steps(
+        &mut screen,
+        &result.next_steps,
+        Some(Remedy::Apply),
+        in_full,
+    );
+    screen
+}
+
+/// A plan with refusals. `asked`: the command that made it.
+fn refused(result: &RestoreResult, asked: &Line, in_full: bool) -> Screen {
+    // Attached volumes need no reason of their own: the steps say how to stop the nodes, when
+    // nothing else is in the way.
+    let other_than_attached: Vec<Refusal> = result
+        .refusals
+        .iter()
+        .filter(|refusal| refusal.kind != RefusalKind::VolumeAttached)
+        .cloned()
+        .collect();
+    let why = match other_than_attached.first().map(|refusal| refusal.kind) {
+        None => " while its volumes are attached",
+        Some(RefusalKind::MemberClaimed) => " while its members have volumes",
+        Some(RefusalKind::RestoreInProgress) => " while another restore is not finished",
+        Some(_) => " as you asked",
+    };
+    let etcd = etcd_cluster(result);
+    let to = to_point(result);
+    let verdict = text![
+        "Refused: {etcd} cannot be restored",
+        to,
+        "{why}. Nothing was changed"
+    ];
+    let mut screen = overview(Tone::Bad, verdict, result);
+
+    let reasons = if in_full {
+        &result.refusals
+    } else {
+        &other_than_attached
+    };
+    refusals(&mut screen, reasons, in_full);
+
+    // If more than attached volumes is in the way, the steps say how lost members can join the
+    // others, so that nothing has to be restored.
+    if let Some(first_step) = result.next_steps.first() {
+        if other_than_attached.is_empty() {
+            steps(
+                &mut screen,
+                &result.next_steps,
+                Some(Remedy::plan_again()),
+                in_full,
+            );
+        } else if in_full {
+            screen.steps("Instead", &result.next_steps, WITH_DETAILS);
+        } else {
+            screen.say(&first_step.what);
+            screen.command(
+                "To see what to do instead",
+                Line::status(Some(&result.cluster)).switch("verbose"),
+            );
+        }
+    }
+
+    if let Some(first) = result.refusals.first() {
+        let asked = asked
+            .clone()
+            .flag(field!(restore.cluster).as_str(), Some(&result.cluster))
+            .flag(
+                field!(restore.etcd_cluster).as_str(),
+                Some(&result.etcd_cluster),
+            );
+        way_on(&mut screen, first.kind, &asked);
+    }
+    screen
+}
+
+/// An apply that has finished its stage.
+fn applied(result: &RestoreResult, in_full: bool) -> Screen {
+    let mut screen = overview_of_applied(result);
+    let a_volume_was_lost = result
+        .members
+        .iter()
+        .any(|member| member.old_volume.is_none());
+    if result.stage == Some(1) && a_volume_was_lost {
+        screen
+            .say("If another etcd cluster is lost too, restore it before you take the steps below");
+    }
+    if result.undo.is_some() && !in_full {
+        screen.say(text![
+            "Only if you change your mind: with the control-plane nodes stopped, ",
+            Remedy::Undo
+        ]);
+    }
+
+    if result.then.is_some() {
+        steps(
+            &mut screen,
+            &result.next_steps,
+            Some(Remedy::NextStage),
+            in_full,
+        );
+        return screen;
+    }
+    screen.steps(NEXT_STEPS, &result.next_steps, in_full);
+    let has_details = result
+        .next_steps
+        .iter()
+        .any(|step| !step.details.is_empty());
+    if has_details && !in_full {
+        screen.say(
+            "The same command with --verbose shows the details of each step, and does nothing \
+             twice",
+        );
+    }
+    suggest_status(&mut screen, result);
+    screen
+}
+
+fn overview_of_applied(result: &RestoreResult) -> Screen {
+    let etcd = etcd_cluster(result);
+    let to = to_point(result);
+    if let Some(acceptance) = &result.acceptance
+        && !acceptance.is_ok()
+    {
+        let verdict = format!("Applied, but {etcd} would not start right with these volumes");
+        return overview(Tone::Bad, verdict, result);
+    }
+    // Only volumes for inspection have no stages.
+    let (Some(stage), Some(stages)) = (result.stage, result.of_stages) else {
+        let verdict = format!("The volumes to look at are made, of {etcd}");
+        return overview(Tone::Good, verdict, result);
+    };
+    if stage < stages {
+        let verdict = text![
+            "Stage {stage} of {stages} is done: {etcd} is being restored",
+            to
+        ];
+        return overview(Tone::Attention, verdict, result);
+    }
+    let verdict = text!["Restored: the volumes of {etcd} are back", to];
+    overview(Tone::Good, verdict, result)
+}
+
+/// An undo that has finished.
+fn undone(result: &RestoreResult) -> Screen {
+    let etcd = etcd_cluster(result);
+    let all_have_a_volume = result
+        .members
+        .iter()
+        .all(|member| member.old_volume.is_some());
+    let mut screen = if all_have_a_volume {
+        let verdict = format!("Undone: {etcd} has its old volumes again");
+        overview(Tone::Good, verdict, result)
+    } else {
+        let verdict = format!("Undone: {etcd} is as it was before the restore");
+        overview(Tone::Attention, verdict, result)
+    };
+    screen.steps(NEXT_STEPS, &result.next_steps, WITH_DETAILS);
+    suggest_status(&mut screen, result);
+    screen
+}
+
+fn suggest_status(screen: &mut Screen, result: &RestoreResult) {
+    screen.command(
+        "To see how things stand",
+        Line::status(Some(&result.cluster)),
+    );
+}
