@@ -159,15 +159,23 @@ fn tag_sets() -> impl Strategy<Value = Tags> {
         )
         .boxed(),
     ];
+    let of_kops = tags
+        .to_vec()
+        .prop_map(|tags| tags.into_iter().flatten().collect());
     // Sometimes the volume belongs to somebody else, so that there are enough cases with exactly
     // one match.
-    prop_oneof![1 => Just(Tags::new()), 1 => tags.to_vec().prop_map(|tags| tags.into_iter().flatten().collect())]
+    prop_oneof![1 => Just(Tags::new()), 1 => of_kops]
 }
 
 fn volume_sets() -> impl Strategy<Value = Vec<Volume>> {
     let zones = prop_oneof![4 => Just(ZONES[0]), 1 => Just(ZONES[1])];
-    let states = prop_oneof![8 => Just(VolumeState::Available), 2 => Just(VolumeState::InUse),
-        1 => Just(VolumeState::Deleting), 1 => Just(VolumeState::Error), 1 => Just(VolumeState::Creating)];
+    let states = prop_oneof![
+        8 => Just(VolumeState::Available),
+        2 => Just(VolumeState::InUse),
+        1 => Just(VolumeState::Deleting),
+        1 => Just(VolumeState::Error),
+        1 => Just(VolumeState::Creating),
+    ];
     let volumes = vec((tag_sets(), zones, states), 1..4);
     volumes.prop_map(|volumes| {
         let volume = |(n, (tags, zone, state))| {
@@ -201,39 +209,62 @@ fn verdicts(acceptance: &Acceptance) -> [bool; 3] {
     .map(|said| said == "ok")
 }
 
+/// Whether protokube, etcd-manager and kops would be content, by the rules above.
+fn true_verdicts(volumes: &[Volume], expected: &Expected, generation: Generation) -> [bool; 3] {
+    let all_listed = !has_unlisted(volumes, expected);
+
+    let protokube_finds_it = found_alone(volumes, expected, |volume, zone| {
+        protokube_finds(volume, zone, "a")
+    });
+    let protokube = generation == Generation::From1_26 || (protokube_finds_it && all_listed);
+
+    let by_role = |role: &&str| {
+        found_alone(volumes, expected, |volume, zone| {
+            etcd_manager_finds(volume, zone, "a", role)
+        })
+    };
+    let attachable = volumes
+        .iter()
+        .any(|volume| volume.id == expected.volume && may_be_attached(volume));
+    let etcd_manager = match generation {
+        Generation::UpTo1_8 => true,
+        Generation::UpTo1_25 => by_role(&ROLES[1]) && attachable && all_listed,
+        Generation::From1_26 => ROLES.iter().all(by_role) && attachable && all_listed,
+    };
+
+    // kops searches all zones. There must be exactly one volume, and the right one.
+    let found_by_kops = volumes
+        .iter()
+        .filter(|volume| kops_finds(volume, "a"))
+        .map(|volume| &volume.id);
+    let is_in_its_zone = volumes
+        .iter()
+        .any(|volume| volume.id == expected.volume && volume.zone == expected.zone);
+    let kops = found_by_kops.eq([&expected.volume]) && is_in_its_zone;
+
+    [protokube, etcd_manager, kops]
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(2048))]
 
     #[test]
-    fn a_program_is_said_to_be_ok_exactly_when_it_finds_that_volume_alone_or_the_cluster_has_no_such_program(
+    fn a_program_is_ok_exactly_when_it_finds_that_volume_alone_or_the_cluster_has_no_such_program(
         volumes in volume_sets(), generation in select(GENERATIONS.to_vec()),
     ) {
         let expected = expected_of_a("vol-0", generation);
         let said = acceptance(&volumes, std::slice::from_ref(&expected));
-        let there: Vec<Volume> = volumes.into_iter().filter(|volume| !volume.is_leaving()).collect();
-        let by_role = |role: &&str| {
-            found_alone(&there, &expected, |volume, zone| etcd_manager_finds(volume, zone, "a", role))
-        };
-        let attachable = there.iter().any(|volume| volume.id == expected.volume && may_be_attached(volume));
-        let all_listed = !has_unlisted(&there, &expected);
-        let truth = [
-            generation == Generation::From1_26
-                || (found_alone(&there, &expected, |volume, zone| protokube_finds(volume, zone, "a")) && all_listed),
-            match generation {
-                Generation::UpTo1_8 => true,
-                Generation::UpTo1_25 => by_role(&ROLES[1]) && attachable && all_listed,
-                Generation::From1_26 => ROLES.iter().all(by_role) && attachable && all_listed,
-            },
-            // kops searches all zones. There must be exactly one volume, and the right one.
-            there.iter().filter(|volume| kops_finds(volume, "a")).map(|volume| &volume.id).eq([&expected.volume])
-                && there.iter().any(|volume| volume.id == expected.volume && volume.zone == expected.zone),
-        ];
+        let present: Vec<Volume> =
+            volumes.into_iter().filter(|volume| !volume.is_leaving()).collect();
+        let truth = true_verdicts(&present, &expected, generation);
         prop_assert_eq!(verdicts(&said), truth, "{:?}", said);
         prop_assert_eq!(said.is_ok(), truth == [true; 3]);
     }
 
     #[test]
-    fn a_volume_claims_a_member_exactly_when_protokube_or_etcd_manager_finds_it(volumes in volume_sets()) {
+    fn a_volume_claims_a_member_exactly_when_protokube_or_etcd_manager_finds_it(
+        volumes in volume_sets(),
+    ) {
         let truth = |volume: &&Volume| {
             let zone = volume.zone.as_str();
             !volume.is_leaving()

@@ -152,7 +152,8 @@ proptest! {
         let resolved = match &request.which {
             WhichSnapshots::Point { etcd_cluster, members, .. } => {
                 let point = WhichPoint::Slot(planned.slot.expect("a point has a time"));
-                WhichSnapshots::Point { etcd_cluster: etcd_cluster.clone(), point, members: members.clone() }
+                let etcd_cluster = etcd_cluster.clone();
+                WhichSnapshots::Point { etcd_cluster, point, members: members.clone() }
             }
             what @ (WhichSnapshots::Snapshot(..) | WhichSnapshots::Set(_)) => what.clone(),
         };
@@ -174,7 +175,10 @@ proptest! {
         let volumes = old_volumes().into_iter().rev().collect();
         let snapshots = snapshots().into_iter().rev().collect();
         let other = try_plan(&request, volumes, snapshots);
-        prop_assert_eq!(plan(&request).map(|plan| plan.members), other.ok().map(|plan| plan.members));
+        prop_assert_eq!(
+            plan(&request).map(|plan| plan.members),
+            other.ok().map(|plan| plan.members)
+        );
     }
 }
 
@@ -189,7 +193,11 @@ fn an_apply_names_the_point_and_the_id_and_only_what_was_asked_for() {
         "etcd_cluster": "main",
         "recovery_point": SLOT,
         "replace": true,
-        "snapshots": {"a": format!("snap-a-{SLOT}"), "b": format!("snap-b-{SLOT}"), "c": format!("snap-c-{SLOT}")},
+        "snapshots": {
+            "a": format!("snap-a-{SLOT}"),
+            "b": format!("snap-b-{SLOT}"),
+            "c": format!("snap-c-{SLOT}"),
+        },
         "retire": ["vol-a", "vol-b", "vol-c"],
         "plan": apply.plan,
         "stages": [["a", "b", "c"]],

@@ -45,7 +45,8 @@ fn other_tags(most: usize) -> impl Strategy<Value = Tags> {
         8 => texts(1, 128),
         1 => texts(1, 100).prop_map(|rest| format!("aws:{rest}")),
         1 => texts(1, 100).prop_map(|rest| format!("etcd-backup/x{rest}")),
-        1 => prop::sample::select(vec!["etcd-backup/keep", "etcd-backup/verified", "k8s.io/x"]).prop_map(str::to_owned),
+        1 => prop::sample::select(vec!["etcd-backup/keep", "etcd-backup/verified", "k8s.io/x"])
+            .prop_map(str::to_owned),
     ];
     btree_map(keys, texts(0, 256), 0..=most).prop_map(|tags| {
         tags.into_iter()
@@ -104,7 +105,8 @@ proptest! {
         let before = with(tags);
         let Ok(retirement) = retirement(&before) else { return Ok(()) };
         for (key, value) in &retirement.write {
-            prop_assert!(value.encode_utf16().count() <= 256 && key.starts_with(tags::OURS_PREFIX), "{key}");
+            let fits = value.encode_utf16().count() <= 256;
+            prop_assert!(fits && key.starts_with(tags::OURS_PREFIX), "{key}");
         }
         let parked = written(before.clone(), &retirement);
         prop_assert!(count(&parked) <= tags::MOST, "written: {}", count(&parked));
@@ -112,17 +114,22 @@ proptest! {
         let retired = parked.changed(&retirement);
         prop_assert!(retired.is_retired() && discovery(&retired.tags).is_empty());
         prop_assert!(count(&retired) <= tags::MOST, "retired: {}", count(&retired));
-        let given = written(retired.clone(), &give_back(&retired).expect("what was parked can be read"));
+        let giving_back = give_back(&retired).expect("what was parked can be read");
+        let given = written(retired.clone(), &giving_back);
         prop_assert!(count(&given) <= tags::MOST, "given back: {}", count(&given));
         // Perhaps it was interrupted here.
         prop_assert_eq!(given_back(given), before);
     }
 
     #[test]
-    fn what_is_refused_is_accepted_with_that_many_labels_fewer(tags in tag_sets(), room in 0..14_usize) {
+    fn what_is_refused_is_accepted_with_that_many_labels_fewer(
+        tags in tag_sets(), room in 0..14_usize,
+    ) {
         let bare = with(tags);
         let fillers = tags::MOST.saturating_sub(room + count(&bare));
-        let filled = |fillers| (0..fillers).fold(bare.clone(), |volume, n| volume.tagged(&format!("filler-{n}"), "x"));
+        let filled = |fillers| {
+            (0..fillers).fold(bare.clone(), |volume, n| volume.tagged(&format!("filler-{n}"), "x"))
+        };
         let full = filled(fillers);
         prop_assert!(count(&full) <= tags::MOST);
         let Err(TagsError::TooManyTags(over)) = retirement(&full) else { return Ok(()) };
@@ -175,9 +182,13 @@ proptest! {
 fn a_kops_volume_parks_its_tags_in_words_that_a_person_can_read() {
     let retirement = retirement(&old_volume("a").tagged("team", "x")).expect("it fits");
     assert_eq!(retirement.take, kops_tags("a"));
-    let was = "6;17:15:KubernetesClusterk8s.example.com4:27:Namea.etcd-main.k8s.example.com16:7:k8s.io/etcd/main\
-               a/a,b,c25:1:k8s.io/role/control-plane118:1:k8s.io/role/master137:5:kubernetes.io/cluster/k8s.example.\
-               comowned";
+    let was = "6;\
+               17:15:KubernetesClusterk8s.example.com\
+               4:27:Namea.etcd-main.k8s.example.com\
+               16:7:k8s.io/etcd/maina/a,b,c\
+               25:1:k8s.io/role/control-plane1\
+               18:1:k8s.io/role/master1\
+               37:5:kubernetes.io/cluster/k8s.example.comowned";
     let expected = tags_of([
         ("etcd-backup/retired-at", "2026-11-23T02:30:00Z"),
         ("etcd-backup/restore", ID),

@@ -34,7 +34,13 @@ fn with(event: &Value, fields: &Value) -> Value {
 
 /// A sound `apply`, with what its plan showed.
 fn apply() -> Value {
-    let point = json!({"recovery_point": SLOT, "snapshots": {"a": "snap-1"}, "retire": ["vol-1"], "plan": "1f", "id": ID});
+    let point = json!({
+        "recovery_point": SLOT,
+        "snapshots": {"a": "snap-1"},
+        "retire": ["vol-1"],
+        "plan": "1f",
+        "id": ID,
+    });
     with(&of_main("apply"), &point)
 }
 
@@ -101,8 +107,9 @@ fn a_bad_field_is_named() {
                 "etcd_cluster": [""],
                 "member": ["a", "a/b,c"],
                 // These are about several members.
-                "recovery_point": ["latest"], "members": [["a"]], "others": ["empty"], "stages": [[["a", "b"], ["c"]]],
-                "verified": [true], "allow_unordered": [true], "allow_unattached": [true], "allow_partial": [true],
+                "recovery_point": ["latest"], "members": [["a"]], "others": ["empty"],
+                "stages": [[["a", "b"], ["c"]]], "verified": [true], "allow_unordered": [true],
+                "allow_unattached": [true], "allow_partial": [true],
             }),
         ),
         (
@@ -230,7 +237,9 @@ fn an_apply_without_a_plan_is_told_to_plan_first() {
             "{error}"
         );
     }
-    let of_snapshot = json!({"cluster": null, "etcd_cluster": null, "recovery_point": null, "snapshot": "snap-1"});
+    let of_snapshot = json!({
+        "cluster": null, "etcd_cluster": null, "recovery_point": null, "snapshot": "snap-1",
+    });
     for accepted in [
         json!({}),
         json!({"id": "20261123T022000.042Z-1a2b3c4d"}),
@@ -293,9 +302,11 @@ fn a_plan_takes_the_newest_point_with_a_fresh_id_and_nothing_allowed() {
 fn each_field_of_a_plan_is_heard() {
     use Allow::{Attached, Corrupt, Foreign, Partial, Rollback, Unattached, Unordered};
     let fields = json!({
-        "recovery_point": SLOT, "members": ["b", "a"], "zone": "eu-central-1b", "replace": true, "others": "empty",
-        "allow_unordered": true, "allow_unattached": true, "allow_partial": true, "allow_attached": true,
-        "allow_rollback": true, "allow_corrupt": true, "allow_foreign": true,
+        "recovery_point": SLOT, "members": ["b", "a"], "zone": "eu-central-1b",
+        "replace": true, "others": "empty",
+        "allow_unordered": true, "allow_unattached": true, "allow_partial": true,
+        "allow_attached": true, "allow_rollback": true, "allow_corrupt": true,
+        "allow_foreign": true,
         "volume_type": "io2", "size": 30, "iops": 200, "throughput": 125, "kms_key": "alias/etcd",
         "initialization_rate": 300,
     });

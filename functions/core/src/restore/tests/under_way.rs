@@ -49,7 +49,11 @@ fn between_its_stages_the_event_that_goes_on_is_told() {
         "cluster": "k8s.example.com",
         "etcd_cluster": "main",
         "recovery_point": SLOT,
-        "snapshots": {"a": format!("snap-a-{SLOT}"), "b": format!("snap-b-{SLOT}"), "c": format!("snap-c-{SLOT}")},
+        "snapshots": {
+            "a": format!("snap-a-{SLOT}"),
+            "b": format!("snap-b-{SLOT}"),
+            "c": format!("snap-c-{SLOT}"),
+        },
         "retire": ["vol-a", "vol-b"],
         "stages": [["a", "c"], ["b"]],
         "stage": 2,

@@ -371,8 +371,7 @@ fn an_old_volume_is_given_back_though_the_new_one_is_gone() {
 }
 
 #[test]
-fn a_member_whose_old_volume_is_gone_keeps_its_new_one_unless_the_event_no_longer_names_the_old_one()
- {
+fn a_member_keeps_its_new_volume_while_the_event_names_an_old_one_that_is_gone() {
     for volumes in [
         vec![live_volume("a")],
         vec![

@@ -54,30 +54,36 @@ pub(crate) struct Plan {
     #[arg(long, value_parser = trimmed(RestoreId::parse), hide_short_help = true)]
     id: Option<RestoreId>,
     /// Restores only these members
-    #[arg(long, value_name = "NAME,...", value_delimiter = ',', value_parser = trimmed(Member::parse))]
+    #[arg(long, value_name = "NAME,...", value_delimiter = ',')]
+    #[arg(value_parser = trimmed(Member::parse))]
     #[arg(help_heading = SOME, hide_short_help = true)]
     members: Option<Vec<Member>>,
     /// Retires the volumes of all other members, which you then replace. --members must be a quorum
-    #[arg(long, value_name = "empty", value_parser = any_text(), help_heading = SOME, hide_short_help = true)]
+    #[arg(long, value_name = "empty", value_parser = any_text(), help_heading = SOME)]
+    #[arg(hide_short_help = true)]
     others: Option<String>,
     /// Makes volumes to look at, which no member uses
     #[arg(long, value_name = "false", help_heading = SOME, hide_short_help = true)]
     cut_over: Option<bool>,
     /// Restores one member from this snapshot, whoever took it
-    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse), help_heading = SOME, hide_short_help = true)]
+    #[arg(long, value_name = "ID", value_parser = trimmed(SnapshotId::parse))]
+    #[arg(help_heading = SOME, hide_short_help = true)]
     snapshot: Option<SnapshotId>,
     /// With --snapshot, if its tags do not say it: the value of the etcd tag, such as a/a,b,c
-    #[arg(long, value_name = "TAG", value_parser = any_text(), help_heading = SOME, hide_short_help = true)]
+    #[arg(long, value_name = "TAG", value_parser = any_text(), help_heading = SOME)]
+    #[arg(hide_short_help = true)]
     member: Option<String>,
     /// For a single member: another zone than the recorded one
     #[arg(long, value_parser = trimmed(Zone::parse), help_heading = SOME, hide_short_help = true)]
     zone: Option<Zone>,
     /// Restores these snapshots together: copies, also from another region, or those of other tools
-    #[arg(long, value_name = "MEMBER=ID,...", value_delimiter = ',', value_parser = pair(SnapshotId::parse))]
+    #[arg(long, value_name = "MEMBER=ID,...", value_delimiter = ',')]
+    #[arg(value_parser = pair(SnapshotId::parse))]
     #[arg(conflicts_with = "at", help_heading = SOME, hide_short_help = true)]
     snapshots: Option<Vec<(Member, SnapshotId)>>,
     /// With --snapshots: the members' zones, if the tags name none of this region
-    #[arg(long, value_name = "MEMBER=ZONE,...", value_delimiter = ',', value_parser = pair(Zone::parse))]
+    #[arg(long, value_name = "MEMBER=ZONE,...", value_delimiter = ',')]
+    #[arg(value_parser = pair(Zone::parse))]
     #[arg(help_heading = SOME, hide_short_help = true)]
     zones: Option<Vec<(Member, Zone)>>,
     #[command(flatten)]

@@ -37,7 +37,7 @@ pub(crate) async fn for_restore(
     };
     match &request.which {
         WhichSnapshots::Point { etcd_cluster, .. } => {
-            for_point(ec2, etcd_cluster, encryption).await
+            Box::pin(for_point(ec2, etcd_cluster, encryption)).await
         }
         WhichSnapshots::Set(set) => for_set(ec2, set, encryption).await,
         WhichSnapshots::Snapshot(id, _) => {

@@ -73,9 +73,8 @@ impl DryRuns<'_> {
         let lineage = &plan.lineage;
         let member = &lineage.member;
         let permit = self.ec2.permit().await;
-        let refusal = self
-            .refusal(self.ec2.would_create_volume(&plan.new, &permit))
-            .await?;
+        let dry_run = Box::pin(self.ec2.would_create_volume(&plan.new, &permit));
+        let refusal = self.refusal(dry_run).await?;
         let Some(refusal) = refusal else {
             return Ok(None);
         };
@@ -83,9 +82,8 @@ impl DryRuns<'_> {
         // If a policy only objects to a label, the apply makes the volume without labels.
         if refusal.meaning == Meaning::Denied && !plan.new.labels.is_empty() {
             let bare = plan.new.without_labels();
-            let refusal_of_bare = self
-                .refusal(self.ec2.would_create_volume(&bare, &permit))
-                .await?;
+            let dry_run = Box::pin(self.ec2.would_create_volume(&bare, &permit));
+            let refusal_of_bare = self.refusal(dry_run).await?;
             if refusal_of_bare.is_none() {
                 let message = format!(
                     "member {member}: its volume will be made without custom tags, because a \
