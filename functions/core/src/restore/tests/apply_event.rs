@@ -92,10 +92,10 @@ fn events() -> impl Strategy<Value = Event> {
                 allow_attached,
                 allow_rollback,
                 allow_corrupt,
-                throughput,
-                iops,
                 volume_type,
                 size,
+                iops,
+                throughput,
                 kms_key,
                 initialization_rate,
                 ..selection

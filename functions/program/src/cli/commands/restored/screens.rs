@@ -35,9 +35,9 @@ pub(in crate::cli) fn shown(
         return Err(Stopped::outside("the function returned a list"));
     };
     let in_full = session.options.verbose;
-    let is_refused = !result.refusals.is_empty();
+    let has_refusals = !result.refusals.is_empty();
     let screen = match result.outcome {
-        Outcome::Planned if is_refused => refused(&result, &session.related.asked, in_full),
+        Outcome::Planned if has_refusals => refused(&result, &session.related.asked, in_full),
         Outcome::Planned => ready(&result, in_full),
         Outcome::Applied | Outcome::Interrupted => applied(&result, in_full),
         Outcome::Undone => undone(&result),
@@ -45,7 +45,7 @@ pub(in crate::cli) fn shown(
     Ok(Shown::Result {
         screen,
         json,
-        is_trouble: is_refused && if_refused == IfRefused::Fail,
+        is_trouble: has_refusals && if_refused == IfRefused::Fail,
     })
 }
 
