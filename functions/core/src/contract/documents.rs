@@ -7,10 +7,11 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema};
 
 use crate::contract::alarm::Alarm;
+use crate::contract::defaults::WhenAbsent;
 use crate::contract::error::{FailureKind, RefusalKind};
 use crate::contract::fields::{Field, without_links};
 use crate::contract::metric::Metric;
-use crate::contract::variable::VARIABLES;
+use crate::contract::variable::{VARIABLES, Variable};
 use crate::contract::warning::WarningType;
 use crate::contract::{backup, console, export, notification, objects, restore, status, verify};
 
@@ -117,36 +118,38 @@ fn explained(types: &[&[[&str; 3]]]) -> impl Iterator<Item = [String; 3]> {
         .map(|[name, about, remedy]| [format!("`{name}`"), cell(about), remedy.to_owned()])
 }
 
+fn row_of_field(field: &Field) -> [String; 3] {
+    let default = field.default.map(WhenAbsent::in_markdown);
+    [
+        format!("`{}`", field.name.as_str()),
+        default.unwrap_or_default(),
+        cell(field.about),
+    ]
+}
+
+fn row_of_variable(variable: &Variable) -> [String; 3] {
+    [
+        format!("`{}`", variable.name),
+        variable.default.in_markdown(),
+        variable.about.to_owned(),
+    ]
+}
+
 #[test]
 fn the_tables_are_those_of_the_types() {
-    let field = |field: &Field| {
-        [
-            format!("`{}`", field.name),
-            field.default.to_owned(),
-            cell(field.about),
-        ]
-    };
     for (name, fields) in for_each_function!(fields) {
         is_made(&format!("{name}.md"), |page| {
-            let page = with_rows(
-                page,
-                "| field | default | meaning |\n",
-                fields.iter().map(field),
-            );
-            let variables = VARIABLES.iter().filter(|variable| variable.page == name);
-            let mut variables = variables
-                .map(|one| {
-                    [
-                        format!("`{}`", one.name),
-                        one.default.to_owned(),
-                        one.about.to_owned(),
-                    ]
-                })
-                .peekable();
-            if variables.peek().is_none() {
+            let header = "| field | default | meaning |\n";
+            let page = with_rows(page, header, fields.iter().map(row_of_field));
+            let variables: Vec<&Variable> = VARIABLES
+                .iter()
+                .filter(|variable| variable.page == Some(name))
+                .collect();
+            if variables.is_empty() {
                 return page;
             }
-            with_rows(&page, "| variable | default | meaning |\n", variables)
+            let header = "| variable | default | meaning |\n";
+            with_rows(&page, header, variables.into_iter().map(row_of_variable))
         });
     }
     for name in ["backup", "restore", "verify", "export"] {

@@ -5,7 +5,6 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::contract::advice::Text;
-use crate::text;
 
 explained! {
     /// Why an invocation failed, except for refusals. If the name contains `Incomplete` or `Interrupted`, the message
@@ -188,21 +187,18 @@ impl Refusal {
     /// Combines several refusals into the one with which an invocation ends. It has the first one's type.
     #[must_use]
     pub fn all(refusals: &[Self]) -> Option<Self> {
-        let first = refusals.first()?;
-        let rest = refusals
-            .iter()
-            .zip(&refusals[1..])
-            .map(|(before, Self { kind, message })| {
-                if before.kind == *kind {
-                    message.clone()
-                } else {
-                    text!["{kind}: ", message]
-                }
-            });
-        Some(Self::new(
-            first.kind,
-            Text::join([first.message.clone()].into_iter().chain(rest), "; "),
-        ))
+        let (first, rest) = refusals.split_first()?;
+        let mut whole = first.message.clone();
+        let mut last_kind = first.kind;
+        for Self { kind, message } in rest {
+            whole.push("; ");
+            if *kind != last_kind {
+                whole.push(format!("{kind}: "));
+            }
+            whole.push(message);
+            last_kind = *kind;
+        }
+        Some(Self::new(first.kind, whole))
     }
 }
 

@@ -1,23 +1,9 @@
-//! Events that are sent by hand.
+//! The fields of the events that are sent by hand: their names, and what they contain.
 
 use std::collections::BTreeMap;
-use std::{fmt, io};
+use std::fmt;
 
-use serde::Serialize;
-use serde_json::ser::{Formatter, Serializer};
-
-/// JSON on one line, with a space after each colon and comma, for messages.
-pub(crate) struct OnOneLine<T>(pub(crate) T);
-
-impl<T: Serialize> fmt::Display for OnOneLine<T> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut json = Vec::new();
-        self.0
-            .serialize(&mut Serializer::with_formatter(&mut json, OneLine))
-            .map_err(|_| fmt::Error)?;
-        f.write_str(&String::from_utf8_lossy(&json))
-    }
-}
+use super::defaults::WhenAbsent;
 
 /// The name of a field of an event. [`field!`](crate::field) makes one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -38,6 +24,7 @@ impl FieldName {
     }
 }
 
+// OLD PATH
 impl From<&'static str> for FieldName {
     fn from(name: &'static str) -> Self {
         Self(name)
@@ -62,25 +49,53 @@ pub mod flag {
     pub const AGAIN: FieldName = FieldName("again");
     /// `--at`
     pub const AT: FieldName = FieldName("at");
+    /// `--check-policies`
+    pub const CHECK_POLICIES: FieldName = FieldName("check_policies");
+    /// `--clean-up`
+    pub const CLEAN_UP: FieldName = FieldName("clean_up");
+    /// `--context`
+    pub const CONTEXT: FieldName = FieldName("context");
+    /// `--db`
+    pub const DB: FieldName = FieldName("db");
     /// `--encryption-config`
     pub const ENCRYPTION_CONFIG: FieldName = FieldName("encryption_config");
     /// `--helm-release`
     pub const HELM_RELEASE: FieldName = FieldName("helm_release");
+    /// `--help`
+    pub const HELP: FieldName = FieldName("help");
     /// `--other-cluster`
     pub const OTHER_CLUSTER: FieldName = FieldName("other_cluster");
+    /// `--overwrite`
+    pub const OVERWRITE: FieldName = FieldName("overwrite");
+    /// `--skip-store-check`
+    pub const SKIP_STORE_CHECK: FieldName = FieldName("skip_store_check");
     /// `--to-at`
     pub const TO_AT: FieldName = FieldName("to_at");
+    /// `--to-db`
+    pub const TO_DB: FieldName = FieldName("to_db");
+    /// `--verbose`
+    pub const VERBOSE: FieldName = FieldName("verbose");
     /// `--yes`
     pub const YES: FieldName = FieldName("yes");
+}
+
+/// The names of the fields that only a schedule sends.
+pub mod schedule {
+    use super::FieldName;
+
+    /// The time in the usual event of EventBridge.
+    pub const TIME: FieldName = FieldName("time");
+    /// The time in the input that EventBridge Scheduler can send instead.
+    pub const SCHEDULED_TIME: FieldName = FieldName("scheduled_time");
 }
 
 /// A field of an event, for programs that send it.
 #[derive(Debug, Clone, Copy)]
 pub struct Field {
     /// Its name.
-    pub name: &'static str,
-    /// What it means if it is absent, in Markdown.
-    pub default: &'static str,
+    pub name: FieldName,
+    /// What it means if it is absent. `None` if its absence needs no explanation.
+    pub default: Option<WhenAbsent>,
     /// What it means, in Markdown. Links are relative to `docs/reference`.
     pub about: &'static str,
     /// What it contains.
@@ -90,13 +105,17 @@ pub struct Field {
 /// Markdown without its links: their text alone.
 #[must_use]
 pub fn without_links(markdown: &str) -> String {
+    // Each part but the last ends with `[text`, and each but the first begins with `target)`.
     let mut parts = markdown.split("](");
-    let first = parts.next().unwrap_or_default().to_owned();
-    let text = parts.fold(first, |text, rest| {
-        let (before, name) = text.rsplit_once('[').unwrap_or((&text, ""));
-        let after = rest.split_once(')').map_or("", |(_, after)| after);
-        format!("{before}{name}{after}")
-    });
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        if let Some(bracket) = text.rfind('[') {
+            text.remove(bracket);
+        }
+        if let Some((_target, after)) = part.split_once(')') {
+            text.push_str(after);
+        }
+    }
     text.trim().to_owned()
 }
 
@@ -154,74 +173,4 @@ kinds! {
     Vec<String> => List,
     BTreeMap<String, String> => ByMember,
     Vec<Vec<String>> => Lists,
-}
-
-struct OneLine;
-
-impl Formatter for OneLine {
-    fn begin_array_value<W: ?Sized + io::Write>(
-        &mut self,
-        writer: &mut W,
-        first: bool,
-    ) -> io::Result<()> {
-        if first {
-            Ok(())
-        } else {
-            writer.write_all(b", ")
-        }
-    }
-
-    fn begin_object_key<W: ?Sized + io::Write>(
-        &mut self,
-        writer: &mut W,
-        first: bool,
-    ) -> io::Result<()> {
-        self.begin_array_value(writer, first)
-    }
-
-    fn begin_object_value<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
-        writer.write_all(b": ")
-    }
-}
-
-/// Makes an event of which every field may be absent. An unknown field is refused.
-macro_rules! event {
-    ($(#[$about:meta])* pub struct $event:ident { $($(#[doc = $doc:literal])+ $field:ident: $type:ty $(= $default:literal)?,)+ }) => {
-        $(#[$about])*
-        #[derive(Debug, Clone, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize)]
-        #[cfg_attr(test, derive(schemars::JsonSchema))]
-        #[serde(default, deny_unknown_fields)]
-        pub struct $event {
-            $($(#[doc = $doc])+ #[serde(skip_serializing_if = "Option::is_none")] pub $field: Option<$type>,)+
-        }
-
-        impl $event {
-            /// Its fields.
-            pub const FIELDS: &[$crate::contract::fields::Field] = &[$($crate::contract::fields::Field {
-                name: stringify!($field),
-                default: concat!($($default)?),
-                about: concat!($($doc),+),
-                kind: <$type as $crate::contract::fields::Typed>::KIND,
-            },)+];
-
-            /// This event, with the other's fields where it has none.
-            #[must_use]
-            pub fn or(self, other: Self) -> Self {
-                Self { $($field: self.$field.or(other.$field),)+ }
-            }
-
-            /// The names of the fields that are present.
-            pub fn present(&self) -> impl Iterator<Item = &'static str> {
-                let fields = [$((stringify!($field), self.$field.is_some()),)+];
-                fields.into_iter().filter(|(_, present)| *present).map(|(name, _)| name)
-            }
-        }
-
-        /// The event as JSON, as an operator sends it.
-        impl std::fmt::Display for $event {
-            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                $crate::contract::fields::OnOneLine(self).fmt(f)
-            }
-        }
-    };
 }

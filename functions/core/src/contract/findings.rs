@@ -4,6 +4,7 @@ use std::num::ParseIntError;
 
 use serde::{Deserialize, Serialize};
 
+use crate::contract::advice::serialize_stored;
 use crate::contract::point::Verdict;
 
 /// The findings. A field is `None` if its value could not be read, whatever the verdict.
@@ -13,6 +14,7 @@ pub struct Findings {
     /// The verdict.
     pub verdict: Verdict,
     /// What is wrong, unless it is `ok`.
+    #[serde(serialize_with = "serialize_stored")]
     pub reason: Option<String>,
     /// The version of etcd that wrote it, as far as it is known: `3.5`.
     pub etcd_version: Option<String>,

@@ -1,21 +1,26 @@
-//! Messages link to documents by their paths in the repository.
+//! The places in the documents that messages link to. A link is a path in the repository, until
+//! somebody who knows the address of the documents shows it.
 
 /// The pages that messages link to.
-const PAGES: [&str; 6] = [
-    "docs/recover.md",
-    "docs/reference/export.md",
-    "docs/restore.md",
-    "docs/security.md",
-    "docs/undelete.md",
-    "docs/upgrade.md",
+const PAGES: [Link; 6] = [
+    Link("docs/recover.md"),
+    Link("docs/reference/export.md"),
+    Link("docs/restore.md"),
+    Link("docs/security.md"),
+    Link("docs/undelete.md"),
+    Link("docs/upgrade.md"),
 ];
 
-/// The message with this address before each path.
+/// The message with this address before each path that does not have it yet.
+// OLD PATH: for messages that are still a `String`.
 #[must_use]
 pub fn with_address(address: &str, message: &str) -> String {
-    PAGES.iter().fold(message.to_owned(), |text, page| {
-        text.replace(page, &format!("{address}{page}"))
-    })
+    let mut message = message.to_owned();
+    for Link(page) in PAGES {
+        let whole = format!("{address}{page}");
+        message = message.replace(&whole, page).replace(page, &whole);
+    }
+    message
 }
 
 /// A place in the documents. It has no `Display`, so that a format string cannot turn it into mere
@@ -28,6 +33,21 @@ impl Link {
     #[must_use]
     pub fn path(self) -> &'static str {
         self.0
+    }
+
+    /// The link to its whole page.
+    pub(super) fn page(self) -> Self {
+        self.0
+            .split_once('#')
+            .map_or(self, |(page, _anchor)| Self(page))
+    }
+
+    /// The first page whose path stands in these words, and where it begins.
+    pub(super) fn first_page_in(words: &str) -> Option<(usize, Self)> {
+        let found = PAGES
+            .into_iter()
+            .filter_map(|page| Some((words.find(page.0)?, page)));
+        found.min_by_key(|(start, _)| *start)
     }
 }
 

@@ -55,14 +55,26 @@ explained! {
     }
 }
 
+names! {
+    /// The unit of a metric, as CloudWatch names it.
+    pub enum Unit {
+        /// A number of things.
+        Count = "Count",
+        /// An age.
+        Seconds = "Seconds",
+        /// A skew.
+        Milliseconds = "Milliseconds",
+    }
+}
+
 impl Metric {
     /// Its unit.
     #[must_use]
-    pub fn unit(self) -> &'static str {
+    pub fn unit(self) -> Unit {
         match self {
-            Self::RecoveryPointAge | Self::VerifiedPointAge | Self::StoreBackupAge => "Seconds",
-            Self::RecoveryPointSkew => "Milliseconds",
-            _ => "Count",
+            Self::RecoveryPointAge | Self::VerifiedPointAge | Self::StoreBackupAge => Unit::Seconds,
+            Self::RecoveryPointSkew => Unit::Milliseconds,
+            _ => Unit::Count,
         }
     }
 }

@@ -14,7 +14,7 @@ macro_rules! for_each_function {
 }
 
 #[macro_use]
-pub mod fields;
+mod event;
 #[macro_use]
 mod names;
 
@@ -22,16 +22,19 @@ pub mod advice;
 pub mod alarm;
 pub mod backup;
 pub mod console;
+pub mod defaults;
 #[cfg(test)]
 mod documents;
 pub mod error;
 pub mod export;
+pub mod fields;
 pub mod findings;
 pub mod links;
 pub mod metric;
 pub mod nothing;
 pub mod notification;
 pub mod objects;
+mod one_line;
 pub mod point;
 pub mod recover;
 pub mod restore;

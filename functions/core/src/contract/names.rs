@@ -16,7 +16,7 @@ macro_rules! names {
 
             /// Its name.
             #[must_use]
-            pub fn name(self) -> &'static str {
+            pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$value => $name,)+
                 }

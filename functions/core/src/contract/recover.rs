@@ -50,23 +50,24 @@ impl fmt::Display for Recover {
             undo,
         } = self;
         f.write_str("etcd-backup recover")?;
-        for (flag, value) in [
-            ("cluster", cluster),
-            ("etcd-cluster", etcd_cluster),
-            ("at", &at.map(|at| at.to_string())),
-            (
-                "initialization-rate",
-                &initialization_rate.map(|rate| rate.to_string()),
-            ),
-        ] {
-            value
-                .iter()
-                .try_for_each(|value| write!(f, " --{flag} {value}"))?;
+        if let Some(cluster) = cluster {
+            write!(f, " --cluster {cluster}")?;
         }
-        [("replace", replace), ("again", again), ("undo", undo)]
-            .iter()
-            .filter(|(_, is_set)| **is_set)
-            .try_for_each(|(flag, _)| write!(f, " --{flag}"))
+        if let Some(etcd_cluster) = etcd_cluster {
+            write!(f, " --etcd-cluster {etcd_cluster}")?;
+        }
+        if let Some(at) = at {
+            write!(f, " --at {at}")?;
+        }
+        if let Some(rate) = initialization_rate {
+            write!(f, " --initialization-rate {rate}")?;
+        }
+        for (flag, is_set) in [("replace", replace), ("again", again), ("undo", undo)] {
+            if *is_set {
+                write!(f, " --{flag}")?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -193,7 +194,7 @@ impl Answer {
         let is_proven = self
             .etcd_clusters
             .iter()
-            .all(|one| one.unproven.as_ref().is_none_or(Vec::is_empty));
+            .all(|report| report.unproven.as_ref().is_none_or(Vec::is_empty));
         is_proven && !matches!(self.outcome, Outcome::Refused | Outcome::Stopped)
     }
 }

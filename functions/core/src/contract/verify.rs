@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::contract::defaults;
 use crate::contract::findings::Findings;
 use crate::contract::nothing::NothingResult;
 use crate::contract::point::SetReport;
@@ -14,13 +15,13 @@ event! {
         /// One snapshot. Of the other fields, only `deep` can be combined with it.
         snapshot: String,
         /// The kops cluster.
-        cluster: String = "needed, unless you give a `snapshot`",
+        cluster: String = Described("needed, unless you give a `snapshot`"),
         /// `main`, `events`, `cilium` or another one.
-        etcd_cluster: String = "needed, unless you give a `snapshot`",
+        etcd_cluster: String = Described("needed, unless you give a `snapshot`"),
         /// The point's time, or `latest`.
-        recovery_point: String = "`latest`",
+        recovery_point: String = Value(defaults::LATEST),
         /// Reads every page of the database and every record of the log.
-        deep: bool = "`false`",
+        deep: bool = Switch(false),
     }
 }
 

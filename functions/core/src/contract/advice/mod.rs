@@ -2,6 +2,7 @@
 //! to do something, it has a [`Part`] instead of words, and each door fills in how one does that
 //! there: with an event, a button or a command.
 
+mod address;
 mod join;
 mod part;
 mod shell;
@@ -10,9 +11,10 @@ mod step;
 mod tests;
 mod text;
 
+pub use address::with_docs_at;
 pub use join::join;
 pub use part::{Fields, Part, Remedy, Request, about, fields, switch, valued};
 pub use shell::{Shell, Tool, quoted};
 pub use step::{Step, Steps};
-pub(crate) use text::as_error;
-pub use text::{Piece, Text};
+pub use text::{Piece, Span, Text};
+pub(crate) use text::{as_error, serialize_stored};

@@ -8,8 +8,9 @@ use serde_json::{Map, Value, json};
 use super::shell::Shell;
 use super::text::Text;
 use crate::contract::fields::FieldName;
+use crate::contract::one_line::OnOneLine;
 use crate::contract::recover::Recover;
-use crate::contract::{backup, export, fields as event, objects, restore, verify};
+use crate::contract::{backup, export, objects, restore, verify};
 
 /// A part of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -221,28 +222,22 @@ impl fmt::Display for Part {
 
 /// The stack's parameter for a variable: `ForeignSnapshots` for `FOREIGN_SNAPSHOTS`.
 fn parameter(variable: &str) -> String {
-    let begins_word = |at: usize| at == 0 || variable[..at].ends_with('_');
-    let letters = variable.char_indices().filter(|(_, letter)| *letter != '_');
-    letters
-        .map(|(at, letter)| {
-            if begins_word(at) {
-                letter
-            } else {
-                letter.to_ascii_lowercase()
-            }
-        })
-        .collect()
+    let mut parameter = String::new();
+    for word in variable.split('_') {
+        let mut letters = word.chars();
+        parameter.extend(letters.next());
+        parameter.push_str(&letters.as_str().to_ascii_lowercase());
+    }
+    parameter
 }
 
 impl fmt::Display for Fields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let field =
-            |(name, value): (&String, &Value)| format!("\"{name}\": {}", event::OnOneLine(value));
-        write!(
-            f,
-            "`{}`",
-            self.0.iter().map(field).collect::<Vec<_>>().join(", ")
-        )
+        let mut pairs = Vec::new();
+        for (name, value) in &self.0 {
+            pairs.push(format!("\"{name}\": {}", OnOneLine(value)));
+        }
+        write!(f, "`{}`", pairs.join(", "))
     }
 }
 

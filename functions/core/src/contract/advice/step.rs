@@ -4,8 +4,7 @@ use std::ops::Deref;
 
 use serde::{Deserialize, Serialize};
 
-use super::text::known;
-use super::text::{Piece, Text};
+use super::text::{Piece, Span, Text, known};
 
 /// One step of the operator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,9 +38,22 @@ impl Step {
     /// The step with its details.
     #[must_use]
     pub fn whole(&self) -> Text {
-        self.what
-            .clone()
-            .and(Some(&self.details).filter(|details| !details.is_empty()))
+        if self.details.is_empty() {
+            self.what.clone()
+        } else {
+            self.what.clone().and(Some(&self.details))
+        }
+    }
+
+    /// The whole step as the functions say it.
+    fn sentence(&self) -> String {
+        let mut sentence = self.whole().for_json().as_str().to_owned();
+        // A part is worded for the middle of a sentence.
+        let begins_with_part = matches!(self.what.spans().first(), Some(Span::Part { .. }));
+        if begins_with_part && let Some(first_letter) = sentence.get_mut(..1) {
+            first_letter.make_ascii_uppercase();
+        }
+        sentence
     }
 }
 
@@ -59,8 +71,8 @@ struct InPieces {
 impl From<Step> for InPieces {
     fn from(Step { what, details }: Step) -> Self {
         Self {
-            what: what.pieces(),
-            details: details.pieces(),
+            what: what.for_json().pieces(),
+            details: details.for_json().pieces(),
         }
     }
 }
@@ -84,16 +96,7 @@ impl Steps {
     /// Each step as the functions say it.
     #[must_use]
     pub fn sentences(&self) -> Vec<String> {
-        let sentence = |step: &Step| {
-            let mut sentence = step.whole().as_str().to_owned();
-            let begins_with_remedy = matches!(step.what.pieces().first(), Some(Piece::Part(_)));
-            sentence
-                .get_mut(..1)
-                .filter(|_| begins_with_remedy)
-                .map(str::make_ascii_uppercase);
-            sentence
-        };
-        self.0.iter().map(sentence).collect()
+        self.0.iter().map(Step::sentence).collect()
     }
 }
 

@@ -1,8 +1,12 @@
 use serde_json::json;
 
 use super::*;
+use crate::contract::findings::Findings;
+use crate::contract::links;
 use crate::contract::restore::Event;
 use crate::text;
+
+const ADDRESS: &str = "https://example.com/";
 
 fn replace() -> Fields {
     fields(&Event {
@@ -70,5 +74,71 @@ fn a_shell_reads_each_argument_as_it_was_meant() {
     ] {
         assert_ne!(quoted(other), other);
         assert_eq!(shlex::split(&quoted(other)).unwrap(), [other]);
+    }
+}
+
+#[test]
+fn links_and_ages_stay_typed_through_other_texts_and_are_words_in_json() {
+    let inner = text![Text::age("2h ago"), ": ", links::RESTORE];
+    let outer = text!["lost ", inner, "."];
+    let spans = [
+        Span::Words("lost "),
+        Span::Age("2h ago"),
+        Span::Words(": "),
+        Span::Link(links::RESTORE),
+        Span::Words("."),
+    ];
+    assert_eq!(outer.spans(), spans);
+    assert_eq!(
+        json!(outer),
+        json!({"message": "lost 2h ago: docs/restore.md."})
+    );
+}
+
+#[test]
+fn only_links_get_the_address_and_only_while_it_is_in_effect() {
+    let text = text![
+        "`docs/security.md`: see ",
+        links::RESTORE,
+        ". ",
+        Remedy::Undo
+    ];
+    let words = "`docs/security.md`: see https://example.com/docs/restore.md. ";
+    let message = format!("{words}Send the event under `undo`");
+    let advice = json!([{"words": words}, {"do": "undo"}]);
+    assert_eq!(
+        with_docs_at(ADDRESS, || json!(text)),
+        json!({"message": message, "advice": advice})
+    );
+    let steps: Steps = [Step::new(&text)].into_iter().collect();
+    assert_eq!(
+        with_docs_at(ADDRESS, || json!(steps)),
+        json!({"next_steps": [message], "advice": [{"what": advice}]})
+    );
+    assert_eq!(json!(text)["message"], text.as_str());
+}
+
+#[test]
+fn a_stored_reason_has_links_even_if_its_tag_has_cut_an_anchor() {
+    let findings = Findings {
+        reason: Some("full (docs/upgrade.md); empty (docs/restore.md#etcd-man".to_owned()),
+        ..Findings::default()
+    };
+    assert_eq!(
+        with_docs_at(ADDRESS, || json!(findings))["reason"],
+        format!("full ({ADDRESS}docs/upgrade.md); empty ({ADDRESS}docs/restore.md#etcd-man")
+    );
+}
+
+#[test]
+fn a_text_can_be_cut_anywhere_and_keeps_a_link_that_still_names_its_page() {
+    let text = text!["ö ", links::A_ZONE_IS_LOST, ". ", Remedy::Undo, " ö"];
+    for most in 0..=text.len() {
+        let words: String = text.chars().take(most).collect();
+        let expected = words.replace("docs/restore.md", "https://example.com/docs/restore.md");
+        assert_eq!(
+            text.first_characters(most).with_address(ADDRESS).as_str(),
+            expected
+        );
     }
 }

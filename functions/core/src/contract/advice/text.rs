@@ -5,9 +5,10 @@ use std::cmp::Ordering;
 use std::ops::{Deref, Range};
 use std::{fmt, mem};
 
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
 
+use super::address;
 use super::part::Part;
 use crate::contract::links::Link;
 
@@ -38,8 +39,53 @@ macro_rules! text {
 #[serde(into = "Message", from = "Message")]
 pub struct Text {
     words: String,
-    /// Each with the words that stand for it. Most texts have none, and a slice keeps them small.
-    parts: Box<[(Range<usize>, Part)]>,
+    /// In the order of their places. Most texts have none, and a slice keeps them small.
+    inserts: Box<[Insert]>,
+}
+
+/// Something in a text that is more than words.
+#[derive(Clone)]
+struct Insert {
+    /// The bytes of the words that stand for it.
+    place: Range<usize>,
+    kind: InsertKind,
+}
+
+#[derive(Clone)]
+enum InsertKind {
+    Part(Part),
+    Link(Link),
+    Age,
+}
+
+/// A stretch of a text, for whoever shows it. JSON has only [`Piece`]s, in which links and ages are
+/// words.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Span<'a> {
+    /// Mere words.
+    Words(&'a str),
+    /// A place in the documents.
+    Link(Link),
+    /// How long ago something was: `30m ago`. A screen keeps it on one line.
+    Age(&'a str),
+    /// Something that depends on where the operator works.
+    Part {
+        /// What it is.
+        part: &'a Part,
+        /// How the functions say it.
+        words: &'a str,
+    },
+}
+
+impl<'a> Span<'a> {
+    /// As the functions say it.
+    #[must_use]
+    pub fn words(self) -> &'a str {
+        match self {
+            Self::Words(words) | Self::Age(words) | Self::Part { words, .. } => words,
+            Self::Link(link) => link.path(),
+        }
+    }
 }
 
 /// What a text consists of.
@@ -55,47 +101,109 @@ pub enum Piece {
 }
 
 impl Text {
+    /// How long ago something was, in these words.
+    #[must_use]
+    pub fn age(words: &str) -> Self {
+        let mut text = Self::default();
+        text.add(Span::Age(words));
+        text
+    }
+
+    /// Reads the reason of a verdict. That is a stored format: the tag `etcd-backup/verified` has
+    /// it as mere words, which any version may have written, and may have cut. So its links are
+    /// found by the paths of their pages, and an anchor stays words.
+    #[must_use]
+    pub fn from_stored(mut words: &str) -> Self {
+        let mut text = Self::default();
+        while let Some((start, page)) = Link::first_page_in(words) {
+            text.add(Span::Words(&words[..start]));
+            text.add(Span::Link(page));
+            words = &words[start + page.path().len()..];
+        }
+        text.add(Span::Words(words));
+        text
+    }
+
     /// Adds to its end.
     pub fn push(&mut self, more: impl Into<Self>) {
-        for piece in more.into().pieces() {
-            self.add(piece);
+        for span in more.into().spans() {
+            self.add(span);
         }
     }
 
-    fn add(&mut self, piece: Piece) {
-        match piece {
-            Piece::Words(words) => self.words.push_str(&words),
-            Piece::Part(part) => {
-                let (from, mut words) = (self.words.len(), part.to_string());
-                if matches!(part, Part::Do(_)) && self.words.ends_with(". ") {
-                    words[..1].make_ascii_uppercase();
-                }
-                self.words.push_str(&words);
-                self.parts = mem::take(&mut self.parts)
-                    .into_iter()
-                    .chain([(from..self.words.len(), part)])
-                    .collect();
+    fn add(&mut self, span: Span<'_>) {
+        match span {
+            Span::Words(words) => self.words.push_str(words),
+            Span::Link(link) => self.add_insert(link.path(), InsertKind::Link(link)),
+            Span::Age(words) => self.add_insert(words, InsertKind::Age),
+            Span::Part { part, .. } => self.add_part(part.clone()),
+        }
+    }
+
+    /// Words the part anew, because only here is it known whether a remedy begins a sentence.
+    fn add_part(&mut self, part: Part) {
+        let mut words = part.to_string();
+        if matches!(part, Part::Do(_)) && self.words.ends_with(". ") {
+            words[..1].make_ascii_uppercase();
+        }
+        self.add_insert(&words, InsertKind::Part(part));
+    }
+
+    fn add_insert(&mut self, words: &str, kind: InsertKind) {
+        let start = self.words.len();
+        self.words.push_str(words);
+        let place = start..self.words.len();
+        let mut inserts = mem::take(&mut self.inserts).into_vec();
+        inserts.reserve_exact(1);
+        inserts.push(Insert { place, kind });
+        self.inserts = inserts.into();
+    }
+
+    /// Its words, links, ages and parts, in order.
+    #[must_use]
+    pub fn spans(&self) -> Vec<Span<'_>> {
+        let mut spans = Vec::new();
+        let mut end = 0;
+        for Insert { place, kind } in &self.inserts {
+            if end < place.start {
+                spans.push(Span::Words(&self.words[end..place.start]));
             }
+            let words = &self.words[place.clone()];
+            spans.push(match kind {
+                InsertKind::Part(part) => Span::Part { part, words },
+                InsertKind::Link(link) => Span::Link(*link),
+                InsertKind::Age => Span::Age(words),
+            });
+            end = place.end;
         }
+        if end < self.words.len() {
+            spans.push(Span::Words(&self.words[end..]));
+        }
+        spans
     }
 
-    /// Its pieces, in order.
+    /// Its pieces, in order, as JSON has them: links and ages melt into the words around them.
     #[must_use]
     pub fn pieces(&self) -> Vec<Piece> {
-        let words = |words: &str| (!words.is_empty()).then(|| Piece::Words(words.to_owned()));
-        let (mut pieces, mut from) = (Vec::new(), 0);
-        for (place, part) in &self.parts {
-            pieces.extend(words(&self.words[from..place.start]));
-            pieces.push(Piece::Part(part.clone()));
-            from = place.end;
+        let mut pieces = Vec::new();
+        for span in self.spans() {
+            if let Span::Part { part, .. } = span {
+                pieces.push(Piece::Part(part.clone()));
+            } else if let Some(Piece::Words(before)) = pieces.last_mut() {
+                before.push_str(span.words());
+            } else {
+                pieces.push(Piece::Words(span.words().to_owned()));
+            }
         }
-        pieces.extend(words(&self.words[from..]));
         pieces
     }
 
     /// Its parts, without the words between them.
     pub fn parts(&self) -> impl Iterator<Item = &Part> {
-        self.parts.iter().map(|(_, part)| part)
+        self.inserts.iter().filter_map(|insert| match &insert.kind {
+            InsertKind::Part(part) => Some(part),
+            InsertKind::Link(_) | InsertKind::Age => None,
+        })
     }
 
     /// As the functions say it.
@@ -104,11 +212,54 @@ impl Text {
         &self.words
     }
 
+    /// The same text with this address before each link. The links become words, so none can get
+    /// an address twice.
+    #[must_use]
+    pub fn with_address(&self, address: &str) -> Self {
+        let mut text = Self::default();
+        for span in self.spans() {
+            if let Span::Link(link) = span {
+                text.add(Span::Words(address));
+                text.add(Span::Words(link.path()));
+            } else {
+                text.add(span);
+            }
+        }
+        text
+    }
+
+    /// Its first `most` characters. What is cut in two becomes words, except for a link that still
+    /// names its page.
+    #[must_use]
+    pub fn first_characters(&self, most: usize) -> Self {
+        let Some((end, _)) = self.words.char_indices().nth(most) else {
+            return self.clone();
+        };
+        let mut text = Self::default();
+        for span in self.spans() {
+            let room = end - text.words.len();
+            if span.words().len() <= room {
+                text.add(span);
+                continue;
+            }
+            if let Span::Link(link) = span
+                && link.page().path().len() <= room
+            {
+                text.add(Span::Link(link.page()));
+            }
+            break;
+        }
+        text.add(Span::Words(&self.words[text.words.len()..end]));
+        text
+    }
+
     /// These texts with the separator between them.
     pub fn join(texts: impl IntoIterator<Item = impl Into<Self>>, separator: &str) -> Self {
         let mut joined = Self::default();
         for (nth, text) in texts.into_iter().enumerate() {
-            joined.push(if nth == 0 { "" } else { separator });
+            if nth > 0 {
+                joined.add(Span::Words(separator));
+            }
             joined.push(text);
         }
         joined
@@ -117,20 +268,31 @@ impl Text {
     /// The first `most` of these texts, and how many more there are.
     #[must_use]
     pub fn first_of(texts: &[Self], most: usize, separator: &str) -> Self {
-        let more =
-            (texts.len() > most).then(|| Self::from(format!("and {} more", texts.len() - most)));
-        Self::join(texts.iter().take(most).cloned().chain(more), separator)
+        let mut shown: Vec<Self> = texts.iter().take(most).cloned().collect();
+        if texts.len() > most {
+            shown.push(format!("and {} more", texts.len() - most).into());
+        }
+        Self::join(shown, separator)
     }
 
     /// With another sentence, if there is one.
     #[must_use]
-    pub fn and(self, sentence: Option<impl Into<Self>>) -> Self {
-        Self::join([self].into_iter().chain(sentence.map(Into::into)), ". ")
+    pub fn and(mut self, sentence: Option<impl Into<Self>>) -> Self {
+        if let Some(sentence) = sentence {
+            self.add(Span::Words(". "));
+            self.push(sentence);
+        }
+        self
+    }
+
+    /// The text that goes into JSON: its links have the address, if one is in effect.
+    pub(super) fn for_json(&self) -> Self {
+        address::in_effect(|address| self.with_address(address))
     }
 
     /// Its pieces, unless they say no more than its words.
     fn advice(&self) -> Vec<Piece> {
-        if self.parts.is_empty() {
+        if self.parts().next().is_none() {
             Vec::new()
         } else {
             self.pieces()
@@ -190,7 +352,7 @@ impl From<String> for Text {
     fn from(words: String) -> Self {
         Self {
             words,
-            parts: Box::default(),
+            inserts: Box::default(),
         }
     }
 }
@@ -203,7 +365,9 @@ impl From<&str> for Text {
 
 impl From<Link> for Text {
     fn from(link: Link) -> Self {
-        link.path().into()
+        let mut text = Self::default();
+        text.add(Span::Link(link));
+        text
     }
 }
 
@@ -215,7 +379,9 @@ impl From<&Self> for Text {
 
 impl<P: Into<Part>> From<P> for Text {
     fn from(part: P) -> Self {
-        [Piece::Part(part.into())].into_iter().collect()
+        let mut text = Self::default();
+        text.add_part(part.into());
+        text
     }
 }
 
@@ -223,7 +389,10 @@ impl FromIterator<Piece> for Text {
     fn from_iter<I: IntoIterator<Item = Piece>>(pieces: I) -> Self {
         let mut text = Self::default();
         for piece in pieces {
-            text.add(piece);
+            match piece {
+                Piece::Words(words) => text.add(Span::Words(&words)),
+                Piece::Part(part) => text.add_part(part),
+            }
         }
         text
     }
@@ -246,6 +415,7 @@ struct Message {
 
 impl From<Text> for Message {
     fn from(text: Text) -> Self {
+        let text = text.for_json();
         Self {
             advice: text.advice(),
             message: text.words,
@@ -268,6 +438,18 @@ pub(super) fn known<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
 ) -> Result<Vec<T>, D::Error> {
     Ok(Vec::deserialize(Value::deserialize(from)?).unwrap_or_default())
+}
+
+/// Writes the reason of a verdict, with the address before its links. `reason` is an
+/// `Option<String>`.
+pub(crate) fn serialize_stored<S: Serializer>(
+    reason: &impl Borrow<Option<String>>,
+    to: S,
+) -> Result<S::Ok, S::Error> {
+    let Some(reason) = reason.borrow() else {
+        return to.serialize_none();
+    };
+    to.serialize_some(Text::from_stored(reason).for_json().as_str())
 }
 
 /// An optional text under the name `error`.
@@ -293,6 +475,7 @@ pub(crate) mod as_error {
 
     #[expect(clippy::ref_option, reason = "serde calls it so")]
     pub(crate) fn serialize<S: Serializer>(text: &Option<Text>, to: S) -> Result<S::Ok, S::Error> {
+        let text = text.as_ref().map(Text::for_json);
         let advice = text.as_ref().map(Text::advice).unwrap_or_default();
         Error {
             error: text.as_deref().map(str::to_owned),

@@ -7,6 +7,7 @@ use super::ids::{EtcdCluster, EtcdClusterId};
 use super::scope::ClusterSet;
 use super::slot::Slot;
 use crate::contract::advice::{Text, about};
+use crate::contract::defaults;
 use crate::contract::fields::FieldName;
 use crate::field;
 
@@ -21,39 +22,53 @@ pub enum WhichPoint {
 
 /// Reads `recovery_point`.
 pub(crate) fn recovery_point(time: Option<&str>) -> Result<WhichPoint, Text> {
-    match time {
-        None => Ok(WhichPoint::Latest),
-        Some(word) if word.eq_ignore_ascii_case("latest") => Ok(WhichPoint::Latest),
-        Some(time) => Slot::parse(time).map(WhichPoint::Slot).ok_or_else(|| {
-            about(
-                field!(restore.recovery_point),
-                format!("`{time}` is neither `latest` nor a time such as `2026-11-23T02:00:00Z`"),
-            )
-        }),
+    let time = time.unwrap_or(defaults::LATEST);
+    if time.eq_ignore_ascii_case(defaults::LATEST) {
+        return Ok(WhichPoint::Latest);
     }
+    let Some(slot) = Slot::parse(time) else {
+        let why = format!("`{time}` is neither `latest` nor a time such as `2026-11-23T02:00:00Z`");
+        return Err(about(field!(restore.recovery_point), why));
+    };
+    Ok(WhichPoint::Slot(slot))
 }
 
-/// Reads `cluster` and `etcd_cluster`. `otherwise`: what to do if one of them is missing.
+// OLD PATH: call `etcd_cluster_id`.
 pub(crate) fn etcd_cluster(
     (cluster, etcd_cluster): (Option<&String>, Option<&String>),
     clusters: &ClusterSet,
     otherwise: &str,
 ) -> Result<EtcdClusterId, Text> {
+    etcd_cluster_id(
+        cluster.map(String::as_str),
+        etcd_cluster.map(String::as_str),
+        clusters,
+        otherwise,
+    )
+}
+
+/// Reads `cluster` and `etcd_cluster`. `otherwise`: what to do if one of them is missing.
+pub(crate) fn etcd_cluster_id(
+    cluster: Option<&str>,
+    etcd_cluster: Option<&str>,
+    clusters: &ClusterSet,
+    otherwise: &str,
+) -> Result<EtcdClusterId, Text> {
     let missing = |field: FieldName| about(field, format!("is missing; {otherwise}"));
-    let cluster = clusters.named(cluster.ok_or_else(|| missing(field!(restore.cluster)))?)?;
-    let etcd_cluster = etcd_cluster.ok_or_else(|| missing(field!(restore.etcd_cluster)))?;
-    Ok(EtcdClusterId {
-        cluster,
-        name: parsed(
-            field!(restore.etcd_cluster),
-            EtcdCluster::parse(etcd_cluster),
-        )?,
-    })
+    let Some(cluster) = cluster else {
+        return Err(missing(field!(restore.cluster)));
+    };
+    let cluster = clusters.named(cluster)?;
+    let Some(name) = etcd_cluster else {
+        return Err(missing(field!(restore.etcd_cluster)));
+    };
+    let name = parsed(field!(restore.etcd_cluster), EtcdCluster::parse(name))?;
+    Ok(EtcdClusterId { cluster, name })
 }
 
 /// Reads `limit`: how many entries of each etcd cluster a list may have.
 pub(crate) fn limit(limit: Option<u32>) -> Result<usize, Text> {
-    match limit.unwrap_or(10) {
+    match limit.unwrap_or(defaults::LIMIT) {
         0 => Err(about(
             field!(restore.limit),
             "0 lists nothing; give a whole number from 1",
