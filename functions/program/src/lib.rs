@@ -36,5 +36,6 @@ async fn serve_or_answer() -> Result<ExitCode, Error> {
     if env::var_os("AWS_LAMBDA_RUNTIME_API").is_none() {
         return Ok(Box::pin(cli::run()).await);
     }
-    lambda::serve().await.map(|()| ExitCode::SUCCESS)
+    lambda::serve().await?;
+    Ok(ExitCode::SUCCESS)
 }

@@ -108,7 +108,7 @@ impl AutoScaling {
         Ok(listed
             .launch_configurations()
             .first()
-            .and_then(|one| one.image_id())
+            .and_then(|template| template.image_id())
             .map(str::to_owned))
     }
 
@@ -168,7 +168,7 @@ fn group(shown: &AutoScalingGroup) -> Option<Group> {
         suspended: shown
             .suspended_processes()
             .iter()
-            .filter_map(|one| one.process_name())
+            .filter_map(|process| process.process_name())
             .map(str::to_owned)
             .collect(),
         // Its only status is `PendingDelete`.

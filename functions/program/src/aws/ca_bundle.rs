@@ -42,7 +42,9 @@ pub async fn trusted(profile: Option<&str>) -> Result<TrustStore, String> {
     reason = "these are the real files and variables, and the SDK hides their types"
 )]
 async fn of_profile(profile: Option<&str>) -> Option<String> {
-    let (files, variables, paths) = (Default::default(), Default::default(), Default::default());
+    let files = Default::default();
+    let variables = Default::default();
+    let paths = Default::default();
     let profiles = aws_config::profile::load(
         &files,
         &variables,

@@ -265,8 +265,11 @@ fn large() -> Builder {
 
 /// The bytes of a block, however slowly they come.
 async fn received(mut block: ByteStream) -> Result<Bytes, String> {
-    let mut bytes = Vec::with_capacity(512 << 10);
-    let (mut until, mut before) = (Instant::now() + ATTEMPT, 0);
+    const BLOCK_BYTES: usize = 512 << 10;
+    let mut bytes = Vec::with_capacity(BLOCK_BYTES);
+    // The time limit starts anew whenever enough bytes have come.
+    let mut until = Instant::now() + ATTEMPT;
+    let mut before = 0;
     loop {
         match timeout_at(until, block.try_next()).await {
             Ok(Ok(Some(piece))) => bytes.extend_from_slice(&piece),
@@ -275,7 +278,8 @@ async fn received(mut block: ByteStream) -> Result<Bytes, String> {
             Err(_) => return Err(format!("the block has stalled for {} s", ATTEMPT.as_secs())),
         }
         if bytes.len() - before >= LEAST_BYTES {
-            (until, before) = (Instant::now() + ATTEMPT, bytes.len());
+            until = Instant::now() + ATTEMPT;
+            before = bytes.len();
         }
     }
 }

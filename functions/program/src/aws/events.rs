@@ -68,11 +68,11 @@ impl Events {
             .entries()
             .iter()
             .find(|entry| entry.error_code().is_some());
-        refused.map_or(Ok(()), |entry| {
-            let words = (entry.error_code(), entry.error_message());
-            Err(not_published(
-                &Failure::refused(PUT_EVENTS, words, 200).message,
-            ))
-        })
+        if let Some(entry) = refused {
+            let failure =
+                Failure::within_success(PUT_EVENTS, entry.error_code(), entry.error_message());
+            return Err(not_published(&failure.message));
+        }
+        Ok(())
     }
 }

@@ -52,19 +52,18 @@ impl Failure {
             };
         };
         let metadata: &ErrorMetadata = service.err().meta();
-        Self::refused(
-            call,
-            (metadata.code(), metadata.message()),
-            service.raw().status().as_u16(),
-        )
+        let status = service.raw().status().as_u16();
+        Self::refused(call, metadata.code(), metadata.message(), status)
+    }
+
+    /// Makes a failure from an error that a service reports inside a successful answer.
+    pub(crate) fn within_success(call: &str, code: Option<&str>, words: Option<&str>) -> Self {
+        const HTTP_OK: u16 = 200;
+        Self::refused(call, code, words, HTTP_OK)
     }
 
     /// Makes a failure from a service's answer: its code, its message and the HTTP status.
-    pub(crate) fn refused(
-        call: &str,
-        (code, words): (Option<&str>, Option<&str>),
-        status: u16,
-    ) -> Self {
+    fn refused(call: &str, code: Option<&str>, words: Option<&str>, status: u16) -> Self {
         let (meaning, remedy) = codes::judge(call, code, status);
         let code = code.map_or_else(|| format!("HTTP status {status}"), str::to_owned);
         let mut message = about(call, &format!("{code}: {}", words.unwrap_or("no message")));

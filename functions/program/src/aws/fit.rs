@@ -5,13 +5,19 @@ use etcd_backup_core::model::ec2::printable;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::aws::links::Docs;
+
+/// The bytes of a detail that are kept free for the key `failure` and its punctuation.
+const AROUND_FAILURE: usize = 20;
+
 /// The largest answer, in bytes. Lambda accepts 6 MB.
 pub(crate) const MOST_ANSWER: usize = 6_000_000;
 
-/// The answer to an invocation: the result, shortened to the size that Lambda accepts.
+/// The answer to an invocation: the result with full addresses, shortened to the size that Lambda
+/// accepts.
 #[must_use]
 pub(crate) fn answer(result: &impl Serialize) -> Value {
-    fit(result, MOST_ANSWER)
+    Docs::from_env().in_json_of(|| fit(result, MOST_ANSWER))
 }
 
 /// Makes JSON of at most `most` bytes from a result. It leaves out whole entries from the end of
@@ -49,7 +55,7 @@ pub(crate) fn with_failure(
         return fitted(most);
     };
     let sentence = printable::failure(failure).to_string();
-    let mut detail = fitted(most - sentence.len() - 20);
+    let mut detail = fitted(most - sentence.len() - AROUND_FAILURE);
     detail["failure"] = sentence.into();
     detail
 }
@@ -58,6 +64,7 @@ fn bytes(json: &Value) -> usize {
     json.to_string().len()
 }
 
+/// The result with a warning that this many entries are left out.
 fn noted(result: &Value, left_out: usize) -> Value {
     let mut result = result.clone();
     if let Some(warnings) = result["warnings"].as_array_mut() {
@@ -82,11 +89,12 @@ fn halve_longest(result: &mut Value) -> usize {
             .map(|entry| entry.to_string().len() + 1)
             .sum::<usize>()
     });
-    longest.map_or(0, |list| {
-        let before = list.len();
-        list.truncate(before / 2);
-        before - list.len()
-    })
+    let Some(longest) = longest else {
+        return 0;
+    };
+    let before = longest.len();
+    longest.truncate(before / 2);
+    before - longest.len()
 }
 
 #[cfg(test)]

@@ -29,8 +29,14 @@ const AROUND: usize = 256;
 #[derive(Debug, Clone)]
 pub struct Functions(Client);
 
-/// The type and the message of a function's error.
-pub type FunctionFailed = (String, String);
+/// A function's error, as Lambda reports it.
+#[derive(Debug)]
+pub struct FunctionFailed {
+    /// `errorType`.
+    pub error_type: String,
+    /// `errorMessage`.
+    pub message: String,
+}
 
 /// Why the variables of a function are not known.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +83,7 @@ impl Functions {
             .as_ref()
             .and_then(|environment| environment.error())
         {
-            let failure = Failure::refused(CALL, (error.error_code(), error.message()), 200);
+            let failure = Failure::within_success(CALL, error.error_code(), error.message());
             return Err(NoSettings {
                 exists: true,
                 why: failure.to_string(),
@@ -113,41 +119,43 @@ impl Functions {
                 .payload(Blob::new(event.to_string()));
             let answer = call.customize().config_override(once.clone()).send().await;
             let refusal = answer.as_ref().err().and_then(SdkError::as_service_error);
-            match pauses
-                .next()
-                .filter(|_| refusal.is_some_and(InvokeError::is_too_many_requests_exception))
-            {
-                Some(seconds) => sleep(Duration::from_secs(seconds)).await,
-                None => break answer,
+            let is_throttled = refusal.is_some_and(InvokeError::is_too_many_requests_exception);
+            match pauses.next() {
+                Some(seconds) if is_throttled => sleep(Duration::from_secs(seconds)).await,
+                _ => break answer,
             }
         };
-        let answer = answer.map_err(|error| {
-            if error
-                .as_service_error()
-                .is_some_and(InvokeError::is_resource_not_found_exception)
-            {
-                return absent(name);
-            }
-            let failure = Failure::of("Invoke", &error);
-            if failure.meaning != Meaning::Unknown {
-                return failure.to_string();
-            }
-            format!(
-                "{failure}. If the connection was lost, {name} has worked on: `etcd-backup list` \
-                 warns of what it left"
-            )
-        })?;
+        let answer = answer.map_err(|error| not_invoked(name, &error))?;
         let payload = answer.payload.unwrap_or_else(|| Blob::new(""));
         let payload = parse_within(payload.as_ref(), DEEPEST + AROUND);
         let payload =
             payload.map_err(|why| format!("{name}: its response cannot be read: {why}"))?;
         let text = |field: &str| payload[field].as_str().unwrap_or_default().to_owned();
         Ok(if answer.function_error.is_some() {
-            Err((text("errorType"), text("errorMessage")))
+            Err(FunctionFailed {
+                error_type: text("errorType"),
+                message: text("errorMessage"),
+            })
         } else {
             Ok(payload)
         })
     }
+}
+
+/// The message for an invocation without an answer of the function.
+fn not_invoked(name: &str, error: &SdkError<InvokeError>) -> String {
+    let refusal = error.as_service_error();
+    if refusal.is_some_and(InvokeError::is_resource_not_found_exception) {
+        return absent(name);
+    }
+    let failure = Failure::of("Invoke", error);
+    if failure.meaning != Meaning::Unknown {
+        return failure.to_string();
+    }
+    format!(
+        "{failure}. If the connection was lost, {name} has worked on: `etcd-backup list` warns of \
+         what it left"
+    )
 }
 
 /// The message for a function that does not exist. A stack has two of them only if a parameter asks

@@ -1,11 +1,54 @@
-//! Turns the links in answers, errors and notifications into full addresses. The core writes them
-//! as paths in the repository.
+//! Turns the links in answers, errors and notifications into full addresses. The core knows them
+//! only as paths in the repository.
 
 use std::env;
 
 use etcd_backup_core::console::DOCS_ADDRESS;
+use etcd_backup_core::contract::advice::{Text, with_docs_at};
 use etcd_backup_core::contract::links::with_address;
-use serde_json::Value;
+use etcd_backup_core::contract::variable;
+use serde::Serialize;
+use serde_json::{Value, json};
+
+/// The address of the folder that contains `docs/`. If it is empty, links stay paths.
+pub(crate) struct Docs(String);
+
+impl Docs {
+    /// Reads `DOCS`.
+    #[must_use]
+    pub(crate) fn from_env() -> Self {
+        Self(env::var(variable::DOCS.name).unwrap_or_default())
+    }
+
+    /// An answer or a notification as JSON, with full addresses.
+    #[must_use]
+    pub(crate) fn json(&self, result: &impl Serialize) -> Value {
+        self.in_json_of(|| json!(result))
+    }
+
+    /// The same for the JSON that this function makes from typed values.
+    #[must_use]
+    pub(crate) fn in_json_of(&self, serialize: impl FnOnce() -> Value) -> Value {
+        with_docs_at(&self.0, serialize)
+    }
+
+    /// A dashboard's view with full addresses.
+    #[must_use]
+    pub(crate) fn in_view(&self, view: &str) -> String {
+        view.replace(DOCS_ADDRESS, &self.0)
+    }
+
+    /// The message with full addresses.
+    #[must_use]
+    pub(crate) fn in_message(&self, message: &Text) -> String {
+        let message = message.with_address(&self.0).as_str().to_owned();
+        // OLD PATH: return `message`.
+        with_address(&self.0, &message)
+    }
+}
+
+// OLD PATH, down to the tests: for links that are still in a `String`. It leaves alone a link that
+// has its address.
 
 /// The fields that have our own messages. All others are data, and stay as they are.
 const MESSAGES: [&str; 8] = [
@@ -21,86 +64,73 @@ const MESSAGES: [&str; 8] = [
 /// The fields in which others choose the names too: Kubernetes' objects, and tags.
 const OF_OTHERS: [&str; 2] = ["list", "tags"];
 
-/// The address of the folder that contains `docs/`. If it is empty, links stay paths.
-pub(crate) struct Docs(String);
-
 impl Docs {
-    /// Reads `DOCS`.
-    #[must_use]
-    pub(crate) fn from_env() -> Self {
-        Self(env::var("DOCS").unwrap_or_default())
-    }
-
-    /// The answer, view or notification with full addresses.
     #[must_use]
     pub(crate) fn linked(&self, mut answer: Value) -> Value {
-        match &mut answer {
-            Value::String(view) => *view = view.replace(DOCS_ADDRESS, &self.0),
-            answer => self.link(answer, false),
-        }
+        self.link(&mut answer, false);
         answer
     }
 
     fn link(&self, value: &mut Value, is_message: bool) {
         match value {
             Value::String(text) if is_message => *text = with_address(&self.0, text),
-            Value::Array(list) => list
-                .iter_mut()
-                .for_each(|entry| self.link(entry, is_message)),
+            Value::Array(list) => {
+                for entry in list {
+                    self.link(entry, is_message);
+                }
+            }
             Value::Object(fields) => {
-                let own = fields
-                    .iter_mut()
-                    .filter(|(name, _)| !OF_OTHERS.contains(&name.as_str()));
-                own.for_each(|(name, value)| self.link(value, MESSAGES.contains(&name.as_str())));
+                for (name, value) in fields {
+                    if !OF_OTHERS.contains(&name.as_str()) {
+                        self.link(value, MESSAGES.contains(&name.as_str()));
+                    }
+                }
             }
             _ => {}
         }
-    }
-
-    /// The message with full addresses.
-    pub(crate) fn in_message(&self, message: &str) -> String {
-        with_address(&self.0, message)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use etcd_backup_core::contract::advice::{Step, Steps};
+    use etcd_backup_core::contract::links;
+    use etcd_backup_core::text;
 
     use super::*;
 
     #[test]
     fn links_in_answers_and_errors_are_full_addresses_if_one_is_given() {
-        let answer = json!({"outcome": "applied", "next_steps": ["Check etcd (docs/restore.md#etcdctl-on-a-master)", 7]});
-        assert_eq!(Docs(String::new()).linked(answer.clone()), answer);
+        let step = Step::new(text!["Check etcd (", links::ETCDCTL_ON_A_MASTER, ")"]);
+        let steps: Steps = [step].into_iter().collect();
+        let path = "Check etcd (docs/restore.md#etcdctl-on-a-master)";
+        assert_eq!(
+            Docs(String::new()).json(&steps),
+            json!({"next_steps": [path]})
+        );
 
         let docs = Docs("https://example.com/v1/".to_owned());
         let link = "Check etcd (https://example.com/v1/docs/restore.md#etcdctl-on-a-master)";
+        assert_eq!(docs.json(&steps), json!({"next_steps": [link]}));
         assert_eq!(
-            docs.linked(answer),
-            json!({"outcome": "applied", "next_steps": [link, 7]})
-        );
-        assert_eq!(
-            docs.in_message("see docs/restore.md"),
+            docs.in_message(&text!["see ", links::RESTORE]),
             "see https://example.com/v1/docs/restore.md"
         );
     }
 
     #[test]
     fn what_others_wrote_gets_no_address() {
-        let (docs, text) = (
-            Docs("https://example.com/".to_owned()),
-            "see docs/security.md",
-        );
+        let docs = Docs("https://example.com/".to_owned());
+        let text = "see docs/security.md";
         let answer = json!({
             "list": {"items": [{"data": {"message": text}}]},
             "steps": [{"tags": {"reason": text}}],
             "apply": {"kms_key": text},
         });
-        assert_eq!(docs.linked(answer.clone()), answer);
-        let view = docs.linked(json!(format!(
+        assert_eq!(docs.json(&answer), answer);
+        let view = docs.in_view(&format!(
             "<td>{text}</td><p>{DOCS_ADDRESS}docs/restore.md</p>"
-        )));
+        ));
         assert_eq!(
             view,
             format!("<td>{text}</td><p>https://example.com/docs/restore.md</p>")

@@ -140,7 +140,7 @@ impl S3 {
             Ok(head) => head.bucket_region,
             Err(error) => error
                 .raw_response()
-                .and_then(|it| it.headers().get("x-amz-bucket-region"))
+                .and_then(|response| response.headers().get("x-amz-bucket-region"))
                 .map(str::to_owned),
         };
         Self::new(config, region, None)
@@ -149,7 +149,8 @@ impl S3 {
     /// All objects whose keys have this prefix.
     pub async fn list(&self, bucket: &str, prefix: &str) -> Result<Vec<Listed>, Failure> {
         const CALL: &str = "ListObjectsV2";
-        let (mut listed, mut page) = (Vec::new(), None);
+        let mut listed = Vec::new();
+        let mut page = None;
         loop {
             let call = self
                 .client
@@ -255,7 +256,8 @@ impl S3 {
     /// repeated the call, S3 finds the object of the first attempt. If it has the same contents, it
     /// was written by this call.
     pub async fn put_new(&self, place: &Place, bytes: Vec<u8>) -> Result<Put, Failure> {
-        let (checksum, length) = (base64::encode(digest(&SHA256, &bytes)), bytes.len() as u64);
+        let checksum = base64::encode(digest(&SHA256, &bytes));
+        let length = bytes.len() as u64;
         if self.put(place, bytes, Builder::new()).await? == Put::Written {
             return Ok(Put::Written);
         }
@@ -349,7 +351,8 @@ impl S3 {
         bytes: Vec<u8>,
     ) -> Result<Part, Failure> {
         const CALL: &str = "UploadPart";
-        let (sha256, length) = (digest(&SHA256, &bytes), bytes.len() as u64);
+        let sha256 = digest(&SHA256, &bytes);
+        let length = bytes.len() as u64;
         let bytes = Bytes::from(bytes);
         let answer = loop {
             let step = upload.too_short.load(Ordering::Relaxed);

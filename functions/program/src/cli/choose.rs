@@ -4,20 +4,21 @@ use std::collections::BTreeSet;
 use std::env;
 
 use etcd_backup_core::contract::advice::{Remedy, Text, about, valued};
+use etcd_backup_core::contract::defaults;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::contract::fields::{FieldName, flag};
 use etcd_backup_core::contract::restore::{Answer, Event, ListResult, ListedPoint, Mode};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::point::at::{is_usable, newest_at, read_time};
-use etcd_backup_core::text;
+use etcd_backup_core::{field, text};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::screen::moment;
+use super::screen::{moment, moment_text};
 use super::session::{Answered, Session};
 use crate::aws::time;
 use crate::operations::Stopped;
 use crate::operations::restore::Restore;
-use etcd_backup_core::field;
 
 /// The most clusters that an error names.
 const MOST_NAMED: usize = 20;
@@ -49,123 +50,125 @@ impl Session {
         named: Named<'_>,
         at: Option<&str>,
     ) -> Result<(), Stopped> {
-        self.related.asked = self.related.asked.clone().flag("at", at);
+        self.related.asked = self.related.asked.clone().flag(flag::AT, at);
         // A time that cannot be read costs no call.
-        at.map(|at| read_time_of("at", at, time::now()))
-            .transpose()?;
+        if let Some(at) = at {
+            read_time_of(flag::AT, at, time::now())?;
+        }
         let cluster = match named.cluster.take() {
             Some(cluster) => cluster,
             None => self.default_cluster().await?,
         };
-        let (cluster, etcd_cluster) = (
-            named.cluster.insert(cluster),
-            named.etcd_cluster.get_or_insert("main".into()),
-        );
+        let cluster = named.cluster.insert(cluster);
+        let etcd_cluster = named
+            .etcd_cluster
+            .get_or_insert(defaults::ETCD_CLUSTER.into());
         if let Some(at) = at {
-            *named.recovery_point = Some(self.point_at(cluster, etcd_cluster, ("at", at)).await?);
+            let point = self
+                .point_up_to(cluster, etcd_cluster, flag::AT, at)
+                .await?;
+            *named.recovery_point = Some(point);
         }
         Ok(())
     }
 
+    /// The cluster of `KOPS_CLUSTER_NAME`, or else the only one that has volumes or recovery
+    /// points.
     pub(super) async fn default_cluster(&self) -> Result<String, Stopped> {
-        if let Some(name) = env::var("KOPS_CLUSTER_NAME")
-            .ok()
-            .filter(|name| !name.trim().is_empty())
-        {
-            let cluster =
-                Cluster::parse(name.trim()).map_err(|why| format!("KOPS_CLUSTER_NAME: {why}"));
-            return cluster
-                .map(|cluster| cluster.to_string())
-                .map_err(Stopped::invalid);
+        let from_kops = env::var("KOPS_CLUSTER_NAME").unwrap_or_default();
+        if !from_kops.trim().is_empty() {
+            return match Cluster::parse(from_kops.trim()) {
+                Ok(cluster) => Ok(cluster.to_string()),
+                Err(why) => Err(Stopped::invalid(format!("KOPS_CLUSTER_NAME: {why}"))),
+            };
         }
-        let listed = self
-            .look(Event {
-                limit: Some(1),
-                ..Event::default()
-            })
-            .await?;
-        let with_points = listed
-            .recovery_points
-            .into_iter()
-            .map(|point| point.cluster);
-        let names: BTreeSet<String> = with_points
-            .chain(listed.etcd_clusters.into_iter().map(|one| one.cluster))
-            .collect();
-        let again =
-            |name: &String| Text::from(Remedy::Again(valued(field!(restore.cluster), name)));
+        let newest_points = Event {
+            limit: Some(1),
+            ..Event::default()
+        };
+        let listed = self.look(newest_points).await?;
+        let mut names = BTreeSet::new();
+        names.extend(
+            listed
+                .recovery_points
+                .into_iter()
+                .map(|point| point.cluster),
+        );
+        names.extend(
+            listed
+                .etcd_clusters
+                .into_iter()
+                .map(|status| status.cluster),
+        );
         match &Vec::from_iter(names)[..] {
             [only] => Ok(only.clone()),
             [] => Err(Stopped::invalid(
                 "this account and region has no etcd volumes and no recovery points. Check \
                  --region and --profile",
             )),
-            names => Err(Stopped::invalid(text![
-                format!(
-                    "there are {} clusters here. Set KOPS_CLUSTER_NAME, or ",
-                    names.len()
-                ),
-                Text::first_of(
-                    &names.iter().map(again).collect::<Vec<_>>(),
-                    MOST_NAMED,
-                    ", or "
-                ),
-            ])),
+            names => Err(several_clusters(names)),
         }
     }
 
-    /// The recovery point for the time that this flag has.
+    // OLD PATH: call `point_up_to`.
     pub(super) async fn point_at(
         &self,
         cluster: &str,
         name: &str,
-        (flag, typed): (&'static str, &str),
+        (flag, typed): (impl Into<FieldName>, &str),
     ) -> Result<String, Stopped> {
-        let all = Event {
+        self.point_up_to(cluster, name, flag.into(), typed).await
+    }
+
+    /// The last recovery point up to the time that a person has typed after this flag.
+    pub(super) async fn point_up_to(
+        &self,
+        cluster: &str,
+        etcd_cluster: &str,
+        flag: FieldName,
+        typed: &str,
+    ) -> Result<String, Stopped> {
+        let list = Event {
+            mode: Some(Mode::List),
             cluster: Some(cluster.to_owned()),
-            etcd_cluster: Some(name.to_owned()),
+            etcd_cluster: Some(etcd_cluster.to_owned()),
             ..Event::default()
         };
-        let listed = self
-            .look(Event {
-                limit: Some(u32::MAX),
-                ..all.clone()
-            })
-            .await?;
+        let all_points = Event {
+            limit: Some(u32::MAX),
+            ..list.clone()
+        };
+        let listed = self.look(all_points).await?;
         let points = &listed.recovery_points;
         let Some(now) = points.first().map(now_of) else {
-            let why = Text::join(
-                listed.warnings.into_iter().map(|warning| warning.message),
-                ". ",
-            );
+            let warnings = listed.warnings.into_iter().map(|warning| warning.message);
+            let why = Text::join(warnings, ". ");
             return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, why).into());
         };
+        // With --invoke, the session has not asked EC2 for the time.
         if self.options.invoke {
             time::set(now);
         }
         let time = read_time_of(flag, typed, now)?;
         if time > now {
-            self.spinner.note(&format!(
-                "Is the time zone right? {typed} is {}.",
-                moment(time, now)
-            ));
+            let meant = moment(time, now);
+            self.spinner
+                .note(&format!("Is the time zone right? {typed} is {meant}."));
         }
-        let none = || {
-            let oldest = points.iter().rfind(|point| is_usable(point));
-            let oldest = oldest
-                .map(|point| format!(" The oldest is of {}.", moment(point.recovery_point, now)));
-            let (time, oldest) = (moment(time, now), oldest.unwrap_or_default());
-            let list = Remedy::send(Event {
-                mode: Some(Mode::List),
-                ..all.clone()
-            });
-            let why = text![
-                "{name} of {cluster} has no usable recovery point up to {time}.{oldest} To see \
-                 them, ",
-                list
+        let Some(point) = newest_at(points, time) else {
+            let mut why = text![
+                "{etcd_cluster} of {cluster} has no usable recovery point up to ",
+                moment_text(time, now),
             ];
-            Refusal::new(RefusalKind::NoSuchRecoveryPoint, why)
+            if let Some(oldest) = points.iter().rfind(|point| is_usable(point)) {
+                why.push(text![
+                    ". The oldest is of ",
+                    moment_text(oldest.recovery_point, now)
+                ]);
+            }
+            let why = text![why, ". To see them, ", Remedy::send(list)];
+            return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, why).into());
         };
-        let point = newest_at(points, time).ok_or_else(none)?;
         if point.taken.is_none() {
             self.spinner.note(
                 "The stack is too old to say when snapshots began. They may be from after that \
@@ -178,34 +181,40 @@ impl Session {
     /// A list that the command needs for itself. It must never be shown or saved as the command's
     /// result.
     async fn look(&self, event: Event) -> Result<ListResult, Stopped> {
-        self.list(event)
-            .await
-            .map(|listed| listed.answer)
-            .map_err(|stopped| Stopped {
+        match self.list(event).await {
+            Ok(listed) => Ok(listed.answer),
+            Err(stopped) => Err(Stopped {
                 done: None,
                 ..stopped
-            })
+            }),
+        }
     }
 
     /// The recovery points.
     pub(super) async fn list(&self, event: Event) -> Result<Answered<ListResult>, Stopped> {
-        match self
-            .ask::<Restore>(Event {
-                mode: Some(Mode::List),
-                ..event
-            })
-            .await?
-        {
-            Answered {
-                answer: Answer::List(answer),
-                json,
-            } => Ok(Answered { answer, json }),
-            Answered {
-                answer: Answer::Restore(_),
-                ..
-            } => Err(Stopped::outside("the function returned no list")),
+        let event = Event {
+            mode: Some(Mode::List),
+            ..event
+        };
+        let Answered { answer, json } = self.ask::<Restore>(event).await?;
+        match answer {
+            Answer::List(answer) => Ok(Answered { answer, json }),
+            Answer::Restore(_) => Err(Stopped::outside("the function returned no list")),
         }
     }
+}
+
+/// The error that asks the person to choose one of these clusters.
+fn several_clusters(names: &[String]) -> Stopped {
+    let choices: Vec<Text> = names
+        .iter()
+        .map(|name| Remedy::Again(valued(field!(restore.cluster), name)).into())
+        .collect();
+    let count = names.len();
+    Stopped::invalid(text![
+        "there are {count} clusters here. Set KOPS_CLUSTER_NAME, or ",
+        Text::first_of(&choices, MOST_NAMED, ", or "),
+    ])
 }
 
 /// The time by the clock of whoever has listed the point.
@@ -218,14 +227,16 @@ pub(super) fn now_of(point: &ListedPoint) -> Timestamp {
 
 /// The time that a person has typed after a flag.
 pub(super) fn read_time_of(
-    flag: &'static str,
+    flag: impl Into<FieldName>,
     typed: &str,
     now: Timestamp,
 ) -> Result<Timestamp, Stopped> {
-    // A container often has no time zone. The C library then takes UTC too.
-    let zone = TimeZone::try_system()
-        .ok()
-        .or_else(|| env::var_os("TZ").is_none().then_some(TimeZone::UTC));
+    let zone = match TimeZone::try_system() {
+        Ok(zone) => Some(zone),
+        // A container often has no time zone. The C library then takes UTC too.
+        Err(_) if env::var_os("TZ").is_none() => Some(TimeZone::UTC),
+        Err(_) => None,
+    };
     read_time(typed, now, zone.as_ref())
         .map_err(|why| Stopped::invalid(about(flag, format!("`{typed}` {why}"))))
 }

@@ -1,14 +1,17 @@
-//! The screen of a command that has no answer.
+//! What a person can do after a command has failed or was refused.
 
 use etcd_backup_core::contract::advice::Remedy;
 use etcd_backup_core::contract::error::{FailureKind, RefusalKind};
-use etcd_backup_core::text;
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::{field, text};
 use jiff::Timestamp;
 
-use super::commands::{backup, restored, verify};
 use super::line::Line;
-use super::screen::{Screen, Tone};
-use crate::operations::{Cause, Done, Stopped};
+use super::screen::Screen;
+use crate::operations::{Cause, Stopped};
+
+/// The exit code for a call that cannot be meant, as of clap's own errors.
+pub(super) const WRONG_CALL: u8 = 2;
 
 /// The error after Ctrl-C.
 pub(super) fn interrupted() -> Stopped {
@@ -28,51 +31,26 @@ pub(super) fn is_wrong_call(cause: Cause) -> bool {
     )
 }
 
-pub(super) fn screen(
-    Stopped {
-        cause,
-        message,
-        done,
-    }: &Stopped,
-    asked: &Line,
-) -> Screen {
-    let is_refusal = is_wrong_call(*cause) || matches!(cause, Cause::Refused(_));
-    let whole = text![if is_refusal { "Refused: " } else { "Failed: " }, message];
-    let mut screen = match done.as_deref() {
-        Some(Done::Backup(result)) => return backup::failed(result, message, asked),
-        Some(Done::Restore(result)) => return restored::interrupted(result, message),
-        Some(Done::Verify(answer)) => return verify::failed(answer, message, asked),
-        Some(Done::Migration(_) | Done::Watch(_) | Done::Other(_)) | None => {
-            Screen::new(Tone::Bad, whole)
-        }
-    };
-    match cause {
-        Cause::Refused(kind) => way_on(&mut screen, *kind, asked),
-        _ if is_wrong_call(*cause) => way_on(&mut screen, RefusalKind::InvalidRequest, asked),
-        _ => {}
-    }
-    screen
-}
-
 /// Ends the screen of a refusal with a command, if its message has none.
 pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
     use RefusalKind as Kind;
-    let (cluster, etcd_cluster) = (asked.value("cluster"), asked.value("etcd_cluster"));
+    let cluster = asked.value(field!(restore.cluster));
+    let etcd_cluster = asked.value(field!(restore.etcd_cluster));
     let list = Line::new("list")
-        .flag("cluster", cluster)
-        .flag("etcd_cluster", etcd_cluster);
+        .flag(field!(restore.cluster), cluster)
+        .flag(field!(restore.etcd_cluster), etcd_cluster);
     let exact = asked
-        .value("recovery_point")
+        .value(field!(restore.recovery_point))
         .filter(|point| point.parse::<Timestamp>().is_ok());
     match kind {
         Kind::InvalidRequest => {
-            screen.otherwise("To see what is accepted", Line::help(&asked.command))
+            screen.otherwise("To see what is accepted", Line::help(&asked.command));
         }
         Kind::NoSuchRecoveryPoint if exact.is_some() => {
             let at = asked
                 .clone()
-                .flag("at", exact)
-                .flag("recovery_point", None::<&str>);
+                .flag(flag::AT, exact)
+                .without(field!(restore.recovery_point));
             screen.otherwise("To take the last recovery point up to that time", at);
         }
         Kind::NoSuchRecoveryPoint
@@ -89,7 +67,7 @@ pub(super) fn way_on(screen: &mut Screen, kind: RefusalKind, asked: &Line) {
             // Whoever reads a file may have no account.
             if asked.command == "list" {
                 screen.otherwise("To see all clusters", Line::status(None));
-            } else if asked.value("db").is_none() {
+            } else if asked.value(flag::DB).is_none() {
                 screen.otherwise("To see the recovery points", list);
             }
         }

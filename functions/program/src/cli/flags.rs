@@ -5,6 +5,7 @@ use std::fmt::Display;
 use std::path::PathBuf;
 
 use clap::Args;
+use etcd_backup_core::contract::defaults;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::objects::WhichPoint;
@@ -112,7 +113,7 @@ pub(super) fn pair<T, E: Display>(
 /// Reads the name of a recovery point.
 pub(super) fn point(text: &str) -> Result<WhichPoint, &'static str> {
     match text.trim() {
-        word if word.eq_ignore_ascii_case("latest") => Ok(WhichPoint::Latest),
+        word if word.eq_ignore_ascii_case(defaults::LATEST) => Ok(WhichPoint::Latest),
         time => Slot::parse(time).map(WhichPoint::Slot).ok_or(
             "it is no recovery point\n\n  tip: write `latest`, or a time as `list` shows it: 2026-11-23T02:00:00Z\n  tip: --at takes any time, and finds the last point up to it",
         ),
@@ -122,7 +123,7 @@ pub(super) fn point(text: &str) -> Result<WhichPoint, &'static str> {
 /// The name of a recovery point.
 pub(super) fn named(point: WhichPoint) -> String {
     match point {
-        WhichPoint::Latest => "latest".to_owned(),
+        WhichPoint::Latest => defaults::LATEST.to_owned(),
         WhichPoint::Slot(slot) => slot.to_string(),
     }
 }

@@ -4,8 +4,10 @@ use std::fmt::Display;
 use std::path::Path;
 
 use etcd_backup_core::contract::advice::{Fields, Request, fields, quoted};
+use etcd_backup_core::contract::fields::{FieldName, flag};
 use etcd_backup_core::contract::recover::Recover;
-use etcd_backup_core::contract::{export, objects, restore};
+use etcd_backup_core::contract::{backup, export, objects, restore};
+use etcd_backup_core::field;
 use serde_json::{Value, json};
 
 /// A command, without the flags that say where and how it runs.
@@ -66,22 +68,21 @@ impl Line {
     pub(super) fn of(request: impl Into<Request>) -> Self {
         let request = request.into();
         let mut flags = request.fields();
-        let whole = |command: &str| Self {
-            input: Some(json!(request.fields()).to_string()),
-            ..Self::new(command)
-        };
         let line = match &request {
             Request::Backup(event) => {
-                let deletes = [event.prune, event.only_prune].contains(&Some(true))
-                    && event.dry_run != Some(true);
+                let stack = if deletes(event) {
+                    Stack::Always
+                } else {
+                    Stack::AsNow
+                };
                 Self {
-                    stack: if deletes { Stack::Always } else { Stack::AsNow },
+                    stack,
                     ..Self::new("backup")
                 }
             }
             Request::Restore(event) => match event.mode {
                 Some(mode @ (restore::Mode::Apply | restore::Mode::Undo)) => {
-                    return whole(mode.name());
+                    return Self::with_json(mode.name(), &flags);
                 }
                 Some(restore::Mode::List) => Self::new("list"),
                 Some(restore::Mode::Plan) | None => Self {
@@ -93,29 +94,34 @@ impl Line {
                 stack: Stack::IfDeployed,
                 ..Self::new("verify")
             },
-            Request::Export(event) => match event.mode {
-                Some(export::Mode::Apply) => return whole("apply"),
-                Some(export::Mode::Restore) => {
-                    return Self {
-                        flags,
-                        is_plan: true,
-                        ..Self::new("export")
-                    };
-                }
-                Some(export::Mode::Export | export::Mode::List) | None => {
-                    return Self {
-                        flags,
-                        ..Self::new("export")
-                    };
-                }
-            },
-            Request::Objects(event) => Self::new(format!(
-                "objects {}",
-                event.mode.unwrap_or(objects::Mode::List)
-            )),
+            Request::Export(event) if event.mode == Some(export::Mode::Apply) => {
+                return Self::with_json("apply", &flags);
+            }
+            // This command takes its mode as a flag.
+            Request::Export(event) => {
+                let is_plan = event.mode == Some(export::Mode::Restore);
+                return Self {
+                    flags,
+                    is_plan,
+                    ..Self::new("export")
+                };
+            }
+            Request::Objects(event) => {
+                let mode = event.mode.unwrap_or(objects::Mode::List);
+                Self::new(format!("objects {mode}"))
+            }
         };
-        flags.0.remove("mode");
+        // The name of the command says the mode.
+        flags.0.remove(field!(restore.mode).as_str());
         Self { flags, ..line }
+    }
+
+    /// `apply` or `undo` with the event itself in place of a file.
+    fn with_json(command: &str, event: &Fields) -> Self {
+        Self {
+            input: Some(json!(event).to_string()),
+            ..Self::new(command)
+        }
     }
 
     /// `recover` with these flags.
@@ -129,32 +135,44 @@ impl Line {
 
     /// The help of a command. It needs no other flag.
     pub(super) fn help(command: &str) -> Self {
-        Self::new(command).switch("help")
+        Self::new(command).switch(flag::HELP)
     }
 
     /// `status` of a cluster, or of all.
     pub(super) fn status(cluster: Option<&str>) -> Self {
-        Self::new("status").flag("cluster", cluster)
+        Self::new("status").flag(field!(restore.cluster), cluster)
     }
 
     /// `list` of an etcd cluster.
     pub(super) fn list(cluster: &str, etcd_cluster: &str) -> Self {
         Self::new("list")
-            .flag("cluster", Some(cluster))
-            .flag("etcd_cluster", Some(etcd_cluster))
+            .flag(field!(restore.cluster), Some(cluster))
+            .flag(field!(restore.etcd_cluster), Some(etcd_cluster))
     }
 
-    /// With this value of a flag, or without the flag. `name` is written as that of a field.
-    pub(super) fn flag(mut self, name: &str, value: Option<impl Display>) -> Self {
+    /// With this value of a flag, or without the flag.
+    pub(super) fn flag(mut self, name: impl Into<FieldName>, value: Option<impl Display>) -> Self {
+        let name = name.into().as_str();
         self.flags.0.remove(name);
-        self.flags
-            .0
-            .extend(value.map(|value| (name.to_owned(), json!(value.to_string()))));
+        if let Some(value) = value {
+            self.flags
+                .0
+                .insert(name.to_owned(), json!(value.to_string()));
+        }
         self
     }
 
-    pub(super) fn switch(mut self, name: &str) -> Self {
-        self.flags.0.insert(name.to_owned(), json!(true));
+    /// Without this flag.
+    pub(super) fn without(mut self, name: FieldName) -> Self {
+        self.flags.0.remove(name.as_str());
+        self
+    }
+
+    /// With a flag that has no value.
+    pub(super) fn switch(mut self, name: impl Into<FieldName>) -> Self {
+        self.flags
+            .0
+            .insert(name.into().as_str().to_owned(), json!(true));
         self
     }
 
@@ -176,26 +194,25 @@ impl Line {
     /// The file for `--save`. Each etcd cluster has its own, so that nobody applies the plan of
     /// another one.
     pub(super) fn file(&self) -> Option<String> {
-        let name = [
-            Some("plan"),
-            self.value("etcd_cluster"),
-            self.value("cluster"),
-        ]
-        .into_iter()
-        .flatten();
-        let name = || {
-            format!(
-                "{}.json",
-                name.collect::<Vec<_>>().join("-").replace('/', "-")
-            )
-        };
-        self.save.clone().or_else(|| self.is_plan.then(name))
+        if self.save.is_some() || !self.is_plan {
+            return self.save.clone();
+        }
+        let mut words = vec!["plan"];
+        words.extend(self.value(field!(restore.etcd_cluster)));
+        words.extend(self.value(field!(restore.cluster)));
+        Some(format!("{}.json", words.join("-").replace('/', "-")))
     }
 
     /// The value of a flag that has a text.
-    pub(super) fn value(&self, name: &str) -> Option<&str> {
-        self.flags.0.get(name)?.as_str()
+    pub(super) fn value(&self, name: impl Into<FieldName>) -> Option<&str> {
+        self.flags.0.get(name.into().as_str())?.as_str()
     }
+}
+
+/// Whether this backup would delete old points.
+fn deletes(event: &backup::Event) -> bool {
+    let prunes = event.prune == Some(true) || event.only_prune == Some(true);
+    prunes && event.dry_run != Some(true)
 }
 
 /// The flag of a field or a variable, without its dashes.
@@ -203,44 +220,46 @@ pub(super) fn flag_of(name: &str) -> String {
     name.to_lowercase().replace('_', "-")
 }
 
-/// Fields as flags for a shell. The cluster comes first.
+/// Fields as flags for a shell. The cluster comes first, and switches come last.
 pub(super) fn flags(Fields(fields): &Fields) -> Vec<String> {
-    let text = |value: &Value| {
-        value
-            .as_str()
-            .map_or_else(|| value.to_string(), str::to_owned)
-    };
+    let first = [
+        field!(restore.cluster).as_str(),
+        field!(restore.etcd_cluster).as_str(),
+    ];
     let mut fields: Vec<(&String, &Value)> = fields.iter().collect();
-    fields.sort_by_key(|(name, value)| {
-        (
-            !["cluster", "etcd_cluster"].contains(&name.as_str()),
-            value.is_boolean(),
-        )
-    });
-    let flag = |(name, value): (&String, &Value)| match value {
-        Value::Bool(true) => format!("--{}", flag_of(name)),
-        Value::Bool(false) => format!("--{}=false", flag_of(name)),
-        Value::Array(values) => {
-            with_value(name, &values.iter().map(text).collect::<Vec<_>>().join(","))
-        }
-        Value::Object(values) => {
-            let pairs: Vec<String> = values
-                .iter()
-                .map(|(member, value)| format!("{member}={}", text(value)))
-                .collect();
-            with_value(name, &pairs.join(","))
-        }
-        value => with_value(name, &text(value)),
+    fields.sort_by_key(|(name, value)| (!first.contains(&name.as_str()), value.is_boolean()));
+    fields
+        .into_iter()
+        .map(|(name, value)| as_flag(name, value))
+        .collect()
+}
+
+/// One field as a flag for a shell.
+fn as_flag(name: &str, value: &Value) -> String {
+    let entries: Vec<String> = match value {
+        Value::Bool(true) => return format!("--{}", flag_of(name)),
+        Value::Bool(false) => return format!("--{}=false", flag_of(name)),
+        Value::Array(values) => values.iter().map(unquoted).collect(),
+        Value::Object(by_member) => by_member
+            .iter()
+            .map(|(member, value)| format!("{member}={}", unquoted(value)))
+            .collect(),
+        value => vec![unquoted(value)],
     };
-    fields.into_iter().map(flag).collect()
+    with_value(name, &entries.join(","))
+}
+
+/// A value without the quotes of JSON.
+fn unquoted(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        value => value.to_string(),
+    }
 }
 
 /// A flag with its value, for a shell.
 pub(super) fn with_value(name: &str, value: &str) -> String {
-    format!(
-        "--{}{}{}",
-        flag_of(name),
-        if value.starts_with('-') { '=' } else { ' ' },
-        quoted(value)
-    )
+    // After a space, such a value would be read as another flag.
+    let separator = if value.starts_with('-') { '=' } else { ' ' };
+    format!("--{}{separator}{}", flag_of(name), quoted(value))
 }

@@ -44,11 +44,9 @@ impl Save {
     pub(super) fn finish(mut self) -> io::Result<()> {
         move_aside(&self.path)?;
         self.file.rewind()?;
-        io::copy(
-            &mut self.file,
-            &mut private().create(true).truncate(true).open(&self.path)?,
-        )
-        .map(drop)
+        let mut saved = private().create(true).truncate(true).open(&self.path)?;
+        io::copy(&mut self.file, &mut saved)?;
+        Ok(())
     }
 }
 
@@ -63,6 +61,7 @@ fn folder(path: &Path) -> &Path {
         .unwrap_or(Path::new("."))
 }
 
+/// A file without a name in the path's folder. It shows that the folder can be written to.
 fn beside(path: &Path) -> io::Result<File> {
     // The error may name the temporary file.
     tempfile::tempfile_in(folder(path)).map_err(|error| error.kind().into())
@@ -102,22 +101,17 @@ pub(super) fn for_applied(plan: &Path) -> PathBuf {
 /// The highest number under which a file of this name is kept.
 fn highest(path: &Path) -> Option<u32> {
     let stem = format!("{}.", path.file_stem()?.display());
-    let number = |entry: fs::DirEntry| {
-        entry
-            .file_name()
-            .to_str()?
-            .strip_prefix(&stem)?
-            .split('.')
-            .next()?
-            .parse()
-            .ok()
-    };
-    fs::read_dir(folder(path))
-        .ok()?
-        .flatten()
-        .filter_map(number)
+    let entries = fs::read_dir(folder(path)).ok()?.flatten();
+    entries
+        .filter_map(|entry| number_after(&stem, entry.file_name().to_str()?))
         .filter(|nth| aside(path, *nth).exists())
         .max()
+}
+
+/// The 2 in `plan.2.json`, after the stem `plan.`.
+fn number_after(stem: &str, name: &str) -> Option<u32> {
+    let number = name.strip_prefix(stem)?.split('.').next()?;
+    number.parse().ok()
 }
 
 /// The file that was last moved aside from this name.
@@ -159,11 +153,10 @@ fn keep(path: &Path, what: &str) -> io::Result<()> {
     // A rename would replace the file of a command that does the same at this moment.
     private().create_new(true).open(&kept)?;
     // A file that is mounted into a container cannot be renamed.
-    fs::rename(path, &kept).or_else(|_| {
-        fs::copy(path, &kept)
-            .and_then(|_| File::create(path))
-            .map(drop)
-    })?;
+    if fs::rename(path, &kept).is_err() {
+        fs::copy(path, &kept)?;
+        File::create(path)?;
+    }
     drop(writeln!(
         io::stderr(),
         "{} had {what}.\nThat is now in {}",

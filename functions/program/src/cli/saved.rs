@@ -20,24 +20,22 @@ const LARGEST: u64 = 16 << 20;
 /// Reads the JSON object in a file, however the editor or the shell has saved it. Instead of a
 /// file, it can be the argument itself.
 pub(super) fn read(path: &Path) -> Result<Map<String, Value>, String> {
-    if let Some(text) = path
-        .to_str()
-        .map(str::trim)
-        .filter(|text| text.starts_with('{') && !path.exists())
-    {
-        return object(text).map_err(|why| format!("the argument {why}"));
+    let argument = path.to_str().unwrap_or_default().trim();
+    if argument.starts_with('{') && !path.exists() {
+        return object(argument).map_err(|why| format!("the argument {why}"));
     }
-    let of_file = |why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
-    let absent = |error: io::Error| match last_kept(path) {
-        Some(kept) => of_file(&format!(
+    read_file(path).map_err(|why| format!("{}: {why}", path.display()))
+}
+
+fn read_file(path: &Path) -> Result<Saved, String> {
+    let file = File::open(path).map_err(|error| match last_kept(path) {
+        Some(kept) => format!(
             "{error}. An earlier file of this name was moved aside, to {}",
             kept.display()
-        )),
-        None => of_file(&error),
-    };
-    read_text(File::open(path).map_err(absent)?)
-        .and_then(|text| object(&text))
-        .map_err(|why| of_file(&why))
+        ),
+        None => error.to_string(),
+    })?;
+    object(&read_text(file)?)
 }
 
 /// Reads a small text, however the editor or the shell has saved it.
@@ -86,10 +84,8 @@ fn object(text: &str) -> Result<Saved, String> {
 /// The request in a file. A function reads one with other fields as sent by AWS, and would ignore
 /// what a person adds.
 pub(super) fn typed<E: DeserializeOwned>(saved: Saved, fields: &[Field]) -> Result<E, Stopped> {
-    if let Some(unknown) = saved
-        .keys()
-        .find(|key| fields.iter().all(|field| field.name != *key))
-    {
+    let is_known = |key: &str| fields.iter().any(|field| field.name.as_str() == key);
+    if let Some(unknown) = saved.keys().find(|key| !is_known(key)) {
         return Err(Stopped::invalid(format!(
             "the file has the field `{unknown}`, which this command does not take"
         )));
@@ -133,11 +129,10 @@ pub(super) fn event(
     names: &[&str],
     mode: &str,
 ) -> Result<Map<String, Value>, String> {
-    let of_error = saved
-        .get("errorMessage")
-        .and_then(Value::as_str)
-        .and_then(|message| message.split_once('\n'));
-    if let Some(Ok(answer)) = of_error.map(|(_, answer)| serde_json::from_str(answer)) {
+    if let Some(Value::String(message)) = saved.get("errorMessage")
+        && let Some((_sentence, json)) = message.split_once('\n')
+        && let Ok(answer) = serde_json::from_str(json)
+    {
         saved = answer;
     }
     for name in names {

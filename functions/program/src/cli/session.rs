@@ -1,17 +1,19 @@
 //! A command's way to AWS: with the caller's own permissions, or through the deployed functions.
 
-use etcd_backup_core::contract::advice::{Remedy, Request};
-use etcd_backup_core::text;
 use std::cell::Cell;
 use std::collections::HashMap;
 use std::io::{self, IsTerminal};
 
+use etcd_backup_core::contract::advice::{Remedy, Request};
+use etcd_backup_core::contract::variable::{EVENT_BUS, MODES, PRUNE};
+use etcd_backup_core::text;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::OnceCell;
 
 use super::arguments::Options;
+use super::grammar::Grammar;
 use super::line::{Line, flag_of};
 use super::progress::Spinner;
 use super::settings::Given;
@@ -28,6 +30,7 @@ use crate::operations::{Deadline, Operation, Run, Sink, Stopped, configured};
 /// One command, from its first call to its screen.
 pub(super) struct Session {
     pub(super) options: Options,
+    pub(super) grammar: Grammar,
     pub(super) related: Related,
     pub(super) spinner: Spinner,
     /// Whether the exit code depends on what the answer says. Then one that cannot be read is a
@@ -58,10 +61,11 @@ impl<A: Serialize> From<A> for Answered<A> {
 }
 
 impl Session {
-    pub(super) fn new(options: Options, command: &str, settings: Given) -> Self {
+    pub(super) fn new(options: Options, grammar: Grammar, command: &str, settings: Given) -> Self {
         Self {
             spinner: Spinner::new(options.verbose),
             options,
+            grammar,
             must_judge: false,
             related: Line::new(command).into(),
             settings,
@@ -73,10 +77,10 @@ impl Session {
     }
 
     pub(super) fn suggester(&self) -> Suggester<'_> {
-        let (options, related) = (&self.options, &self.related);
         Suggester {
-            options,
-            related,
+            options: &self.options,
+            grammar: self.grammar,
+            related: &self.related,
             settings: self.settings.clone(),
             has_stack: self.has_stack.get(),
         }
@@ -144,13 +148,18 @@ impl Session {
                 Remedy::again()
             ]));
         }
-        let (functions, name) = (
-            Functions::new(self.sdk().await?),
-            format!("{}-{function}", self.options.stack()),
-        );
+        let functions = Functions::new(self.sdk().await?);
+        let name = self.deployed_name(function);
         self.spinner
             .progress(Progress::Waiting(&format!("the function {name} works")));
-        tokio::join!(self.introduce(), lambda::invoke(&functions, &name, event)).1
+        let (_introduced, answer) =
+            tokio::join!(self.introduce(), lambda::invoke(&functions, &name, event));
+        answer
+    }
+
+    /// The whole name of one of the stack's functions.
+    fn deployed_name(&self, function: &str) -> String {
+        format!("{}-{function}", self.options.stack())
     }
 
     /// An operation's settings: from the flags, the environment, the deployed function, or the
@@ -160,10 +169,8 @@ impl Session {
         function: &str,
         is_dry: bool,
     ) -> Result<C, Stopped> {
-        let (functions, name) = (
-            Functions::new(self.sdk().await?),
-            format!("{}-{function}", self.options.stack()),
-        );
+        let functions = Functions::new(self.sdk().await?);
+        let name = self.deployed_name(function);
         self.spinner.progress(Progress::Doing("Connecting to AWS"));
         let (introduced, deployed) = tokio::join!(self.introduce(), functions.settings(&name));
         introduced?;
@@ -171,32 +178,40 @@ impl Session {
             self.spinner.note(&format!(
                 "The settings of {name} could not be read, so the defaults apply: {why}"
             ));
-            why.exists.then(HashMap::new)
+            if why.exists {
+                Some(HashMap::new())
+            } else {
+                None
+            }
         });
-        self.has_stack
-            .set(self.has_stack.get() || deployed.is_some());
+        if deployed.is_some() {
+            self.has_stack.set(true);
+        }
         let given = |name: &str| {
             self.settings
                 .get(name)
                 .cloned()
                 .or_else(|| std::env::var(name).ok())
         };
-        configured(|name| match name {
+        configured(|name| {
             // The stack's function deletes, and may send events.
-            "PRUNE" if !is_dry => Some("off".to_owned()),
-            "MODES" => None,
-            "EVENT_BUS" => Some(given(name).unwrap_or_default()),
-            _ => given(name).or_else(|| deployed.as_ref()?.get(name).cloned()),
+            if name == PRUNE.name && !is_dry {
+                Some("off".to_owned())
+            } else if name == MODES.name {
+                None
+            } else if name == EVENT_BUS.name {
+                Some(given(name).unwrap_or_default())
+            } else {
+                given(name).or_else(|| deployed.as_ref()?.get(name).cloned())
+            }
         })
     }
 
     /// The caller's connection to AWS.
     pub(super) async fn sdk(&self) -> Result<&SdkConfig, Stopped> {
         let connect = async || {
-            let (profile, region) = (
-                self.options.profile.as_deref(),
-                self.options.region.as_deref(),
-            );
+            let profile = self.options.profile.as_deref();
+            let region = self.options.region.as_deref();
             let trusted = ca_bundle::trusted(profile).await.inspect_err(|why| {
                 self.spinner.note(&format!(
                     "{why}. So only this machine's own certificate authorities are trusted"
@@ -212,13 +227,17 @@ impl Session {
 
     /// Tells a person whose account it is.
     pub(super) async fn tell_account(&self, sdk: &SdkConfig) {
-        if let Some(region) = sdk.region().filter(|_| io::stderr().is_terminal()) {
-            let account = clients::account(sdk)
-                .await
-                .map(|account| format!("Account {account}, "));
-            self.spinner
-                .note(&format!("{}region {region}", account.unwrap_or_default()));
+        let Some(region) = sdk.region() else {
+            return;
+        };
+        if !io::stderr().is_terminal() {
+            return;
         }
+        let account = clients::account(sdk)
+            .await
+            .map(|account| format!("Account {account}, "));
+        self.spinner
+            .note(&format!("{}region {region}", account.unwrap_or_default()));
     }
 
     /// Asks EC2 for the time. Who only invokes functions may not call EC2, and needs the time only
@@ -231,12 +250,12 @@ impl Session {
                 if self.options.invoke {
                     return Ok(());
                 }
-                ec2.ask_the_time()
-                    .await
-                    .map(time::set)
-                    .map_err(|failure| Stopped::outside(failure.message))
+                let now = ec2.ask_the_time().await;
+                time::set(now.map_err(|failure| Stopped::outside(failure.message))?);
+                Ok(())
             };
-            tokio::join!(self.tell_account(sdk), time).1
+            let ((), time) = tokio::join!(self.tell_account(sdk), time);
+            time
         };
         Box::pin(self.is_introduced.get_or_try_init(introduce))
             .await

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 
 use clap::{Arg, ArgMatches, Args, FromArgMatches};
 use etcd_backup_core::contract::fields::without_links;
-use etcd_backup_core::contract::variable::{VARIABLES, Variable};
+use etcd_backup_core::contract::variable::{self, VARIABLES, Variable};
 
 use super::line::flag_of;
 use crate::aws::config::{Configuration, Shared};
@@ -22,29 +22,38 @@ pub(super) struct Settings<C, D = Shared> {
 }
 
 impl<C: Configuration, D: Configuration> Settings<C, D> {
-    /// The command itself decides on `MODES` and `PRUNE`.
+    /// The variables that have a flag. The command itself decides on `MODES` and `PRUNE`.
     fn variables() -> impl Iterator<Item = &'static Variable> {
-        let is_read = |name| {
-            [C::VARIABLES, D::VARIABLES, Shared::VARIABLES]
-                .concat()
-                .contains(&name)
-        };
+        let read = [C::VARIABLES, D::VARIABLES, Shared::VARIABLES].concat();
         VARIABLES.iter().filter(move |variable| {
-            is_read(variable.name) && !["MODES", "PRUNE"].contains(&variable.name)
+            read.contains(variable) && ![variable::MODES, variable::PRUNE].contains(variable)
         })
     }
 }
 
+/// The flag that gives a variable its value.
+fn flag(variable: &Variable) -> Arg {
+    let Variable {
+        name,
+        about,
+        default,
+        ..
+    } = *variable;
+    Arg::new(name)
+        .long(flag_of(name))
+        .value_name(name)
+        .help(format!(
+            "{} [default: {}]",
+            without_links(about),
+            default.in_words()
+        ))
+        .help_heading("Settings, also read from environment variables and from the deployed stack")
+        .hide_short_help(*variable != variable::STORE)
+}
+
 impl<C: Configuration, D: Configuration> Args for Settings<C, D> {
     fn augment_args(command: clap::Command) -> clap::Command {
-        command.args(Self::variables().map(|Variable { name, about, default, .. }| {
-            Arg::new(name)
-                .long(flag_of(name))
-                .value_name(name)
-                .help(format!("{} [default: {}]", without_links(about), default.trim_matches('`')))
-                .help_heading("Settings, also read from environment variables and from the deployed stack")
-                .hide_short_help(*name != "STORE")
-        }))
+        command.args(Self::variables().map(flag))
     }
 
     fn augment_args_for_update(command: clap::Command) -> clap::Command {
@@ -54,19 +63,20 @@ impl<C: Configuration, D: Configuration> Args for Settings<C, D> {
 
 impl<C: Configuration, D: Configuration> FromArgMatches for Settings<C, D> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        let given = |one: &Variable| {
-            Some((
-                one.name.to_owned(),
-                matches.get_one::<String>(one.name)?.clone(),
-            ))
-        };
+        let mut given = Given::new();
+        for variable in Self::variables() {
+            if let Some(value) = matches.get_one::<String>(variable.name) {
+                given.insert(variable.name.to_owned(), value.clone());
+            }
+        }
         Ok(Self {
-            given: Self::variables().filter_map(given).collect(),
+            given,
             of: PhantomData,
         })
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
-        Self::from_arg_matches(matches).map(|more| self.given.extend(more.given))
+        self.given.extend(Self::from_arg_matches(matches)?.given);
+        Ok(())
     }
 }

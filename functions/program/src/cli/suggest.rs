@@ -1,8 +1,11 @@
 //! How one follows advice in a terminal: the words for it, and the whole command.
 
-use etcd_backup_core::contract::advice::{Fields, Part, Remedy, Request, Shell, Tool, quoted};
+use etcd_backup_core::contract::advice::{Part, Remedy, Request, Shell, Tool, quoted};
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::contract::recover::Recover;
 
-use super::arguments::{Arguments, Options};
+use super::arguments::Options;
+use super::grammar::Grammar;
 use super::line::{Line, Stack, flag_of, flags, with_value};
 use super::settings::Given;
 
@@ -34,6 +37,7 @@ impl From<Line> for Related {
 #[derive(Clone)]
 pub(super) struct Suggester<'a> {
     pub(super) options: &'a Options,
+    pub(super) grammar: Grammar,
     pub(super) settings: Given,
     pub(super) related: &'a Related,
     pub(super) has_stack: bool,
@@ -58,8 +62,8 @@ impl Suggester<'_> {
     /// Words a part. A setting that it names also goes into the later commands of this suggester.
     pub(super) fn word(&mut self, part: &Part) -> Worded {
         match part {
-            Part::About(name) => Worded::Words(format!("{}: ", name_of(name))),
-            Part::Field(name) => Worded::Words(name_of(name)),
+            Part::About(name) => Worded::Words(format!("{}: ", self.name_of(name))),
+            Part::Field(name) => Worded::Words(self.name_of(name)),
             Part::Fields(fields) => Worded::Words(flags(fields).join(" ")),
             Part::Setting { .. } if self.options.invoke => Worded::Words(part.to_string()),
             Part::Setting { name, value } => {
@@ -71,6 +75,16 @@ impl Suggester<'_> {
         }
     }
 
+    /// The flag of a field. Some fields are only in saved files, and have none.
+    fn name_of(&self, field: &str) -> String {
+        let flag = flag_of(field);
+        if self.grammar.has_flag(&flag) {
+            format!("--{flag}")
+        } else {
+            format!("`{field}`")
+        }
+    }
+
     fn remedy(&self, remedy: &Remedy) -> Worded {
         let Related {
             asked,
@@ -79,72 +93,72 @@ impl Suggester<'_> {
             next_stage,
             undo,
         } = self.related;
-        let with = |fields: &Fields| format!("with {}", flags(fields).join(" "));
-        let changed = |line: Option<&Line>, fields| line.map(|line| line.clone().with(fields));
-        let (words, title, line) = match remedy {
-            Remedy::Send(request) => {
-                let line = Line::of((**request).clone());
-                // No request has the keys, and the next command needs them as much as this one.
-                let keys = asked
-                    .value("encryption_config")
-                    .filter(|_| matches!(**request, Request::Objects(_)));
-                return Worded::Command("run", self.command(&line.flag("encryption_config", keys)));
-            }
-            Remedy::Recover(flags) => {
-                // Who has left out the check once would be refused again.
-                let mut line = Line::recover(flags);
-                line.flags.0.extend(
-                    asked
-                        .flags
-                        .0
-                        .get_key_value("skip_store_check")
-                        .map(|(name, it)| (name.clone(), it.clone())),
-                );
-                return Worded::Command("run", self.command(&line));
-            }
-            Remedy::Again(fields) if fields.0.is_empty() => (
-                "run the same command again".to_owned(),
+        let later = |words: &str, title, line: Option<&Line>| Worded::Later {
+            words: words.to_owned(),
+            title,
+            command: line.map(|line| self.command(line)),
+        };
+        match remedy {
+            Remedy::Send(request) => Worded::Command("run", self.command(&self.sending(request))),
+            Remedy::Recover(flags) => Worded::Command("run", self.command(&self.recovering(flags))),
+            Remedy::Again(fields) if fields.0.is_empty() => later(
+                "run the same command again",
                 "The same command",
-                Some(asked.clone()),
+                Some(asked),
             ),
-            Remedy::Again(fields) => (
-                format!("run it {}", with(fields)),
-                "",
-                changed(Some(asked), fields),
-            ),
-            Remedy::PlanAgain(fields) if fields.0.is_empty() => {
-                ("plan again".to_owned(), "To plan again", plan.clone())
+            Remedy::Again(fields) => {
+                let words = format!("run it with {}", flags(fields).join(" "));
+                later(&words, "", Some(&asked.clone().with(fields)))
             }
-            Remedy::PlanAgain(fields) => (
-                format!("plan again {}", with(fields)),
-                "To plan again",
-                changed(plan.as_ref(), fields),
-            ),
-            Remedy::AskRestore => (
-                "run".to_owned(),
+            Remedy::PlanAgain(fields) if fields.0.is_empty() => {
+                later("plan again", "To plan again", plan.as_ref())
+            }
+            Remedy::PlanAgain(fields) => {
+                let words = format!("plan again with {}", flags(fields).join(" "));
+                let plan = plan.clone().map(|plan| plan.with(fields));
+                later(&words, "To plan again", plan.as_ref())
+            }
+            Remedy::AskRestore => {
+                let plan = plan.clone().map(|plan| plan.switch(flag::CHECK_POLICIES));
+                later("run", "", plan.as_ref())
+            }
+            Remedy::Apply | Remedy::WriteCommand if apply.is_none() => later(
+                "save the plan, so that it can be applied",
                 "",
-                plan.clone().map(|plan| plan.switch("check_policies")),
-            ),
-            Remedy::Apply | Remedy::WriteCommand if apply.is_none() => (
-                "save the plan, so that it can be applied".to_owned(),
-                "",
-                plan.clone(),
+                plan.as_ref(),
             ),
             Remedy::Apply | Remedy::WriteCommand => {
-                ("apply the plan".to_owned(), "To apply it", apply.clone())
+                later("apply the plan", "To apply it", apply.as_ref())
             }
-            Remedy::NextStage => (
-                "apply the next stage".to_owned(),
+            Remedy::NextStage => later(
+                "apply the next stage",
                 "The next stage",
-                next_stage.clone(),
+                next_stage.as_ref(),
             ),
-            Remedy::Undo => ("undo the restore".to_owned(), "To undo it", undo.clone()),
-        };
-        Worded::Later {
-            words,
-            title,
-            command: line.map(|line| self.command(&line)),
+            Remedy::Undo => later("undo the restore", "To undo it", undo.as_ref()),
         }
+    }
+
+    /// The command for a request.
+    fn sending(&self, request: &Request) -> Line {
+        let line = Line::of(request.clone());
+        if !matches!(request, Request::Objects(_)) {
+            return line;
+        }
+        // No request has the keys, and the next command needs them as much as this one.
+        let keys = self.related.asked.value(flag::ENCRYPTION_CONFIG);
+        line.flag(flag::ENCRYPTION_CONFIG, keys)
+    }
+
+    /// `recover` with these flags.
+    fn recovering(&self, flags: &Recover) -> Line {
+        let mut line = Line::recover(flags);
+        // Who has left out the check once would be refused again.
+        let name = flag::SKIP_STORE_CHECK.as_str();
+        if let Some(value) = self.related.asked.flags.0.get(name) {
+            line.flags.0.insert(name.to_owned(), value.clone());
+        }
+        line
     }
 
     /// The command with every flag that it needs here.
@@ -152,85 +166,70 @@ impl Suggester<'_> {
         if *line == Line::help(&line.command) {
             return format!("etcd-backup {} --help", line.command);
         }
-        let Options {
-            profile,
-            region,
-            name_prefix,
-            invoke,
-            ..
-        } = self.options;
         let invokes = match line.stack {
-            Stack::AsNow => *invoke,
-            Stack::IfDeployed => *invoke || self.has_stack,
+            Stack::AsNow => self.options.invoke,
+            Stack::IfDeployed => self.options.invoke || self.has_stack,
             Stack::Always => true,
             Stack::Never => false,
         };
-        // A deployed function has its own settings.
-        let is_taken =
-            |name: &str| !invokes && Arguments::has_flag(Some(&line.command), &flag_of(name));
-        let settings = self
-            .settings
-            .iter()
-            .filter(|(name, _)| is_taken(name))
-            .map(|(name, it)| with_value(name, it));
         let mut words = vec![format!("etcd-backup {}", line.command)];
-        words.extend(
-            line.input
-                .as_deref()
-                .map(|input| quoted(input).into_owned()),
-        );
-        words.extend(flags(&line.flags).into_iter().chain(settings));
-        let file = line.file();
-        let others = [
-            ("save", &file),
-            ("profile", profile),
-            ("region", region),
-            ("name_prefix", name_prefix),
-        ];
-        words.extend(
-            others
-                .into_iter()
-                .filter_map(given)
-                .chain(invokes.then(|| "--invoke".to_owned())),
-        );
+        if let Some(input) = &line.input {
+            words.push(quoted(input).into_owned());
+        }
+        words.extend(flags(&line.flags));
+        // A deployed function has its own settings.
+        if !invokes {
+            words.extend(self.settings_for(&line.command));
+        }
+        if let Some(file) = line.file() {
+            words.push(with_value("save", &file));
+        }
+        words.extend(self.profile_and_region());
+        if let Some(prefix) = &self.options.name_prefix {
+            words.push(with_value("name_prefix", prefix));
+        }
+        if invokes {
+            words.push("--invoke".to_owned());
+        }
         words.join(" ")
+    }
+
+    /// The flags of those settings that this command takes.
+    fn settings_for(&self, command: &str) -> Vec<String> {
+        let mut flags = Vec::new();
+        for (name, value) in &self.settings {
+            if self.grammar.command_has_flag(command, &flag_of(name)) {
+                flags.push(with_value(name, value));
+            }
+        }
+        flags
+    }
+
+    /// These two flags, as far as they were given. The AWS CLI has the same.
+    fn profile_and_region(&self) -> Vec<String> {
+        let mut flags = Vec::new();
+        if let Some(profile) = &self.options.profile {
+            flags.push(with_value("profile", profile));
+        }
+        if let Some(region) = &self.options.region {
+            flags.push(with_value("region", region));
+        }
+        flags
     }
 
     /// kops and Terraform take the region from the cluster's own configuration, and the profile
     /// only from the environment.
     fn of_other_tool(&self, command: &Shell) -> String {
-        let Options {
-            profile, region, ..
-        } = self.options;
-        match (command.tool, profile) {
+        match (command.tool, &self.options.profile) {
             (Tool::Aws, _) => {
-                let place = [("profile", profile), ("region", region)]
-                    .into_iter()
-                    .filter_map(given);
-                [command.to_string()]
-                    .into_iter()
-                    .chain(place)
-                    .collect::<Vec<_>>()
-                    .join(" ")
+                let mut words = vec![command.to_string()];
+                words.extend(self.profile_and_region());
+                words.join(" ")
             }
             (Tool::Kops | Tool::Terraform, Some(profile)) => {
                 format!("AWS_PROFILE={} {command}", quoted(profile))
             }
             (Tool::Kops | Tool::Terraform, None) => command.to_string(),
         }
-    }
-}
-
-fn given((name, value): (&str, &Option<String>)) -> Option<String> {
-    Some(with_value(name, value.as_ref()?))
-}
-
-/// Some fields are only in saved files, and have no flag.
-fn name_of(field: &str) -> String {
-    let flag = flag_of(field);
-    if Arguments::has_flag(None, &flag) {
-        format!("--{flag}")
-    } else {
-        format!("`{field}`")
     }
 }

@@ -13,38 +13,53 @@ use crate::operations::{Cause, Done, Stopped, backup};
 
 /// The largest error message, in bytes.
 const MOST_ERROR: usize = 64_000;
+/// The most bytes of that for the advice. Longer advice is left out.
+const MOST_ADVICE: usize = MOST_ERROR / 4;
+/// The most characters of a sentence that JSON follows. Each may take four bytes.
+const MOST_SENTENCE: usize = MOST_ERROR / 8;
 /// With this key in Lambda's client context, a caller asks for an error's advice as data. People
 /// would only be disturbed by it. A function of an earlier version ignores it.
 pub(super) const ASKS_FOR_ADVICE: &str = "etcd-backup/advice";
 /// The field of the JSON that then has the advice.
 const ERROR: &str = "error";
 
+/// What the caller of a function wants to get with an error.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Wanted {
+    Sentence,
+    /// Also the advice as data: it has sent [`ASKS_FOR_ADVICE`].
+    SentenceAndAdvice,
+}
+
 /// The error for Lambda, with the JSON of what was done.
 pub(super) fn reported(
-    sentence: &str,
+    sentence: &Text,
     stopped: &Stopped,
     docs: &Docs,
-    with_advice: bool,
+    wanted: Wanted,
 ) -> Diagnostic {
     let error_type = stopped.cause.name().to_owned();
-    let advice = with_advice.then(|| docs.linked(json!(stopped.message)));
-    let advice = advice.filter(|advice| advice.to_string().len() <= MOST_ERROR / 4);
+    let advice = match wanted {
+        Wanted::Sentence => None,
+        Wanted::SentenceAndAdvice => advice(stopped, docs),
+    };
     if stopped.done.is_none() && advice.is_none() {
         return Diagnostic {
             error_type,
             error_message: docs.in_message(sentence),
         };
     }
-    let sentence = docs.in_message(&sentence.chars().take(MOST_ERROR / 8).collect::<String>());
-    let of_advice = advice
+    let sentence = docs.in_message(&sentence.first_characters(MOST_SENTENCE));
+    let advice_bytes = advice
         .as_ref()
         .map_or(0, |advice| json!({ERROR: advice}).to_string().len());
-    let most = MOST_ERROR.saturating_sub(sentence.len() + 1 + of_advice);
-    let mut result = docs.linked(match stopped.done.as_deref() {
-        Some(Done::Backup(result)) => backup::fit(result, most),
-        Some(done) => fit(done, most),
+    let room = MOST_ERROR.saturating_sub(sentence.len() + "\n".len() + advice_bytes);
+    let result = docs.in_json_of(|| match stopped.done.as_deref() {
+        Some(Done::Backup(result)) => backup::fit(result, room),
+        Some(done) => fit(done, room),
         None => json!({}),
     });
+    let mut result = docs.linked(result); // OLD PATH
     if let Some(advice) = advice {
         result[ERROR] = advice;
     }
@@ -54,26 +69,22 @@ pub(super) fn reported(
     }
 }
 
-/// The reverse, for a function of any version.
+/// The message as data, unless that is too long.
+fn advice(stopped: &Stopped, docs: &Docs) -> Option<Value> {
+    let advice = docs.json(&stopped.message);
+    let advice = docs.linked(advice); // OLD PATH
+    if advice.to_string().len() > MOST_ADVICE {
+        return None;
+    }
+    Some(advice)
+}
+
+/// The reverse of [`reported`], for a function of any version.
 pub(super) fn received(error_type: &str, message: &str) -> Stopped {
-    let refused = RefusalKind::ALL
-        .iter()
-        .copied()
-        .find(|kind| kind.name() == error_type)
-        .map(Cause::Refused);
-    let failed = FailureKind::ALL
-        .iter()
-        .copied()
-        .find(|kind| kind.name() == error_type)
-        .map(Cause::Failed);
-    let Some(cause) = refused.or(failed) else {
+    let Some(cause) = cause_named(error_type) else {
         return Stopped::outside(format!("{error_type}: {message}"));
     };
-    let with_json = message
-        .split_once('\n')
-        .and_then(|(sentence, json)| Some((sentence, serde_json::from_str(json).ok()?)));
-    let (sentence, mut result): (_, Map<String, Value>) =
-        with_json.unwrap_or((message, Map::new()));
+    let (sentence, mut result) = sentence_and_json(message);
     let advice = result
         .remove(ERROR)
         .and_then(|advice| Text::deserialize(advice).ok());
@@ -82,22 +93,41 @@ pub(super) fn received(error_type: &str, message: &str) -> Stopped {
         return stopped;
     }
     let result = Value::from(result);
-    let done = match cause {
-        Cause::Failed(FailureKind::BackupIncomplete) => {
-            Deserialize::deserialize(&result).map(Done::Backup).ok()
-        }
-        Cause::Failed(FailureKind::MigrationIncomplete) => {
-            Deserialize::deserialize(&result).map(Done::Migration).ok()
-        }
-        Cause::Failed(FailureKind::RestoreInterrupted) => {
-            Deserialize::deserialize(&result).map(Done::Restore).ok()
-        }
-        Cause::Failed(FailureKind::VerifyIncomplete) => {
-            Deserialize::deserialize(&result).map(Done::Verify).ok()
-        }
-        _ => None,
+    stopped.after(read_done(cause, &result).unwrap_or(Done::Other(result)))
+}
+
+/// `None` if the type is Lambda's own, or of a later version.
+fn cause_named(error_type: &str) -> Option<Cause> {
+    let refusals = RefusalKind::ALL.iter().copied().map(Cause::Refused);
+    let failures = FailureKind::ALL.iter().copied().map(Cause::Failed);
+    refusals
+        .chain(failures)
+        .find(|cause| cause.name() == error_type)
+}
+
+/// Splits a message. The object is empty if no JSON follows the sentence.
+fn sentence_and_json(message: &str) -> (&str, Map<String, Value>) {
+    if let Some((sentence, json)) = message.split_once('\n')
+        && let Ok(object) = serde_json::from_str(json)
+    {
+        return (sentence, object);
+    }
+    (message, Map::new())
+}
+
+/// Reads what was done, in the form that belongs to this type of error.
+fn read_done(cause: Cause, result: &Value) -> Option<Done> {
+    let Cause::Failed(kind) = cause else {
+        return None;
     };
-    stopped.after(done.unwrap_or(Done::Other(result)))
+    let done = match kind {
+        FailureKind::BackupIncomplete => Deserialize::deserialize(result).map(Done::Backup),
+        FailureKind::MigrationIncomplete => Deserialize::deserialize(result).map(Done::Migration),
+        FailureKind::RestoreInterrupted => Deserialize::deserialize(result).map(Done::Restore),
+        FailureKind::VerifyIncomplete => Deserialize::deserialize(result).map(Done::Verify),
+        _ => return None,
+    };
+    done.ok()
 }
 
 #[cfg(test)]
@@ -137,10 +167,10 @@ mod tests {
             &"ö".repeat(7_000),
             &"ö".repeat(100_000),
         ] {
-            for with_advice in [false, true] {
+            for wanted in [Wanted::Sentence, Wanted::SentenceAndAdvice] {
                 let stopped =
                     Stopped::failed(FailureKind::BackupIncomplete, failure).after(result(5_000));
-                let error = reported(failure, &stopped, &Docs::from_env(), with_advice);
+                let error = reported(&failure.into(), &stopped, &Docs::from_env(), wanted);
                 assert_eq!(error.error_type, "BackupIncomplete");
                 assert!(
                     error.error_message.len() <= MOST_ERROR,
@@ -161,16 +191,19 @@ mod tests {
             text!["too old; ", Remedy::plan_again()],
         );
         let sentence = "too old; plan again. Nothing was changed";
-        let there_and_back = |with_advice| {
-            let error = reported(sentence, &stopped, &Docs::from_env(), with_advice);
+        let there_and_back = |wanted| {
+            let error = reported(&sentence.into(), &stopped, &Docs::from_env(), wanted);
             let back = received(&error.error_type, &error.error_message);
             assert!(back.cause == stopped.cause && back.done.is_none());
             (error.error_message, back.message.pieces())
         };
         assert_eq!(
-            there_and_back(false),
+            there_and_back(Wanted::Sentence),
             (sentence.to_owned(), Text::from(sentence).pieces())
         );
-        assert_eq!(there_and_back(true).1, stopped.message.pieces());
+        assert_eq!(
+            there_and_back(Wanted::SentenceAndAdvice).1,
+            stopped.message.pieces()
+        );
     }
 }

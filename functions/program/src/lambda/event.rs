@@ -27,7 +27,7 @@ pub(super) fn read<T: DeserializeOwned>(event: Value) -> Result<T, Stopped> {
 pub(super) fn accepted<'a>(fields: impl IntoIterator<Item = &'a Field>, from_aws: &str) -> String {
     let fields: Vec<String> = fields
         .into_iter()
-        .map(|field| format!("\"{}\": {}", field.name, field.kind))
+        .map(|field| format!("\"{}\": {}", field.name.as_str(), field.kind))
         .collect();
     format!(
         "accepted by hand, all optional: {{{}}}{from_aws}",

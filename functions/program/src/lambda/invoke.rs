@@ -19,7 +19,7 @@ pub(crate) async fn invoke(
         .await;
     answered
         .map_err(Stopped::outside)?
-        .map_err(|(error_type, message)| received(&error_type, &message))
+        .map_err(|failed| received(&failed.error_type, &failed.message))
 }
 
 /// Reads a function's answer. That of a much older or newer version may have another form.

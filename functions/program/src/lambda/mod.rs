@@ -36,10 +36,11 @@ mod verify;
 
 use std::env;
 
+use etcd_backup_core::contract::variable::MODES;
 use lambda_runtime::Error;
 
 pub(crate) use self::invoke::{invoke, read_answer};
-use crate::aws::config::{Configuration as _, InvalidConfiguration, from_env};
+use crate::aws::config::{Configuration as _, InvalidConfiguration, Modes, from_env};
 use crate::operations::Operation;
 
 /// Is the function that Lambda's variables name, until Lambda stops the program.
@@ -66,8 +67,8 @@ pub fn configuration(
 
 /// The variables of `plan`, which is `restore` without the modes that change something.
 fn only_looking(name: &str) -> Option<String> {
-    if name == "MODES" {
-        Some("look".to_owned())
+    if name == MODES.name {
+        Some(Modes::ReadOnly.word().to_owned())
     } else {
         from_env(name)
     }

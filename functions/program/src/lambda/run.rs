@@ -1,11 +1,13 @@
 //! Starts a function and gives it its events.
 
 use etcd_backup_core::console::Viewer;
-use lambda_runtime::{Context, Error, LambdaEvent, service_fn};
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::text;
+use lambda_runtime::{Context, Diagnostic, Error, LambdaEvent, service_fn};
 use serde_json::Value;
 use tokio::time::Instant;
 
-use super::error::{ASKS_FOR_ADVICE, reported};
+use super::error::{ASKS_FOR_ADVICE, Wanted, reported};
 use super::log::{log_end, start_log};
 use super::sink::Log;
 use crate::aws::links::Docs;
@@ -24,20 +26,21 @@ pub(super) trait Function: Operation {
     async fn handle(&self, event: Value, call: Call<'_>) -> Result<Value, Stopped>;
 
     /// The whole sentence of an error.
-    fn sentence(&self, stopped: &Stopped) -> String {
-        let message = stopped.message.as_str();
+    fn sentence(&self, stopped: &Stopped) -> Text {
+        let message = &stopped.message;
         match stopped.cause {
-            Cause::Invalid => format!("{message}. Nothing was done; {}", self.accepted()),
-            Cause::Refused(_) => format!("{message}{}", Self::UNTOUCHED),
-            Cause::Failed(_) | Cause::Outside => message.to_owned(),
+            Cause::Invalid => text![message, ". Nothing was done; ", self.accepted()],
+            Cause::Refused(_) => text![message, Self::UNTOUCHED],
+            Cause::Failed(_) | Cause::Outside => message.clone(),
         }
     }
 
     /// The same for an error that a view shows. Lambda does not learn of it, so it is written to
     /// the log here.
-    fn logged(&self, stopped: &Stopped) -> String {
-        let (error_type, sentence) = (stopped.cause.name(), self.sentence(stopped));
-        tracing::error!(error_type, "{error_type}: {sentence}");
+    fn logged(&self, stopped: &Stopped) -> Text {
+        let error_type = stopped.cause.name();
+        let sentence = self.sentence(stopped);
+        tracing::error!(error_type, "{error_type}: {}", sentence.as_str());
         sentence
     }
 }
@@ -77,37 +80,49 @@ pub(super) async fn serve<F: Function>(
         }
     };
     let docs = &Docs::from_env();
-    lambda_runtime::run(service_fn(
-        |LambdaEvent { payload, context }: LambdaEvent<Value>| async move {
-            let started = Instant::now();
-            let run = Run {
-                id: &context.request_id,
-                deadline: Deadline::new(context.deadline()),
-                sink: &Log,
-            };
-            let answer = match function {
-                Ok(function) => {
-                    let answer = Box::pin(function.handle(
-                        payload,
-                        Call {
-                            run,
-                            context: &context,
-                        },
-                    ))
-                    .await;
-                    answer.map_err(|stopped| (function.sentence(&stopped), stopped))
-                }
-                Err(invalid) => Err((invalid.message.to_string(), invalid.clone())),
-            };
-            let with_advice = context
-                .client_context
-                .is_some_and(|client| client.custom.contains_key(ASKS_FOR_ADVICE));
-            let answer = answer.map(|answer| docs.linked(answer));
-            let answer = answer
-                .map_err(|(sentence, stopped)| reported(&sentence, &stopped, docs, with_advice));
-            log_end(&answer, started.elapsed());
-            answer
-        },
-    ))
+    lambda_runtime::run(service_fn(|event: LambdaEvent<Value>| async move {
+        let started = Instant::now();
+        let answer = match function {
+            Ok(function) => respond(function, event, docs).await,
+            Err(invalid) => Err(reported(
+                &invalid.message,
+                invalid,
+                docs,
+                wanted(&event.context),
+            )),
+        };
+        log_end(&answer, started.elapsed());
+        answer
+    }))
     .await
+}
+
+/// Has the function handle one event, and puts its answer or its error into Lambda's form.
+async fn respond(
+    function: &impl Function,
+    event: LambdaEvent<Value>,
+    docs: &Docs,
+) -> Result<Value, Diagnostic> {
+    let context = &event.context;
+    let run = Run {
+        id: &context.request_id,
+        deadline: Deadline::new(context.deadline()),
+        sink: &Log,
+    };
+    match Box::pin(function.handle(event.payload, Call { run, context })).await {
+        // Only a view is a bare string.
+        Ok(Value::String(view)) => Ok(docs.in_view(&view).into()),
+        Ok(answer) => Ok(docs.linked(answer)), // OLD PATH: `Ok(answer)`
+        Err(stopped) => {
+            let sentence = function.sentence(&stopped);
+            Err(reported(&sentence, &stopped, docs, wanted(context)))
+        }
+    }
+}
+
+fn wanted(context: &Context) -> Wanted {
+    match &context.client_context {
+        Some(client) if client.custom.contains_key(ASKS_FOR_ADVICE) => Wanted::SentenceAndAdvice,
+        _ => Wanted::Sentence,
+    }
 }

@@ -1,7 +1,7 @@
 //! Writes progress to the log, and metrics in CloudWatch's embedded format: lines on standard
 //! output that CloudWatch Logs turns into metrics.
 
-use std::io::Write;
+use std::io::{self, Write};
 
 use etcd_backup_core::contract::metric::NAMESPACE;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
@@ -21,27 +21,31 @@ impl Sink for Log {
         match progress {
             Progress::Doing(_) => debug!("{progress}"),
             Progress::Waiting(_) | Progress::Passed(..) => info!("{progress}"),
-            Progress::Did(of, _) => {
-                info!(cluster = %of.cluster, etcd_cluster = %of.name, "{progress}")
+            Progress::Did(id, _) => {
+                info!(cluster = %id.cluster, etcd_cluster = %id.name, "{progress}");
             }
         }
     }
 
     fn metrics(&self, records: &[Record]) -> Result<(), Warning> {
-        let (mut out, now) = (std::io::stdout().lock(), time::now());
-        let mut lines = records
-            .iter()
-            .map(|one| record(&one.figures, one.etcd_cluster.as_ref(), now));
-        let written = lines
-            .try_for_each(|line| writeln!(out, "{line}"))
-            .and_then(|()| out.flush());
-        written.map_err(|error| {
-            Warning::new(
-                WarningType::EventNotSent,
-                format!("the metrics could not be written: {error}"),
-            )
+        write_records(records).map_err(|error| {
+            let message = format!("the metrics could not be written: {error}");
+            Warning::new(WarningType::EventNotSent, message)
         })
     }
+}
+
+fn write_records(records: &[Record]) -> io::Result<()> {
+    let mut out = io::stdout().lock();
+    let now = time::now();
+    for Record {
+        figures,
+        etcd_cluster,
+    } in records
+    {
+        writeln!(out, "{}", record(figures, etcd_cluster.as_ref(), now))?;
+    }
+    out.flush()
 }
 
 /// A record of these figures, of one etcd cluster or without dimensions.

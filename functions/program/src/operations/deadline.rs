@@ -4,6 +4,11 @@ use std::time::{Duration, SystemTime};
 
 use tokio::time::Instant;
 
+/// The most time that is reserved to finish and report.
+const LONGEST_MARGIN: Duration = Duration::from_secs(10);
+/// What a last call gets even if the time is up.
+const A_MOMENT: Duration = Duration::from_millis(50);
+
 /// The time limits of a run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Deadline {
@@ -37,7 +42,7 @@ impl Deadline {
     }
 
     fn after(left: Duration) -> Self {
-        let margin = (left / 5).min(Duration::from_secs(10));
+        let margin = (left / 5).min(LONGEST_MARGIN);
         let end = Instant::now() + left;
         Self {
             stop_starting: end - margin,
@@ -49,8 +54,6 @@ impl Deadline {
     /// The remaining time to answer: at least a moment.
     #[must_use]
     pub(crate) fn left(&self) -> Duration {
-        self.end
-            .duration_since(Instant::now())
-            .max(Duration::from_millis(50))
+        self.end.duration_since(Instant::now()).max(A_MOMENT)
     }
 }

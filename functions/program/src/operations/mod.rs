@@ -44,7 +44,8 @@ pub(crate) trait Operation: Sized {
 
     /// Checks the event, and does what it asks for.
     async fn answer(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Answer, Stopped> {
-        Box::pin(self.run(self.accept(event, run).map_err(Stopped::invalid)?, run)).await
+        let request = self.accept(event, run).map_err(Stopped::invalid)?;
+        Box::pin(self.run(request, run)).await
     }
 }
 

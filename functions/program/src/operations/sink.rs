@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use etcd_backup_core::contract::metric::Metric;
+use etcd_backup_core::contract::metric::{Metric, Unit};
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 
@@ -69,7 +69,7 @@ pub(crate) fn summed(figures: impl Iterator<Item = Figure>) -> Vec<Figure> {
     let mut total: Vec<Figure> = Vec::new();
     for (metric, value) in figures {
         match total.iter_mut().find(|(seen, _)| *seen == metric) {
-            Some((_, sum)) if metric.unit() == "Count" => *sum += value,
+            Some((_, sum)) if metric.unit() == Unit::Count => *sum += value,
             Some((_, largest)) => *largest = largest.max(value),
             None => total.push((metric, value)),
         }

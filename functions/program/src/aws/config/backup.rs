@@ -1,10 +1,20 @@
 //! The configuration of `backup`.
 
 use etcd_backup_core::backup::CallRate;
+use etcd_backup_core::contract::variable::{self, Variable};
 use etcd_backup_core::model::point::retention::Policy;
 use etcd_backup_core::model::settings::BackupSettings;
 
-use super::reader::{Configuration, InvalidConfiguration, ON_OFF, Reader, Shared, period, whole};
+use super::reader::{
+    Configuration, InvalidConfiguration, ON_OFF, Reader, Shared, Tagging, period, whole,
+};
+
+/// The largest `MAX_PRUNE`.
+const MOST_PRUNE: u32 = 1_000_000;
+/// The largest first number of `SNAPSHOT_RATE`.
+const MOST_BUCKET: u32 = 100_000;
+/// The largest second number of `SNAPSHOT_RATE`.
+const MOST_REFILL: u32 = 1000;
 
 /// The configuration of `backup`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,60 +28,54 @@ pub struct BackupConfig {
 }
 
 impl Configuration for BackupConfig {
-    const VARIABLES: &[&str] = &[
-        "RETENTION",
-        "PRUNE",
-        "SLOT",
-        "MAX_PRUNE",
-        "MAX_SKEW",
-        "SNAPSHOT_TAGS",
-        "COPY_LABELS",
-        "SNAPSHOT_RATE",
+    const VARIABLES: &[Variable] = &[
+        variable::RETENTION,
+        variable::PRUNE,
+        variable::SLOT,
+        variable::MAX_PRUNE,
+        variable::MAX_SKEW,
+        variable::SNAPSHOT_TAGS,
+        variable::COPY_LABELS,
+        variable::SNAPSHOT_RATE,
     ];
 
-    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader {
-            variable,
-            invalid: Vec::new(),
-        };
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
+        let mut read = Reader::new(lookup);
+        Self::from_reader(&mut read).ok_or_else(|| read.into_error())
+    }
+}
+
+impl BackupConfig {
+    fn from_reader(read: &mut Reader<impl Fn(&str) -> Option<String>>) -> Option<Self> {
         let shared = read.shared();
-        let policy = read.value("RETENTION", |text| {
+        let policy = read.value(variable::RETENTION, |text| {
             Policy::parse(text).map_err(|error| error.to_string())
         });
-        let prune = read.word("PRUNE", ON_OFF);
-        let period = read.value("SLOT", period);
-        let max_prune = read.value("MAX_PRUNE", |text| whole(text, 1_000_000));
+        let prune = read.word(variable::PRUNE, ON_OFF);
+        let period = read.value(variable::SLOT, period);
+        let max_prune = read.value(variable::MAX_PRUNE, |text| whole(text, MOST_PRUNE));
         let max_skew = read.max_skew();
-        let tags = read.tags("SNAPSHOT_TAGS");
-        let rate = read.value("SNAPSHOT_RATE", call_rate);
-        let (Some(shared), Some(policy), Some(prune), Some(period)) =
-            (shared, policy, prune, period)
-        else {
-            return Err(InvalidConfiguration(read.invalid));
-        };
-        let (
-            Some(max_prune),
-            Some(max_skew),
-            Some((required_tags, copy_labels)),
-            Some(snapshot_rate),
-        ) = (max_prune, max_skew, tags, rate)
-        else {
-            return Err(InvalidConfiguration(read.invalid));
-        };
-        let max_prune = max_prune as usize;
+        let tagging = read.tagging(variable::SNAPSHOT_TAGS);
+        let snapshot_rate = read.value(variable::SNAPSHOT_RATE, call_rate);
+
+        // Only now may it give up: each invalid value has been noted.
+        let Tagging {
+            required_tags,
+            copy_labels,
+        } = tagging?;
         let settings = BackupSettings {
-            policy,
-            prune,
-            period,
-            max_prune,
-            max_skew,
+            policy: policy?,
+            prune: prune?,
+            period: period?,
+            max_prune: max_prune? as usize,
+            max_skew: max_skew?,
             required_tags,
             copy_labels,
         };
-        Ok(Self {
-            shared,
+        Some(Self {
+            shared: shared?,
             settings,
-            snapshot_rate,
+            snapshot_rate: snapshot_rate?,
         })
     }
 }
@@ -79,14 +83,15 @@ impl Configuration for BackupConfig {
 /// EC2's limit for `CreateSnapshot` and for `DeleteSnapshot`: the size of its token bucket, and how
 /// many tokens it gets per second.
 fn call_rate(text: &str) -> Result<CallRate, String> {
-    let read = |(bucket, refill)| {
-        Some(CallRate {
-            bucket: whole(bucket, 100_000).ok()?,
-            refill: whole(refill, 1000).ok()?,
-        })
-    };
-    let wrong = || format!("`{text}` is not a burst and a rate of calls a second, such as 100/5");
-    text.split_once('/').and_then(read).ok_or_else(wrong)
+    if let Some((bucket, refill)) = text.split_once('/')
+        && let Ok(bucket) = whole(bucket, MOST_BUCKET)
+        && let Ok(refill) = whole(refill, MOST_REFILL)
+    {
+        return Ok(CallRate { bucket, refill });
+    }
+    Err(format!(
+        "`{text}` is not a burst and a rate of calls a second, such as 100/5"
+    ))
 }
 
 #[cfg(test)]

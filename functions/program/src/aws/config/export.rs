@@ -1,9 +1,17 @@
 //! The configuration of `export`.
 
+use etcd_backup_core::contract::variable::{self, Variable};
 use etcd_backup_core::export::{Exports, Settings};
 use etcd_backup_etcd::etcd_manager::Template;
 
 use super::reader::{Configuration, InvalidConfiguration, Reader, Shared};
+
+/// The values of `EXPORT`.
+const EXPORTS: &[(&str, Exports)] = &[
+    ("off", Exports::Off),
+    ("daily", Exports::Daily),
+    ("all", Exports::All),
+];
 
 /// The configuration of `export`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -21,35 +29,30 @@ pub struct ExportConfig {
 }
 
 impl Configuration for ExportConfig {
-    const VARIABLES: &[&str] = &["STORE", "EXPORT", "STORE_REGION", "STORE_KMS_KEY"];
+    const VARIABLES: &[Variable] = &[
+        variable::STORE,
+        variable::EXPORT,
+        variable::STORE_REGION,
+        variable::STORE_KMS_KEY,
+    ];
 
-    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader {
-            variable,
-            invalid: Vec::new(),
-        };
-        let store = Template::parse(&read.text("STORE")).map_err(|error| error.to_string());
-        let (store, exports) = (
-            read.check("STORE", store),
-            read.word(
-                "EXPORT",
-                &[
-                    ("off", Exports::Off),
-                    ("daily", Exports::Daily),
-                    ("all", Exports::All),
-                ],
-            ),
-        );
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
+        let mut read = Reader::new(lookup);
+        let store = Template::parse(&read.text(variable::STORE));
+        let store = read.check(variable::STORE.name, store);
+        let exports = read.word(variable::EXPORT, EXPORTS);
         let region = read.optional(
-            "STORE_REGION",
+            variable::STORE_REGION,
             "a region's name, such as eu-central-1",
             |c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-',
         );
-        let kms_key = read.optional("STORE_KMS_KEY", "the ARN or the id of a KMS key", |c| {
-            c.is_ascii_alphanumeric() || "-_:/".contains(c)
-        });
+        let kms_key = read.optional(
+            variable::STORE_KMS_KEY,
+            "the ARN or the id of a KMS key",
+            |c| c.is_ascii_alphanumeric() || "-_:/".contains(c),
+        );
         match (read.shared(), store, exports) {
-            (Some(shared), Some(store), Some(exports)) if read.invalid.is_empty() => {
+            (Some(shared), Some(store), Some(exports)) if !read.has_errors() => {
                 let settings = Settings {
                     clusters: shared.clusters.clone(),
                     exports,
@@ -62,7 +65,7 @@ impl Configuration for ExportConfig {
                     kms_key,
                 })
             }
-            _ => Err(InvalidConfiguration(read.invalid)),
+            _ => Err(read.into_error()),
         }
     }
 }

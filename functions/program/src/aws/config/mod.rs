@@ -35,7 +35,7 @@ mod tests {
             C::VARIABLES
                 .iter()
                 .chain(Shared::VARIABLES)
-                .map(ToString::to_string)
+                .map(|variable| variable.name.to_owned())
                 .collect()
         );
     }

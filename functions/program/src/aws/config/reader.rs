@@ -2,9 +2,9 @@
 //! variables share.
 
 use std::collections::BTreeSet;
-use std::fmt::Debug;
+use std::fmt::{Debug, Display};
 
-use etcd_backup_core::contract::variable::default_of;
+use etcd_backup_core::contract::variable::{self, Variable};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::ec2::required_tags;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
@@ -15,10 +15,10 @@ use jiff::SignedDuration;
 /// What a function reads from its variables.
 pub trait Configuration: Debug + Sized {
     /// Its variables, without those of [`Shared`].
-    const VARIABLES: &[&str];
+    const VARIABLES: &[Variable];
 
-    /// Reads these variables; `None` is an absent one.
-    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration>;
+    /// Reads its variables. `lookup` returns the value for a name, or `None` if it is absent.
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration>;
 }
 
 /// The settings that every function has.
@@ -33,27 +33,40 @@ pub struct Shared {
 }
 
 impl Configuration for Shared {
-    const VARIABLES: &[&str] = &["CLUSTERS", "CONCURRENCY", "EVENT_BUS"];
+    const VARIABLES: &[Variable] = &[
+        variable::CLUSTERS,
+        variable::CONCURRENCY,
+        variable::EVENT_BUS,
+    ];
 
-    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader {
-            variable,
-            invalid: Vec::new(),
-        };
-        read.shared().ok_or(InvalidConfiguration(read.invalid))
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
+        let mut read = Reader::new(lookup);
+        read.shared().ok_or_else(|| read.into_error())
     }
 }
 
 /// All invalid values of the environment, in one message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}", .0.join("; "))]
-pub struct InvalidConfiguration(pub(super) Vec<String>);
+pub struct InvalidConfiguration(Vec<String>);
 
-/// Reads variables, and collects their errors.
+/// Reads variables, and collects their errors, so that one message names them all. So a method
+/// returns `None` for an invalid value, and its caller first reads all the others.
 pub(super) struct Reader<F> {
-    pub(super) variable: F,
-    pub(super) invalid: Vec<String>,
+    lookup: F,
+    invalid: Vec<String>,
 }
+
+/// Which tags a new snapshot or volume gets besides ours.
+pub(super) struct Tagging {
+    pub(super) required_tags: Tags,
+    pub(super) copy_labels: bool,
+}
+
+/// The largest `CONCURRENCY`.
+const MOST_CONCURRENCY: u32 = 256;
+/// The longest `EventBusName` that EventBridge accepts.
+const LONGEST_EVENT_BUS: usize = 1600;
 
 /// A variable of the process's environment.
 #[must_use]
@@ -67,12 +80,28 @@ pub fn from_env(name: &str) -> Option<String> {
 }
 
 impl<F: Fn(&str) -> Option<String>> Reader<F> {
+    pub(super) fn new(lookup: F) -> Self {
+        Self {
+            lookup,
+            invalid: Vec::new(),
+        }
+    }
+
+    pub(super) fn has_errors(&self) -> bool {
+        !self.invalid.is_empty()
+    }
+
+    /// All errors, in the order in which the variables were read.
+    pub(super) fn into_error(self) -> InvalidConfiguration {
+        InvalidConfiguration(self.invalid)
+    }
+
     /// The settings that every function has. `None` if one is invalid.
     pub(super) fn shared(&mut self) -> Option<Shared> {
-        let clusters = self.value("CLUSTERS", clusters);
-        let concurrency = self.value("CONCURRENCY", |text| whole(text, 256));
-        let event_bus = event_bus(self.text("EVENT_BUS"));
-        let event_bus = self.check("EVENT_BUS", event_bus);
+        let clusters = self.value(variable::CLUSTERS, clusters);
+        let concurrency = self.value(variable::CONCURRENCY, |text| whole(text, MOST_CONCURRENCY));
+        let event_bus = event_bus(self.text(variable::EVENT_BUS));
+        let event_bus = self.check(variable::EVENT_BUS.name, event_bus);
         Some(Shared {
             clusters: clusters?,
             concurrency: concurrency?,
@@ -81,89 +110,87 @@ impl<F: Fn(&str) -> Option<String>> Reader<F> {
     }
 
     pub(super) fn max_skew(&mut self) -> Option<SignedDuration> {
-        self.value("MAX_SKEW", max_skew)
+        self.value(variable::MAX_SKEW, max_skew)
     }
 
-    /// Reads the variable with the name `required` (`SNAPSHOT_TAGS` or `VOLUME_TAGS`), and
-    /// `COPY_LABELS`.
-    pub(super) fn tags(&mut self, required: &str) -> Option<(Tags, bool)> {
-        let tags = required_tags::parse(&self.text(required)).map_err(|error| error.to_string());
-        let tags = self.check(required, tags);
-        let copy_labels = self.word("COPY_LABELS", ON_OFF);
-        Some((tags?, copy_labels?))
+    /// Reads `required` (`SNAPSHOT_TAGS` or `VOLUME_TAGS`), and `COPY_LABELS`.
+    pub(super) fn tagging(&mut self, required: Variable) -> Option<Tagging> {
+        let required_tags = required_tags::parse(&self.text(required));
+        let required_tags = self.check(required.name, required_tags);
+        let copy_labels = self.word(variable::COPY_LABELS, ON_OFF);
+        Some(Tagging {
+            required_tags: required_tags?,
+            copy_labels: copy_labels?,
+        })
     }
 
-    /// What the variable says, or else its default.
-    pub(super) fn text(&self, name: &str) -> String {
-        (self.variable)(name).unwrap_or_else(|| default_of(name).to_owned())
+    /// What the variable says, or else its default. Empty if it has neither.
+    pub(super) fn text(&self, variable: Variable) -> String {
+        (self.lookup)(variable.name)
+            .or_else(|| variable.default.value())
+            .unwrap_or_default()
     }
 
-    pub(super) fn check<T>(&mut self, name: &str, parsed: Result<T, String>) -> Option<T> {
-        parsed
-            .map_err(|why| self.invalid.push(format!("{name}: {why}")))
-            .ok()
+    /// The value, or `None` after noting the error under this name.
+    pub(super) fn check<T>(&mut self, name: &str, parsed: Result<T, impl Display>) -> Option<T> {
+        match parsed {
+            Ok(value) => Some(value),
+            Err(why) => {
+                self.invalid.push(format!("{name}: {why}"));
+                None
+            }
+        }
     }
 
     /// A value that may be absent or empty, and may only contain certain characters. `what`
-    /// describes it for an error.
+    /// describes it for an error. Only [`Self::has_errors`] tells an invalid value from none.
     pub(super) fn optional(
         &mut self,
-        name: &str,
+        variable: Variable,
         what: &str,
         is_allowed: impl Fn(char) -> bool,
     ) -> Option<String> {
-        let text = self.text(name);
+        let text = self.text(variable);
+        if text.is_empty() {
+            return None;
+        }
         let checked = if text.chars().all(is_allowed) {
-            Ok(())
+            Ok(text)
         } else {
             Err(format!("`{text}` is not {what}"))
         };
-        self.check(name, checked)
-            .map(|()| text)
-            .filter(|text| !text.is_empty())
+        self.check(variable.name, checked)
     }
 
+    /// A value that must not be empty.
     pub(super) fn value<T>(
         &mut self,
-        name: &str,
+        variable: Variable,
         parse: impl Fn(&str) -> Result<T, String>,
     ) -> Option<T> {
-        let text = self.text(name);
-        let empty = || {
-            format!(
-                "is empty; omit it to use its default `{}`",
-                default_of(name)
-            )
+        let text = self.text(variable);
+        let parsed = if text.is_empty() {
+            let default = variable.default.value().unwrap_or_default();
+            Err(format!("is empty; omit it to use its default `{default}`"))
+        } else {
+            parse(&text)
         };
-        self.check(
-            name,
-            if text.is_empty() {
-                Err(empty())
-            } else {
-                parse(&text)
-            },
-        )
+        self.check(variable.name, parsed)
     }
 
     /// What one of these words means.
-    pub(super) fn word<T: Copy>(&mut self, name: &str, words: &[(&str, T)]) -> Option<T> {
-        let meaning = |text: &str| {
-            words
-                .iter()
-                .find(|(word, _)| *word == text)
-                .map(|(_, meaning)| *meaning)
-        };
-        let all = || {
-            words
-                .iter()
-                .map(|(word, _)| format!("`{word}`"))
-                .collect::<Vec<_>>()
-                .join(", ")
-        };
-        self.value(name, |text| {
-            meaning(text).ok_or_else(|| format!("`{text}` is not one of {}", all()))
-        })
+    pub(super) fn word<T: Copy>(&mut self, variable: Variable, words: &[(&str, T)]) -> Option<T> {
+        self.value(variable, |text| meaning(text, words))
     }
+}
+
+/// Looks the text up in a table of words and their meanings.
+fn meaning<T: Copy>(text: &str, words: &[(&str, T)]) -> Result<T, String> {
+    if let Some((_, meaning)) = words.iter().find(|(word, _)| *word == text) {
+        return Ok(*meaning);
+    }
+    let accepted: Vec<String> = words.iter().map(|(word, _)| format!("`{word}`")).collect();
+    Err(format!("`{text}` is not one of {}", accepted.join(", ")))
 }
 
 /// The values of a switch.
@@ -180,13 +207,13 @@ fn clusters(text: &str) -> Result<ClusterSet, String> {
         .map_err(|error| format!("{error}; give `*` or names separated by commas"))
 }
 
+/// A whole number from 1 to `most`, without a sign.
 pub(super) fn whole(text: &str, most: u32) -> Result<u32, String> {
-    let digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    let number = text
-        .parse()
-        .ok()
-        .filter(|number| digits && (1..=most).contains(number));
-    number.ok_or_else(|| format!("`{text}` is not a whole number from 1 to {most}"))
+    let has_only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
+    match text.parse() {
+        Ok(number) if has_only_digits && (1..=most).contains(&number) => Ok(number),
+        _ => Err(format!("`{text}` is not a whole number from 1 to {most}")),
+    }
 }
 
 fn duration(text: &str) -> Option<SignedDuration> {
@@ -212,7 +239,7 @@ fn event_bus(text: String) -> Result<Option<String>, String> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "/.-_".contains(c) || (is_arn && c == ':');
     if text.is_empty() {
         Ok(None)
-    } else if text.len() <= 1600 && text.chars().all(allowed) {
+    } else if text.len() <= LONGEST_EVENT_BUS && text.chars().all(allowed) {
         Ok(Some(text))
     } else {
         Err(format!(

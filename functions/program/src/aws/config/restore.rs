@@ -1,9 +1,10 @@
 //! The configuration of `restore`, and of `plan`, which is the same binary.
 
+use etcd_backup_core::contract::variable::{self, Variable};
 use etcd_backup_core::model::ec2::slot::Period;
 use etcd_backup_core::model::settings::{ForeignSnapshots, RestoreSettings};
 
-use super::reader::{Configuration, InvalidConfiguration, Reader, Shared, period};
+use super::reader::{Configuration, InvalidConfiguration, Reader, Shared, Tagging, period};
 
 /// The modes that the function accepts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,6 +13,17 @@ pub enum Modes {
     All,
     /// Only the modes that change nothing. The function is `plan`.
     ReadOnly,
+}
+
+impl Modes {
+    /// The value of `MODES` that means it.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Self::All => "all",
+            Self::ReadOnly => "look",
+        }
+    }
 }
 
 /// The configuration of `restore`.
@@ -28,61 +40,56 @@ pub struct RestoreConfig {
 }
 
 impl Configuration for RestoreConfig {
-    const VARIABLES: &[&str] = &[
-        "MODES",
-        "FOREIGN_SNAPSHOTS",
-        "SLOT",
-        "MAX_SKEW",
-        "VOLUME_TAGS",
-        "COPY_LABELS",
+    const VARIABLES: &[Variable] = &[
+        variable::MODES,
+        variable::FOREIGN_SNAPSHOTS,
+        variable::SLOT,
+        variable::MAX_SKEW,
+        variable::VOLUME_TAGS,
+        variable::COPY_LABELS,
     ];
 
-    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader {
-            variable,
-            invalid: Vec::new(),
-        };
-        let modes = read.word("MODES", &[("all", Modes::All), ("look", Modes::ReadOnly)]);
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
+        let mut read = Reader::new(lookup);
+        Self::from_reader(&mut read).ok_or_else(|| read.into_error())
+    }
+}
+
+impl RestoreConfig {
+    fn from_reader(read: &mut Reader<impl Fn(&str) -> Option<String>>) -> Option<Self> {
+        let modes = [Modes::All, Modes::ReadOnly].map(|modes| (modes.word(), modes));
+        let modes = read.word(variable::MODES, &modes);
         let foreign = [
             ForeignSnapshots::Off,
             ForeignSnapshots::Account,
             ForeignSnapshots::Any,
         ];
-        let foreign = read.word(
-            "FOREIGN_SNAPSHOTS",
-            &foreign.map(|which| (which.word(), which)),
-        );
-        match (
-            read.shared().zip(read.value("SLOT", period)),
-            read.max_skew(),
-            modes,
-            foreign,
-            read.tags("VOLUME_TAGS"),
-        ) {
-            (
-                Some((shared, period)),
-                Some(max_skew),
-                Some(modes),
-                Some(foreign),
-                Some((required_tags, copy_labels)),
-            ) => {
-                let clusters = shared.clusters.clone();
-                let settings = RestoreSettings {
-                    clusters,
-                    max_skew,
-                    foreign,
-                    required_tags,
-                    copy_labels,
-                };
-                Ok(Self {
-                    shared,
-                    settings,
-                    period,
-                    modes,
-                })
-            }
-            _ => Err(InvalidConfiguration(read.invalid)),
-        }
+        let foreign = foreign.map(|which| (which.word(), which));
+        let foreign = read.word(variable::FOREIGN_SNAPSHOTS, &foreign);
+        let shared = read.shared();
+        let period = read.value(variable::SLOT, period);
+        let max_skew = read.max_skew();
+        let tagging = read.tagging(variable::VOLUME_TAGS);
+
+        // Only now may it give up: each invalid value has been noted.
+        let shared = shared?;
+        let Tagging {
+            required_tags,
+            copy_labels,
+        } = tagging?;
+        let settings = RestoreSettings {
+            clusters: shared.clusters.clone(),
+            max_skew: max_skew?,
+            foreign: foreign?,
+            required_tags,
+            copy_labels,
+        };
+        Some(Self {
+            shared,
+            settings,
+            period: period?,
+            modes: modes?,
+        })
     }
 }
 
@@ -91,7 +98,13 @@ mod tests {
     use super::*;
 
     fn read(variable: &str, value: Option<&str>) -> Result<RestoreConfig, String> {
-        let find = |name: &str| value.filter(|_| name == variable).map(str::to_owned);
+        let find = |name: &str| {
+            if name == variable {
+                value.map(str::to_owned)
+            } else {
+                None
+            }
+        };
         RestoreConfig::read(find).map_err(|error| error.to_string())
     }
 

@@ -1,8 +1,12 @@
 //! Where etcd-manager's stores are, for a command that can also do without knowing it.
 
+use etcd_backup_core::contract::variable::{self, Variable};
 use etcd_backup_etcd::etcd_manager::Template;
 
 use super::reader::{Configuration, InvalidConfiguration, Reader};
+
+/// kops' own variable for the place of its state.
+const KOPS_STATE_STORE: &str = "KOPS_STATE_STORE";
 
 /// The place of the stores.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,36 +17,29 @@ pub struct StoreConfig {
 }
 
 impl Configuration for StoreConfig {
-    const VARIABLES: &[&str] = &["STORE"];
+    const VARIABLES: &[Variable] = &[variable::STORE];
 
-    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let given = |name| {
-            Some((name, variable(name)?.trim().to_owned())).filter(|(_, value)| !value.is_empty())
+            let value = lookup(name)?.trim().to_owned();
+            if value.is_empty() { None } else { Some(value) }
         };
-        let of_kops = |(name, state): (_, String)| {
+        let (name, store) = if let Some(store) = given(variable::STORE.name) {
+            (variable::STORE.name, store)
+        } else if let Some(state) = given(KOPS_STATE_STORE) {
+            let state = state.trim_end_matches('/');
             (
-                name,
-                format!(
-                    "{}/{{cluster}}/backups/etcd/{{etcd_cluster}}",
-                    state.trim_end_matches('/')
-                ),
+                KOPS_STATE_STORE,
+                format!("{state}/{{cluster}}/backups/etcd/{{etcd_cluster}}"),
             )
-        };
-        let Some((name, store)) = given("STORE").or_else(|| given("KOPS_STATE_STORE").map(of_kops))
-        else {
+        } else {
             return Ok(Self { store: None });
         };
-        let mut read = Reader {
-            variable,
-            invalid: Vec::new(),
-        };
-        let store = read.check(
-            name,
-            Template::parse(&store).map_err(|error| error.to_string()),
-        );
-        store
-            .map(|store| Self { store: Some(store) })
-            .ok_or(InvalidConfiguration(read.invalid))
+        let mut read = Reader::new(lookup);
+        match read.check(name, Template::parse(&store)) {
+            Some(store) => Ok(Self { store: Some(store) }),
+            None => Err(read.into_error()),
+        }
     }
 }
 
@@ -54,7 +51,7 @@ mod tests {
         let find = |name: &str| {
             variables
                 .iter()
-                .find(|(one, _)| *one == name)
+                .find(|(key, _)| *key == name)
                 .map(|(_, value)| (*value).to_owned())
         };
         let config = StoreConfig::read(find).map_err(|error| error.to_string())?;

@@ -1,5 +1,6 @@
 //! The configuration of `verify`.
 
+use etcd_backup_core::contract::variable::{self, Variable};
 use etcd_backup_core::model::ec2::slot::Period;
 use etcd_backup_core::verify::{Periodic, Reads, Settings};
 
@@ -15,33 +16,30 @@ pub struct VerifyConfig {
 }
 
 impl Configuration for VerifyConfig {
-    const VARIABLES: &[&str] = &["VERIFY", "SLOT"];
+    const VARIABLES: &[Variable] = &[variable::VERIFY, variable::SLOT];
 
-    fn read(variable: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
-        let mut read = Reader {
-            variable,
-            invalid: Vec::new(),
-        };
+    fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
+        let mut read = Reader::new(lookup);
         let shared = read.shared();
-        let of_slot = read.word("VERIFY", READS);
-        let slot = read.value("SLOT", period);
-        match (shared, of_slot, slot) {
-            (Some(shared), Some(of_slot), Some(slot)) => {
+        let reads_for_slot = read.word(variable::VERIFY, READS);
+        let slot = read.value(variable::SLOT, period);
+        match (shared, reads_for_slot, slot) {
+            (Some(shared), Some(reads_for_slot), Some(slot)) => {
                 let settings = Settings {
                     clusters: shared.clusters.clone(),
-                    reads: of_slot(slot),
+                    reads: reads_for_slot(slot),
                 };
                 Ok(Self { shared, settings })
             }
-            _ => Err(InvalidConfiguration(read.invalid)),
+            _ => Err(read.into_error()),
         }
     }
 }
 
 /// What `VERIFY` means for this `SLOT`.
-type OfSlot = fn(Period) -> Reads;
+type ReadsForSlot = fn(Period) -> Reads;
 
-const READS: &[(&str, OfSlot)] = &[
+const READS: &[(&str, ReadsForSlot)] = &[
     ("all", |_| Reads::All),
     ("3h", |slot| {
         Reads::Periodic(Periodic {

@@ -66,7 +66,7 @@ impl Ec2 {
             .min(self.concurrency);
         let mut whole = self.acquire(calls).await;
         std::iter::from_fn(|| whole.0.as_mut()?.split(1))
-            .map(|one| Permit(Some(one)))
+            .map(|permit| Permit(Some(permit)))
             .collect()
     }
 

@@ -51,20 +51,19 @@ pub(super) fn volume(volume: &types::Volume) -> Result<Volume, String> {
     })
 }
 
+/// The instance that has the volume, also while it is being attached or detached.
 fn holder(attachment: &types::VolumeAttachment) -> Option<InstanceId> {
-    let detached = attachment.state() == Some(&types::VolumeAttachmentState::Detached);
-    attachment
-        .instance_id()
-        .filter(|_| !detached)
-        .and_then(|id| InstanceId::parse(id).ok())
+    if attachment.state() == Some(&types::VolumeAttachmentState::Detached) {
+        return None;
+    }
+    InstanceId::parse(attachment.instance_id()?).ok()
 }
 
 fn attached_since(attachment: &types::VolumeAttachment) -> Option<Timestamp> {
-    let is_attached = attachment.state() == Some(&types::VolumeAttachmentState::Attached);
-    attachment
-        .attach_time()
-        .filter(|_| is_attached)
-        .and_then(time)
+    if attachment.state() != Some(&types::VolumeAttachmentState::Attached) {
+        return None;
+    }
+    time(attachment.attach_time()?)
 }
 
 pub(super) fn instance(instance: &types::Instance) -> Result<Instance, String> {
@@ -119,10 +118,15 @@ pub(super) fn master(shown: &types::Instance) -> Result<Master, String> {
     })
 }
 
-pub(super) fn snapshot(
-    snapshot: &types::Snapshot,
-    is_of_account: bool,
-) -> Result<Snapshot, String> {
+/// Whose snapshots a call has listed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Owner {
+    ThisAccount,
+    OtherAccount,
+}
+
+pub(super) fn snapshot(snapshot: &types::Snapshot, owner: Owner) -> Result<Snapshot, String> {
+    let is_of_account = owner == Owner::ThisAccount;
     let id = snapshot.snapshot_id().ok_or("a snapshot without an id")?;
     let missing = |what: &str| format!("snapshot {id} without {what}");
     Ok(Snapshot {

@@ -31,7 +31,8 @@ impl Ec2 {
                 tags::ROLE_MASTER.to_owned(),
             ]),
         ];
-        let (mut masters, mut unreadable) = (Vec::new(), Vec::new());
+        let mut masters = Vec::new();
+        let mut unreadable = Vec::new();
         for master in self.instances(filters, convert::master).await? {
             match master {
                 Ok(master) => masters.push(master),
@@ -70,7 +71,8 @@ impl Ec2 {
         filters: Vec<Filter>,
         read: fn(&types::Instance) -> T,
     ) -> Result<Vec<T>, Failure> {
-        let (mut instances, mut token) = (Vec::new(), None);
+        let mut instances = Vec::new();
+        let mut token = None;
         loop {
             let call = self
                 .client
@@ -164,7 +166,7 @@ impl Ec2 {
             if !listed
                 .iter()
                 .flat_map(DescribeImagesOutput::images)
-                .any(|one| one.state() == Some(&ImageState::Available))
+                .any(|image| image.state() == Some(&ImageState::Available))
             {
                 return Ok(Launch::ImageGone(image.to_owned()));
             }

@@ -139,37 +139,30 @@ impl Ec2 {
         &self,
         ids: impl IntoIterator<Item = &VolumeId>,
     ) -> Result<Vec<Volume>, Failure> {
+        let ids: Vec<String> = ids.into_iter().map(ToString::to_string).collect();
         let mut volumes = Vec::new();
-        for ids in ids
-            .into_iter()
-            .map(ToString::to_string)
-            .collect::<Vec<_>>()
-            .chunks(MOST_FILTER_VALUES)
-        {
-            volumes.extend(
-                self.all_volumes(vec![filter("volume-id", ids.to_vec())])
-                    .await?,
-            );
+        for ids in ids.chunks(MOST_FILTER_VALUES) {
+            let by_id = filter("volume-id", ids.to_vec());
+            volumes.extend(self.all_volumes(vec![by_id]).await?);
         }
         Ok(volumes)
     }
 
+    /// Lists volumes, and fails if one cannot be read.
     async fn all_volumes(&self, filters: Vec<Filter>) -> Result<Vec<Volume>, Failure> {
         let (volumes, unreadable) = self.volumes(filters).await?;
-        unreadable.first().map_or(Ok(volumes), |one| {
-            Err(Failure::unreadable("DescribeVolumes", one.message.as_str()))
-        })
+        if let Some(warning) = unreadable.first() {
+            return Err(Failure::unreadable(
+                "DescribeVolumes",
+                warning.message.as_str(),
+            ));
+        }
+        Ok(volumes)
     }
 
     /// Lists this account's recovery points and probes of a cluster.
     pub async fn snapshots_of_cluster(&self, cluster: &Cluster) -> Result<Vec<Snapshot>, Failure> {
-        Ok(self
-            .snapshots(vec![filter(
-                &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
-                [cluster.to_string()],
-            )])
-            .await?
-            .0)
+        self.readable_snapshots(vec![of_cluster(cluster)]).await
     }
 
     /// Lists only those that a recovery has written to: they change while it runs.
@@ -177,20 +170,12 @@ impl Ec2 {
         &self,
         cluster: &Cluster,
     ) -> Result<Vec<Snapshot>, Failure> {
-        let of_cluster = filter(
-            &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
-            [cluster.to_string()],
-        );
-        Ok(self
-            .snapshots(vec![
-                of_cluster,
-                tag_key([
-                    tags::PROBE.to_owned(),
-                    format!("{}*", tags::RECOVERY_PREFIX),
-                ]),
-            ])
-            .await?
-            .0)
+        let of_recovery = tag_key([
+            tags::PROBE.to_owned(),
+            format!("{}*", tags::RECOVERY_PREFIX),
+        ]);
+        self.readable_snapshots(vec![of_cluster(cluster), of_recovery])
+            .await
     }
 
     /// One snapshot of this account.
@@ -318,8 +303,8 @@ impl Ec2 {
         _permit: &Permit,
     ) -> Result<Listed<OwnAndDoubtful>, Failure> {
         let filters = vec![filter("description", [Description::FILTER.to_owned()])];
-        let has_lost_it = |snapshot: &Snapshot| !snapshot.tags.contains_key(tags::RECOVERY_POINT);
-        self.snapshots_that(filters, has_lost_it).await
+        let has_lost_mark = |snapshot: &Snapshot| !snapshot.tags.contains_key(tags::RECOVERY_POINT);
+        self.snapshots_that(filters, has_lost_mark).await
     }
 
     /// Lists this account's snapshots that have one of our descriptions and kops' tag of a cluster,
@@ -339,39 +324,29 @@ impl Ec2 {
         &self,
         known: &Belongings,
     ) -> Result<(Vec<Volume>, Vec<Snapshot>), Failure> {
-        let mut snapshots = self
-            .snapshots(vec![filter("description", [known.descriptions()])])
-            .await?
-            .0;
+        let by_description = filter("description", [known.descriptions()]);
+        let mut snapshots = self.readable_snapshots(vec![by_description]).await?;
         let of_trials = filter(
             &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
             [known.clusters()],
         );
-        snapshots.extend(self.snapshots(vec![of_trials]).await?.0);
+        snapshots.extend(self.readable_snapshots(vec![of_trials]).await?);
+
+        let mut snapshot_ids: Vec<String> =
+            known.snapshots.iter().map(ToString::to_string).collect();
+        snapshot_ids.extend(snapshots.iter().map(|snapshot| snapshot.id.to_string()));
         let mut volumes = Vec::new();
-        let made_from = known
-            .snapshots
-            .iter()
-            .chain(snapshots.iter().map(|one| &one.id))
-            .map(ToString::to_string);
-        for ids in made_from.collect::<Vec<_>>().chunks(MOST_FILTER_VALUES) {
-            volumes.extend(
-                self.volumes(vec![filter("snapshot-id", ids.to_vec())])
-                    .await?
-                    .0,
-            );
+        for ids in snapshot_ids.chunks(MOST_FILTER_VALUES) {
+            let made_from = filter("snapshot-id", ids.to_vec());
+            let (made, _unreadable) = self.volumes(vec![made_from]).await?;
+            volumes.extend(made);
         }
-        let taken_of = known
-            .volumes
-            .iter()
-            .chain(volumes.iter().map(|one| &one.id))
-            .map(ToString::to_string);
-        for ids in taken_of.collect::<Vec<_>>().chunks(MOST_FILTER_VALUES) {
-            snapshots.extend(
-                self.snapshots(vec![filter("volume-id", ids.to_vec())])
-                    .await?
-                    .0,
-            );
+
+        let mut volume_ids: Vec<String> = known.volumes.iter().map(ToString::to_string).collect();
+        volume_ids.extend(volumes.iter().map(|volume| volume.id.to_string()));
+        for ids in volume_ids.chunks(MOST_FILTER_VALUES) {
+            let taken_of = filter("volume-id", ids.to_vec());
+            snapshots.extend(self.readable_snapshots(vec![taken_of]).await?);
         }
         snapshots.sort_by(|a, b| a.id.cmp(&b.id));
         snapshots.dedup_by(|a, b| a.id == b.id);
@@ -413,7 +388,13 @@ impl Ec2 {
                 [new.slot.to_string()],
             ),
         ];
-        Ok(self.snapshots(filters).await?.0)
+        self.readable_snapshots(filters).await
+    }
+
+    /// Lists snapshots of this account, and does not warn of those that cannot be read.
+    async fn readable_snapshots(&self, filters: Vec<Filter>) -> Result<Vec<Snapshot>, Failure> {
+        let (snapshots, _unreadable) = self.snapshots(filters).await?;
+        Ok(snapshots)
     }
 
     async fn snapshots(&self, filters: Vec<Filter>) -> Result<Listed<Vec<Snapshot>>, Failure> {
@@ -438,7 +419,7 @@ impl Ec2 {
             let page = call.max_results(1000).set_next_token(token).send().await;
             let page = page.map_err(|error| Failure::of("DescribeSnapshots", &error))?;
             for snapshot in page.snapshots() {
-                match convert::snapshot(snapshot, true) {
+                match convert::snapshot(snapshot, convert::Owner::ThisAccount) {
                     Ok(snapshot) if is_wanted(&snapshot) => snapshots.extend([snapshot]),
                     Ok(_) => {}
                     Err(what) => unreadable.push(ignored(&what)),
@@ -454,9 +435,10 @@ impl Ec2 {
 
 /// Other accounts' snapshots that can be read, and warnings about the others.
 fn readable(shown: &[Shown]) -> Listed<Vec<Snapshot>> {
-    let (mut snapshots, mut unreadable) = (Vec::new(), Vec::new());
+    let mut snapshots = Vec::new();
+    let mut unreadable = Vec::new();
     for snapshot in shown {
-        match convert::snapshot(snapshot, false) {
+        match convert::snapshot(snapshot, convert::Owner::OtherAccount) {
             Ok(snapshot) => snapshots.push(snapshot),
             Err(what) => unreadable.push(ignored(&what)),
         }
@@ -485,6 +467,14 @@ pub(super) fn unique(mut volumes: Vec<Volume>) -> Vec<Volume> {
 /// EC2 ends a listing with no token or an empty one.
 pub(super) fn next(token: Option<&str>) -> Option<String> {
     token.filter(|token| !token.is_empty()).map(str::to_owned)
+}
+
+/// Filters by our tag with this cluster's name.
+fn of_cluster(cluster: &Cluster) -> Filter {
+    filter(
+        &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
+        [cluster.to_string()],
+    )
 }
 
 /// Filters by our tag with the cluster's name.

@@ -54,7 +54,8 @@ impl Ec2 {
     }
 
     async fn impaired_volumes(&self) -> Result<BTreeMap<VolumeId, VolumeFault>, Failure> {
-        let (mut impaired, mut token) = (BTreeMap::new(), None);
+        let mut impaired = BTreeMap::new();
+        let mut token = None;
         loop {
             let call = self
                 .client
@@ -82,7 +83,8 @@ impl Ec2 {
         check: &str,
         status_of: fn(&InstanceStatus) -> Option<SummaryStatus>,
     ) -> Result<BTreeSet<InstanceId>, Failure> {
-        let (mut impaired, mut token) = (BTreeSet::new(), None);
+        let mut impaired = BTreeSet::new();
+        let mut token = None;
         loop {
             let call = self
                 .client
@@ -118,8 +120,8 @@ fn fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {
         return None;
     }
     let mut details = status.details().iter();
-    let is_disabled = details.any(|one| {
-        one.name() == Some(&VolumeStatusName::IoEnabled) && one.status() == Some("failed")
+    let is_disabled = details.any(|detail| {
+        detail.name() == Some(&VolumeStatusName::IoEnabled) && detail.status() == Some("failed")
     });
     Some(if is_disabled {
         VolumeFault::IoDisabled

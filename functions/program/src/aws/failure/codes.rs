@@ -559,7 +559,7 @@ mod tests {
         let says = |call, word| {
             judge(call, Some("UnauthorizedOperation"), 403)
                 .1
-                .is_some_and(|it| it.contains(word))
+                .is_some_and(|remedy| remedy.contains(word))
         };
         assert!(says("CreateSnapshot", "`SnapshotTags`") && says("CreateVolume", "`VolumeTags`"));
         assert!(!says("DeleteTags", "Tags`"));
@@ -571,7 +571,7 @@ mod tests {
         assert!(
             redirected
                 .as_ref()
-                .is_some_and(|it| it.contains("`StoreRegion`")),
+                .is_some_and(|remedy| remedy.contains("`StoreRegion`")),
             "{redirected:?}"
         );
     }

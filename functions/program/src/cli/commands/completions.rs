@@ -3,8 +3,7 @@
 use clap::Args;
 use clap_complete::{Shell, generate};
 
-use super::Command;
-use crate::cli::arguments::Arguments;
+use crate::cli::command::Command;
 use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
 use crate::cli::session::Session;
@@ -28,11 +27,11 @@ impl Command for Completions {
         "completions"
     }
 
-    async fn run(self, _: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+    async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
         let mut script = Vec::new();
         generate(
             self.shell,
-            &mut Arguments::as_shown(),
+            &mut session.grammar.as_shown(),
             "etcd-backup",
             &mut script,
         );

@@ -15,41 +15,14 @@ mod undelete;
 mod undo;
 pub(super) mod verify;
 
-use std::path::Path;
 use std::process::ExitCode;
 
 use clap::Subcommand;
 
 use super::arguments::Options;
-use super::output::Shown;
-use super::saved::Saved;
-use super::session::Session;
-use super::settings::Given;
-use crate::operations::Stopped;
-
-/// A command with its flags.
-pub(super) trait Command {
-    /// Whether `--save` must leave its input alone until there is a result.
-    const NEEDS_INPUT_AGAIN: bool = false;
-    /// Whether it cleans up after Ctrl-C by itself.
-    const HANDLES_CTRL_C: bool = false;
-
-    /// As it is typed.
-    fn name(&self) -> &'static str;
-
-    /// What its flags say about the settings.
-    fn settings(&self) -> Given {
-        Given::new()
-    }
-
-    /// The file with its request.
-    fn input(&self) -> Option<&Path> {
-        None
-    }
-
-    /// Does it. `saved` is what that file has.
-    async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped>;
-}
+use super::command::Command;
+use super::execute::execute;
+use super::grammar::Grammar;
 
 macro_rules! commands {
     ($($(#[$clap:meta])* $name:ident($command:ty),)+) => {
@@ -59,9 +32,9 @@ macro_rules! commands {
         }
 
         impl Commands {
-            pub(super) async fn execute(self, options: Options) -> ExitCode {
+            pub(super) async fn execute(self, options: Options, grammar: Grammar) -> ExitCode {
                 match self {
-                    $(Self::$name(command) => Box::pin(super::execute(*command, options)).await,)+
+                    $(Self::$name(command) => Box::pin(execute(*command, options, grammar)).await,)+
                 }
             }
         }

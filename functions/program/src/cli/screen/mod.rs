@@ -10,13 +10,10 @@ use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::text;
 
 use self::paragraph::Row;
-pub(super) use self::words::{age, count, moment, shown};
+pub(super) use self::paragraph::WIDTH;
+pub(super) use self::words::{age, count, moment, moment_text, shown};
 use super::line::Line;
 use super::suggest::Suggester;
-
-/// The columns of a screen. A command may be longer: it stays on one line, so that it can be
-/// copied.
-pub(super) const WIDTH: usize = 80;
 
 /// Paragraphs, tables and commands, with empty lines between them.
 #[derive(Debug, Default)]
@@ -28,6 +25,13 @@ pub(super) enum Tone {
     Good,
     Attention,
     Bad,
+}
+
+/// Whether a screen has colours and bold letters.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Colours {
+    On,
+    Off,
 }
 
 #[derive(Debug)]
@@ -64,6 +68,9 @@ impl Screen {
         rows: impl IntoIterator<Item = [String; N]>,
     ) {
         let rows: Vec<[String; N]> = rows.into_iter().collect();
+        if rows.is_empty() {
+            return;
+        }
         let filled: Vec<usize> = (0..N)
             .filter(|at| rows.iter().any(|row| !row[*at].is_empty()))
             .collect();
@@ -78,24 +85,20 @@ impl Screen {
         for column in table.column_iter_mut() {
             column.set_padding((0, 2));
         }
-        self.0
-            .extend((!rows.is_empty()).then(|| Block::Table(title, Box::new(table))));
+        self.0.push(Block::Table(title, Box::new(table)));
     }
 
     /// Numbered steps, with their details if the person wants all.
     pub(super) fn steps(&mut self, title: impl Into<String>, steps: &[Step], in_full: bool) {
-        let steps: Vec<Text> = steps
-            .iter()
-            .map(|one| {
-                if in_full {
-                    one.whole()
-                } else {
-                    one.what.clone()
-                }
-            })
-            .collect();
-        self.0
-            .extend((!steps.is_empty()).then(|| Block::Steps(title.into(), steps)));
+        if steps.is_empty() {
+            return;
+        }
+        let texts = if in_full {
+            steps.iter().map(Step::whole).collect()
+        } else {
+            steps.iter().map(|step| step.what.clone()).collect()
+        };
+        self.0.push(Block::Steps(title.into(), texts));
     }
 
     /// A command, after what it is for.
@@ -109,56 +112,62 @@ impl Screen {
     }
 
     /// The text for a terminal.
-    pub(super) fn shown(&self, suggester: &Suggester<'_>, in_colour: bool) -> String {
-        let style = |style: Style| if in_colour { style } else { Style::new() };
-        let (mut blocks, mut ends_in_command) = (Vec::new(), false);
+    pub(super) fn shown(&self, suggester: &Suggester<'_>, colours: Colours) -> String {
+        let mut blocks = Vec::new();
+        let mut ends_in_command = false;
         for block in &self.0 {
-            let rows = match block {
-                Block::Otherwise(..) if ends_in_command => continue,
-                Block::Verdict(_, text) | Block::Paragraph(text) => {
-                    paragraph::rows(text, suggester, "")
-                }
-                Block::Table(title, table) => title
-                    .iter()
-                    .map(|title| words::shown(title))
-                    .chain([table.trim_fmt()])
-                    .map(Row::Words)
-                    .collect(),
-                Block::Steps(title, steps) => {
-                    let rows = |(step, nth)| paragraph::rows(step, suggester, &format!("{nth}. "));
-                    let title = paragraph::rows(&text!["{title}:"], suggester, "");
-                    title
-                        .into_iter()
-                        .chain(steps.iter().zip(1..).flat_map(rows))
-                        .collect()
-                }
-                Block::Command(purpose, line) | Block::Otherwise(purpose, line) => {
-                    let mut rows = paragraph::rows(&text!["{purpose}:"], suggester, "");
-                    rows.push(Row::Command(words::shown(&suggester.command(line))));
-                    rows
-                }
-            };
+            if ends_in_command && matches!(block, Block::Otherwise(..)) {
+                continue;
+            }
+            let rows = block.rows(suggester);
             ends_in_command = matches!(rows.last(), Some(Row::Command(_)));
-            let verdict = if let Block::Verdict(tone, _) = block {
-                tone.style()
-            } else {
-                Style::new()
-            };
-            let (verdict, bold) = (style(verdict), style(Style::new().bold()));
-            let line = |(nth, row): (usize, &Row)| match row {
-                Row::Words(words) if nth == 0 => format!("{verdict}{words}{verdict:#}\n"),
-                Row::Words(words) => format!("{words}\n"),
-                Row::Command(command) => format!("{bold}{command}{bold:#}\n"),
-            };
-            blocks.push(
-                rows.iter()
-                    .enumerate()
-                    .map(line)
-                    .collect::<Vec<_>>()
-                    .concat(),
-            );
+            blocks.push(block.styled(&rows, colours));
         }
         blocks.join("\n")
+    }
+}
+
+impl Block {
+    fn rows(&self, suggester: &Suggester<'_>) -> Vec<Row> {
+        match self {
+            Self::Verdict(_, text) | Self::Paragraph(text) => paragraph::rows(text, suggester, ""),
+            Self::Table(title, table) => {
+                let mut rows = Vec::new();
+                if let Some(title) = title {
+                    rows.push(Row::Words(words::shown(title)));
+                }
+                rows.push(Row::Words(table.trim_fmt()));
+                rows
+            }
+            Self::Steps(title, steps) => {
+                let mut rows = paragraph::rows(&text!["{title}:"], suggester, "");
+                for (step, number) in steps.iter().zip(1..) {
+                    rows.extend(paragraph::rows(step, suggester, &format!("{number}. ")));
+                }
+                rows
+            }
+            Self::Command(purpose, line) | Self::Otherwise(purpose, line) => {
+                let mut rows = paragraph::rows(&text!["{purpose}:"], suggester, "");
+                rows.push(Row::Command(words::shown(&suggester.command(line))));
+                rows
+            }
+        }
+    }
+
+    /// Its rows as one text. Commands are bold, and the first row of a verdict has its colour.
+    fn styled(&self, rows: &[Row], colours: Colours) -> String {
+        let mut lines = Vec::new();
+        for (nth, row) in rows.iter().enumerate() {
+            let style = match (self, row) {
+                _ if colours == Colours::Off => Style::new(),
+                (_, Row::Command(_)) => Style::new().bold(),
+                (Self::Verdict(tone, _), Row::Words(_)) if nth == 0 => tone.style(),
+                (_, Row::Words(_)) => Style::new(),
+            };
+            let (Row::Words(text) | Row::Command(text)) = row;
+            lines.push(format!("{style}{text}{style:#}\n"));
+        }
+        lines.concat()
     }
 }
 

@@ -1,11 +1,17 @@
 //! Sets a message in lines. Each command gets a line of its own.
 
-use etcd_backup_core::contract::advice::{Piece, Text};
+use etcd_backup_core::contract::advice::{Span, Text};
 use textwrap::{Options, WordSplitter};
 
-use super::WIDTH;
 use super::words::shown;
 use crate::cli::suggest::{Suggester, Worded};
+
+/// The columns of a screen. A command may be longer: it stays on one line, so that it can be
+/// copied.
+pub(crate) const WIDTH: usize = 80;
+
+/// A space at which no line ends.
+const GLUE: &str = "\u{a0}";
 
 /// One or more whole lines.
 #[derive(Debug)]
@@ -17,69 +23,90 @@ pub(super) enum Row {
 /// The lines of a message. `number` stands before the first one, and the others are indented as
 /// far.
 pub(super) fn rows(text: &Text, suggester: &Suggester<'_>, number: &str) -> Vec<Row> {
+    // A setting that this message names goes only into this message's commands.
     let mut suggester = suggester.clone();
-    let mut set = Set {
-        rows: Vec::new(),
-        words: String::new(),
-        number,
-        indent: " ".repeat(number.len()),
-    };
-    let (mut later, mut ends_in_remedy) = (Vec::new(), false);
-    for piece in text.pieces() {
-        let worded = match piece {
-            Piece::Words(words) => Worded::Words(words),
-            Piece::Part(part) => suggester.word(&part),
-        };
-        ends_in_remedy = matches!(
-            worded,
-            Worded::Later {
-                command: Some(_),
-                ..
-            }
-        );
+    let mut paragraph = Paragraph::new(number);
+    for span in text.spans() {
+        paragraph.add(match span {
+            Span::Words(_) | Span::Link(_) => Worded::Words(span.words().to_owned()),
+            Span::Age(age) => Worded::Words(age.replace(' ', GLUE)),
+            Span::Part { part, .. } => suggester.word(part),
+        });
+    }
+    paragraph.finish()
+}
+
+/// A message while it is being set.
+struct Paragraph<'a> {
+    rows: Vec<Row>,
+    /// The words since the last command.
+    words: String,
+    /// The commands that follow the message, each once.
+    later: Vec<LaterCommand>,
+    /// Whether the last words are about one of these commands.
+    ends_in_remedy: bool,
+    number: &'a str,
+    indent: String,
+}
+
+struct LaterCommand {
+    title: &'static str,
+    command: String,
+}
+
+impl<'a> Paragraph<'a> {
+    fn new(number: &'a str) -> Self {
+        Self {
+            rows: Vec::new(),
+            words: String::new(),
+            later: Vec::new(),
+            ends_in_remedy: false,
+            number,
+            indent: " ".repeat(number.len()),
+        }
+    }
+
+    fn add(&mut self, worded: Worded) {
+        self.ends_in_remedy = false;
         match worded {
-            Worded::Words(words) => set.add(&words),
+            Worded::Words(words) => self.add_words(&words),
             Worded::Command(words, command) => {
-                set.add_remedy(words);
-                set.command(&command);
+                self.add_remedy(words);
+                self.add_command(&command);
             }
             Worded::Later {
                 words,
                 title,
                 command,
             } => {
-                set.add_remedy(&words);
-                later.extend(
-                    command
-                        .filter(|new| later.iter().all(|(_, old)| old != new))
-                        .map(|new| (title, new)),
-                );
+                self.add_remedy(&words);
+                let Some(command) = command else {
+                    return;
+                };
+                self.ends_in_remedy = true;
+                if self.later.iter().all(|known| known.command != command) {
+                    self.later.push(LaterCommand { title, command });
+                }
             }
         }
     }
-    set.end_words(if ends_in_remedy && later.len() == 1 {
-        ':'
-    } else {
-        '.'
-    });
-    for (title, command) in &later {
-        set.add(if later.len() > 1 { title } else { "" });
-        set.command(command);
+
+    /// Ends the words, and adds the commands that follow them. Several commands get their titles.
+    fn finish(mut self) -> Vec<Row> {
+        let later = std::mem::take(&mut self.later);
+        let leads_to_command = self.ends_in_remedy && later.len() == 1;
+        self.end_words(if leads_to_command { ':' } else { '.' });
+        for LaterCommand { title, command } in &later {
+            if later.len() > 1 {
+                self.add_words(title);
+            }
+            self.add_command(command);
+        }
+        self.rows
     }
-    set.rows
-}
 
-struct Set<'a> {
-    rows: Vec<Row>,
-    /// The words since the last command.
-    words: String,
-    number: &'a str,
-    indent: String,
-}
-
-impl Set<'_> {
     /// A command has ended its sentence, so the punctuation after it is left out.
-    fn add(&mut self, words: &str) {
+    fn add_words(&mut self, words: &str) {
         let follows_command = self.words.is_empty() && !self.rows.is_empty();
         self.words.push_str(if follows_command {
             words.trim_start_matches(['.', ',', ';', ' '])
@@ -88,24 +115,23 @@ impl Set<'_> {
         });
     }
 
+    /// Adds words that get a capital letter at the beginning of a sentence.
     fn add_remedy(&mut self, words: &str) {
-        let (at, begins_sentence) = (
-            self.words.len(),
-            self.words.is_empty() || self.words.ends_with(". "),
-        );
+        let start = self.words.len();
+        let begins_sentence = self.words.is_empty() || self.words.ends_with(". ");
         self.words.push_str(words);
-        self.words
-            .get_mut(at..=at)
-            .filter(|_| begins_sentence)
-            .map(str::make_ascii_uppercase);
+        if begins_sentence && let Some(first_letter) = self.words.get_mut(start..=start) {
+            first_letter.make_ascii_uppercase();
+        }
     }
 
-    fn command(&mut self, command: &str) {
+    fn add_command(&mut self, command: &str) {
         self.end_words(':');
         self.rows
             .push(Row::Command(format!("{}{}", self.indent, shown(command))));
     }
 
+    /// Breaks the words into lines. They end with `mark`, unless they have their own.
     fn end_words(&mut self, mark: char) {
         let mut words = shown(std::mem::take(&mut self.words).trim_end());
         if words.is_empty() {
@@ -121,31 +147,24 @@ impl Set<'_> {
         };
         let options = Options::new(WIDTH)
             .initial_indent(first)
-            .subsequent_indent(&self.indent);
-        let options = options
+            .subsequent_indent(&self.indent)
             .break_words(false)
             .word_splitter(WordSplitter::NoHyphenation);
-        self.rows.push(Row::Words(
-            textwrap::fill(&glued(&words), options).replace(GLUE, " "),
-        ));
+        let lines = textwrap::fill(&with_code_glued(&words), options);
+        self.rows.push(Row::Words(lines.replace(GLUE, " ")));
     }
 }
 
-/// A space at which no line ends.
-const GLUE: &str = "\u{a0}";
-
-/// Keeps an age together, and also a short command in backquotes.
-fn glued(words: &str) -> String {
-    let glue = |(nth, span): (usize, &str)| match nth % 2 {
-        1 if span.len() < WIDTH / 2 => span.replace(' ', GLUE),
-        _ => span
-            .replace(" ago", &format!("{GLUE}ago"))
-            .replace("just now", &format!("just{GLUE}now")),
-    };
-    words
-        .split('`')
-        .enumerate()
-        .map(glue)
-        .collect::<Vec<_>>()
-        .join("`")
+/// Keeps a short command in backquotes together.
+fn with_code_glued(words: &str) -> String {
+    let mut stretches = Vec::new();
+    for (nth, stretch) in words.split('`').enumerate() {
+        let is_code = nth % 2 == 1;
+        if is_code && stretch.len() < WIDTH / 2 {
+            stretches.push(stretch.replace(' ', GLUE));
+        } else {
+            stretches.push(stretch.to_owned());
+        }
+    }
+    stretches.join("`")
 }

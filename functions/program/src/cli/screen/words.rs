@@ -1,33 +1,52 @@
 //! Times, numbers and others' text, as all screens write them.
 
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::text;
 use jiff::Timestamp;
 
-/// `2026-11-23 02:00 UTC (30m ago)`.
-pub(crate) fn moment(time: Timestamp, now: Timestamp) -> String {
-    let form = if time.as_second() % 60 == 0 {
+const MINUTE: i64 = 60;
+/// The units of an age with their lengths in seconds, the longest first.
+const UNITS: [(&str, i64); 3] = [("d", 86_400), ("h", 3_600), ("m", MINUTE)];
+
+/// `2026-11-23 02:00 UTC (30m ago)`, for a paragraph.
+pub(crate) fn moment_text(time: Timestamp, now: Timestamp) -> Text {
+    let form = if time.as_second() % MINUTE == 0 {
         "%Y-%m-%d %H:%M"
     } else {
         "%Y-%m-%d %H:%M:%S"
     };
-    format!("{} UTC ({})", time.strftime(form), age(time, now))
+    let clock = time.strftime(form);
+    text!["{clock} UTC (", age_text(time, now), ")"]
 }
 
-/// How long ago it was, in the largest unit that gives at least 2.
-pub(crate) fn age(time: Timestamp, now: Timestamp) -> String {
+/// How long ago it was, in the largest unit that gives at least 2, for a paragraph.
+pub(crate) fn age_text(time: Timestamp, now: Timestamp) -> Text {
     let seconds = now.duration_since(time).as_secs();
-    match [("d", 86_400), ("h", 3_600), ("m", 60)]
-        .into_iter()
-        .find(|(_, length)| seconds >= 2 * length)
-    {
-        Some((unit, length)) => format!("{}{unit} ago", seconds / length),
-        None if seconds < -60 => "in the future".to_owned(),
-        None => "just now".to_owned(),
+    for (unit, length) in UNITS {
+        if seconds >= 2 * length {
+            return Text::age(&format!("{}{unit} ago", seconds / length));
+        }
+    }
+    if seconds < -MINUTE {
+        "in the future".into()
+    } else {
+        Text::age("just now")
     }
 }
 
+/// [`moment_text`] for a cell or a note, whose lines are not broken.
+pub(crate) fn moment(time: Timestamp, now: Timestamp) -> String {
+    moment_text(time, now).as_str().to_owned()
+}
+
+/// [`age_text`] for a cell or a note, whose lines are not broken.
+pub(crate) fn age(time: Timestamp, now: Timestamp) -> String {
+    age_text(time, now).as_str().to_owned()
+}
+
 /// `1 volume`, `2 volumes`.
-pub(crate) fn count(number: usize, one: &str) -> String {
-    format!("{number} {one}{}", if number == 1 { "" } else { "s" })
+pub(crate) fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
 /// The text without characters that a terminal would obey. Others may have written it, on a volume

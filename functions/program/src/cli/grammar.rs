@@ -1,0 +1,79 @@
+//! Which commands and flags there are. A command gets this as a value, because it cannot import the
+//! list of commands that it is in.
+
+use std::any::TypeId;
+
+use clap::{Arg, ArgAction};
+
+/// Makes clap's definition of the whole command line.
+#[derive(Clone, Copy)]
+pub(super) struct Grammar(pub(super) fn() -> clap::Command);
+
+impl Grammar {
+    /// The command line as it is read. A switch also takes `=false`, to override a saved file.
+    pub(super) fn as_read(self) -> clap::Command {
+        with_switches(self.0(), |switch| {
+            switch
+                .num_args(0..=1)
+                .require_equals(true)
+                .default_missing_value("true")
+        })
+    }
+
+    /// The command line for helps and completions. Most people need not see that a switch also
+    /// takes `=false`.
+    pub(super) fn as_shown(self) -> clap::Command {
+        with_switches(self.0(), |switch| match switch.get_value_names() {
+            Some([name]) if name == "false" => switch.require_equals(true),
+            _ => switch
+                .action(ArgAction::SetTrue)
+                .num_args(0)
+                .value_name(None),
+        })
+    }
+
+    /// Whether any command has the flag.
+    pub(super) fn has_flag(self, flag: &str) -> bool {
+        has_flag(&self.0(), flag)
+    }
+
+    /// Whether the command with these words, such as `objects get`, has the flag.
+    pub(super) fn command_has_flag(self, words: &str, flag: &str) -> bool {
+        let program = self.0();
+        let mut command = &program;
+        for word in words.split(' ') {
+            match command.find_subcommand(word) {
+                Some(subcommand) => command = subcommand,
+                None => return false,
+            }
+        }
+        has_flag(command, flag)
+    }
+}
+
+/// Whether this command or one below it has the flag.
+fn has_flag(command: &clap::Command, flag: &str) -> bool {
+    command
+        .get_arguments()
+        .any(|argument| argument.get_long() == Some(flag))
+        || command
+            .get_subcommands()
+            .any(|subcommand| has_flag(subcommand, flag))
+}
+
+/// Changes each flag of the type `Option<bool>`.
+fn with_switches(command: clap::Command, change: fn(Arg) -> Arg) -> clap::Command {
+    let is_switch = |arg: &Arg| {
+        matches!(arg.get_action(), ArgAction::Set)
+            && arg.get_value_parser().type_id() == TypeId::of::<bool>()
+    };
+    command
+        .mut_args(|arg| {
+            if is_switch(&arg) {
+                change(arg.hide_possible_values(true))
+            } else {
+                arg
+            }
+        })
+        .mut_subcommands(|command| with_switches(command, change))
+}
