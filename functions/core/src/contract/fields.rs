@@ -31,6 +31,13 @@ impl From<&'static str> for FieldName {
     }
 }
 
+// OLD PATH
+impl From<&&'static str> for FieldName {
+    fn from(name: &&'static str) -> Self {
+        Self(name)
+    }
+}
+
 /// The name of a field in the event of a function, such as `field!(restore.members)`. If that event
 /// has no such field, it does not compile.
 #[macro_export]
@@ -63,6 +70,8 @@ pub mod flag {
     pub const HELM_RELEASE: FieldName = FieldName("helm_release");
     /// `--help`
     pub const HELP: FieldName = FieldName("help");
+    /// `--kubeconfig`
+    pub const KUBECONFIG: FieldName = FieldName("kubeconfig");
     /// `--other-cluster`
     pub const OTHER_CLUSTER: FieldName = FieldName("other_cluster");
     /// `--overwrite`

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::contract::advice::{Text, as_words};
 use crate::contract::warning::Warning;
 
 names! {
@@ -19,7 +20,9 @@ pub struct NothingResult {
     /// `nothing-to-do`.
     pub outcome: Outcome,
     /// Why.
-    pub reason: String,
+    #[serde(with = "as_words")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub reason: Text,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
 }
@@ -27,10 +30,10 @@ pub struct NothingResult {
 impl NothingResult {
     /// Nothing was done, for this reason.
     #[must_use]
-    pub fn new(reason: String) -> Self {
+    pub fn new(reason: impl Into<Text>) -> Self {
         Self {
             outcome: Outcome::NothingToDo,
-            reason,
+            reason: reason.into(),
             warnings: Vec::new(),
         }
     }

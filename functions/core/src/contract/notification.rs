@@ -71,5 +71,6 @@ pub struct DataReplaced {
     /// The last recovery point that `verify` has read before. It has the old data.
     pub last_before: Timestamp,
     /// For people: what happened and what to do.
+    // OLD PATH: it has a link, so it must become a `Text`, as `NothingResult::reason` is.
     pub message: String,
 }

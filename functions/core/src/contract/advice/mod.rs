@@ -17,4 +17,4 @@ pub use part::{Fields, Part, Remedy, Request, about, fields, switch, valued};
 pub use shell::{Shell, Tool, quoted};
 pub use step::{Step, Steps};
 pub use text::{Piece, Span, Text};
-pub(crate) use text::{as_error, serialize_stored};
+pub(crate) use text::{as_error, as_words, serialize_stored};

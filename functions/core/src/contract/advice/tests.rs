@@ -4,7 +4,7 @@ use super::*;
 use crate::contract::findings::Findings;
 use crate::contract::links;
 use crate::contract::restore::Event;
-use crate::text;
+use crate::{field, text};
 
 const ADDRESS: &str = "https://example.com/";
 

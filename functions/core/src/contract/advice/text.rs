@@ -12,7 +12,8 @@ use super::address;
 use super::part::Part;
 use crate::contract::links::Link;
 
-/// Makes a [`Text`] from its pieces. A literal is a format string. Anything else is a text, words or a part.
+/// Makes a [`Text`] from its pieces. A literal is a format string. Anything else is a text, words
+/// or a part.
 #[macro_export]
 macro_rules! text {
     (@ $text:ident;) => {};
@@ -433,7 +434,8 @@ impl From<Message> for Text {
     }
 }
 
-/// Reads advice. That of a later version may have parts that this one does not know: then its sentences are used.
+/// Reads advice. That of a later version may have parts that this one does not know: then its
+/// sentences are used.
 pub(super) fn known<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
 ) -> Result<Vec<T>, D::Error> {
@@ -450,6 +452,21 @@ pub(crate) fn serialize_stored<S: Serializer>(
         return to.serialize_none();
     };
     to.serialize_some(Text::from_stored(reason).for_json().as_str())
+}
+
+/// A text in a field that is a mere string in JSON.
+pub(crate) mod as_words {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::Text;
+
+    pub(crate) fn serialize<S: Serializer>(text: &Text, to: S) -> Result<S::Ok, S::Error> {
+        to.serialize_str(text.for_json().as_str())
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Text, D::Error> {
+        String::deserialize(from).map(Text::from)
+    }
 }
 
 /// An optional text under the name `error`.
