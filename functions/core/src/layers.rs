@@ -8,7 +8,22 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The parts of the model. Each may name only those before it.
-const MODEL: [&str; 0] = [];
+const MODEL: [&str; 14] = [
+    "ec2",
+    "raft",
+    "snapshot",
+    "point",
+    "restore_marks",
+    "kops",
+    "store",
+    "settings",
+    "trial",
+    "recovery",
+    "restores",
+    "inventory",
+    "reading",
+    "restoration",
+];
 
 /// The modules at the top that `module` may name. Any other folder is a feature.
 fn may_name(module: &str) -> &'static [&'static str] {

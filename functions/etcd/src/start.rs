@@ -35,6 +35,7 @@ pub(crate) fn judge(
     let mut from_record = Attempt::default();
     if version >= V3_6 {
         let mut read = log.read_from_record(from_snap.replay.as_ref());
+        // A cluster without a version yet may be one of 3.5, for which v2 requests are normal.
         if db_version.is_some() {
             read = read.and_then(without_v2_requests);
         }
@@ -54,6 +55,7 @@ pub(crate) fn judge(
         problems.join_weakened("etcd 3.7", from_record.problems);
         return Ok(from_snap.replay);
     }
+    // Before 3.6, the start from a record was not tried, so it proves nothing.
     if snap_fails && !record_fails && version == V3_6 {
         problems.join_weakened("etcd 3.6", from_snap.problems);
     } else {
@@ -83,8 +85,7 @@ fn check_rules(
     let mut sent_db = SentDb::Absent;
     if rules::needs_sent_db(store, &replay) {
         let found = log.has_sent_db(replay.start.index);
-        // Data that this crate does not understand may be sound, so nothing is known about the
-        // etcd.
+        // A sent database that this crate does not understand may be sound. So it counts as present, and is reported as unsupported, not as missing.
         if matches!(found, Ok(true) | Err(Fault::Unsupported(_))) {
             sent_db = SentDb::Present;
         }

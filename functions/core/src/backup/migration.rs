@@ -27,6 +27,7 @@ use crate::model::inventory::listing::Listing;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
+use crate::text;
 
 /// What a migration will do.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -87,7 +88,7 @@ pub fn plan(former: &[Snapshot], listing: &Listing, scope: &Scope) -> MigrationP
                 changes.insert(snapshot.id.clone(), change);
             }
             Err(why) if may_be_in_scope(&doubtful, scope) => {
-                let message = format!("{} is left out: {why}", snapshot.id).into();
+                let message = text![format!("{} is left out: ", snapshot.id), why];
                 warnings.push(Warning {
                     message,
                     ..doubtful.warning()

@@ -33,11 +33,6 @@ pub use crate::model::inventory::new_snapshot::Trigger;
 pub use crate::model::inventory::problem::MemberProblem;
 pub use crate::model::inventory::prune::{Deletion, PlannedPoint, PrunePlan, PruneReason};
 
-// OLD PATH
-pub use crate::model::inventory::listing::Listing as Observed;
-// OLD PATH
-pub use crate::model::inventory::new_snapshot::NewSnapshot;
-
 pub use failure::cause;
 pub use metrics::EtcdClusterMetrics;
 pub use outcomes::{DeletionOutcome, EtcdClusterOutcome, MemberOutcome};

@@ -14,7 +14,7 @@ use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::prune::PrunePlan;
 use crate::model::point::ailment::Ailment;
 use crate::model::point::lost::Lost;
-use crate::model::recovery::history::Unfinished;
+use crate::model::recovery::unfinished::Unfinished;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
 /// How many snapshots a Kubernetes cluster gets before it is the others' turn. kops makes two or

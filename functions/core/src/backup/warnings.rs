@@ -47,7 +47,8 @@ fn doubtful_snapshots(doubtful: &[Doubtful]) -> Vec<Warning> {
     let mut warnings = Vec::new();
     for snapshot in doubtful.iter().take(MOST_DOUBTFUL) {
         let message = text![
-            "{snapshot}. CloudTrail shows who made or changed it: look for CreateSnapshot, \
+            snapshot.message(),
+            ". CloudTrail shows who made or changed it: look for CreateSnapshot, \
              CreateTags and DeleteTags"
         ];
         warnings.push(Warning {

@@ -31,7 +31,7 @@ pub(crate) fn in_words(need: Need) -> Markup {
 pub(crate) fn advice(health: &Health) -> Markup {
     match health.need {
         Need::FinishRestore if let Some(recovery) = &health.recovery => {
-            html! { (prose(&recovery.advice())) "." }
+            html! { (prose(recovery.advice())) "." }
         }
         Need::FinishRestore => {
             let waiting = list(
@@ -47,7 +47,7 @@ pub(crate) fn advice(health: &Health) -> Markup {
         }
         Need::Restore | Need::Rejoin => html! {
             @if let Some(lost) = &health.lost {
-                "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(&lost.advice(Some(&health.etcd_cluster.cluster)))) "."
+                "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(lost.advice(Some(&health.etcd_cluster.cluster)))) "."
             }
         },
         Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => html! {
@@ -73,7 +73,7 @@ pub(crate) fn advice(health: &Health) -> Markup {
             html! { (sound) ". Open the newest point, and have it read." }
         }
         Need::Migrate | Need::Compare | Need::Recount => {
-            prose(health.explanation.as_deref().unwrap_or_default())
+            prose(health.explanation.clone().unwrap_or_default())
         }
         Need::Nothing => html! { "Nothing to do." },
         Need::Deleted => {

@@ -13,6 +13,7 @@ use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::view::Viewer;
 use super::words::{ago, at, foreign, prose, set_order};
+use crate::contract::advice::Text;
 use crate::contract::restore::{ListedMember, ListedPoint};
 use crate::contract::verify::VerifyResult;
 use crate::field;
@@ -235,7 +236,7 @@ fn word(reason: KeepReason) -> &'static str {
 
 /// Makes the view. `failure` says which snapshots could not be read, if any.
 #[must_use]
-pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&str>) -> String {
+pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&Text>) -> String {
     let place = json!({"cluster": result.cluster, "etcd_cluster": result.etcd_cluster, "recovery_point": result.recovery_point});
     let title = html! { "Read: " (at(result.recovery_point)) " of etcd " (result.etcd_cluster) ", " (result.cluster) };
     let rows = html! {
@@ -278,9 +279,10 @@ fn found(verdict: Verdict) -> Markup {
 
 /// Makes the view of a refusal or a failure. `why` says what happened and what to do next.
 #[must_use]
-pub fn refused(viewer: &Viewer, why: &str) -> String {
+pub fn refused(viewer: &Viewer, why: &Text) -> String {
     // After its first line, an error contains a result for programs.
-    let sentence = why.lines().next().unwrap_or_default();
+    let first_line = why.lines().next().unwrap_or_default();
+    let sentence = why.first_characters(first_line.chars().count());
     let body = html! {
         div class="box warn" {
             span class="state" { (Mark::Partial.shape()) span { "This was not done" } }

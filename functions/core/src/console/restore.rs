@@ -10,8 +10,8 @@ use super::mark::Mark;
 use super::notes::warnings;
 use super::page::{page, table};
 use super::view::Viewer;
-use super::words::{at, count, list, prose};
-use crate::contract::advice::{Part, Piece, Remedy, Step, Text};
+use super::words::{at, count, list, prose, prose_of};
+use crate::contract::advice::{Part, Remedy, Span, Step, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::{
     Acceptance, Event, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
@@ -169,9 +169,9 @@ fn accepted(acceptance: &Acceptance, outcome: Outcome) -> Markup {
             @if outcome == Outcome::Planned { "What kops' programs will find when it is done" } @else { "What kops' programs find now" }
         }
         dl class="facts" {
-            div { dt { "protokube" } dd { (prose(&acceptance.protokube)) } }
-            div { dt { "etcd-manager" } dd { (prose(&acceptance.etcd_manager)) } }
-            div { dt { "kops update" } dd { (prose(&acceptance.kops)) } }
+            div { dt { "protokube" } dd { (prose(acceptance.protokube.as_str())) } }
+            div { dt { "etcd-manager" } dd { (prose(acceptance.etcd_manager.as_str())) } }
+            div { dt { "kops update" } dd { (prose(acceptance.kops.as_str())) } }
         }
     }
 }
@@ -346,41 +346,59 @@ pub(crate) fn checklist(steps: &[Step], buttons: &Buttons) -> Markup {
 }
 
 fn with_buttons(step: &Step, buttons: &Buttons) -> Markup {
-    let button = |button: &Option<Markup>, otherwise: &str| {
-        html! { @match button { Some(button) => div class="actions" { (button) }, None => (otherwise) } }
-    };
-    let shown = |piece: &Piece| match piece {
-        Piece::Words(words) => prose(words),
-        Piece::Part(Part::Do(Remedy::AskRestore)) => {
-            button(&buttons.ask, "ask the restore function")
-        }
-        Piece::Part(Part::Do(Remedy::Apply)) => button(&buttons.apply, "Apply the plan"),
-        Piece::Part(Part::Do(Remedy::NextStage)) => button(&buttons.then, "apply the next stage"),
-        Piece::Part(Part::Do(Remedy::Undo)) => html! { "press Undo" },
-        // The view has its own button to plan again. The dashboard can do none of the others.
-        Piece::Part(
-            part @ (Part::Do(
-                Remedy::PlanAgain(_)
-                | Remedy::Again(_)
-                | Remedy::Send(_)
-                | Remedy::Recover(_)
-                | Remedy::WriteCommand,
-            )
-            | Part::About(_)
-            | Part::Field(_)
-            | Part::Fields(_)
-            | Part::Setting { .. }
-            | Part::Run(_)),
-        ) => prose(&part.to_string()),
-    };
     let ends_in_button = step.what.parts().any(|part| match part {
         Part::Do(Remedy::AskRestore) => buttons.ask.is_some(),
         Part::Do(Remedy::NextStage) => buttons.then.is_some(),
         _ => false,
     });
     html! {
-        @for piece in step.what.pieces() { (shown(&piece)) }
+        (text_with_buttons(&step.what, buttons))
         @if !step.details.is_empty() && !ends_in_button { ". " }
-        @for piece in step.details.pieces() { (shown(&piece)) }
+        (text_with_buttons(&step.details, buttons))
+    }
+}
+
+fn text_with_buttons(text: &Text, buttons: &Buttons) -> Markup {
+    let spans = text.spans();
+    let is_part = |span: &Span<'_>| matches!(span, Span::Part { .. });
+    // All between two parts is shown at once, because code in backquotes can have a link in it.
+    let stretches = spans.chunk_by(|left, right| !is_part(left) && !is_part(right));
+    html! {
+        @for stretch in stretches {
+            @if let [Span::Part { part, .. }] = stretch {
+                (button_or_words(part, buttons))
+            } @else {
+                (prose_of(stretch))
+            }
+        }
+    }
+}
+
+fn button_or_words(part: &Part, buttons: &Buttons) -> Markup {
+    let button = |button: &Option<Markup>, otherwise: &str| {
+        if let Some(button) = button {
+            html! { div class="actions" { (button) } }
+        } else {
+            html! { (otherwise) }
+        }
+    };
+    match part {
+        Part::Do(Remedy::AskRestore) => button(&buttons.ask, "ask the restore function"),
+        Part::Do(Remedy::Apply) => button(&buttons.apply, "Apply the plan"),
+        Part::Do(Remedy::NextStage) => button(&buttons.then, "apply the next stage"),
+        Part::Do(Remedy::Undo) => html! { "press Undo" },
+        // The view has its own button to plan again. The dashboard can do none of the others.
+        Part::Do(
+            Remedy::PlanAgain(_)
+            | Remedy::Again(_)
+            | Remedy::Send(_)
+            | Remedy::Recover(_)
+            | Remedy::WriteCommand,
+        )
+        | Part::About(_)
+        | Part::Field(_)
+        | Part::Fields(_)
+        | Part::Setting { .. }
+        | Part::Run(_) => prose(part.to_string()),
     }
 }

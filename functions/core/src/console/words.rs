@@ -3,9 +3,9 @@
 use std::fmt::Display;
 
 use jiff::Timestamp;
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, Render as _, html};
 
-use crate::contract::links;
+use crate::contract::advice::{Span, Text};
 use crate::contract::point::SetReport;
 use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
@@ -51,19 +51,32 @@ pub(crate) fn count(number: usize, singular: &str) -> String {
 /// Text that others wrote is escaped, so it cannot have this.
 pub const DOCS_ADDRESS: &str = "<!--docs-->";
 
-/// A message of the core. Text between backquotes is shown as code.
-pub(crate) fn prose(message: &str) -> Markup {
-    let with_links = |words: &str| {
-        maud::PreEscaped(links::with_address(
-            DOCS_ADDRESS,
-            &html! { (words) }.into_string(),
-        ))
-    };
-    html! {
-        @for (n, part) in message.split('`').enumerate() {
-            @if n % 2 == 0 { (with_links(part)) } @else { code { (part) } }
+/// A message of the core. Words between backquotes are shown as code.
+pub(crate) fn prose(message: impl Into<Text>) -> Markup {
+    prose_of(&message.into().spans())
+}
+
+/// The same for a stretch of a message.
+pub(super) fn prose_of(spans: &[Span<'_>]) -> Markup {
+    let mut html = String::new();
+    let mut is_code = false;
+    for span in spans {
+        if matches!(span, Span::Link(_)) && !is_code {
+            html.push_str(DOCS_ADDRESS);
+        }
+        for (index, words) in span.words().split('`').enumerate() {
+            // Each but the first follows a backquote.
+            if index > 0 {
+                html.push_str(if is_code { "</code>" } else { "<code>" });
+                is_code = !is_code;
+            }
+            words.render_to(&mut html);
         }
     }
+    if is_code {
+        html.push_str("</code>");
+    }
+    PreEscaped(html)
 }
 
 /// Text that others wrote.

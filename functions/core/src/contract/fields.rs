@@ -24,20 +24,6 @@ impl FieldName {
     }
 }
 
-// OLD PATH
-impl From<&'static str> for FieldName {
-    fn from(name: &'static str) -> Self {
-        Self(name)
-    }
-}
-
-// OLD PATH
-impl From<&&'static str> for FieldName {
-    fn from(name: &&'static str) -> Self {
-        Self(name)
-    }
-}
-
 /// The name of a field in the event of a function, such as `field!(restore.members)`. If that event
 /// has no such field, it does not compile.
 #[macro_export]

@@ -11,18 +11,6 @@ const PAGES: [Link; 6] = [
     Link("docs/upgrade.md"),
 ];
 
-/// The message with this address before each path that does not have it yet.
-// OLD PATH: for messages that are still a `String`.
-#[must_use]
-pub fn with_address(address: &str, message: &str) -> String {
-    let mut message = message.to_owned();
-    for Link(page) in PAGES {
-        let whole = format!("{address}{page}");
-        message = message.replace(&whole, page).replace(page, &whole);
-    }
-    message
-}
-
 /// A place in the documents. It has no `Display`, so that a format string cannot turn it into mere
 /// words: [`text!`](crate::text) takes it as a piece.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::contract::advice::{Text, as_words};
 use crate::contract::backup::BackupResult;
 use crate::contract::restore::RestoreResult;
 use crate::contract::verify::VerifyResult;
@@ -71,6 +72,7 @@ pub struct DataReplaced {
     /// The last recovery point that `verify` has read before. It has the old data.
     pub last_before: Timestamp,
     /// For people: what happened and what to do.
-    // OLD PATH: it has a link, so it must become a `Text`, as `NothingResult::reason` is.
-    pub message: String,
+    #[serde(with = "as_words")]
+    #[cfg_attr(test, schemars(with = "String"))]
+    pub message: Text,
 }

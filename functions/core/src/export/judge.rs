@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::contract::advice::Text;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::findings::Findings;
 use crate::contract::warning::{Warning, WarningType};
@@ -24,14 +25,15 @@ pub fn judge(
     let Candidate {
         snapshot, lineage, ..
     } = candidate;
-    let why = found.reason.as_deref().unwrap_or("no reason was found");
+    let why = Text::from_stored(found.reason.as_deref().unwrap_or("no reason was found"));
     match found.verdict {
         Verdict::Ok => Ok(None),
         Verdict::Degraded if allow_degraded => {
             let message = text![
                 "allowed by ",
                 field!(export.allow_degraded),
-                ": {snapshot} is degraded: {why}"
+                ": {snapshot} is degraded: ",
+                why
             ];
             Ok(Some(
                 lineage.warning(WarningType::RefusalOverridden, message),
@@ -40,17 +42,27 @@ pub fn judge(
         Verdict::Degraded => Err(Refusal::new(
             RefusalKind::DegradedSnapshot,
             text![
-                "{snapshot} is degraded: {why}. Take another member or point, or set ",
+                "{snapshot} is degraded: ",
+                why,
+                ". Take another member or point, or set ",
                 field!(export.allow_degraded)
             ],
         )),
         Verdict::Unsupported => Err(Refusal::new(
             RefusalKind::UnsupportedSnapshot,
-            format!("{snapshot} cannot be read: {why}. Take another member or point"),
+            text![
+                "{snapshot} cannot be read: ",
+                why,
+                ". Take another member or point"
+            ],
         )),
         Verdict::Corrupt => Err(Refusal::new(
             RefusalKind::CorruptSnapshot,
-            format!("{snapshot} is corrupt: {why}. Take another member or point"),
+            text![
+                "{snapshot} is corrupt: ",
+                why,
+                ". Take another member or point"
+            ],
         )),
     }
 }

@@ -189,10 +189,7 @@ fn fields_of(mode: Mode) -> &'static [FieldName] {
 
 /// The first field of the event that is not among the accepted ones.
 fn first_field_outside(event: &Event, accepted: &[FieldName]) -> Option<FieldName> {
-    event
-        .present()
-        .map(FieldName::from)
-        .find(|field| !accepted.contains(field))
+    event.present().find(|field| !accepted.contains(field))
 }
 
 fn accept_export(event: &Event, clusters: &ClusterSet) -> Result<ExportRequest, Text> {
@@ -274,9 +271,9 @@ fn accept_apply(event: &Event, clusters: &ClusterSet) -> Result<Request, Text> {
 }
 
 fn etcd_cluster(event: &Event, clusters: &ClusterSet) -> Result<EtcdClusterId, Text> {
-    let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
-    fields::etcd_cluster(
-        named,
+    fields::etcd_cluster_id(
+        event.cluster.as_deref(),
+        event.etcd_cluster.as_deref(),
         clusters,
         "name the kops cluster and the etcd cluster, e.g. `main`",
     )

@@ -145,7 +145,7 @@ fn choose_by_id(
     let ours = match provenance(snapshot) {
         Provenance::Ours(ours) => ours,
         Provenance::Doubtful(doubtful) => {
-            return refused(RefusalKind::Foreign, doubtful.to_string().into());
+            return refused(RefusalKind::Foreign, doubtful.message());
         }
         Provenance::Copy | Provenance::Foreign => {
             let message = about(

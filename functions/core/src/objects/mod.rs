@@ -6,5 +6,5 @@ mod search;
 
 pub use crate::model::ec2::fields::WhichPoint;
 pub use doubts::doubts;
-pub use request::{Request, accepts};
+pub use request::{GivenFiles, Request, accepts};
 pub use search::{backwards, not_found, steps_to_get};

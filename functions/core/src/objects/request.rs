@@ -5,6 +5,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
 use crate::contract::advice::{Text, about};
+use crate::contract::defaults;
 use crate::contract::fields::FieldName;
 use crate::contract::objects::{Event, Mode};
 use crate::model::ec2::fields::{self, parsed, recovery_point};
@@ -42,6 +43,15 @@ pub struct Request {
     pub before: Option<Timestamp>,
 }
 
+/// The databases that the caller has as files, so that no snapshot is read for them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct GivenFiles {
+    /// The database to read.
+    pub has_source: bool,
+    /// The one to compare it with.
+    pub has_other: bool,
+}
+
 /// Whether the mode has this field.
 #[must_use]
 pub fn accepts(mode: Mode, field: &str) -> bool {
@@ -60,32 +70,29 @@ pub fn accepts(mode: Mode, field: &str) -> bool {
 }
 
 impl Request {
-    /// Checks an event. The error names the wrong field and what is accepted. `has_file`,
-    /// `has_other_file`: the caller has a database, and one to compare with.
-    pub fn accept(
-        event: &Event,
-        clusters: &ClusterSet,
-        (has_file, has_other_file): (bool, bool),
-    ) -> Result<Self, Text> {
+    /// Checks an event. The error names the wrong field and what is accepted.
+    pub fn accept(event: &Event, clusters: &ClusterSet, files: GivenFiles) -> Result<Self, Text> {
         let mode = event.mode.unwrap_or(Mode::List);
         if let Some(field) = first_field(event, |field| !accepts(mode, field.as_str())) {
             let why = format!("cannot be combined with the mode `{}`", mode.name());
             return Err(about(field, why));
         }
-        if has_file && let Some(field) = first_field(event, |field| SOURCE.contains(field)) {
+        if files.has_source
+            && let Some(field) = first_field(event, |field| SOURCE.contains(field))
+        {
             return Err(about(field, "the objects are already read from a file"));
         }
-        if has_other_file
+        if files.has_other
             && let Some(field) = first_field(event, |field| COMPARED_WITH.contains(field))
         {
             return Err(about(field, "the objects are already compared with a file"));
         }
-        let from = if has_file {
+        let from = if files.has_source {
             None
         } else {
             Some(source(event, clusters)?)
         };
-        let to = if mode == Mode::Diff && !has_other_file {
+        let to = if mode == Mode::Diff && !files.has_other {
             Some(compared_with(event, clusters)?)
         } else {
             None
@@ -108,7 +115,7 @@ impl Request {
 
 /// The first field that the event has, and for which the condition holds.
 fn first_field(event: &Event, condition: impl Fn(&FieldName) -> bool) -> Option<FieldName> {
-    event.present().map(FieldName::from).find(condition)
+    event.present().find(condition)
 }
 
 /// The snapshot to read.
@@ -145,11 +152,16 @@ fn named_point(
     time: Option<&str>,
     clusters: &ClusterSet,
 ) -> Result<WhichSnapshot, Text> {
-    let main = "main".to_owned();
-    let name = event.etcd_cluster.as_ref().unwrap_or(&main);
-    let named = (event.cluster.as_ref(), Some(name));
-    let etcd_cluster =
-        fields::etcd_cluster(named, clusters, "name the kops cluster, or a snapshot")?;
+    let name = event
+        .etcd_cluster
+        .as_deref()
+        .unwrap_or(defaults::ETCD_CLUSTER);
+    let etcd_cluster = fields::etcd_cluster_id(
+        event.cluster.as_deref(),
+        Some(name),
+        clusters,
+        "name the kops cluster, or a snapshot",
+    )?;
     Ok(WhichSnapshot::Point {
         etcd_cluster,
         point: recovery_point(time)?,

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::health::{Examiner, Health};
 use super::report::statuses;
+use crate::contract::advice::Text;
 use crate::contract::restore::ListedPoint;
 use crate::contract::status::Status;
 use crate::contract::warning::Warning;
@@ -58,7 +59,7 @@ pub struct DoubtfulSnapshot {
     /// When it was taken, according to EC2.
     pub started: Timestamp,
     /// What is wrong.
-    pub why: String,
+    pub why: Text,
 }
 
 /// Judges all etcd clusters of a scope. Finished restores can only be found among the volumes that
@@ -152,7 +153,7 @@ fn doubtful_snapshots(all: &[Doubtful], etcd_cluster: &EtcdClusterId) -> Vec<Dou
         .map(|doubtful| DoubtfulSnapshot {
             snapshot: doubtful.snapshot.clone(),
             started: doubtful.started,
-            why: doubtful.doubt.to_string(),
+            why: doubtful.doubt.message(),
         })
         .collect()
 }

@@ -24,7 +24,7 @@ use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::too_many_tags;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::point::lost::Lost;
-use crate::model::recovery::history::Unfinished;
+use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restores::finished::Finished;
 
 /// A point that has been pending for longer may be stuck.

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::plan::{Examination, Examinations, Observed, VerifyPlan};
 use super::request::{Reads, Request, Settings};
-use crate::contract::advice::Remedy;
+use crate::contract::advice::{Remedy, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::restore::Mode;
 use crate::contract::warning::{Warning, WarningType};
@@ -68,7 +68,7 @@ fn plan_snapshot(
         return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message));
     };
     let Some(ours) = snapshot.ours() else {
-        let message = format!("snapshot: {}", why_not_ours(snapshot));
+        let message = text!["snapshot: ", why_not_ours(snapshot)];
         return Err(Refusal::new(RefusalKind::NotOurs, message).and(remedy(snapshot)));
     };
     clusters
@@ -94,13 +94,13 @@ fn plan_snapshot(
     })
 }
 
-fn why_not_ours(snapshot: &Snapshot) -> String {
+fn why_not_ours(snapshot: &Snapshot) -> Text {
     let id = &snapshot.id;
     match provenance(snapshot) {
-        Provenance::Doubtful(doubtful) => format!("{id} is doubtful: {}", doubtful.doubt),
-        Provenance::Copy => format!("{id} is a copy"),
+        Provenance::Doubtful(doubtful) => text!["{id} is doubtful: ", doubtful.doubt.message()],
+        Provenance::Copy => text!["{id} is a copy"],
         Provenance::Ours(_) | Provenance::Foreign => {
-            format!("{id} is not ours: `backup` did not take it in this account")
+            text!["{id} is not ours: `backup` did not take it in this account"]
         }
     }
 }

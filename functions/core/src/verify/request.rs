@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use super::periodic::Periodic;
 use super::plan::Observed;
 use crate::contract::advice::{Text, about};
-use crate::contract::fields::FieldName;
 use crate::contract::verify::Event;
-use crate::model::ec2::fields::{WhichPoint, etcd_cluster, parsed, recovery_point};
+use crate::model::ec2::fields::{WhichPoint, etcd_cluster_id, parsed, recovery_point};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::snapshot::Snapshot;
@@ -53,11 +52,7 @@ impl Request {
         let deep = event.deep.unwrap_or_default();
         if let Some(id) = &event.snapshot {
             let accepted = [field!(verify.snapshot), field!(verify.deep)];
-            if let Some(wrong) = event
-                .present()
-                .map(FieldName::from)
-                .find(|field| !accepted.contains(field))
-            {
+            if let Some(wrong) = event.present().find(|field| !accepted.contains(field)) {
                 let why = text![
                     "cannot be combined with ",
                     field!(verify.snapshot),
@@ -68,9 +63,9 @@ impl Request {
             let id = parsed(field!(verify.snapshot), SnapshotId::parse(id))?;
             return Ok(Self::Snapshot { id, deep });
         }
-        let named = (event.cluster.as_ref(), event.etcd_cluster.as_ref());
-        let etcd_cluster = etcd_cluster(
-            named,
+        let etcd_cluster = etcd_cluster_id(
+            event.cluster.as_deref(),
+            event.etcd_cluster.as_deref(),
             clusters,
             "name a snapshot, or a cluster and an etcd cluster",
         )?;

@@ -5,7 +5,7 @@ use std::env;
 
 use etcd_backup_core::console::DOCS_ADDRESS;
 use etcd_backup_core::contract::advice::{Text, with_docs_at};
-use etcd_backup_core::contract::links::with_address;
+
 use etcd_backup_core::contract::variable;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -41,53 +41,7 @@ impl Docs {
     /// The message with full addresses.
     #[must_use]
     pub(crate) fn in_message(&self, message: &Text) -> String {
-        let message = message.with_address(&self.0).as_str().to_owned();
-        // OLD PATH: return `message`.
-        with_address(&self.0, &message)
-    }
-}
-
-// OLD PATH, down to the tests: for links that are still in a `String`. It leaves alone a link that
-// has its address.
-
-/// The fields that have our own messages. All others are data, and stay as they are.
-const MESSAGES: [&str; 8] = [
-    "error",
-    "failure",
-    "flaw",
-    "message",
-    "next_steps",
-    "reason",
-    "why",
-    "words",
-];
-/// The fields in which others choose the names too: Kubernetes' objects, and tags.
-const OF_OTHERS: [&str; 2] = ["list", "tags"];
-
-impl Docs {
-    #[must_use]
-    pub(crate) fn linked(&self, mut answer: Value) -> Value {
-        self.link(&mut answer, false);
-        answer
-    }
-
-    fn link(&self, value: &mut Value, is_message: bool) {
-        match value {
-            Value::String(text) if is_message => *text = with_address(&self.0, text),
-            Value::Array(list) => {
-                for entry in list {
-                    self.link(entry, is_message);
-                }
-            }
-            Value::Object(fields) => {
-                for (name, value) in fields {
-                    if !OF_OTHERS.contains(&name.as_str()) {
-                        self.link(value, MESSAGES.contains(&name.as_str()));
-                    }
-                }
-            }
-            _ => {}
-        }
+        message.with_address(&self.0).as_str().to_owned()
     }
 }
 

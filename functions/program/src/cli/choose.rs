@@ -110,16 +110,6 @@ impl Session {
         }
     }
 
-    // OLD PATH: call `point_up_to`.
-    pub(super) async fn point_at(
-        &self,
-        cluster: &str,
-        name: &str,
-        (flag, typed): (impl Into<FieldName>, &str),
-    ) -> Result<String, Stopped> {
-        self.point_up_to(cluster, name, flag.into(), typed).await
-    }
-
     /// The last recovery point up to the time that a person has typed after this flag.
     pub(super) async fn point_up_to(
         &self,
@@ -227,7 +217,7 @@ pub(super) fn now_of(point: &ListedPoint) -> Timestamp {
 
 /// The time that a person has typed after a flag.
 pub(super) fn read_time_of(
-    flag: impl Into<FieldName>,
+    flag: FieldName,
     typed: &str,
     now: Timestamp,
 ) -> Result<Timestamp, Stopped> {

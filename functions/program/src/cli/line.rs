@@ -151,8 +151,8 @@ impl Line {
     }
 
     /// With this value of a flag, or without the flag.
-    pub(super) fn flag(mut self, name: impl Into<FieldName>, value: Option<impl Display>) -> Self {
-        let name = name.into().as_str();
+    pub(super) fn flag(mut self, name: FieldName, value: Option<impl Display>) -> Self {
+        let name = name.as_str();
         self.flags.0.remove(name);
         if let Some(value) = value {
             self.flags
@@ -169,10 +169,8 @@ impl Line {
     }
 
     /// With a flag that has no value.
-    pub(super) fn switch(mut self, name: impl Into<FieldName>) -> Self {
-        self.flags
-            .0
-            .insert(name.into().as_str().to_owned(), json!(true));
+    pub(super) fn switch(mut self, name: FieldName) -> Self {
+        self.flags.0.insert(name.as_str().to_owned(), json!(true));
         self
     }
 
@@ -204,8 +202,8 @@ impl Line {
     }
 
     /// The value of a flag that has a text.
-    pub(super) fn value(&self, name: impl Into<FieldName>) -> Option<&str> {
-        self.flags.0.get(name.into().as_str())?.as_str()
+    pub(super) fn value(&self, name: FieldName) -> Option<&str> {
+        self.flags.0.get(name.as_str())?.as_str()
     }
 }
 

@@ -4,7 +4,7 @@ use std::env;
 use std::io::{self, IsTerminal, Write};
 
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_etcd::objects::Object;
+use etcd_backup_kubernetes::Object;
 use serde_json::Value;
 
 use super::screen::{Colours, Screen};

@@ -4,6 +4,7 @@ use etcd_backup_core::backup::Request;
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::backup::{Answer, Event, ScheduledTime};
 use etcd_backup_core::contract::fields::FieldName;
+use etcd_backup_core::contract::fields::schedule::{SCHEDULED_TIME, TIME};
 use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::Value;
@@ -11,14 +12,11 @@ use serde_json::Value;
 use super::event::{accepted, is_scheduled, read};
 use super::run::{Call, Function};
 use crate::aws::fit::{MOST_ANSWER, answer};
+use crate::aws::links::Docs;
 use crate::aws::time;
+use crate::operations::Operation;
+use crate::operations::Stopped;
 use crate::operations::backup::{Asked, Backup, fit};
-use crate::operations::{Operation, Stopped};
-
-/// The field of [`ScheduledEvent`].
-const TIME: FieldName = FieldName::checked("time");
-/// The field of [`ScheduledTime`].
-const SCHEDULED_TIME: FieldName = FieldName::checked("scheduled_time");
 
 /// An EventBridge scheduled event. Only its time is used.
 #[derive(Debug, Deserialize)]
@@ -50,7 +48,7 @@ impl Function for Backup {
         };
         let asked = asked.map_err(Stopped::invalid)?;
         match self.run(asked, run).await? {
-            Answer::Backup(result) => Ok(fit(&result, MOST_ANSWER)),
+            Answer::Backup(result) => Ok(Docs::from_env().in_json_of(|| fit(&result, MOST_ANSWER))),
             Answer::Migration(result) => Ok(answer(&result)),
         }
     }

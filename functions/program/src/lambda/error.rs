@@ -54,12 +54,12 @@ pub(super) fn reported(
         .as_ref()
         .map_or(0, |advice| json!({ERROR: advice}).to_string().len());
     let room = MOST_ERROR.saturating_sub(sentence.len() + "\n".len() + advice_bytes);
-    let result = docs.in_json_of(|| match stopped.done.as_deref() {
+    let mut result = docs.in_json_of(|| match stopped.done.as_deref() {
         Some(Done::Backup(result)) => backup::fit(result, room),
         Some(done) => fit(done, room),
         None => json!({}),
     });
-    let mut result = docs.linked(result); // OLD PATH
+
     if let Some(advice) = advice {
         result[ERROR] = advice;
     }
@@ -72,7 +72,7 @@ pub(super) fn reported(
 /// The message as data, unless that is too long.
 fn advice(stopped: &Stopped, docs: &Docs) -> Option<Value> {
     let advice = docs.json(&stopped.message);
-    let advice = docs.linked(advice); // OLD PATH
+
     if advice.to_string().len() > MOST_ADVICE {
         return None;
     }

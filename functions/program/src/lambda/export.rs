@@ -3,7 +3,7 @@
 
 use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::export::Answer;
-use etcd_backup_core::contract::fields::FieldName;
+use etcd_backup_core::contract::fields::schedule::TIME;
 use etcd_backup_core::contract::notification::{DetailType, SOURCE};
 use etcd_backup_core::export::{Event, Exports, Request, Settings};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
@@ -16,11 +16,9 @@ use serde_json::Value;
 use super::event::{accepted, is_scheduled, read};
 use super::run::{Call, Function};
 use crate::aws::fit::answer;
+use crate::operations::Operation;
+use crate::operations::Stopped;
 use crate::operations::export::Export;
-use crate::operations::{Operation, Stopped};
-
-/// The field of a scheduled event with its time. The event is AWS's, so `field!` does not know it.
-const TIME: FieldName = FieldName::checked("time");
 
 /// The used fields of the event that `verify` sends.
 #[derive(Deserialize)]

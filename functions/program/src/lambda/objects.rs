@@ -1,11 +1,12 @@
 //! The function `objects`.
 
 use etcd_backup_core::contract::objects::Event;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::event::{accepted, read};
 use super::run::{Call, Function};
 use crate::aws::fit::MOST_ANSWER;
+use crate::aws::links::Docs;
 use crate::operations::objects::{Objects, too_long};
 use crate::operations::{Operation, Stopped};
 
@@ -16,7 +17,7 @@ impl Function for Objects {
 
     async fn handle(&self, event: Value, call: Call<'_>) -> Result<Value, Stopped> {
         let answer = self.answer(read(event)?, call.run).await?;
-        fitting(json!(answer))
+        fitting(Docs::from_env().json(&answer))
     }
 }
 
@@ -31,6 +32,8 @@ fn fitting(answer: Value) -> Result<Value, Stopped> {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

@@ -30,8 +30,8 @@ impl Function for Restore {
         };
         // `mode` is described after the others, with only the modes that this function has.
         let is_listed = |field: &&Field| {
-            field.name != field!(restore.mode).as_str()
-                && modes.iter().any(|mode| accepts(*mode, field.name))
+            field.name != field!(restore.mode)
+                && modes.iter().any(|mode| accepts(*mode, field.name.as_str()))
         };
         let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
         accepted(

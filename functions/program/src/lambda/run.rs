@@ -112,7 +112,7 @@ async fn respond(
     match Box::pin(function.handle(event.payload, Call { run, context })).await {
         // Only a view is a bare string.
         Ok(Value::String(view)) => Ok(docs.in_view(&view).into()),
-        Ok(answer) => Ok(docs.linked(answer)), // OLD PATH: `Ok(answer)`
+        Ok(answer) => Ok(answer),
         Err(stopped) => {
             let sentence = function.sentence(&stopped);
             Err(reported(&sentence, &stopped, docs, wanted(context)))

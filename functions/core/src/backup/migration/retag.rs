@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::Change;
+use crate::contract::advice::Text;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::snapshot::marks::{Description, Marks, Named, digest, etcd_cluster_digest, pack};
 use crate::model::snapshot::provenance::{Provenance, provenance};
 use crate::model::snapshot::{OurSnapshot, Snapshot};
+use crate::text;
 
 /// What a snapshot becomes, and how its tags change.
 pub(super) struct Retagged {
@@ -15,7 +17,7 @@ pub(super) struct Retagged {
 }
 
 /// The error says why the snapshot cannot be taken over.
-pub(super) fn retag(snapshot: &Snapshot) -> Result<Retagged, String> {
+pub(super) fn retag(snapshot: &Snapshot) -> Result<Retagged, Text> {
     let write = todays_marks(snapshot)?;
     // Masters could have written a verdict, and more packed tags.
     let is_removed = |key: &String| {
@@ -33,9 +35,9 @@ pub(super) fn retag(snapshot: &Snapshot) -> Result<Retagged, String> {
     // One more may be needed for a pin.
     let over = (tags::count(after.tags.keys()) + 1).saturating_sub(tags::MOST);
     if over > 0 {
-        return Err(format!(
+        return Err(text![
             "it would have too many tags for a moment. Remove custom tags from it: {over}"
-        ));
+        ]);
     }
     after.tags.retain(|key, _| !remove.contains(key));
     match provenance(&after) {
@@ -50,8 +52,8 @@ pub(super) fn retag(snapshot: &Snapshot) -> Result<Retagged, String> {
                 change,
             })
         }
-        Provenance::Doubtful(doubtful) => Err(doubtful.doubt.to_string()),
-        Provenance::Copy | Provenance::Foreign => Err("this account did not take it".to_owned()),
+        Provenance::Doubtful(doubtful) => Err(doubtful.doubt.message()),
+        Provenance::Copy | Provenance::Foreign => Err("this account did not take it".into()),
     }
 }
 

@@ -3,12 +3,13 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::super::{BackupPlan, EtcdClusterPlan, NewSnapshot, Request, plan};
+use super::super::{BackupPlan, EtcdClusterPlan, Request, plan};
 use super::plans::{SLOT, deleted, in_words, three_volumes};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::our_snapshot;
 use crate::model::inventory::listing::Listing;
+use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::Completed;

@@ -114,8 +114,8 @@ fn what_others_wrote_is_text_in_every_view() {
             &crate::text![sentence(), Remedy::again()],
             &planned,
         ),
-        refused(&viewer, &sentence()),
-        verified(&viewer, &read(&main), Some(&sentence())),
+        refused(&viewer, &sentence().into()),
+        verified(&viewer, &read(&main), Some(&sentence().into())),
     ];
     for (n, view) in views.iter().enumerate() {
         assert!(

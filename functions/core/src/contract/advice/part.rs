@@ -156,21 +156,21 @@ pub fn fields(event: &impl Serialize) -> Fields {
 
 /// A field with this value.
 #[must_use]
-pub fn valued(field: impl Into<FieldName>, value: impl Serialize) -> Fields {
-    let name = field.into().as_str().to_owned();
+pub fn valued(field: FieldName, value: impl Serialize) -> Fields {
+    let name = field.as_str().to_owned();
     Fields([(name, json!(value))].into_iter().collect())
 }
 
 /// A field that is `true`.
 #[must_use]
-pub fn switch(field: impl Into<FieldName>) -> Fields {
+pub fn switch(field: FieldName) -> Fields {
     valued(field, true)
 }
 
 /// What is wrong with a field.
 #[must_use]
-pub fn about(field: impl Into<FieldName>, what: impl Into<Text>) -> Text {
-    crate::text![Part::About(field.into().as_str().to_owned()), what]
+pub fn about(field: FieldName, what: impl Into<Text>) -> Text {
+    crate::text![Part::About(field.as_str().to_owned()), what]
 }
 
 impl From<FieldName> for Part {

@@ -33,20 +33,6 @@ pub(crate) fn recovery_point(time: Option<&str>) -> Result<WhichPoint, Text> {
     Ok(WhichPoint::Slot(slot))
 }
 
-// OLD PATH: call `etcd_cluster_id`.
-pub(crate) fn etcd_cluster(
-    (cluster, etcd_cluster): (Option<&String>, Option<&String>),
-    clusters: &ClusterSet,
-    otherwise: &str,
-) -> Result<EtcdClusterId, Text> {
-    etcd_cluster_id(
-        cluster.map(String::as_str),
-        etcd_cluster.map(String::as_str),
-        clusters,
-        otherwise,
-    )
-}
-
 /// Reads `cluster` and `etcd_cluster`. `otherwise`: what to do if one of them is missing.
 pub(crate) fn etcd_cluster_id(
     cluster: Option<&str>,
@@ -78,9 +64,6 @@ pub(crate) fn limit(limit: Option<u32>) -> Result<usize, Text> {
 }
 
 /// Adds the field's name to an error.
-pub(crate) fn parsed<T, E: Display>(
-    field: impl Into<FieldName>,
-    parsed: Result<T, E>,
-) -> Result<T, Text> {
+pub(crate) fn parsed<T, E: Display>(field: FieldName, parsed: Result<T, E>) -> Result<T, Text> {
     parsed.map_err(|error| about(field, error.to_string()))
 }

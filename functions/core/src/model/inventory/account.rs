@@ -15,8 +15,8 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::group;
-use crate::model::recovery::history::{self, Unfinished};
 use crate::model::recovery::record::Record;
+use crate::model::recovery::unfinished::{Unfinished, unfinished};
 use crate::model::restores::under_way::{UnderWay, under_way};
 use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::marks::Named;
@@ -79,7 +79,7 @@ impl<'a> Inventory<'a> {
         let doubts = Doubts::sort(doubtful, &ours, scope);
         ours.retain(|snapshot| scope.contains(&snapshot.lineage.etcd_cluster));
 
-        let mut recoveries = history::unfinished(&records, volumes);
+        let mut recoveries = unfinished(&records, volumes);
         recoveries.retain(|etcd_cluster, _| scope.contains(etcd_cluster));
         let mut restores = under_way(volumes);
         restores.retain(|restore| scope.contains(&restore.etcd_cluster));

@@ -12,12 +12,11 @@ use crate::model::snapshot::provenance::{Doubt, Doubtful};
 /// The doubtful snapshots of a listing.
 #[derive(Debug, Default)]
 pub(crate) struct Doubts {
-    /// Those of version 0.1, of all etcd clusters. They wait for their migration.
+    /// Those of version 0.1 that still have their tags, of all etcd clusters. They wait for their migration.
     pub former: Vec<Doubtful>,
     /// The others, if they may be of an etcd cluster of the scope.
     pub in_scope: Vec<Doubtful>,
-    /// The [digests](etcd_cluster_digest) of the etcd clusters whose snapshots somebody may have
-    /// changed.
+    /// The [digests](etcd_cluster_digest) of the etcd clusters whose snapshots somebody may have changed, or that have a half-migrated point.
     touched: BTreeSet<String>,
 }
 
@@ -31,7 +30,10 @@ impl Doubts {
                 doubts.former.push(snapshot);
                 continue;
             }
-            doubts.touched.extend(snapshot.etcd_cluster_digest.clone());
+            // Without our digest in its description, somebody else made it, so it pauses nothing.
+            if let Some(digest) = &snapshot.etcd_cluster_digest {
+                doubts.touched.insert(digest.clone());
+            }
             if may_be_in_scope(&snapshot, &by_digest, scope) {
                 doubts.in_scope.push(snapshot);
             }
@@ -42,7 +44,7 @@ impl Doubts {
         doubts
     }
 
-    /// Whether somebody may have changed snapshots of this etcd cluster. If so, nothing of it is
+    /// Whether somebody may have changed snapshots of this etcd cluster, or one of its points is half migrated. If so, nothing of it is
     /// pruned.
     pub(super) fn is_touched(&self, etcd_cluster: &EtcdClusterId) -> bool {
         self.touched.contains(&etcd_cluster_digest(etcd_cluster))
@@ -79,8 +81,7 @@ fn may_be_in_scope(
 }
 
 /// The etcd clusters of which a migration has taken over only a part of a recovery point. They are
-/// not pruned: the part would look like the remains of a failed backup. What is left beside a whole
-/// point does not matter: anybody could have made it.
+/// not pruned: the part would look like the remains of a failed backup. A snapshot of 0.1 in the slot of a complete point pauses nothing: anybody could have made it.
 fn half_migrated<'a>(former: &[Doubtful], ours: &'a [OurSnapshot]) -> BTreeSet<&'a EtcdClusterId> {
     let missing = members_without_snapshot(ours);
     let mut half_migrated = BTreeSet::new();

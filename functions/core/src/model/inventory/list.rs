@@ -5,17 +5,15 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 
 use super::listing::Listing;
-use super::own_and_doubtful::OwnAndDoubtful;
 use super::uncounted::Existing;
 use crate::contract::point::SetReport;
 use crate::contract::restore::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::scope::Scope;
-use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::{RecoveryPoint, group, millis};
 use crate::model::point::replaced_data;
-use crate::model::recovery::history;
+use crate::model::recovery::unfinished::unfinished;
 use crate::model::restores::under_way::under_way;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
@@ -46,7 +44,7 @@ pub fn list_points(listing: Listing, options: ListOptions<'_>, now: Timestamp) -
         ..
     } = listing;
     let existing = Existing::of(&snapshots);
-    let recoveries = history::unfinished(&snapshots.recoveries, &volumes);
+    let recoveries = unfinished(&snapshots.recoveries, &volumes);
     let (ours, doubtful_warnings) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
     for restore in under_way(&volumes) {
         if scope.contains(&restore.etcd_cluster) && restore.is_by_hand(&recoveries) {
@@ -71,33 +69,6 @@ pub fn list_points(listing: Listing, options: ListOptions<'_>, now: Timestamp) -
         etcd_clusters: Vec::new(),
         warnings,
     }
-}
-
-// OLD PATH
-/// As [`list_points`].
-#[must_use]
-pub fn list(
-    (snapshots, volumes, unreadable): (OwnAndDoubtful, &[Volume], Vec<Warning>),
-    scope: &Scope,
-    limit: usize,
-    max_skew: SignedDuration,
-    now: Timestamp,
-) -> ListResult {
-    let listing = Listing {
-        snapshots,
-        volumes: volumes.to_vec(),
-        unreadable,
-        ..Listing::default()
-    };
-    list_points(
-        listing,
-        ListOptions {
-            scope,
-            limit,
-            max_skew,
-        },
-        now,
-    )
 }
 
 /// The warning if the newest of these points has other data than the etcd cluster had lately.

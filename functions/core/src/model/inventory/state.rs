@@ -19,8 +19,9 @@ use crate::model::ec2::volume::Volume;
 use crate::model::point::lost::{Lost, has_data, with_data};
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, SHRUNK_FOR};
 use crate::model::point::retention::KeepReason;
-use crate::model::recovery::history::{self, Unfinished};
+use crate::model::recovery::history;
 use crate::model::recovery::record::Record;
+use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restores::under_way::UnderWay;
 use crate::model::settings::BackupSettings;
 

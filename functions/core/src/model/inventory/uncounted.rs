@@ -301,9 +301,9 @@ impl<'a> Group<'a> {
             ],
             Reason::Doubtful => {
                 let why = doubtful
-                    .map(|doubtful| format!("About {snapshot}: {}. ", doubtful.doubt))
+                    .map(|doubtful| text!["About {snapshot}: ", doubtful.doubt.message(), ". "])
                     .unwrap_or_default();
-                text!["{why}If you trust it all the same, ", plan]
+                text![why, "If you trust it all the same, ", plan]
             }
             Reason::Copy => text![
                 "Copies from another region need the zones of this one too, such as ",

@@ -244,7 +244,7 @@ impl Replacement {
             etcd_cluster: etcd_cluster.name.to_string(),
             recovery_point: self.after.time(),
             last_before: self.before.time(),
-            message: self.message(etcd_cluster).as_str().to_owned(),
+            message: self.message(etcd_cluster),
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Tells the operator what was found in a snapshot that is restored although it is not `ok`.
 
+use crate::contract::advice::Text;
 use crate::contract::links;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{Lineage, SnapshotId};
@@ -32,19 +33,22 @@ pub(crate) fn warning(
             ")"
         ]
     } else {
-        was_found(snapshot, found).into()
+        was_found(snapshot, found)
     };
     Some(lineage.warning(WarningType::SnapshotNotOk, message))
 }
 
 /// `snap-… was found corrupt: both meta pages are bad`.
-pub(crate) fn was_found(snapshot: &SnapshotId, found: &Verified) -> String {
+pub(crate) fn was_found(snapshot: &SnapshotId, found: &Verified) -> Text {
     let verdict = found.verdict;
-    match &found.reason {
-        Some(reason) => format!(
-            "{snapshot} was found {verdict}: {}",
-            printable::sentence(reason)
-        ),
-        None => format!("{snapshot} was found {verdict}"),
+    let mut message = text!["{snapshot} was found {verdict}"];
+    if let Some(reason) = &found.reason {
+        message.push(text![": ", shown_reason(reason)]);
     }
+    message
+}
+
+/// The reason of a verdict, fit for a message. It may have words from the volume or from a tag.
+pub(crate) fn shown_reason(reason: &str) -> Text {
+    Text::from_stored(&printable::sentence(reason).to_string())
 }

@@ -6,7 +6,7 @@
 //! tag counts only if it does not contradict these.
 
 use std::collections::BTreeSet;
-use std::fmt;
+
 use std::sync::Arc;
 
 use jiff::{SignedDuration, Timestamp};
@@ -14,10 +14,13 @@ use jiff::{SignedDuration, Timestamp};
 use super::listed::Snapshot;
 use super::marks::{Description, Marks, Named, Unmarked, digest};
 use super::ours::OurSnapshot;
+use crate::contract::advice::Text;
+use crate::contract::links;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::{CLOCKS_DIFFER, Slot};
 use crate::model::ec2::tags;
+use crate::text;
 
 /// The volume id that EC2 gives to copies of snapshots.
 const OF_A_COPY: &str = "vol-ffffffff";
@@ -66,69 +69,86 @@ pub struct Doubtful {
 }
 
 /// What is wrong with a doubtful snapshot.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Doubt {
     /// It has a tag that gives a cluster's masters rights over it.
-    #[error(
-        "it has one of kops' own tags, which lets the cluster's control-plane nodes change and \
-         delete it"
-    )]
     KopsTag,
     /// A mark is missing or cannot be read.
-    #[error("{0}")]
-    Unmarked(#[from] Unmarked),
+    Unmarked(Unmarked),
     /// This tool did not write its description.
-    #[error("its description is not one that this tool writes")]
     OtherDescription,
     /// Version 0.1 took it, and nobody has taken it over yet.
-    #[error("version 0.1 took it. Take it over: docs/upgrade.md#from-01")]
     Former,
     /// The same, but somebody has removed a tag that says what it is of.
-    #[error(
-        "version 0.1 took it, but somebody has removed its tag `{}` or `{}`. Write the tag again, \
-         as its volume or the other snapshots of the recovery point have it; then take it over: \
-         docs/upgrade.md#from-01",
-        tags::CLUSTER,
-        tags::RECOVERY_POINT
-    )]
     FormerChanged,
     /// Its tags do not match the digest in its description.
-    #[error("its tags were changed after it was taken")]
     Changed,
     /// Its tags and EC2 disagree about its volume.
-    #[error(
-        "its tag `{}` contradicts the volume that EC2 names. If the volume was resized while the \
-         snapshot was taken, delete the snapshot",
-        tags::VOLUME
-    )]
     OtherVolume,
     /// It was not taken when its slot was due.
-    #[error(
-        "its tag `{}` contradicts the time at which EC2 took it",
-        tags::RECOVERY_POINT
-    )]
     OtherTime,
 }
 
+impl From<Unmarked> for Doubt {
+    fn from(unmarked: Unmarked) -> Self {
+        Self::Unmarked(unmarked)
+    }
+}
+
+impl Doubt {
+    /// What is wrong, and what to do about it.
+    #[must_use]
+    pub fn message(self) -> Text {
+        match self {
+            Self::KopsTag => text![
+                "it has one of kops' own tags, which lets the cluster's control-plane nodes change and delete it"
+            ],
+            Self::Unmarked(unmarked) => text!["{unmarked}"],
+            Self::OtherDescription => text!["its description is not one that this tool writes"],
+            Self::Former => text![
+                "version 0.1 took it. Take it over: ",
+                links::UPGRADE_FROM_0_1
+            ],
+            Self::FormerChanged => text![
+                format!(
+                    "version 0.1 took it, but somebody has removed its tag `{}` or `{}`. Write the tag again, as its volume or the other snapshots of the recovery point have it; then take it over: ",
+                    tags::CLUSTER,
+                    tags::RECOVERY_POINT
+                ),
+                links::UPGRADE_FROM_0_1
+            ],
+            Self::Changed => text!["its tags were changed after it was taken"],
+            Self::OtherVolume => text![format!(
+                "its tag `{}` contradicts the volume that EC2 names. If the volume was resized while the snapshot was taken, delete the snapshot",
+                tags::VOLUME
+            )],
+            Self::OtherTime => text![format!(
+                "its tag `{}` contradicts the time at which EC2 took it",
+                tags::RECOVERY_POINT
+            )],
+        }
+    }
+}
+
 impl Doubtful {
+    /// What is wrong with it, and what follows from that.
+    #[must_use]
+    pub fn message(&self) -> Text {
+        let snapshot = &self.snapshot;
+        text![
+            "snapshot {snapshot} is doubtful, so it does not count and is not deleted: ",
+            self.doubt.message()
+        ]
+    }
+
     /// The warning about it.
     #[must_use]
     pub fn warning(&self) -> Warning {
         let kind = WarningType::SnapshotDoubtful;
         match &self.etcd_cluster {
-            Some(etcd_cluster) => etcd_cluster.warning(kind, self.to_string()),
-            None => Warning::new(kind, self.to_string()),
+            Some(etcd_cluster) => etcd_cluster.warning(kind, self.message()),
+            None => Warning::new(kind, self.message()),
         }
-    }
-}
-
-impl fmt::Display for Doubtful {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "snapshot {} is doubtful, so it does not count and is not deleted: {}",
-            self.snapshot, self.doubt
-        )
     }
 }
 
@@ -282,7 +302,7 @@ mod tests {
         let Provenance::Doubtful(doubtful) = provenance(snapshot) else {
             panic!("{snapshot:?}")
         };
-        assert!(doubtful.doubt.to_string().contains(why), "{doubtful}");
+        assert!(doubtful.doubt.message().contains(why), "{doubtful:?}");
         assert_eq!(doubtful.etcd_cluster_digest.is_some(), was_ours);
     }
 

@@ -3,9 +3,8 @@
 use super::evidence::{EtcdHealth, MemberHealth, Probe};
 use super::watcher::Watcher;
 use crate::contract::links;
-use crate::model::ec2::printable;
 use crate::model::ec2::volume::Volume;
-use crate::model::snapshot::Snapshot;
+use crate::model::snapshot::{Snapshot, not_ok};
 use crate::recover::action::{Action, Due};
 use crate::text;
 
@@ -103,9 +102,9 @@ impl Watcher<'_> {
             ")"
         ];
         let Some(position) = &last.position else {
-            let why = printable::sentence(self.why_no_etcd(last.snapshot));
+            let why = not_ok::shown_reason(self.why_no_etcd(last.snapshot));
             return Action::wait_with_help(
-                text!["the probe of {who} shows no etcd: {why}"],
+                text!["the probe of {who} shows no etcd: ", why],
                 read_the_log,
             );
         };

@@ -73,6 +73,7 @@ impl<'a> Watcher<'a> {
         self.record.way() == Way::Forward && self.record.restores(name)
     }
 
+    /// Compares the logs from before and after the start. While a completed snapshot is unread, its reading is due instead.
     fn watch_etcd_cluster(self, name: EtcdCluster) -> Due<EtcdHealth<'a>> {
         let observed = self.observed;
         let before_start = self.snapshots_before_start(&name);
@@ -170,6 +171,7 @@ impl<'a> Watcher<'a> {
                 is_hopeless: false,
             };
         };
+        // Until the nodes have started, no earlier probe counts.
         let started = record.when(record.way(), Milestone::Started).unwrap_or(now);
         let mut probes = Vec::new();
         for snapshot in self
@@ -189,6 +191,8 @@ impl<'a> Watcher<'a> {
         }
     }
 
+    /// Whether the member is known not to join, or no probe could show that it has.
+    ///
     /// `before` is what was read of the volume before the nodes started.
     fn is_hopeless(self, volume: &Volume, before: Option<&Position>) -> bool {
         if before.is_some_and(|position| !position.can_start) {

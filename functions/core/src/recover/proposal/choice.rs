@@ -11,7 +11,6 @@ use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::Recover;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::Member;
-use crate::model::ec2::printable;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -135,11 +134,13 @@ impl Points<'_> {
         let findings = self.observed.found.get(&snapshot.id)?;
         let verdict = findings.verdict;
         let reason = match &findings.reason {
-            Some(reason) => format!(": {}", printable::sentence(reason.trim_end_matches('.'))),
-            None => String::new(),
+            Some(reason) => text![": ", not_ok::shown_reason(reason.trim_end_matches('.'))],
+            None => Text::default(),
         };
         Some(text![
-            "In the newest, member {member} has the verdict {verdict}{reason}. "
+            "In the newest, member {member} has the verdict {verdict}",
+            reason,
+            ". "
         ])
     }
 

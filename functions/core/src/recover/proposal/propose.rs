@@ -6,7 +6,7 @@ use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
 use super::request::Request;
 use super::undo::undo;
-use crate::contract::advice::{Remedy, join, switch};
+use crate::contract::advice::{Remedy, Text, join, switch};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::fields::flag;
 use crate::contract::recover::{Recover, Way};
@@ -187,7 +187,9 @@ fn just_after(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoPr
         return Ok(report);
     }
     let message = text![
-        "a recovery of this cluster has ended less than an hour ago. If etcd must go back in time \
+        "a recovery of this cluster has ended less than an ",
+        Text::age("hour ago"),
+        ". If etcd must go back in time \
          once more, ",
         Remedy::Again(switch(flag::AGAIN))
     ];

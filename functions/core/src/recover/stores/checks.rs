@@ -89,7 +89,7 @@ fn missing_marker(Store { place, .. }: &Store) -> Refusal {
 /// Why the spec does not fit the members of a restored etcd cluster.
 fn other_members(record: &Record, name: &EtcdCluster, store: &Store) -> Option<Text> {
     let in_data = record.intent.etcd.get(name)?.members.len();
-    // A recovery that is only withdrawn leaves this etcd cluster lost.
+    // An undo without a quorum of old volumes brings no etcd back, so the spec need not fit.
     if record.is_only_withdrawn() {
         return None;
     }

@@ -183,7 +183,7 @@ fn no_node_is_stopped_until_all_is_ready() {
                 world
                     .volume("vol-new-main-a")
                     .attached_to
-                    .push(node("i-other"))
+                    .push(node("i-other"));
             },
             then: "stop: somebody else has attached vol-new-main-a to i-other",
         },

@@ -86,7 +86,7 @@ fn a_run_that_gives_up_starts_no_node_unless_that_is_safe() {
             .store("events")
             .control
             .commands
-            .push("x/_command.json".to_owned())
+            .push("x/_command.json".to_owned());
     };
     let a_new_volume_is_live: fn(&mut World) = |world| {
         let tags = world.volume("vol-old-main-b").tags.clone();

@@ -10,10 +10,11 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::acceptance::complaints;
 use crate::model::point::recovery_point::millis;
+use crate::model::restoration::member_plan::MemberState;
 use crate::model::restore_marks::parking::discovery;
 use crate::model::restores::events::{names, undo_of, volumes_by_member};
 use crate::restore::apply::done::Done;
-use crate::restore::plan::restore_plan::{MemberState, RestorePlan};
+use crate::restore::plan::restore_plan::RestorePlan;
 use crate::restore::undo::undo_plan::{UndoMember, UndoPlan};
 
 /// The answer to a plan. It shows the steps of all stages, with the tags and settings of each.
@@ -183,21 +184,9 @@ pub enum UndoOutcome {
     Interrupted,
 }
 
-/// For the tests that still say whether it was interrupted.
-#[cfg(test)]
-impl From<bool> for UndoOutcome {
-    fn from(is_interrupted: bool) -> Self {
-        if is_interrupted {
-            Self::Interrupted
-        } else {
-            Self::Finished
-        }
-    }
-}
-
 /// The answer to an undo.
 #[must_use]
-pub fn report_undo(plan: &UndoPlan, done: &Done, outcome: impl Into<UndoOutcome>) -> RestoreResult {
+pub fn report_undo(plan: &UndoPlan, done: &Done, outcome: UndoOutcome) -> RestoreResult {
     let mut result = RestoreResult {
         members: plan.members.iter().map(undone_member).collect(),
         steps: undo_steps(plan, done),
@@ -208,7 +197,7 @@ pub fn report_undo(plan: &UndoPlan, done: &Done, outcome: impl Into<UndoOutcome>
     result
         .warnings
         .extend(not_accepted(&plan.etcd_cluster, done));
-    match outcome.into() {
+    match outcome {
         UndoOutcome::Finished => result.next_steps.clone_from(&plan.steps_after),
         UndoOutcome::Interrupted => {
             result.outcome = Outcome::Interrupted;

@@ -2,8 +2,9 @@
 
 use crate::contract::restore::{StepName, StepReport, StepState};
 use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::restoration::member_plan::MemberState;
 use crate::restore::apply::done::Done;
-use crate::restore::plan::restore_plan::{MemberState, RestorePlan};
+use crate::restore::plan::restore_plan::RestorePlan;
 use crate::restore::undo::undo_plan::UndoPlan;
 
 /// The steps of a restore, up to the end of this stage.

@@ -4,7 +4,8 @@ use super::clearance::Clearance;
 use super::lookup::{find, has_work_for};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
-use crate::restore::plan::restore_plan::{NewVolumes, RestorePlan};
+use crate::model::restoration::member_plan::NewVolumes;
+use crate::restore::plan::restore_plan::RestorePlan;
 
 /// What it means if EC2 does not list a new volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,18 +16,6 @@ pub enum Unlisted {
     IsGone,
 }
 
-/// For the tests that still say whether they have patience.
-#[cfg(test)]
-impl From<bool> for Unlisted {
-    fn from(has_patience: bool) -> Self {
-        if has_patience {
-            Self::MayBeLate
-        } else {
-            Self::IsGone
-        }
-    }
-}
-
 impl RestorePlan {
     /// Whether every new volume can be used.
     #[must_use]
@@ -34,9 +23,8 @@ impl RestorePlan {
         &self,
         made: &NewVolumes,
         volumes: &[Volume],
-        unlisted: impl Into<Unlisted>,
+        unlisted: Unlisted,
     ) -> Clearance {
-        let unlisted = unlisted.into();
         let mut clearance = Clearance::Clear;
         for (member, id) in made {
             // A volume that is live may be attached, and this run has nothing to do with it any

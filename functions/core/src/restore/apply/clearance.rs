@@ -6,11 +6,10 @@ use crate::model::ec2::ids::{Lineage, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::{claimants, claims, is_among, live};
+use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes};
 use crate::model::restore_marks::parking::discovery;
 use crate::model::restores::under_way::{rivals, under_way};
-use crate::restore::plan::restore_plan::{
-    EmptiedPlan, MemberPlan, MemberState, NewVolumes, RestorePlan,
-};
+use crate::restore::plan::restore_plan::RestorePlan;
 
 /// Whether the restore may take its next step.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -8,9 +8,10 @@ use crate::model::ec2::ids::{Lineage, Member, VolumeId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::kops::discovery::claims;
+use crate::model::restoration::member_plan::{MemberPlan, MemberState, NewVolumes};
 use crate::model::restoration::new_volume::PRIVATE;
 use crate::model::restore_marks::parking::{self, TagChange, discovery, is_retired_for};
-use crate::restore::plan::restore_plan::{MemberPlan, MemberState, NewVolumes, RestorePlan};
+use crate::restore::plan::restore_plan::RestorePlan;
 
 /// The old volumes of one member, and what replaces them.
 struct Replacement<'a> {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::contract::restore::{Acceptance, StepName, StepState};
 use crate::contract::warning::Warning;
 use crate::model::ec2::ids::Member;
-use crate::restore::plan::restore_plan::NewVolumes;
+use crate::model::restoration::member_plan::NewVolumes;
 
 /// What a run has done so far.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

@@ -4,7 +4,8 @@ use super::lookup::new_volume_of;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::encryption::comparable;
-use crate::restore::plan::restore_plan::{MemberPlan, NewVolumes, RestorePlan};
+use crate::model::restoration::member_plan::{MemberPlan, NewVolumes};
+use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
     /// Warnings about new volumes whose KMS key is known only now: EC2 chose it, or the plan had

@@ -4,8 +4,9 @@ use super::lookup::new_volume_of;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
+use crate::model::restoration::member_plan::{MemberPlan, MemberState, NewVolumes};
 use crate::model::restore_marks::parking::TagChange;
-use crate::restore::plan::restore_plan::{MemberPlan, MemberState, NewVolumes, RestorePlan};
+use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
     /// The labels that the new volumes still lack: tags for costs and the like. No program looks

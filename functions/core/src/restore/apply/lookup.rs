@@ -2,7 +2,8 @@
 
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
-use crate::restore::plan::restore_plan::{MemberPlan, MemberState, NewVolumes, RestorePlan};
+use crate::model::restoration::member_plan::{MemberPlan, MemberState, NewVolumes};
+use crate::restore::plan::restore_plan::RestorePlan;
 
 pub(super) fn find<'v>(volumes: &'v [Volume], id: &VolumeId) -> Option<&'v Volume> {
     volumes.iter().find(|volume| volume.id == *id)

@@ -5,8 +5,9 @@ use jiff::Timestamp;
 use super::lookup::{find, has_work_for};
 use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::restoration::member_plan::NewVolumes;
 use crate::model::restore_marks::parking::{self, TagChange, discovery};
-use crate::restore::plan::restore_plan::{NewVolumes, RestorePlan};
+use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
     /// The tag changes that withdraw this restore's volumes, so that they belong to no member. A

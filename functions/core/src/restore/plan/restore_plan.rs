@@ -12,9 +12,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::kops::acceptance::Expected;
 use crate::model::point::lost::Lost;
 use crate::model::raft::set::Set;
-pub(crate) use crate::model::restoration::member_plan::{
-    EmptiedPlan, MemberPlan, MemberState, NewVolumes,
-}; // OLD PATH: make this a plain `use`
+use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes};
 use crate::model::restore_marks::id::RestoreId;
 use crate::restore::steps::planned::PlannedStep;
 

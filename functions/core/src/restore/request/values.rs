@@ -15,8 +15,9 @@ pub(super) fn etcd_cluster_id(
     etcd_cluster: Option<&String>,
     clusters: &ClusterSet,
 ) -> Result<EtcdClusterId, Text> {
-    fields::etcd_cluster(
-        (cluster, etcd_cluster),
+    fields::etcd_cluster_id(
+        cluster.map(String::as_str),
+        etcd_cluster.map(String::as_str),
         clusters,
         "name the kops cluster and the etcd cluster, e.g. `main`",
     )

@@ -21,21 +21,22 @@ pub(super) fn check_provenance(
 ) -> Result<Option<Warning>, Refusal> {
     let doubt = match provenance(snapshot) {
         Provenance::Ours(_) => return Ok(None),
-        Provenance::Copy => format!(
+        Provenance::Copy => text![format!(
             "{} is a copy of a snapshot, and nothing shows whether this tool took the original",
             snapshot.id
-        ),
-        Provenance::Doubtful(doubtful) => doubtful.to_string(),
+        )],
+        Provenance::Doubtful(doubtful) => doubtful.message(),
         Provenance::Foreign => {
             check_owner_is_allowed(snapshot, settings)?;
-            not_taken_by_us(snapshot)
+            not_taken_by_us(snapshot).into()
         }
     };
     if settings.foreign == ForeignSnapshots::Off
         && let Some(key) = missing_mark(snapshot)
     {
         return Err(refusal(text![
-            "{doubt}. It lacks the tag `{key}`, and FOREIGN_SNAPSHOTS is `off`. To restore the \
+            doubt,
+            ". It lacks the tag `{key}`, and FOREIGN_SNAPSHOTS is `off`. To restore the \
              snapshot, ",
             ForeignSnapshots::Account.setting(),
             ", and ",
@@ -43,10 +44,11 @@ pub(super) fn check_provenance(
     }
     if !request.allows(Allow::Foreign) {
         return Err(refusal(text![
-            "{doubt}. Its author decides what the restored cluster contains. If you trust them, "
+            doubt,
+            ". Its author decides what the restored cluster contains. If you trust them, "
         ]));
     }
-    let message = text!["allowed by ", field!(restore.allow_foreign), ": {doubt}"];
+    let message = text!["allowed by ", field!(restore.allow_foreign), ": ", doubt];
     Ok(Some(
         etcd_cluster.warning(WarningType::RefusalOverridden, message),
     ))

@@ -18,8 +18,7 @@ pub(crate) struct Selection<'a> {
     pub skew: Option<SignedDuration>,
     /// How the members can start together; `None` if the question does not arise.
     pub set: Option<Set>,
-    /// How many revisions the newest point that `verify` has read is ahead of this one. The etcd
-    /// cluster goes back at least that far.
+    /// How many revisions a newer point of the same etcd is ahead of this one, as far as `verify` has read. The etcd cluster goes back at least that far.
     pub roll_back: Option<RollBack>,
     /// If `latest` was requested: a newer point that only has to be read before it can be restored.
     pub newer_unread: Option<Slot>,
@@ -52,7 +51,7 @@ impl<'a> Selection<'a> {
 pub(crate) struct RollBack {
     /// The revision to which it goes back: the highest one of its members.
     pub to: i64,
-    /// The newest point that `verify` has read.
+    /// The newest point of the same etcd in which `verify` has found a higher revision.
     pub newest: Slot,
     /// Its revision.
     pub from: i64,

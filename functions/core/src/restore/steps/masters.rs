@@ -59,29 +59,6 @@ impl<'a> Masters<'a> {
         masters
     }
 
-    // OLD PATH: use `Masters::all(observed, &[]).start_together()`.
-    pub(crate) fn of(
-        observed: &'a Observed,
-        zones: &BTreeSet<&Zone>,
-        attached: &[&'a Volume],
-        whole: bool,
-    ) -> Self {
-        if whole {
-            Self::all(observed, attached)
-        } else {
-            Self::in_zones(observed, zones, attached)
-        }
-    }
-
-    // OLD PATH: see `of`.
-    pub(crate) fn up(&self, several: bool) -> Step {
-        if several {
-            self.start_together()
-        } else {
-            self.start_the_only_one()
-        }
-    }
-
     /// The steps that stop them. All masters must be down before any of them starts: a member that
     /// goes back in time must not meet one that kept running.
     pub(super) fn stop(&self) -> Vec<Step> {

@@ -9,6 +9,7 @@ use crate::model::kops::acceptance::acceptance;
 use crate::model::kops::discovery::{claimants, claims, listed};
 use crate::model::restoration::new_volume::NewVolume;
 use crate::model::restore_marks::parking::TagChange;
+use crate::restore::apply::availability::Unlisted;
 
 /// The beginning of the ids of new volumes. The member follows.
 const NEW: &str = "vol-new-";
@@ -72,7 +73,10 @@ impl Account {
                 volume.state = VolumeState::Available;
             }
         }
-        assert_eq!(plan.available(&made, &self.volumes, true), Clearance::Clear);
+        assert_eq!(
+            plan.available(&made, &self.volumes, Unlisted::MayBeLate),
+            Clearance::Clear
+        );
         if plan.cut_over {
             self.cut_over(&plan, &made)?;
         }

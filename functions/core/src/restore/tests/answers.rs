@@ -3,6 +3,7 @@
 use super::*;
 use crate::model::kops::acceptance::acceptance;
 use crate::model::restore_marks::parking::give_back;
+use crate::restore::answer::report::UndoOutcome;
 
 /// All steps: `retire a vol-a planned, tag a - planned`.
 fn steps(result: &RestoreResult) -> String {
@@ -233,7 +234,7 @@ fn an_undo_says_what_it_did() {
         ..Done::default()
     };
     done.step(StepName::Retire, &member("a"));
-    let result = report_undo(&plan, &done, false);
+    let result = report_undo(&plan, &done, UndoOutcome::Finished);
     assert_eq!(
         steps(&result),
         "retire a vol-new-a done, tag a vol-a already, accept - - already"
@@ -265,7 +266,7 @@ fn an_interrupted_undo_names_again_all_that_its_event_named() {
     )
     .expect("a is left");
     assert_eq!(plan.members.len(), 1, "{plan:?}");
-    let result = report_undo(&plan, &Done::default(), true);
+    let result = report_undo(&plan, &Done::default(), UndoOutcome::Interrupted);
     assert_eq!(result.outcome, Outcome::Interrupted);
     let undo = result.undo.expect("it goes on");
     assert_eq!(undo.volumes.map(|volumes| volumes.len()), Some(2));

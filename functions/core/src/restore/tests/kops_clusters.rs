@@ -7,7 +7,9 @@ use kops_volumes::{Configuration, Listed, configurations};
 
 use super::account::Account;
 use super::*;
-use crate::backup::{self, NewSnapshot, Request};
+use crate::backup::{self, Request};
+use crate::model::inventory::listing::Listing;
+use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::settings::BackupSettings;
 
 /// The volumes as EC2 lists them, all detached.
@@ -54,9 +56,9 @@ fn listed(volumes: &[Volume]) -> Vec<Listed> {
 
 /// The snapshots that a backup takes of them.
 fn snapshots(volumes: &[Volume]) -> Vec<Snapshot> {
-    let observed = backup::Observed {
+    let observed = Listing {
         volumes: volumes.to_vec(),
-        ..backup::Observed::default()
+        ..Listing::default()
     };
     let plan = backup::plan(
         observed,

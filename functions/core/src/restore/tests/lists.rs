@@ -2,7 +2,8 @@
 
 use super::SnapshotState::{Completed, Error, Pending};
 use super::*;
-use crate::model::inventory::list::list;
+use crate::model::inventory::list::{ListOptions, list_points};
+use crate::model::inventory::listing::Listing;
 use crate::model::raft::verdict::Verdict;
 
 fn everything() -> Scope {
@@ -17,11 +18,19 @@ fn listed(snapshots: &[Snapshot], scope: &Scope, limit: usize) -> ListResult {
 }
 
 fn beside(volumes: &[Volume], snapshots: &[Snapshot], scope: &Scope, limit: usize) -> ListResult {
-    list(
-        (snapshots.iter().collect(), volumes, Vec::new()),
-        scope,
-        limit,
-        SignedDuration::from_secs(5),
+    let listing = Listing {
+        snapshots: snapshots.iter().collect(),
+        volumes: volumes.to_vec(),
+        ..Listing::default()
+    };
+    let max_skew = SignedDuration::from_secs(5);
+    list_points(
+        listing,
+        ListOptions {
+            scope,
+            limit,
+            max_skew,
+        },
         now(),
     )
 }

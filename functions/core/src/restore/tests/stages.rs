@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::model::restore_marks::parking::TagChange;
+use crate::restore::apply::availability::Unlisted;
 
 const STAGES: [&[&str]; 2] = [&["a", "c"], &["b"]];
 
@@ -411,7 +412,7 @@ fn whatever_ends_the_second_stage_only_its_own_volume_is_withdrawn() {
     let mut failed = volumes;
     failed[5].state = VolumeState::Error;
     assert!(matches!(
-        plan.available(&plan.made(), &failed, true),
+        plan.available(&plan.made(), &failed, Unlisted::MayBeLate),
         Clearance::Withdraw(_)
     ));
     for volumes in [with_rival, failed] {

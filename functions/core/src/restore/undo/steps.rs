@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::undo_plan::UndoMember;
 use crate::contract::advice::{Step, Steps, join};
-use crate::model::ec2::ids::{Cluster, Zone};
+use crate::model::ec2::ids::Cluster;
 use crate::model::kops::terraform::{before_terraform, exchange, forget};
 use crate::restore::observed::Observed;
 use crate::restore::steps::common::{check_store, resume_kops};
@@ -16,11 +16,10 @@ pub(super) fn steps_after_undo(
     cluster: &Cluster,
     members: &[UndoMember],
 ) -> Steps {
-    let zones: BTreeSet<&Zone> = members.iter().flat_map(UndoMember::zones).collect();
     let restored = join(members.iter().filter_map(|member| member.new.as_ref()));
     let steps = [
         check_store(),
-        Masters::of(observed, &zones, &[], true).up(true),
+        Masters::all(observed, &[]).start_together(),
         terraform_step(members),
         resume_kops(cluster, &BTreeSet::new()),
         Step::new(format!(

@@ -1,8 +1,8 @@
 //! Lists everything that a backup needs, also for the dashboard.
 
-use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
+use etcd_backup_core::model::inventory::listing::Listing;
 use etcd_backup_core::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use etcd_backup_core::model::inventory::uncounted::Existing;
 use etcd_backup_core::text;
@@ -48,7 +48,7 @@ impl Ec2 {
 
     /// Lists the etcd volumes and their snapshots at the same time. If one of these lists fails,
     /// the result is an error: otherwise its entries would look deleted.
-    pub async fn list_for_backup(&self) -> Result<Observed, Failure> {
+    pub async fn list_for_backup(&self) -> Result<Listing, Failure> {
         let volumes = async { self.etcd_volumes(&self.permit().await).await };
         let snapshots = Box::pin(self.etcd_snapshots());
         let locked = async { Ok(self.locked_snapshots(&self.permit().await).await) };
@@ -56,19 +56,19 @@ impl Ec2 {
             tokio::try_join!(volumes, snapshots, locked)?;
         let locks_unknown = locked.as_ref().err().map(ToString::to_string);
         let unreadable = merged([unreadable, unreadable_snapshots]);
-        Ok(Observed {
+        Ok(Listing {
             volumes,
             snapshots,
             locked: locked.unwrap_or_default(),
             locks_unknown,
             unreadable,
-            ..Observed::default()
+            ..Listing::default()
         })
     }
 
     /// Lists the same as [`Self::list_for_backup`], and beside it EC2's status checks and the
     /// volumes that restores have replaced. Those show which restores can be undone.
-    pub async fn list_for_dashboard(&self) -> Result<Observed, Failure> {
+    pub async fn list_for_dashboard(&self) -> Result<Listing, Failure> {
         let replaced = async {
             let _permit = self.permit().await;
             self.retired_volumes().await

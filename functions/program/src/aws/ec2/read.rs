@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use aws_sdk_ec2::types::{Filter, Snapshot as Shown};
-use etcd_backup_core::backup::NewSnapshot;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::ec2::volume::Volume;
+use etcd_backup_core::model::inventory::new_snapshot::NewSnapshot;
 use etcd_backup_core::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::model::snapshot::marks::Description;

@@ -7,9 +7,10 @@ use aws_sdk_ec2::config::retry::RetryConfig;
 use aws_sdk_ec2::operation::create_snapshot::builders::CreateSnapshotFluentBuilder;
 use aws_sdk_ec2::operation::create_volume::builders::CreateVolumeFluentBuilder;
 use aws_sdk_ec2::types::{ResourceType, Tag, TagSpecification, VolumeType};
-use etcd_backup_core::backup::{NewSnapshot, Taken};
+use etcd_backup_core::backup::Taken;
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags::Tags;
+use etcd_backup_core::model::inventory::new_snapshot::NewSnapshot;
 use etcd_backup_core::model::restoration::new_volume::NewVolume;
 
 use super::client::{Ec2, Permit};

@@ -7,11 +7,11 @@ use etcd_backup_core::contract::advice::fields;
 use etcd_backup_core::contract::{export, restore};
 use etcd_backup_core::field;
 
-use super::Command;
 use super::restored::change::change;
 use super::restored::related::again;
 use super::restored::risks::Risks;
 use crate::aws::config::{ExportConfig, RestoreConfig};
+use crate::cli::command::Command;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::{self, Saved, typed};

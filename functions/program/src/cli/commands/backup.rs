@@ -13,14 +13,15 @@ use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::{field, text};
 use jiff::Timestamp;
 
-use super::Command;
 use crate::aws::config::BackupConfig;
 use crate::aws::time;
+use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, Only, text};
 use crate::cli::line::{Line, Stack};
 use crate::cli::output::Shown;
 use crate::cli::saved::{Saved, typed};
-use crate::cli::screen::{Screen, Tone, age, count, moment};
+use crate::cli::screen::moment_text;
+use crate::cli::screen::{Screen, Tone, age, count};
 use crate::cli::session::{Answered, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Done, Stopped};
@@ -210,12 +211,12 @@ fn verdict(result: &BackupResult, now: Timestamp) -> Screen {
     let deleted = count(result.pruned.len(), "snapshot");
     if result.outcome != Outcome::Planned {
         let done = if result.recovery_points.is_empty() {
-            format!("Pruned: {deleted} deleted")
+            text!["Pruned: {deleted} deleted"]
         } else {
-            format!(
-                "Backed up: the recovery point is {}",
-                moment(result.slot, now)
-            )
+            text![
+                "Backed up: the recovery point is ",
+                moment_text(result.slot, now)
+            ]
         };
         return Screen::new(Tone::Good, done);
     }
@@ -280,7 +281,7 @@ fn next_command(screen: &mut Screen, result: &BackupResult, for_real: Line, sess
     } else if for_real.stack == Stack::Always && !session.options.invoke {
         let purpose = "Only a deployed stack deletes snapshots, by its own settings. To see what \
                        it would delete";
-        screen.command(purpose, for_real.switch(field!(backup.dry_run).as_str()));
+        screen.command(purpose, for_real.switch(field!(backup.dry_run)));
     } else {
         screen.command("To do it", for_real);
     }
@@ -288,7 +289,7 @@ fn next_command(screen: &mut Screen, result: &BackupResult, for_real: Line, sess
 
 /// The command `status` for the cluster that this command names, if any.
 fn status_after(backup: &Line) -> Line {
-    Line::status(backup.value(field!(backup.cluster).as_str()))
+    Line::status(backup.value(field!(backup.cluster)))
 }
 
 /// The screen of a backup that left a member without a snapshot.

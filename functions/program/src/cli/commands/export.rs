@@ -13,16 +13,18 @@ use etcd_backup_core::text;
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 
-use super::{Command, restored};
+use super::restored;
 use crate::aws::config::ExportConfig;
 use crate::aws::time;
 use crate::cli::choose::named;
+use crate::cli::command::Command;
 use crate::cli::failure::way_on;
 use crate::cli::flags::{FromFile, When, Which, any_text, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::{Saved, typed};
-use crate::cli::screen::{Screen, Tone, age, count, moment};
+use crate::cli::screen::moment_text;
+use crate::cli::screen::{Screen, Tone, age, count};
 use crate::cli::session::{Answered, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Stopped};
@@ -168,10 +170,10 @@ fn exported(result: &ExportResult, in_full: bool) -> Screen {
         next_steps,
         ..
     } = result;
-    let at = moment(*recovery_point, time::now());
+    let at = moment_text(*recovery_point, time::now());
     let mut screen = Screen::new(
         Tone::Good,
-        format!("Exported: {etcd_cluster} of {cluster}, as of {at}"),
+        text!["Exported: {etcd_cluster} of {cluster}, as of ", at],
     );
     let row = [
         backup.clone(),
@@ -247,10 +249,10 @@ fn listed(result: &ListResult) -> Screen {
     let mut screen = match backups.iter().filter_map(|backup| backup.at).max() {
         Some(newest) => Screen::new(
             Tone::Good,
-            format!(
-                "The store has backups. The newest is of {}",
-                moment(newest, now)
-            ),
+            text![
+                "The store has backups. The newest is of ",
+                moment_text(newest, now)
+            ],
         ),
         None => Screen::new(
             Tone::Attention,

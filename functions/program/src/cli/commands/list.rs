@@ -11,10 +11,11 @@ use etcd_backup_core::field;
 use etcd_backup_core::model::point::at::is_usable;
 use jiff::Timestamp;
 
-use super::{Command, status};
+use super::status;
 use crate::aws::config::RestoreConfig;
 use crate::aws::time;
 use crate::cli::choose::now_of;
+use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, Only, text};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
@@ -133,7 +134,7 @@ fn screen(result: &ListResult, session: &Session) -> Screen {
         let asked = session.related.asked.clone();
         screen.command(
             "To see all recovery points",
-            asked.flag(field!(restore.limit).as_str(), limit_for_all),
+            asked.flag(field!(restore.limit), limit_for_all),
         );
     }
     screen.warn(warnings);

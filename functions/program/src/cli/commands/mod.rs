@@ -20,7 +20,6 @@ use std::process::ExitCode;
 use clap::Subcommand;
 
 use super::arguments::Options;
-use super::command::Command;
 use super::execute::execute;
 use super::grammar::Grammar;
 

@@ -7,12 +7,12 @@ use etcd_backup_core::contract::restore::{Event, Mode};
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId, Zone};
 use etcd_backup_core::model::restore_marks::id::RestoreId;
 
-use super::Command;
 use super::restored::related::after_plan;
 use super::restored::risks::Risks;
 use super::restored::screens::{IfRefused, shown};
 use crate::aws::config::RestoreConfig;
 use crate::cli::choose::named;
+use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, When, Which, any_text, by_member, pair, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;

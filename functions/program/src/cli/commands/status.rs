@@ -5,18 +5,20 @@ use std::collections::BTreeSet;
 use clap::Args;
 use etcd_backup_core::contract::advice::{Text, fields};
 use etcd_backup_core::contract::console::Event;
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::status::{self, EtcdClusterStatus, Need, TroubleKind};
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::text;
 use jiff::Timestamp;
 
-use super::Command;
 use crate::aws::config::BackupConfig;
 use crate::aws::ec2::Ec2;
+use crate::cli::command::Command;
 use crate::cli::flags::{Only, text};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
+use crate::cli::screen::age_text;
 use crate::cli::screen::{Screen, Tone, age, count};
 use crate::cli::session::{Answered, Session};
 use crate::cli::settings::{Given, Settings};
@@ -183,7 +185,7 @@ fn add_first_step(screen: &mut Screen, status: &status::Status, session: &Sessio
         screen.command("To see the recovery points", list);
     } else {
         let purpose = format!("To see {}", count(hidden.len(), "warning"));
-        screen.command(purpose, asked.switch("verbose"));
+        screen.command(purpose, asked.switch(flag::VERBOSE));
     }
 }
 
@@ -239,7 +241,7 @@ pub(super) fn verdict(
     } else {
         Tone::Attention
     };
-    Some(Screen::new(tone, what + &more))
+    Some(Screen::new(tone, text![what, more]))
 }
 
 /// One sentence about an etcd cluster. `None` if nobody has to act.
@@ -247,7 +249,7 @@ fn what_is_wrong(
     state: &EtcdClusterStatus,
     all: &[EtcdClusterStatus],
     now: Timestamp,
-) -> Option<String> {
+) -> Option<Text> {
     let EtcdClusterStatus {
         cluster,
         etcd_cluster,
@@ -255,35 +257,35 @@ fn what_is_wrong(
     } = state;
     let zones = impaired_zones(state);
     Some(match state.need {
-        Need::FinishRestore => format!("{cluster} has a restore that is not finished."),
+        Need::FinishRestore => text!["{cluster} has a restore that is not finished."],
         Need::Restore => {
             let lost = all
                 .iter()
                 .filter(|other| other.cluster == *cluster && other.need == Need::Restore);
             match lost.count() {
-                1 => format!("{cluster} has lost etcd."),
-                lost => format!("{cluster} has lost {lost} etcd clusters."),
+                1 => text!["{cluster} has lost etcd."],
+                lost => text!["{cluster} has lost {lost} etcd clusters."],
             }
         }
         Need::Outage if zones.is_empty() => {
-            format!("{cluster} has too few working members of {etcd_cluster}.")
+            text!["{cluster} has too few working members of {etcd_cluster}."]
         }
-        Need::Outage => format!("{cluster} has no quorum of etcd, with a fault in {zones}."),
-        Need::Enlarge => format!("{cluster} has a full volume of etcd."),
-        Need::Impaired => format!("{cluster} has a fault in {zones}, but still has a quorum."),
-        Need::Repair => format!("{cluster} has a member of etcd that does not work."),
-        Need::Rejoin => format!("{cluster} has lost a part of etcd, but still has a quorum."),
-        Need::Mend => format!("{cluster} cannot be backed up completely."),
+        Need::Outage => text!["{cluster} has no quorum of etcd, with a fault in {zones}."],
+        Need::Enlarge => text!["{cluster} has a full volume of etcd."],
+        Need::Impaired => text!["{cluster} has a fault in {zones}, but still has a quorum."],
+        Need::Repair => text!["{cluster} has a member of etcd that does not work."],
+        Need::Rejoin => text!["{cluster} has lost a part of etcd, but still has a quorum."],
+        Need::Mend => text!["{cluster} cannot be backed up completely."],
         Need::Backup => match state.newest {
-            None => format!("{cluster} has no usable recovery point of {etcd_cluster}."),
-            Some(time) => format!("{cluster} was last backed up {}.", age(time, now)),
+            None => text!["{cluster} has no usable recovery point of {etcd_cluster}."],
+            Some(time) => text!["{cluster} was last backed up ", age_text(time, now), "."],
         },
-        Need::Verify => format!("{cluster} is backed up, but no recent point is verified."),
+        Need::Verify => text!["{cluster} is backed up, but no recent point is verified."],
         Need::Migrate => {
-            format!("{cluster} has recovery points of version 0.1, which do not count.")
+            text!["{cluster} has recovery points of version 0.1, which do not count."]
         }
-        Need::Compare => format!("{cluster} has other data in etcd than before."),
-        Need::Recount => format!("{cluster} has lost etcd, and none of its snapshots counts."),
+        Need::Compare => text!["{cluster} has other data in etcd than before."],
+        Need::Recount => text!["{cluster} has lost etcd, and none of its snapshots counts."],
         Need::Nothing | Need::Deleted => return None,
     })
 }
@@ -372,7 +374,7 @@ pub(super) fn next_step(screen: &mut Screen, all: &[EtcdClusterStatus], session:
     });
     let status = Line::status(Some(&state.cluster));
     if state.next_steps.len() > 1 || !step.details.is_empty() {
-        screen.otherwise("To see how", status.switch("verbose"));
+        screen.otherwise("To see how", status.switch(flag::VERBOSE));
     } else {
         screen.otherwise("Then look again", status);
     }

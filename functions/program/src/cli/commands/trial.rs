@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use clap::Args;
 use serde_json::json;
 
-use super::Command;
+use crate::cli::command::Command;
 use crate::cli::line::Line;
 use crate::cli::output::{Shown, print};
 use crate::cli::saved::Saved;
@@ -13,6 +13,7 @@ use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
 use crate::operations::Stopped;
 use crate::workflows::trial::{self, Extras, Report, State, Step, Trial};
+use etcd_backup_core::contract::fields::flag;
 
 /// Proves in your account that everything works, for less than a cent
 #[derive(Debug, Args)]
@@ -48,7 +49,7 @@ impl Command for Try {
 
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
         if self.clean_up {
-            session.related.asked = Line::new("try").switch("clean_up");
+            session.related.asked = Line::new("try").switch(flag::CLEAN_UP);
         }
         let sdk = session.sdk().await?;
         let run = session.run();
@@ -156,7 +157,7 @@ fn screen(report: &Report) -> Screen {
     if report.has_left_something() {
         screen.command(
             "To delete what is left",
-            Line::new("try").switch("clean_up"),
+            Line::new("try").switch(flag::CLEAN_UP),
         );
     } else if failed.is_none() {
         screen.command("To see your own clusters", Line::status(None));

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use etcd_backup_core::contract::restore::{Event, Mode};
 
-use super::Command;
 use super::restored::change::change;
 use super::restored::related::again;
 use crate::aws::config::RestoreConfig;
+use crate::cli::command::Command;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::{self, Saved, typed};

@@ -9,16 +9,17 @@ use etcd_backup_core::contract::verify::{Answer, Event, MemberReport, VerifyResu
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::text;
 
-use super::Command;
 use super::list::plan_of;
 use crate::aws::config::VerifyConfig;
 use crate::aws::time;
 use crate::cli::choose::named;
+use crate::cli::command::Command;
 use crate::cli::flags::{FromFile, When, Which, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::{Saved, typed};
-use crate::cli::screen::{Screen, Tone, moment};
+use crate::cli::screen::moment_text;
+use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::{Answered, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Stopped};
@@ -153,25 +154,39 @@ fn headline(point: &VerifyResult) -> Screen {
         }
         _ => format!("{etcd_cluster} of {cluster}"),
     };
-    let at = moment(*recovery_point, time::now());
+    let at = moment_text(*recovery_point, time::now());
     match worst_verdict(point) {
         Verdict::Corrupt => Screen::new(
             Tone::Bad,
-            format!("Corrupt: {from} has a snapshot of {at} from which etcd cannot start"),
+            text![
+                "Corrupt: {from} has a snapshot of ",
+                at,
+                " from which etcd cannot start"
+            ],
         ),
         _ if members_contradict(point) => Screen::new(
             Tone::Bad,
-            format!("Not sound: the members of {from} contradict each other at {at}"),
+            text![
+                "Not sound: the members of {from} contradict each other at ",
+                at
+            ],
         ),
         Verdict::Unsupported => Screen::new(
             Tone::Attention,
-            format!("Unreadable: nobody knows whether {from} can be restored to {at}"),
+            text![
+                "Unreadable: nobody knows whether {from} can be restored to ",
+                at
+            ],
         ),
         Verdict::Degraded => Screen::new(
             Tone::Attention,
-            format!("Degraded: {from} can be restored to {at}, but has damage"),
+            text![
+                "Degraded: {from} can be restored to ",
+                at,
+                ", but has damage"
+            ],
         ),
-        Verdict::Ok => Screen::new(Tone::Good, format!("Sound: {from} can be restored to {at}")),
+        Verdict::Ok => Screen::new(Tone::Good, text!["Sound: {from} can be restored to ", at]),
     }
 }
 

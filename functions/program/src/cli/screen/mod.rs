@@ -11,7 +11,7 @@ use etcd_backup_core::text;
 
 use self::paragraph::Row;
 pub(super) use self::paragraph::WIDTH;
-pub(super) use self::words::{age, count, moment, moment_text, shown};
+pub(super) use self::words::{age, age_text, count, moment, moment_text, shown};
 use super::line::Line;
 use super::suggest::Suggester;
 
@@ -40,9 +40,9 @@ enum Block {
     Paragraph(Text),
     Table(Option<String>, Box<Table>),
     Steps(String, Vec<Text>),
-    Command(String, Line),
+    Command(Text, Line),
     /// The same, unless the screen already ends in a command.
-    Otherwise(String, Line),
+    Otherwise(Text, Line),
 }
 
 impl Screen {
@@ -102,12 +102,12 @@ impl Screen {
     }
 
     /// A command, after what it is for.
-    pub(super) fn command(&mut self, purpose: impl Into<String>, line: Line) {
+    pub(super) fn command(&mut self, purpose: impl Into<Text>, line: Line) {
         self.0.push(Block::Command(purpose.into(), line));
     }
 
     /// The same, unless the screen already ends in a command.
-    pub(super) fn otherwise(&mut self, purpose: impl Into<String>, line: Line) {
+    pub(super) fn otherwise(&mut self, purpose: impl Into<Text>, line: Line) {
         self.0.push(Block::Otherwise(purpose.into(), line));
     }
 
@@ -147,7 +147,7 @@ impl Block {
                 rows
             }
             Self::Command(purpose, line) | Self::Otherwise(purpose, line) => {
-                let mut rows = paragraph::rows(&text!["{purpose}:"], suggester, "");
+                let mut rows = paragraph::rows(&text![purpose, ":"], suggester, "");
                 rows.push(Row::Command(words::shown(&suggester.command(line))));
                 rows
             }

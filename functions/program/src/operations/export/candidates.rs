@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::export::Answer;
 use etcd_backup_core::contract::nothing::NothingResult;
@@ -86,20 +87,16 @@ impl Export {
         slot: Slot,
         run: Run<'_>,
     ) -> Result<Answer, ExportError> {
-        let nothing = |why: String| Ok(Answer::Nothing(NothingResult::new(why)));
+        let nothing = |why: Text| Ok(Answer::Nothing(NothingResult::new(why)));
         let which = WhichSnapshot::Point {
             etcd_cluster: etcd_cluster.clone(),
             point: WhichPoint::Slot(slot),
             member: None,
         };
-        let request = ExportRequest {
-            which,
-            allow_degraded: false,
-        };
         // The recovery point may have been pruned since.
-        let choice = match choose(observed, &request.which, &self.config.settings.clusters) {
+        let choice = match choose(observed, &which, &self.config.settings.clusters) {
             Ok(choice) => choice,
-            Err(refusal) => return nothing(refusal.to_string()),
+            Err(refusal) => return nothing(text![format!("{}: ", refusal.kind), refusal.message]),
         };
         let names: BTreeSet<String> = choice
             .candidates
@@ -108,14 +105,18 @@ impl Export {
             .collect();
         let store = self.list_store(etcd_cluster).await?;
         if has_due(&store, &names, slot, self.config.settings.exports) {
-            return nothing(format!(
+            return nothing(text![
                 "the store already has the backup that is due for {slot}"
-            ));
+            ]);
         }
+        let request = ExportRequest {
+            which,
+            allow_degraded: false,
+        };
         match self.export(observed, &request, run).await {
             Ok(result) => Ok(Answer::Export(Box::new(result))),
             Err(ExportError::Refused(refusal)) if refusal.kind == RefusalKind::AlreadyExported => {
-                nothing(refusal.message.to_string())
+                nothing(refusal.message)
             }
             Err(error) => Err(error),
         }

@@ -8,4 +8,4 @@ mod run;
 pub(crate) use failed::Failed;
 pub(crate) use input::{Input, Opened};
 pub(crate) use reader::{Objects, Read, Reader, Searched};
-pub(crate) use run::{Asked, Databases, Found, GivenFiles, too_long};
+pub(crate) use run::{Asked, Databases, Found, too_long};

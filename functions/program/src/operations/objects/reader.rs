@@ -1,5 +1,6 @@
 //! Reads the caller's file, or one snapshot after the other until one has what is asked for.
 
+use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::Source;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
@@ -165,10 +166,13 @@ impl Reader<'_> {
                 Failed::from(Refusal::new(RefusalKind::UnsupportedSnapshot, NO_KEYS)).about(&name),
             );
         }
+        let all_doubts = doubts
+            .into_iter()
+            .chain(index.doubts.iter().cloned().map(Text::from));
         let warning =
-            |doubt| Warning::new(WarningType::ObjectsIncomplete, format!("{name}: {doubt}"));
+            |doubt: Text| Warning::new(WarningType::ObjectsIncomplete, text!["{name}: ", doubt]);
         Ok(Read {
-            warnings: doubts.iter().chain(&index.doubts).map(warning).collect(),
+            warnings: all_doubts.map(warning).collect(),
             index,
             source: None,
         })
@@ -217,23 +221,18 @@ impl Reader<'_> {
         };
         let (findings, db) = downloaded_database(ebs, snapshot, limits).await?;
         let Some(db) = db else {
-            let why = findings
-                .reason
-                .unwrap_or_else(|| "it has no database".to_owned());
+            let why = Text::from_stored(findings.reason.as_deref().unwrap_or("it has no database"));
             return Err(Refusal::new(RefusalKind::CorruptSnapshot, why).into());
         };
         let index = self.index(db).await?;
 
         let mut all_doubts = doubts(&findings);
-        all_doubts.extend_from_slice(&index.doubts);
+        all_doubts.extend(index.doubts.iter().cloned().map(Text::from));
         if !index.has_keys {
-            all_doubts.push(NO_KEYS.to_owned());
+            all_doubts.push(NO_KEYS.into());
         }
-        let warning = |doubt| {
-            lineage.warning(
-                WarningType::ObjectsIncomplete,
-                format!("{snapshot}: {doubt}"),
-            )
+        let warning = |doubt: Text| {
+            lineage.warning(WarningType::ObjectsIncomplete, text!["{snapshot}: ", doubt])
         };
         let source = Source {
             recovery_point: slot.time(),
@@ -243,7 +242,7 @@ impl Reader<'_> {
         Ok(Read {
             index,
             source: Some(source),
-            warnings: all_doubts.iter().map(warning).collect(),
+            warnings: all_doubts.into_iter().map(warning).collect(),
         })
     }
 }

@@ -6,10 +6,9 @@ use etcd_backup_core::contract::objects::{
     Answer, Event, FoundAt, Inventory, List, Mode, Named, Objects as ObjectsResult, Source,
 };
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_core::field;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
-use etcd_backup_core::objects::{Request, steps_to_get};
-use etcd_backup_core::text;
+use etcd_backup_core::objects::{GivenFiles, Request, steps_to_get};
+use etcd_backup_core::{field, text};
 use etcd_backup_kubernetes::{Contents, Form, Index, Object, Wanted, diff};
 
 use super::failed::Failed;
@@ -69,15 +68,6 @@ pub(crate) fn too_long() -> Refusal {
         ". Or use the command `etcd-backup objects` without --invoke, which has no such limit",
     ];
     Refusal::new(RefusalKind::AnswerTooLong, message)
-}
-
-/// Which databases the caller has as files.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct GivenFiles {
-    /// The one that is read.
-    pub(crate) from: bool,
-    /// The one to compare with.
-    pub(crate) to: bool,
 }
 
 /// Databases that the caller already has.
@@ -159,7 +149,7 @@ impl Asked {
         clusters: &ClusterSet,
         files: GivenFiles,
     ) -> Result<Self, Text> {
-        let request = Request::accept(&event, clusters, (files.from, files.to))?;
+        let request = Request::accept(&event, clusters, files)?;
         let Event {
             namespace,
             kind,

@@ -1,9 +1,9 @@
 //! Observes the snapshots, the volumes around an etcd cluster, and the masters.
 
-use etcd_backup_core::backup;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::inventory::listing::Listing;
 use etcd_backup_core::model::settings::RestoreSettings;
 use etcd_backup_core::restore::{
     NamedSet, Observed, RestoreRequest, UndoRequest, WhichSnapshots, subject,
@@ -119,7 +119,7 @@ pub(crate) async fn for_undo(ec2: &Ec2, request: &UndoRequest) -> Result<Observe
 
 /// What a list is made from.
 pub(crate) struct ForList {
-    pub(crate) observed: backup::Observed,
+    pub(crate) observed: Listing,
     /// Whether the volumes could be listed. Without them, the list lacks the unfinished restores
     /// and the losses.
     pub(crate) has_volumes: bool,
@@ -130,10 +130,10 @@ pub(crate) async fn for_list(ec2: &Ec2) -> Result<ForList, Stopped> {
     let volumes = async { ec2.etcd_volumes(&ec2.permit().await).await };
     let (snapshots, volumes) = tokio::join!(Box::pin(ec2.etcd_snapshots()), volumes);
     let (snapshots, unreadable) = snapshots.map_err(unobserved)?;
-    let mut observed = backup::Observed {
+    let mut observed = Listing {
         snapshots,
         unreadable,
-        ..backup::Observed::default()
+        ..Listing::default()
     };
 
     let has_volumes = volumes.is_ok();

@@ -1,6 +1,5 @@
 //! One run of a list, a plan, an apply or an undo: observe, plan, execute, report.
 
-use etcd_backup_core::backup::Observed;
 use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::metric::Metric;
@@ -9,20 +8,19 @@ use etcd_backup_core::contract::restore::Answer;
 use etcd_backup_core::model::ec2::ids::VolumeId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::volume::Volume;
-use etcd_backup_core::model::inventory::list::list;
+use etcd_backup_core::model::inventory::list::{ListOptions, list_points};
 use etcd_backup_core::model::restore_marks::id::RestoreId;
 use etcd_backup_core::restore::{
     self, Event, ListResult, Mode, Refusal, RefusalKind, Request, RestorePlan, RestoreRequest,
     RestoreResult, UndoOutcome, UndoPlan, UndoRequest, WhichSnapshots,
 };
 use etcd_backup_core::{field, status};
-use serde_json::json;
 use tokio::time::{sleep, timeout_at};
 
 use super::error::unobserved;
 use super::execute::{self, Executed, Pause};
-use super::observe::ForList;
-use super::{log, observe};
+use super::log;
+use super::observe::{self, ForList};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::{Modes, RestoreConfig};
 use crate::aws::ec2::Ec2;
@@ -111,17 +109,14 @@ impl Running<'_> {
         } else {
             Vec::new()
         };
-        let Observed {
-            snapshots,
-            volumes,
-            unreadable,
-            ..
-        } = observed;
-        let listed = list(
-            (snapshots, &volumes, unreadable),
-            scope,
-            limit,
-            config.settings.max_skew,
+        let max_skew = config.settings.max_skew;
+        let listed = list_points(
+            observed,
+            ListOptions {
+                scope,
+                limit,
+                max_skew,
+            },
             now,
         );
         Ok(ListResult {
@@ -230,7 +225,7 @@ impl Running<'_> {
         notification: DetailType,
     ) -> RestoreResult {
         let written = self.run.sink.totals(&[(metric, 1.0)]);
-        let detail = fit(&Docs::from_env().linked(json!(result)), MOST_DETAIL);
+        let detail = fit(&Docs::from_env().json(&result), MOST_DETAIL);
         let published = self
             .restore
             .events

@@ -7,7 +7,7 @@ use etcd_backup_core::verify::{
     self, Answer, Examination, ExaminationOutcome, Examinations, KnownPoints, NewReplacement,
     Observed, Request, ToObserve, VerifyPlan, VerifyReport,
 };
-use serde_json::{Value, json};
+use serde::Serialize;
 use tokio::time::timeout_at;
 use tracing::info;
 
@@ -149,22 +149,26 @@ impl Running<'_> {
         }
         for point in report.answer.points() {
             if let Some(detail_type) = verify::detail_type(point)
-                && let Err(warning) = self.publish(detail_type, json!(point)).await
+                && let Err(warning) = self.publish(detail_type, point).await
             {
                 warnings.push(warning);
             }
         }
         for new in replaced {
-            let detail = json!(new.replacement.notification(&new.etcd_cluster));
-            if let Err(warning) = self.publish(DetailType::DataReplaced, detail).await {
+            let detail = new.replacement.notification(&new.etcd_cluster);
+            if let Err(warning) = self.publish(DetailType::DataReplaced, &detail).await {
                 warnings.push(warning);
             }
         }
         warnings
     }
 
-    async fn publish(&self, detail_type: DetailType, detail: Value) -> Result<(), Warning> {
-        let detail = fit(&Docs::from_env().linked(detail), MOST_DETAIL);
+    async fn publish(
+        &self,
+        detail_type: DetailType,
+        detail: &impl Serialize,
+    ) -> Result<(), Warning> {
+        let detail = fit(&Docs::from_env().json(detail), MOST_DETAIL);
         let within = self.run.deadline.left();
         self.verify
             .events

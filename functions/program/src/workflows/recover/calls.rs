@@ -143,7 +143,7 @@ impl Recovery<'_> {
                 return Ok(Made::Snapshot(taken.snapshot));
             }
             Call::Record(RecordTags { snapshot, tags }) => {
-                ec2.tag_snapshot(snapshot, tags, &permit).await?
+                ec2.tag_snapshot(snapshot, tags, &permit).await?;
             }
             Call::Retag(TagChange {
                 volume,
@@ -159,7 +159,7 @@ impl Recovery<'_> {
             }
             Call::Delete(snapshot) => ec2.delete_snapshot(snapshot, &permit).await?,
             Call::Resize { group, size, max } => {
-                self.auto_scaling.resize(group, *size, *max).await?
+                self.auto_scaling.resize(group, *size, *max).await?;
             }
             Call::Terminate(instance) => ec2.terminate(instance).await?,
         }

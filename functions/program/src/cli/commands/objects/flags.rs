@@ -12,6 +12,7 @@ use crate::cli::filter::{Filter, Place};
 use crate::cli::flags::{FromFile, any_text, named, point, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::settings::Settings;
+use etcd_backup_core::contract::fields::flag;
 
 /// Reads single objects of Kubernetes out of a snapshot
 #[derive(Debug, Args)]
@@ -214,10 +215,10 @@ impl Wanted {
     /// The command for this event, with the same files.
     pub(super) fn line(&self, event: &Event) -> Line {
         Line::of(event.clone())
-            .flag("db", self.db.as_deref().map(Path::display))
-            .flag("to_db", self.to_db.as_deref().map(Path::display))
+            .flag(flag::DB, self.db.as_deref().map(Path::display))
+            .flag(flag::TO_DB, self.to_db.as_deref().map(Path::display))
             .flag(
-                "encryption_config",
+                flag::ENCRYPTION_CONFIG,
                 self.encryption.as_deref().map(Path::display),
             )
     }

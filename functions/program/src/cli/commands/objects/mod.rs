@@ -15,11 +15,10 @@ use etcd_backup_kubernetes::Keys;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-pub(crate) use self::flags::Objects;
 use self::flags::Wanted;
-use super::Command;
 use crate::aws::time;
 use crate::cli::choose::named;
+use crate::cli::command::Command;
 use crate::cli::filter::keys;
 use crate::cli::output::{Each, Shown};
 use crate::cli::saved::{Saved, typed};
@@ -27,9 +26,12 @@ use crate::cli::screen::moment;
 use crate::cli::session::Session;
 use crate::cli::settings::Given;
 use crate::lambda::read_answer;
-use crate::operations::objects::{self, Asked, Databases, Found, GivenFiles, Input, Opened};
+use crate::operations::objects::{self, Asked, Databases, Found, Input, Opened};
 use crate::operations::sink::Progress;
 use crate::operations::{Operation, Sink, Stopped};
+use etcd_backup_core::objects::GivenFiles;
+
+pub(crate) use self::flags::Objects;
 
 impl Command for Objects {
     fn name(&self) -> &'static str {
@@ -48,7 +50,7 @@ impl Command for Objects {
         let wanted = self.wanted();
         session.must_judge = wanted.exit_code;
         let mut event = wanted.event.clone().or(typed(saved, Event::FIELDS)?);
-        session.related.asked = wanted.line(&event).flag("to_at", wanted.to_at.as_ref());
+        session.related.asked = wanted.line(&event).flag(flag::TO_AT, wanted.to_at.as_ref());
         if wanted.at.is_some() && event.snapshot.is_some() {
             return Err(Stopped::invalid(about(
                 flag::AT,
@@ -91,7 +93,7 @@ async fn choose_points(
         let name = event.etcd_cluster.as_deref().unwrap_or("main");
         event.to = Some(
             session
-                .point_at(cluster, name, (flag::TO_AT.as_str(), to_at))
+                .point_up_to(cluster, name, flag::TO_AT, to_at)
                 .await?,
         );
     }
@@ -134,8 +136,8 @@ async fn read(
         ));
     }
     let files = GivenFiles {
-        from: from.is_some(),
-        to: to.is_some(),
+        has_source: from.is_some(),
+        has_other: to.is_some(),
     };
     let (mut asked, aws) = session.accept_objects(event, files).await?;
     asked.wanted.keys = keys;
@@ -187,9 +189,9 @@ impl Session {
         files: GivenFiles,
     ) -> Result<(Asked, Option<objects::Objects>), Stopped> {
         let compares_with_snapshot =
-            !files.to && (event.to.is_some() || event.to_snapshot.is_some());
+            !files.has_other && (event.to.is_some() || event.to_snapshot.is_some());
         let mut aws = None;
-        if !files.from || compares_with_snapshot {
+        if !files.has_source || compares_with_snapshot {
             let config = self.config("objects", false).await?;
             aws = Some(objects::Objects::new(config, self.sdk().await?));
         }

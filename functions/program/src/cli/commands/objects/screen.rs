@@ -1,16 +1,18 @@
 //! The screens of `objects find`, `list` and `diff`.
 
-use etcd_backup_core::contract::fields::FieldName;
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::fields::{FieldName, flag};
 use etcd_backup_core::contract::objects::{
     Answer, Counted, Differences, FoundAt, Inventory, Named,
 };
-use etcd_backup_core::field;
+use etcd_backup_core::{field, text};
 use indicatif::HumanBytes;
 use jiff::Timestamp;
 
 use crate::aws::time;
 use crate::cli::line::{Line, Stack};
-use crate::cli::screen::{Screen, Tone, count, moment};
+use crate::cli::screen::moment_text;
+use crate::cli::screen::{Screen, Tone, count};
 
 pub(super) fn of(answer: &Answer, asked: &Line) -> Screen {
     match answer {
@@ -37,10 +39,10 @@ fn has_differences(result: &Differences) -> bool {
 
 fn found(result: &FoundAt, asked: &Line) -> Screen {
     let point = result.source.recovery_point;
-    let when = moment(point, time::now());
+    let when = moment_text(point, time::now());
     let mut screen = Screen::new(
         Tone::Good,
-        format!("Found: the newest recovery point that has it is {when}"),
+        text!["Found: the newest recovery point that has it is ", when],
     );
     screen.table(
         None,
@@ -50,8 +52,8 @@ fn found(result: &FoundAt, asked: &Line) -> Screen {
     screen.warn(&result.warnings);
     let at_point = asked
         .clone()
-        .flag(field!(objects.before).as_str(), None::<&str>)
-        .flag(field!(objects.recovery_point).as_str(), Some(point));
+        .without(field!(objects.before))
+        .flag(field!(objects.recovery_point), Some(point));
     suggest_undelete(&mut screen, &at_point);
     for step in result.next_steps.iter() {
         screen.say(step.whole());
@@ -72,15 +74,15 @@ fn listed(result: &Inventory, asked: &Line) -> Screen {
     let total = usize::try_from(total).unwrap_or(usize::MAX);
     let point = result.source.as_ref().map(|source| source.recovery_point);
     let place = match point {
-        Some(point) => format!("The recovery point {}", moment(point, time::now())),
-        None => "The database".to_owned(),
+        Some(point) => text!["The recovery point ", moment_text(point, time::now())],
+        None => "The database".into(),
     };
     let tone = if total == 0 {
         Tone::Attention
     } else {
         Tone::Good
     };
-    let mut screen = Screen::new(tone, format!("{place} has {}", count(total, "object")));
+    let mut screen = Screen::new(tone, text![place, " has ", count(total, "object")]);
     screen.table(
         None,
         ["NAMESPACE", "KIND", "COUNT", "SIZE"],
@@ -89,11 +91,9 @@ fn listed(result: &Inventory, asked: &Line) -> Screen {
     screen.warn(&result.warnings);
     if total > 0 {
         // `latest` may be another point by then.
-        let names_snapshot = asked.value(field!(objects.snapshot).as_str()).is_some();
+        let names_snapshot = asked.value(field!(objects.snapshot)).is_some();
         let point = if names_snapshot { None } else { point };
-        let line = asked
-            .clone()
-            .flag(field!(objects.recovery_point).as_str(), point);
+        let line = asked.clone().flag(field!(objects.recovery_point), point);
         suggest_get(&mut screen, "To write them for `kubectl apply`", line);
     }
     screen
@@ -122,15 +122,15 @@ fn compared(result: &Differences, asked: &Line) -> Screen {
     let from = point_in_words("from", asked, field!(objects.recovery_point));
     let to = point_in_words("to", asked, field!(objects.to));
     let mut screen = if has_differences(result) {
-        let headline = format!(
-            "{} removed, {} added and {} changed{from}{to}",
+        let numbers = format!(
+            "{} removed, {} added and {} changed",
             count(removed.len(), "object"),
             added.len(),
             changed.len()
         );
-        Screen::new(Tone::Attention, headline)
+        Screen::new(Tone::Attention, text![numbers, from, to])
     } else {
-        Screen::new(Tone::Good, format!("No object differs{from}{to}"))
+        Screen::new(Tone::Good, text!["No object differs", from, to])
     };
     let rows = rows_of_change("removed", removed)
         .chain(rows_of_change("added", added))
@@ -142,9 +142,9 @@ fn compared(result: &Differences, asked: &Line) -> Screen {
     }
     let before = asked
         .clone()
-        .flag(field!(objects.to).as_str(), None::<&str>)
-        .flag(field!(objects.to_snapshot).as_str(), None::<&str>)
-        .flag("to_db", None::<&str>);
+        .without(field!(objects.to))
+        .without(field!(objects.to_snapshot))
+        .without(flag::TO_DB);
     if !removed.is_empty() {
         suggest_undelete(&mut screen, &before);
     }
@@ -157,10 +157,10 @@ fn compared(result: &Differences, asked: &Line) -> Screen {
 }
 
 /// Such as ` from 2026-11-23 12:00 UTC (2h ago)`. It is empty unless the field has a time.
-fn point_in_words(word: &str, asked: &Line, field: FieldName) -> String {
-    match asked.value(field.as_str()).map(str::parse::<Timestamp>) {
-        Some(Ok(point)) => format!(" {word} {}", moment(point, time::now())),
-        _ => String::new(),
+fn point_in_words(word: &str, asked: &Line, field: FieldName) -> Text {
+    match asked.value(field).map(str::parse::<Timestamp>) {
+        Some(Ok(point)) => text![" {word} ", moment_text(point, time::now())],
+        _ => Text::default(),
     }
 }
 
@@ -179,9 +179,7 @@ fn suggest_undelete(screen: &mut Screen, line: &Line) {
         field!(objects.name),
         field!(objects.selector),
     ];
-    let is_chosen = choices
-        .iter()
-        .any(|field| line.value(field.as_str()).is_some());
+    let is_chosen = choices.iter().any(|field| line.value(*field).is_some());
     if is_chosen && can_be_read_again(line) {
         let line = Line {
             command: "undelete".to_owned(),
@@ -206,5 +204,5 @@ fn suggest_get(screen: &mut Screen, purpose: &str, line: Line) {
 
 /// Standard input cannot be read twice.
 fn can_be_read_again(line: &Line) -> bool {
-    line.value("db") != Some("-")
+    line.value(flag::DB) != Some("-")
 }

@@ -5,20 +5,19 @@ mod screen;
 
 use clap::Args;
 use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
 use etcd_backup_core::model::ec2::volume::INITIALIZATION_RATES;
 use etcd_backup_core::recover::{self, Request};
-use etcd_backup_core::{field, text};
+use etcd_backup_core::text;
 use etcd_backup_etcd::etcd_manager::Template;
 use jiff::Timestamp;
 use serde_json::json;
 
 use self::confirmation::{Consent, Dialogue};
-use super::Command;
 use crate::aws::config::{BackupConfig, RestoreConfig, StoreConfig};
 use crate::aws::time;
 use crate::cli::choose::read_time_of;
+use crate::cli::command::Command;
 use crate::cli::flags::trimmed;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
@@ -27,6 +26,8 @@ use crate::cli::session::Session;
 use crate::cli::settings::{Given, Settings};
 use crate::operations::Stopped;
 use crate::workflows::recover::{Recovery, Setup};
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::field;
 
 /// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
 #[derive(Debug, Args)]
@@ -96,7 +97,7 @@ impl Command for Recover {
             .related
             .asked
             .clone()
-            .flag("cluster", Some(&cluster));
+            .flag(field!(restore.cluster), Some(&cluster));
 
         let setup = self.setup(cluster, session).await?;
         // The time is read again, because `2h ago` counts from EC2's time, which is known by now.
@@ -106,7 +107,7 @@ impl Command for Recover {
             .related
             .asked
             .clone()
-            .flag("at", at.map(|at| at.strftime("%FT%TZ")));
+            .flag(flag::AT, at.map(|at| at.strftime("%FT%TZ")));
         let request = Request {
             etcd_clusters: self.etcd_cluster.iter().cloned().collect(),
             at,
@@ -154,9 +155,9 @@ impl Recover {
             let names: Vec<&str> = self.etcd_cluster.iter().map(EtcdCluster::as_str).collect();
             flags.etcd_cluster = Some(names.join(","));
         }
-        let line = Line::recover(&flags).flag("at", self.at.as_ref());
+        let line = Line::recover(&flags).flag(flag::AT, self.at.as_ref());
         if self.skip_store_check {
-            return line.switch("skip_store_check");
+            return line.switch(flag::SKIP_STORE_CHECK);
         }
         line
     }
@@ -179,7 +180,7 @@ impl Recover {
         let Some(typed) = &self.at else {
             return Ok(None);
         };
-        read_time_of("at", typed, time::now()).map(Some)
+        read_time_of(flag::AT, typed, time::now()).map(Some)
     }
 
     async fn cluster(&self, session: &mut Session) -> Result<Cluster, Stopped> {

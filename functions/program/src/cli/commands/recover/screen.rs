@@ -9,7 +9,7 @@ use etcd_backup_core::text;
 use jiff::Timestamp;
 
 use crate::cli::line::Line;
-use crate::cli::screen::{Screen, Tone, age, count, moment};
+use crate::cli::screen::{Screen, Tone, age_text, count, moment, moment_text};
 
 /// A recovery that has ended this many minutes ago is shown with its age.
 const OLD_NEWS_AFTER_MINUTES: i64 = 2;
@@ -47,7 +47,7 @@ fn headline_of_proposal(answer: &Answer, now: Timestamp) -> Text {
         };
         return text![
             "{cluster} has {what} that began ",
-            age(began, now),
+            age_text(began, now),
             ". This goes on with it."
         ];
     }
@@ -120,7 +120,7 @@ fn what_is_lost(answer: &Answer, now: Timestamp) -> Option<Text> {
         let since = answer.loses_since?;
         return Some(text![
             "What was written from ",
-            moment(since, now),
+            moment_text(since, now),
             " until now is lost. Only etcd goes back: what controllers have deleted in AWS stays \
              deleted."
         ]);
@@ -208,7 +208,7 @@ fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
         add_consequences(&mut screen, answer, now);
         screen.command(
             "Nothing was changed. To do this without being asked",
-            asked.clone().switch("yes"),
+            asked.clone().switch(flag::YES),
         );
         return screen;
     }
@@ -268,7 +268,7 @@ fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
             links::ONE_OF_THREE_MEMBERS_IS_LOST,
             "). To see their volumes"
         ];
-        screen.command(&first, status);
+        screen.command(first, status);
     }
     screen
 }
@@ -282,7 +282,7 @@ fn headline_of_end(answer: &Answer, now: Timestamp) -> Text {
     if let Some(ended) = answer.ended
         && now.duration_since(ended).as_mins() >= OLD_NEWS_AFTER_MINUTES
     {
-        headline.push(text![" ", age(ended, now)]);
+        headline.push(text![" ", age_text(ended, now)]);
     }
 
     let cluster = &answer.cluster;

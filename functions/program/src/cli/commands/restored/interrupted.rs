@@ -7,6 +7,7 @@ use etcd_backup_core::text;
 use super::sections::{etcd_cluster, overview};
 use crate::cli::line::Line;
 use crate::cli::screen::{Screen, Tone};
+use etcd_backup_core::contract::fields::flag;
 
 pub(in crate::cli) fn interrupted(result: &RestoreResult, why: &Text) -> Screen {
     let verdict = format!(
@@ -17,7 +18,7 @@ pub(in crate::cli) fn interrupted(result: &RestoreResult, why: &Text) -> Screen 
     screen.say(text!["The reason: ", why]);
     screen.otherwise(
         "To see how to finish or undo it",
-        Line::status(Some(&result.cluster)).switch("verbose"),
+        Line::status(Some(&result.cluster)).switch(flag::VERBOSE),
     );
     screen
 }

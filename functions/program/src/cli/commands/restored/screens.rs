@@ -14,6 +14,7 @@ use crate::cli::output::Shown;
 use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::{Answered, Session};
 use crate::operations::Stopped;
+use etcd_backup_core::contract::fields::flag;
 
 /// How the command ends if its answer is a refused plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -128,7 +129,7 @@ fn refused(result: &RestoreResult, asked: &Line, in_full: bool) -> Screen {
             screen.say(&first_step.what);
             screen.command(
                 "To see what to do instead",
-                Line::status(Some(&result.cluster)).switch("verbose"),
+                Line::status(Some(&result.cluster)).switch(flag::VERBOSE),
             );
         }
     }
@@ -136,11 +137,8 @@ fn refused(result: &RestoreResult, asked: &Line, in_full: bool) -> Screen {
     if let Some(first) = result.refusals.first() {
         let asked = asked
             .clone()
-            .flag(field!(restore.cluster).as_str(), Some(&result.cluster))
-            .flag(
-                field!(restore.etcd_cluster).as_str(),
-                Some(&result.etcd_cluster),
-            );
+            .flag(field!(restore.cluster), Some(&result.cluster))
+            .flag(field!(restore.etcd_cluster), Some(&result.etcd_cluster));
         way_on(&mut screen, first.kind, &asked);
     }
     screen

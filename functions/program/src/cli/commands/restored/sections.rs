@@ -6,7 +6,7 @@ use etcd_backup_core::contract::restore::{Outcome, RestoreResult};
 use etcd_backup_core::text;
 
 use crate::aws::time;
-use crate::cli::screen::{Screen, Tone, moment};
+use crate::cli::screen::{Screen, Tone, moment_text};
 
 pub(super) const NEXT_STEPS: &str = "Next steps";
 /// For [`Screen::steps`]: with the details of each step.
@@ -20,7 +20,7 @@ pub(super) fn etcd_cluster(result: &RestoreResult) -> String {
 /// ` to 2026-11-23 02:00 UTC (30m ago)`. Empty if no recovery point is restored.
 pub(super) fn to_point(result: &RestoreResult) -> Text {
     match result.recovery_point {
-        Some(point) => text![" to ", moment(point, time::now())],
+        Some(point) => text![" to ", moment_text(point, time::now())],
         None => Text::default(),
     }
 }

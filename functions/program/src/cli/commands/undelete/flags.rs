@@ -102,16 +102,22 @@ impl Undelete {
             ..Line::new("undelete")
         }
         .with(&fields(event))
-        .flag("db", self.from.db.as_deref().map(Path::display))
-        .flag("encryption_config", encryption_config.map(Path::display))
-        .flag("kubeconfig", self.kubeconfig.as_deref().map(Path::display))
-        .flag("helm_release", self.helm_release.as_ref())
-        .flag("context", self.context.as_ref());
+        .flag(flag::DB, self.from.db.as_deref().map(Path::display))
+        .flag(
+            flag::ENCRYPTION_CONFIG,
+            encryption_config.map(Path::display),
+        )
+        .flag(
+            flag::KUBECONFIG,
+            self.kubeconfig.as_deref().map(Path::display),
+        )
+        .flag(flag::HELM_RELEASE, self.helm_release.as_ref())
+        .flag(flag::CONTEXT, self.context.as_ref());
         if self.overwrite {
-            line = line.switch("overwrite");
+            line = line.switch(flag::OVERWRITE);
         }
         if self.other_cluster {
-            line = line.switch("other_cluster");
+            line = line.switch(flag::OTHER_CLUSTER);
         }
         line
     }

@@ -15,22 +15,24 @@ use etcd_backup_kubernetes::undelete::{Options, Plan, Report};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-pub(crate) use self::flags::Undelete;
 use self::screen::Screens;
-use super::Command;
 use crate::aws::time;
 use crate::blocks::blocking;
 use crate::cli::choose::named;
+use crate::cli::command::Command;
 use crate::cli::filter::keys;
 use crate::cli::output::{Shown, ask, print};
 use crate::cli::saved::Saved;
-use crate::cli::screen::moment;
+use crate::cli::screen::moment_text;
 use crate::cli::session::Session;
 use crate::cli::settings::Given;
 use crate::kubernetes::Cluster;
 use crate::operations::Stopped;
-use crate::operations::objects::{Asked, Failed, GivenFiles, Input, Opened, Reader};
+use crate::operations::objects::{Asked, Failed, Input, Opened, Reader};
 use crate::workflows::undelete::{Proposal, Undeletion};
+use etcd_backup_core::objects::GivenFiles;
+
+pub(crate) use self::flags::Undelete;
 
 /// What has been gone for longer may have been deleted on purpose.
 const RECENT: SignedDuration = SignedDuration::from_hours(24);
@@ -52,8 +54,8 @@ impl Command for Undelete {
 
         let event = self.choose(event, session).await?;
         let files = GivenFiles {
-            from: self.from.db.is_some(),
-            to: false,
+            has_source: self.from.db.is_some(),
+            has_other: false,
         };
         let (
             Asked {
@@ -98,10 +100,8 @@ impl Command for Undelete {
         }
         // By the next run there may be a newer point, so the commands that are shown name this one.
         let asked = &mut session.related.asked;
-        if asked.value(field!(objects.snapshot).as_str()).is_none() {
-            *asked = asked
-                .clone()
-                .flag(field!(objects.recovery_point).as_str(), point);
+        if asked.value(field!(objects.snapshot)).is_none() {
+            *asked = asked.clone().flag(field!(objects.recovery_point), point);
         }
         Box::pin(self.carry_out(&undeletion, proposal, &cluster, session)).await
     }
@@ -111,7 +111,7 @@ impl Undelete {
     /// What the flags ask for, if they can be used.
     fn checked_event(&self, session: &mut Session) -> Result<Event, Stopped> {
         let event = self.event();
-        session.related.asked = self.line(&event).flag("at", self.from.when.at.as_ref());
+        session.related.asked = self.line(&event).flag(flag::AT, self.from.when.at.as_ref());
         if session.options.invoke {
             let why = "--invoke: no function can reach the cluster, so this needs your own \
                        permissions. Leave that out, and ";
@@ -261,10 +261,11 @@ fn refuse_unless_recent(point: Timestamp) -> Result<(), Refusal> {
     if time::now().duration_since(point) <= RECENT {
         return Ok(());
     }
-    let when = moment(point, time::now());
+    let when = moment_text(point, time::now());
     let why = text![
-        "the newest recovery point that has something missing is {when}. ",
-        "That may have been deleted on purpose. If it was not, ",
+        "the newest recovery point that has something missing is ",
+        when,
+        ". That may have been deleted on purpose. If it was not, ",
         Remedy::Again(valued(flag::AT, point))
     ];
     Err(Refusal::new(RefusalKind::NotConfirmed, why))

@@ -2,15 +2,18 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::Named;
-use etcd_backup_core::field;
 use etcd_backup_core::model::ec2::printable;
+use etcd_backup_core::{field, text};
 use etcd_backup_kubernetes::undelete::{Explained, Plan, Report};
 use jiff::Timestamp;
 
 use crate::aws::time;
 use crate::cli::line::Line;
-use crate::cli::screen::{Screen, Tone, count, moment};
+use crate::cli::screen::moment_text;
+use crate::cli::screen::{Screen, Tone, count};
 use crate::kubernetes::Cluster;
 
 /// The most objects that are named for one reason, and the most reasons, without `--verbose`.
@@ -21,7 +24,7 @@ pub(super) struct Screens<'a> {
     pub(super) cluster: &'a Cluster,
     /// `None` for a file.
     pub(super) point: Option<Timestamp>,
-    /// The command that does the same again.
+    /// The command that does the same again, without `--yes` and `--dry-run`.
     pub(super) asked: &'a Line,
     pub(super) verbose: bool,
 }
@@ -34,7 +37,7 @@ impl Screens<'_> {
         screen
     }
 
-    /// What is written.
+    /// What will be written, which must be something. With `--yes`, it replaces the proposal.
     pub(super) fn summary(&self, plan: &Plan, report: &Report) -> Screen {
         let mut actions = Vec::new();
         if !report.created.is_empty() {
@@ -48,7 +51,7 @@ impl Screens<'_> {
         }
         let actions = actions.join(" and ");
         let context = &self.cluster.context;
-        let headline = format!("This {actions} in {context}, from {}", self.source());
+        let headline = text!["This {actions} in {context}, from ", self.source()];
         let mut screen = Screen::new(Tone::Attention, headline);
         table_of_kinds(&mut screen, report);
         let rows = plan.sensitive().into_iter().map(|object| {
@@ -92,7 +95,10 @@ impl Screens<'_> {
         } else if written == 0 && !report.existing.is_empty() && !has_overwrite {
             screen.command(
                 "To see which of them have changed since",
-                self.asked.clone().switch("overwrite").switch("dry_run"),
+                self.asked
+                    .clone()
+                    .switch(flag::OVERWRITE)
+                    .switch(field!(backup.dry_run)),
             );
         }
         screen
@@ -112,7 +118,11 @@ impl Screens<'_> {
             let source = self.source();
             Screen::new(
                 Tone::Good,
-                format!("Nothing to do: {context} lacks nothing of {source} that must come back"),
+                text![
+                    "Nothing to do: {context} lacks nothing of ",
+                    source,
+                    " that must come back"
+                ],
             )
         }
     }
@@ -120,13 +130,13 @@ impl Screens<'_> {
     /// The snapshot has no object that is asked for, or in a search none has.
     pub(super) fn nothing_fits(&self, report: &Report, is_search: bool) -> Screen {
         let place = if is_search {
-            "no recovery point has".to_owned()
+            "no recovery point has".into()
         } else {
-            format!("{} does not have", self.source())
+            text![self.source(), " does not have"]
         };
         let mut screen = Screen::new(
             Tone::Bad,
-            format!("Refused: {place} such an object. Check the names"),
+            text!["Refused: ", place, " such an object. Check the names"],
         );
         warn(&mut screen, &report.warnings);
         screen.command("To see what there is", self.list_of_all());
@@ -142,29 +152,29 @@ impl Screens<'_> {
             field!(objects.selector),
         ];
         let only_of_undelete = [
-            "context",
-            "helm_release",
-            "kubeconfig",
-            "other_cluster",
-            "overwrite",
+            flag::CONTEXT,
+            flag::HELM_RELEASE,
+            flag::KUBECONFIG,
+            flag::OTHER_CLUSTER,
+            flag::OVERWRITE,
         ];
         let mut line = Line {
             command: "objects list".to_owned(),
             ..self.asked.clone()
         };
         for field in choice {
-            line = line.flag(field.as_str(), None::<&str>);
+            line = line.without(field);
         }
-        for flag in only_of_undelete {
-            line = line.flag(flag, None::<&str>);
+        for name in only_of_undelete {
+            line = line.without(name);
         }
         line
     }
 
-    fn source(&self) -> String {
+    fn source(&self) -> Text {
         match self.point {
-            Some(point) => format!("the recovery point {}", moment(point, time::now())),
-            None => "the snapshot".to_owned(),
+            Some(point) => text!["the recovery point ", moment_text(point, time::now())],
+            None => "the snapshot".into(),
         }
     }
 

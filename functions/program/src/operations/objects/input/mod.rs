@@ -21,6 +21,7 @@ use self::in_s3::Download;
 use self::search::{CHECKSUM, Found, Search};
 use crate::aws::clients::SdkConfig;
 use crate::blocks::{LocalFile, blocking};
+use etcd_backup_core::contract::advice::Text;
 
 /// Where a database is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -39,7 +40,7 @@ pub(crate) struct Opened {
     pub(super) name: String,
     pub(super) file: LocalFile,
     /// What may be missing from it.
-    pub(super) doubts: Vec<String>,
+    pub(super) doubts: Vec<Text>,
     has_checksum: bool,
 }
 
@@ -134,7 +135,8 @@ fn open(
 ) -> Result<Opened, String> {
     let mut search = Search::default();
     look(&mut search, name)?;
-    let (found, mut all_doubts) = search.end(name)?;
+    let (found, about_packing) = search.end(name)?;
+    let mut all_doubts: Vec<Text> = about_packing.into_iter().map(Text::from).collect();
     let Found {
         file,
         path,
@@ -146,7 +148,7 @@ fn open(
         None => all_doubts.push(
             "this is a member's own database, and no file of `etcdctl snapshot save`. What was \
              written in its last seconds may be only in etcd's log, and missing here"
-                .to_owned(),
+                .into(),
         ),
     }
     Ok(Opened {

@@ -72,7 +72,7 @@ fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
 }
 
 /// The pages that come out of a stream, and the doubts about them.
-fn read(mut stream: impl Read) -> Result<(Vec<u8>, Vec<String>), String> {
+fn read(mut stream: impl Read) -> Result<(Vec<u8>, Vec<Text>), String> {
     let opened = open("x", |search, name| search.stream(name, &mut stream))?;
     let mut bytes = vec![0; usize::try_from(opened.file.size()).unwrap()];
     opened.file.read_at(0, &mut bytes).unwrap();
