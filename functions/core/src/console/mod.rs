@@ -30,7 +30,7 @@ mod words;
 
 pub use etcd_cluster::etcd_cluster;
 pub use overview::overview;
-pub use page::{MOST_BYTES, whole_file};
+pub use page::MOST_BYTES;
 pub use point::{point, refused, verified};
 pub use restore::{interrupted, restore};
 pub use view::{View, Viewer, describe};

@@ -1,6 +1,6 @@
 //! The common frame of all views, and their maximum size.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{Markup, PreEscaped, html};
 use serde_json::Value;
 
 use super::action::anchor;
@@ -42,9 +42,8 @@ fn framed(
     let theme = match viewer.theme {
         Theme::Light => "color-scheme: light",
         Theme::Dark => "color-scheme: dark",
-        Theme::Browsers => "color-scheme: light dark",
     };
-    // Only a file has several views, which link to each other.
+    // A view without buttons has links to the others instead.
     let id = match viewer.functions {
         Some(_) => None,
         None => Some(anchor(place)),
@@ -60,7 +59,7 @@ fn framed(
                 div class="actions" { (actions) }
             }
             // The style is not the first element, because a browser would move it into the head,
-            // which the dashboard does not use. A file has one style for all views.
+            // which the dashboard does not use.
             @if viewer.functions.is_some() { style { (PreEscaped(STYLE)) } }
             (body)
         }
@@ -79,28 +78,4 @@ pub(crate) fn table(name: &str, columns: &[&str], rows: &Markup) -> Markup {
             }
         }
     }
-}
-
-/// Several views in one file, for any browser.
-#[must_use]
-pub fn whole_file(views: &[String]) -> String {
-    let whole = html! {
-        (DOCTYPE)
-        html lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width";
-                meta name="color-scheme" content="light dark";
-                title { "etcd-volume-backup" }
-                style {
-                    (PreEscaped(STYLE))
-                    "html { color-scheme: light dark; background: light-dark(#fff, #161d26); }"
-                    "body { max-width: 1100px; margin: 24px auto; padding: 0 16px; }"
-                    "body .evb { padding-bottom: 64px; }"
-                }
-            }
-            body { main { @for view in views { (PreEscaped(view)) } } }
-        }
-    };
-    whole.into_string()
 }

@@ -60,6 +60,15 @@ impl<A: Serialize> From<A> for Answered<A> {
     }
 }
 
+/// What becomes of the setting `PRUNE`. The terminal never prunes: only the stack's function does.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Pruning {
+    /// It is turned off, whatever the stack has.
+    Off,
+    /// It is kept, for a run that changes nothing and says what the function would delete.
+    OnlyShown,
+}
+
 impl Session {
     pub(super) fn new(options: Options, grammar: Grammar, command: &str, settings: Given) -> Self {
         Self {
@@ -104,9 +113,12 @@ impl Session {
         if self.options.invoke {
             return self.invoked(request.function(), &request.fields()).await;
         }
-        let is_dry = matches!(&request, Request::Backup(event) if event.dry_run == Some(true));
+        let pruning = match &request {
+            Request::Backup(event) if event.dry_run == Some(true) => Pruning::OnlyShown,
+            _ => Pruning::Off,
+        };
         let operation = O::new(
-            self.config(request.function(), is_dry).await?,
+            self.config(request.function(), pruning).await?,
             self.sdk().await?,
         );
         if matches!(request, Request::Verify(_)) && self.has_stack.get() {
@@ -163,11 +175,11 @@ impl Session {
     }
 
     /// An operation's settings: from the flags, the environment, the deployed function, or the
-    /// defaults. It takes one round of calls. Nothing is pruned with them, unless it is a dry run.
+    /// defaults.  It takes one round of calls.
     pub(super) async fn config<C: Configuration>(
         &self,
         function: &str,
-        is_dry: bool,
+        pruning: Pruning,
     ) -> Result<C, Stopped> {
         let functions = Functions::new(self.sdk().await?);
         let name = self.deployed_name(function);
@@ -195,7 +207,7 @@ impl Session {
         };
         configured(|name| {
             // The stack's function deletes, and may send events.
-            if name == PRUNE.name && !is_dry {
+            if name == PRUNE.name && pruning == Pruning::Off {
                 Some("off".to_owned())
             } else if name == MODES.name {
                 None

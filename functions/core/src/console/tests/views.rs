@@ -2,10 +2,10 @@
 
 use serde_json::{Value, json};
 
-use super::account::{Account, now, viewer};
+use super::account::{Account, viewer};
 use crate::console::mark::Mark;
 use crate::console::words::prose;
-use crate::console::{Viewer, etcd_cluster, overview, point, restore, whole_file};
+use crate::console::{Viewer, etcd_cluster, overview, point, restore};
 use crate::contract::restore::{Event, RestoreResult};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -198,15 +198,18 @@ fn nothing_comes_from_outside_and_nothing_is_there_that_cloudwatch_removes() {
 }
 
 #[test]
-fn in_a_file_views_lead_to_each_other_and_nothing_can_be_called() {
+fn without_functions_views_lead_to_each_other_and_nothing_can_be_called() {
     let account = account(0);
-    let viewer = Viewer::of_file(now());
+    let viewer = Viewer {
+        functions: None,
+        ..looking()
+    };
     let main = account.one();
     let views = [
         overview(&viewer, &account.assessment()),
         etcd_cluster(&viewer, Some(&main), &[]),
     ];
-    let file = whole_file(&views);
+    let file = views.concat();
     assert!(
         file.contains("href=\"#k8s.example.com/main\"")
             && file.contains("id=\"k8s.example.com/main\"")

@@ -20,7 +20,7 @@ use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
 use crate::cli::screen::age_text;
 use crate::cli::screen::{Screen, Tone, age, count};
-use crate::cli::session::{Answered, Session};
+use crate::cli::session::{Answered, Pruning, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::lambda::read_answer;
 use crate::operations::status::{Overview, observe};
@@ -97,7 +97,7 @@ async fn ask(session: &Session, event: Event) -> Result<Answered<status::Status>
     let ec2 = Ec2::new(session.sdk().await?, CALLS_AT_ONCE);
     let run = session.run();
     let (config, observed) =
-        tokio::try_join!(biased; session.config("backup", true), observe(&ec2, run))?;
+        tokio::try_join!(biased; session.config("backup", Pruning::OnlyShown), observe(&ec2, run))?;
     let overview = Overview { config, ec2 };
     let scope = overview.accept(event, run).map_err(Stopped::invalid)?;
     Ok(overview.judge(&observed, &scope).into())

@@ -23,7 +23,7 @@ use crate::cli::filter::keys;
 use crate::cli::output::{Each, Shown};
 use crate::cli::saved::{Saved, typed};
 use crate::cli::screen::moment;
-use crate::cli::session::Session;
+use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::Given;
 use crate::lambda::read_answer;
 use crate::operations::objects::{self, Asked, Databases, Found, Input, Opened};
@@ -192,7 +192,7 @@ impl Session {
             !files.has_other && (event.to.is_some() || event.to_snapshot.is_some());
         let mut aws = None;
         if !files.has_source || compares_with_snapshot {
-            let config = self.config("objects", false).await?;
+            let config = self.config("objects", Pruning::Off).await?;
             aws = Some(objects::Objects::new(config, self.sdk().await?));
         }
         let clusters = aws
