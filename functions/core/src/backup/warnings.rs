@@ -6,7 +6,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::{printable, tags};
 use crate::model::inventory::account::Inventory;
-use crate::model::inventory::former::waiting;
+use crate::model::inventory::former::migration_warnings;
 use crate::model::inventory::member::{MemberState, ReplacedVolume};
 use crate::model::inventory::new_snapshot::Prepared;
 use crate::model::inventory::state::EtcdClusterState;
@@ -22,7 +22,7 @@ const MOST_DOUBTFUL: usize = 10;
 /// The warnings that do not depend on what the run does: about snapshots, then about the volumes'
 /// tags, then about unfinished recoveries and restores.
 pub(super) fn about_inventory(inventory: &Inventory<'_>, scope: &Scope) -> Vec<Warning> {
-    let mut warnings = waiting(&inventory.doubts.former, |etcd_cluster| {
+    let mut warnings = migration_warnings(&inventory.doubts.former, |etcd_cluster| {
         scope.contains(etcd_cluster)
     });
     warnings.extend(doubtful_snapshots(&inventory.doubts.in_scope));
@@ -48,8 +48,8 @@ fn doubtful_snapshots(doubtful: &[Doubtful]) -> Vec<Warning> {
     for snapshot in doubtful.iter().take(MOST_DOUBTFUL) {
         let message = text![
             snapshot.message(),
-            ". CloudTrail shows who made or changed it: look for CreateSnapshot, \
-             CreateTags and DeleteTags"
+            ". CloudTrail shows who made or changed it: look for CreateSnapshot, CreateTags and \
+             DeleteTags"
         ];
         warnings.push(Warning {
             message,
@@ -122,8 +122,7 @@ pub(super) fn paused_by_doubtful_snapshots(etcd_cluster: &EtcdClusterId) -> Warn
     etcd_cluster.warning(WarningType::PruningPaused, message)
 }
 
-/// A warning if the member has another volume than in the newest point that counts, or one without
-/// its data.
+/// Warns that the member's volume was replaced. If its data is lost, the warning says what to do.
 pub(super) fn replaced_volume(
     state: &EtcdClusterState<'_>,
     member: &MemberState<'_>,

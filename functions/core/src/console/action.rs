@@ -34,7 +34,7 @@ impl ButtonStyle {
 }
 
 impl Viewer {
-    /// A button that calls a function and shows its answer. It is left out if no function can be called.
+    /// A button that calls a function and shows its answer. In a file there are no buttons.
     pub(crate) fn call(
         &self,
         function: Function,
@@ -97,7 +97,7 @@ impl Viewer {
         }
     }
 
-    /// A button that opens another view of `console`. If no function can be called, it is a link to that view.
+    /// A button that opens another view of `console`. In a file it is a link to that view.
     pub(crate) fn open(&self, event: &Value, style: ButtonStyle, label: &str) -> Markup {
         html! {
             @if self.functions.is_some() {
@@ -108,7 +108,7 @@ impl Viewer {
         }
     }
 
-    /// A button that shows the current state of the same view.
+    /// A button that shows the current state of the same view. A file has no such button.
     pub(crate) fn refresh(&self, event: &Value) -> Markup {
         self.call(Function::Console, event, ButtonStyle::Normal, "Refresh")
     }
@@ -129,7 +129,7 @@ impl Viewer {
     }
 }
 
-/// The anchor to which a link to a view leads.
+/// The anchor of a view in a file.
 pub(crate) fn anchor(event: &Value) -> String {
     let fields = [
         field!(console.cluster),

@@ -42,8 +42,9 @@ fn framed(
     let theme = match viewer.theme {
         Theme::Light => "color-scheme: light",
         Theme::Dark => "color-scheme: dark",
+        Theme::Browsers => "color-scheme: light dark",
     };
-    // A view without buttons has links to the others instead.
+    // Only a file has several views, which link to each other.
     let id = match viewer.functions {
         Some(_) => None,
         None => Some(anchor(place)),
@@ -59,7 +60,7 @@ fn framed(
                 div class="actions" { (actions) }
             }
             // The style is not the first element, because a browser would move it into the head,
-            // which the dashboard does not use.
+            // which the dashboard does not use. A file has one style for all views.
             @if viewer.functions.is_some() { style { (PreEscaped(STYLE)) } }
             (body)
         }

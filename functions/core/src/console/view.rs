@@ -71,11 +71,11 @@ impl View {
 /// sender, and gets the usual answer.
 const CONTEXT: &str = "widgetContext";
 
-/// Somebody who looks at a dashboard.
+/// Somebody who looks at a dashboard, or at a file with the same views.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Viewer {
     pub(crate) theme: Theme,
-    /// `None` if the ARN that was called does not tell the names of the other functions.
+    /// `None` if no function can be called, as in a file.
     pub(crate) functions: Option<Functions>,
     /// The parameters of the widget, which lead back to its first view.
     pub(crate) home: Value,
@@ -91,6 +91,8 @@ pub struct Viewer {
 pub(crate) enum Theme {
     Light,
     Dark,
+    /// The browser's setting.
+    Browsers,
 }
 
 impl Viewer {
@@ -120,6 +122,20 @@ impl Viewer {
             asked: event.clone(),
             now,
         })
+    }
+
+    /// Somebody who opens a file in a browser. The views have links to each other, and nothing can
+    /// be changed.
+    #[must_use]
+    pub fn of_file(now: Timestamp) -> Self {
+        Self {
+            theme: Theme::Browsers,
+            functions: None,
+            home: json!({}),
+            find: String::new(),
+            asked: json!({}),
+            now,
+        }
     }
 }
 

@@ -161,7 +161,7 @@ impl Restoration<'_> {
     /// yet.
     fn points_to_migrate(&self) -> Vec<Warning> {
         let sorted: OwnAndDoubtful = self.snapshots.iter().collect();
-        former::waiting(&sorted.doubtful, |etcd_cluster| {
+        former::migration_warnings(&sorted.doubtful, |etcd_cluster| {
             etcd_cluster == self.etcd_cluster
         })
     }

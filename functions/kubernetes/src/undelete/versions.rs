@@ -14,7 +14,7 @@ pub(crate) fn serving_group(kind: &Kind) -> &str {
     }
 }
 
-/// Whether a manifest of this kind is always in `v1`.
+/// Whether `manifest::clean` always writes this kind in `v1`, whatever version etcd has stored.
 pub(crate) fn is_always_converted(kind: &Kind) -> bool {
     matches!(kind.built_in(), "APIService" | "CustomResourceDefinition")
 }

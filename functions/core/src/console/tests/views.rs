@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::account::{Account, viewer};
+use super::account::{Account, now, viewer};
 use crate::console::mark::Mark;
 use crate::console::words::prose;
 use crate::console::{Viewer, etcd_cluster, overview, point, restore};
@@ -198,12 +198,9 @@ fn nothing_comes_from_outside_and_nothing_is_there_that_cloudwatch_removes() {
 }
 
 #[test]
-fn without_functions_views_lead_to_each_other_and_nothing_can_be_called() {
+fn in_a_file_views_lead_to_each_other_and_nothing_can_be_called() {
     let account = account(0);
-    let viewer = Viewer {
-        functions: None,
-        ..looking()
-    };
+    let viewer = Viewer::of_file(now());
     let main = account.one();
     let views = [
         overview(&viewer, &account.assessment()),

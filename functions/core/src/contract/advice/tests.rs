@@ -120,13 +120,16 @@ fn only_links_get_the_address_and_only_while_it_is_in_effect() {
 
 #[test]
 fn a_stored_reason_has_links_even_if_its_tag_has_cut_an_anchor() {
+    let cut_anchor = "#etcd-man";
     let findings = Findings {
-        reason: Some("full (docs/upgrade.md); empty (docs/restore.md#etcd-man".to_owned()),
+        reason: Some(format!(
+            "full (docs/upgrade.md); empty (docs/restore.md{cut_anchor}"
+        )),
         ..Findings::default()
     };
     assert_eq!(
         with_docs_at(ADDRESS, || json!(findings))["reason"],
-        format!("full ({ADDRESS}docs/upgrade.md); empty ({ADDRESS}docs/restore.md#etcd-man")
+        format!("full ({ADDRESS}docs/upgrade.md); empty ({ADDRESS}docs/restore.md{cut_anchor}")
     );
 }
 

@@ -32,7 +32,7 @@ pub(crate) fn take_them_over() -> Text {
 
 /// Warnings about the recovery points of version 0.1 that wait to be taken over, one for each etcd
 /// cluster.
-pub(crate) fn waiting(
+pub(crate) fn migration_warnings(
     doubtful: &[Doubtful],
     is_meant: impl Fn(&EtcdClusterId) -> bool,
 ) -> Vec<Warning> {

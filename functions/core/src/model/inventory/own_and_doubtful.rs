@@ -12,7 +12,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};
-use crate::model::inventory::former::waiting;
+use crate::model::inventory::former::migration_warnings;
 use crate::model::recovery::record::Record;
 use crate::model::snapshot::marks::Named;
 use crate::model::snapshot::provenance::{Doubt, Doubtful, Provenance, provenance};
@@ -108,7 +108,7 @@ impl OwnAndDoubtful {
         &self,
         is_meant: impl Fn(&EtcdClusterId) -> bool,
     ) -> Vec<Warning> {
-        let mut warnings = waiting(&self.doubtful, &is_meant);
+        let mut warnings = migration_warnings(&self.doubtful, &is_meant);
         for snapshot in &self.doubtful {
             let may_be_meant = snapshot.etcd_cluster.as_ref().is_none_or(&is_meant);
             if snapshot.doubt != Doubt::Former && may_be_meant {

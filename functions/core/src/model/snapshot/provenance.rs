@@ -61,7 +61,7 @@ pub struct Doubtful {
     pub doubt: Doubt,
     /// The [digest](crate::model::snapshot::marks::etcd_cluster_digest) of the etcd cluster in its
     /// description. If there is one, somebody may have changed a snapshot of ours, so nothing of
-    /// that etcd cluster is pruned. If not, somebody else made it.
+    /// that etcd cluster is pruned. If not, version 0.1 or somebody else made it.
     pub etcd_cluster_digest: Option<String>,
     /// If only its tags of kops' keep it from being ours: the keys of these tags. Masters can forge
     /// such a snapshot, but not without these tags, and they cannot remove them.
@@ -101,7 +101,8 @@ impl Doubt {
     pub fn message(self) -> Text {
         match self {
             Self::KopsTag => text![
-                "it has one of kops' own tags, which lets the cluster's control-plane nodes change and delete it"
+                "it has one of kops' own tags, which lets the cluster's control-plane nodes \
+                 change and delete it"
             ],
             Self::Unmarked(unmarked) => text!["{unmarked}"],
             Self::OtherDescription => text!["its description is not one that this tool writes"],
@@ -111,7 +112,9 @@ impl Doubt {
             ],
             Self::FormerChanged => text![
                 format!(
-                    "version 0.1 took it, but somebody has removed its tag `{}` or `{}`. Write the tag again, as its volume or the other snapshots of the recovery point have it; then take it over: ",
+                    "version 0.1 took it, but somebody has removed its tag `{}` or `{}`. Write \
+                     the tag again, as its volume or the other snapshots of the recovery point \
+                     have it; then take it over: ",
                     tags::CLUSTER,
                     tags::RECOVERY_POINT
                 ),
@@ -119,7 +122,8 @@ impl Doubt {
             ],
             Self::Changed => text!["its tags were changed after it was taken"],
             Self::OtherVolume => text![format!(
-                "its tag `{}` contradicts the volume that EC2 names. If the volume was resized while the snapshot was taken, delete the snapshot",
+                "its tag `{}` contradicts the volume that EC2 names. If the volume was resized \
+                 while the snapshot was taken, delete the snapshot",
                 tags::VOLUME
             )],
             Self::OtherTime => text![format!(
@@ -155,9 +159,10 @@ impl Doubtful {
 /// Decides whether a snapshot is ours.
 #[must_use]
 pub fn provenance(snapshot: &Snapshot) -> Provenance {
-    let made = Description::of(&snapshot.description, &snapshot.tags);
+    let description = Description::of(&snapshot.description, &snapshot.tags);
     let is_former = Description::former_request(&snapshot.description).is_some();
-    let is_marked = made.is_some() || is_former || snapshot.tags.contains_key(tags::RECOVERY_POINT);
+    let is_marked =
+        description.is_some() || is_former || snapshot.tags.contains_key(tags::RECOVERY_POINT);
     if !snapshot.is_of_account || !is_marked {
         return Provenance::Foreign;
     }
@@ -171,13 +176,14 @@ pub fn provenance(snapshot: &Snapshot) -> Provenance {
         .cloned()
         .collect();
     let mut only_kops_tags = None;
-    let doubt = match read_ours(snapshot, made.as_ref()) {
+    let doubt = match read_ours(snapshot, description.as_ref()) {
         Ok(ours) if kops_tags.is_empty() => return Provenance::Ours(Box::new(ours)),
-        // Its migration may have written the marks already, but not yet removed kops' tags. Or EC2
-        // still shows the old marks.
-        _ if is_former && (made.is_none() || !kops_tags.is_empty()) => {
+        // Version 0.1 took it, and its migration has not begun or not ended. The migration may have
+        // written the marks, but not yet removed kops' tags. Or EC2 still shows the old marks.
+        _ if is_former && (description.is_none() || !kops_tags.is_empty()) => {
             let has = |key: &&str| snapshot.tags.contains_key(*key);
-            let is_named = made.is_some() || [tags::CLUSTER, tags::RECOVERY_POINT].iter().all(has);
+            let is_named =
+                description.is_some() || [tags::CLUSTER, tags::RECOVERY_POINT].iter().all(has);
             if is_named {
                 Doubt::Former
             } else {
@@ -200,7 +206,7 @@ pub fn provenance(snapshot: &Snapshot) -> Provenance {
             .get(tags::RECOVERY_POINT)
             .and_then(|slot| Slot::parse(slot)),
         doubt,
-        etcd_cluster_digest: made.map(|made| made.etcd_cluster),
+        etcd_cluster_digest: description.map(|description| description.etcd_cluster),
         only_kops_tags,
     })
 }
@@ -247,7 +253,7 @@ impl Snapshot {
 
 /// Reads the marks of a snapshot, and compares them with what EC2 alone writes. It ignores kops'
 /// tags.
-fn read_ours(snapshot: &Snapshot, made: Option<&Description>) -> Result<OurSnapshot, Doubt> {
+fn read_ours(snapshot: &Snapshot, description: Option<&Description>) -> Result<OurSnapshot, Doubt> {
     let marks = Marks::read(&snapshot.tags)?;
     let recorded = &marks.volume;
     let is_of_volume = recorded.id == snapshot.volume
@@ -259,8 +265,8 @@ fn read_ours(snapshot: &Snapshot, made: Option<&Description>) -> Result<OurSnaps
     if !fits(marks.slot, marks.by_hand, snapshot.started) {
         return Err(Doubt::OtherTime);
     }
-    let made = made.ok_or(Doubt::OtherDescription)?;
-    if made.marks != digest(&snapshot.tags) {
+    let description = description.ok_or(Doubt::OtherDescription)?;
+    if description.marks != digest(&snapshot.tags) {
         return Err(Doubt::Changed);
     }
     Ok(OurSnapshot {
@@ -277,8 +283,8 @@ fn read_ours(snapshot: &Snapshot, made: Option<&Description>) -> Result<OurSnaps
             .get(tags::KEEP)
             .is_some_and(|value| value != "false"),
         verified: snapshot.tags.get(tags::VERIFIED).cloned(),
-        request: made.request.clone(),
-        accepts_members: made.accepts_members,
+        request: description.request.clone(),
+        accepts_members: description.accepts_members,
     })
 }
 

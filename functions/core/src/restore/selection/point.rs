@@ -29,7 +29,7 @@ pub(super) fn select_point<'a>(
 ) -> Result<Selection<'a>, Refusal> {
     let points = RecoveryPoints::new(etcd_cluster, snapshots);
     let sorted: OwnAndDoubtful = snapshots.iter().collect();
-    let mut warnings = former::waiting(&sorted.doubtful, |other| other == etcd_cluster);
+    let mut warnings = former::migration_warnings(&sorted.doubtful, |other| other == etcd_cluster);
     let point = match which {
         WhichPoint::Slot(slot) => points.at(slot)?,
         WhichPoint::Latest { verified } => {

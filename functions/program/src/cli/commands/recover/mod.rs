@@ -22,7 +22,7 @@ use crate::cli::flags::trimmed;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
-use crate::cli::session::Session;
+use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::Stopped;
 use crate::workflows::recover::{Recovery, Setup};
@@ -194,8 +194,8 @@ impl Recover {
     /// A recovery does the work of three functions, so it takes their settings.
     async fn setup(&self, cluster: Cluster, session: &Session) -> Result<Setup, Stopped> {
         let (restore, backup, stores) = tokio::try_join!(
-            session.config::<RestoreConfig>("restore", true),
-            session.config::<BackupConfig>("backup", true),
+            session.config::<RestoreConfig>("restore", Pruning::OnlyShown),
+            session.config::<BackupConfig>("backup", Pruning::OnlyShown),
             self.stores(session)
         )?;
         restore
@@ -219,7 +219,10 @@ impl Recover {
         if self.skip_store_check {
             return Ok(None);
         }
-        Ok(session.config::<StoreConfig>("export", true).await?.store)
+        Ok(session
+            .config::<StoreConfig>("export", Pruning::OnlyShown)
+            .await?
+            .store)
     }
 
     fn consent(&self) -> Consent {

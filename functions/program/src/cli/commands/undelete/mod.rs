@@ -98,7 +98,8 @@ impl Command for Undelete {
         {
             refuse_unless_recent(point)?;
         }
-        // By the next run there may be a newer point, so the commands that are shown name this one.
+        // By the next run there may be a newer point, so the commands that are shown name this
+        // point.
         let asked = &mut session.related.asked;
         if asked.value(field!(objects.snapshot)).is_none() {
             *asked = asked.clone().flag(field!(objects.recovery_point), point);
@@ -131,7 +132,7 @@ impl Undelete {
         }
     }
 
-    /// Fills in the cluster, and the recovery point of `--at`.
+    /// Fills in the names of the cluster and the etcd cluster, and the recovery point of `--at`.
     async fn choose(&self, mut event: Event, session: &mut Session) -> Result<Event, Stopped> {
         // The commands that are shown name the etcd cluster only if the person has.
         let etcd_cluster = event.etcd_cluster.clone();
@@ -218,7 +219,7 @@ impl Undelete {
         })
     }
 
-    /// Shows what is about to be written, unless a program has asked for it and nobody confirms.
+    /// Shows what is about to be written. With `--yes` and output for a program, it shows nothing.
     fn announce(&self, screens: &Screens<'_>, plan: &Plan, report: &Report, session: &Session) {
         session.spinner.clear();
         let screen = if !self.yes {

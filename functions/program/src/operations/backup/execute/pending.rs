@@ -22,7 +22,8 @@ pub(super) struct Pending {
     run: Mutex<Snapshots>,
     /// How many refused callers wait until a pending snapshot is complete.
     waiting: watch::Sender<usize>,
-    /// Whether an etcd cluster or a member had to wait for a place.
+    /// Whether an etcd cluster or a member had to wait for a place. A snapshot that does not
+    /// start in time gives this as its reason.
     met_limit: AtomicBool,
 }
 
@@ -49,7 +50,7 @@ impl Pending {
         }
     }
 
-    /// Waits until this many snapshots can be pending.
+    /// Waits until this many snapshots can be pending, and reserves their places.
     pub(super) async fn room(&self, snapshots: usize, ec2: &Ec2) {
         self.nobody_waits().await;
         while !self.take(snapshots) {
@@ -109,7 +110,8 @@ impl Pending {
         }
     }
 
-    /// A member cannot start now. Until the result is dropped, others may use its place.
+    /// A member waits for another reason than the account's limit, such as its volume's limit.
+    /// Until the result is dropped, others may use its place.
     pub(super) fn lend_place(&self) -> LentPlace<'_> {
         self.give_back(1);
         LentPlace(self)
