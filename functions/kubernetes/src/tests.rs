@@ -8,6 +8,8 @@ use std::sync::atomic::AtomicI64;
 use std::sync::atomic::Ordering::Relaxed;
 
 use etcd_backup_core::contract::objects::{Differences, Named};
+use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::files::{File, InMemory};
 use flate2::read::GzDecoder;
 use serde_json::{Map, Value, json};
 
@@ -18,8 +20,6 @@ use super::manifest::definition;
 use super::*;
 use crate::testing::{Element, db, db_after, revision, value};
 use crate::testing::{bytes, number};
-use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::files::{File, InMemory};
 
 /// A value as etcd's `mvcc` writes it.
 fn key_value(key: &str, value: &[u8]) -> Vec<u8> {

@@ -1,5 +1,6 @@
 //! Buttons. CloudWatch binds a `<cwdb-action>` to the element before it.
 
+use jiff::Timestamp;
 use maud::{Markup, PreEscaped, html};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -163,6 +164,16 @@ fn parameters(event: &Value) -> Markup {
 /// always represent.
 pub(crate) fn sent(event: &impl Serialize) -> Value {
     json!(event)
+}
+
+/// The event that names an etcd cluster of a result, and perhaps one of its points.
+pub(crate) fn naming(cluster: &str, etcd_cluster: &str, point: Option<Timestamp>) -> Value {
+    sent(&console::Event {
+        cluster: Some(cluster.to_owned()),
+        etcd_cluster: Some(etcd_cluster.to_owned()),
+        recovery_point: point.map(|point| point.to_string()),
+        ..console::Event::default()
+    })
 }
 
 /// The event that opens an etcd cluster.

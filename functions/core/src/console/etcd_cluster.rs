@@ -5,9 +5,9 @@ use maud::{Markup, html};
 use serde_json::Value;
 
 use super::action::{ButtonStyle, open_etcd_cluster, open_point, plan, plan_latest, sent};
+use super::badge::Badge;
 use super::confirmation::{joined, undone};
 use super::functions::Function;
-use super::mark::Mark;
 use super::need::{advice, in_words};
 use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
@@ -92,7 +92,7 @@ fn unfinished(
     let NextEvents { then, undo } = &restore.next;
     html! {
         div class="box wait" {
-            span class="state" { (Mark::Pending.shape()) span { "Restore under way" } }
+            span class="state" { (Badge::Pending.shape()) span { "Restore under way" } }
             p {
                 @if let Some(point) = restore.point { "Of the point " (at(point.time())) ". " }
                 @if then.is_some() {
@@ -130,7 +130,7 @@ fn finished(viewer: &Viewer, restore: &Finished) -> Markup {
                 p { "An undo has begun and is not finished: the old volumes still exist, without \
                      their tags. Continue it." }
             } @else {
-                span class="state" { (Mark::Sound.shape()) span { "Restored " (ago(restore.at.time(), viewer.now)) } }
+                span class="state" { (Badge::Sound.shape()) span { "Restored " (ago(restore.at.time(), viewer.now)) } }
                 p { "The old volumes still exist. If the restore was a mistake, stop the \
                      control-plane nodes, then undo it." }
             }
@@ -181,7 +181,7 @@ fn row(viewer: &Viewer, details: &EtcdClusterDetails, point: &PointDetails) -> M
     html! {
         tr {
             td { (viewer.open(&open_point(&details.health.etcd_cluster, point), ButtonStyle::Name, &at(time))) }
-            td { (Mark::of(&point.listed).with_word()) }
+            td { (Badge::of(&point.listed).with_word()) }
             td { (ago(time, viewer.now)) }
             td class="long" { (kept(&point.kept)) }
         }
@@ -192,7 +192,7 @@ fn doubtful(details: &EtcdClusterDetails) -> Markup {
     html! {
         @if !details.doubtful.is_empty() {
             h3 { "Doubtful snapshots" }
-            p class="soft" { (Mark::Doubtful.meaning()) " As long as a changed snapshot exists, nothing of this etcd cluster is pruned." }
+            p class="soft" { (Badge::Doubtful.meaning()) " As long as a changed snapshot exists, nothing of this etcd cluster is pruned." }
             (doubtful_snapshots(&details.doubtful.iter().take(MOST_DOUBTFUL).collect::<Vec<_>>()))
             @if details.doubtful.len() > MOST_DOUBTFUL { p { (details.doubtful.len() - MOST_DOUBTFUL) " more not shown." } }
         }

@@ -12,10 +12,10 @@
 //! others wrote.
 
 mod action;
+mod badge;
 mod confirmation;
 mod etcd_cluster;
 mod functions;
-mod mark;
 mod need;
 mod notes;
 mod overview;

@@ -2,22 +2,22 @@
 
 use maud::{Markup, html};
 
-use super::mark::Mark;
+use super::badge::Badge;
 use super::words::{list, prose};
 use crate::status::{Health, Need};
 
 /// Two or three words, with a shape.
 pub(crate) fn in_words(need: Need) -> Markup {
     let (shape, tone) = match need {
-        Need::FinishRestore => (Mark::Pending, "bad"),
-        Need::Restore | Need::Outage => (Mark::Corrupt, "bad"),
-        Need::Rejoin | Need::Enlarge | Need::Impaired | Need::Repair => (Mark::Partial, "bad"),
+        Need::FinishRestore => (Badge::Pending, "bad"),
+        Need::Restore | Need::Outage => (Badge::Corrupt, "bad"),
+        Need::Rejoin | Need::Enlarge | Need::Impaired | Need::Repair => (Badge::Partial, "bad"),
         Need::Mend | Need::Backup | Need::Migrate | Need::Compare | Need::Recount => {
-            (Mark::Doubtful, "warn")
+            (Badge::Doubtful, "warn")
         }
-        Need::Verify => (Mark::Unread, "wait"),
-        Need::Nothing => (Mark::Sound, "good"),
-        Need::Deleted => (Mark::Flawed, "plain"),
+        Need::Verify => (Badge::Unread, "wait"),
+        Need::Nothing => (Badge::Sound, "good"),
+        Need::Deleted => (Badge::Flawed, "plain"),
     };
     html! {
         span class={ "state " (tone) } {
@@ -57,7 +57,7 @@ pub(crate) fn advice(health: &Health) -> Markup {
             let wrong = health
                 .members
                 .iter()
-                .find_map(|member| member.wrong.as_deref())
+                .find_map(|member| member.wrong.clone())
                 .unwrap_or_default();
             prose(wrong)
         }

@@ -5,15 +5,17 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 use serde_json::json;
 
+use super::action::naming;
 use super::action::{ButtonStyle, open_etcd_cluster, open_point};
+use super::badge::Badge;
 use super::confirmation::READ;
 use super::functions::Function;
-use super::mark::Mark;
 use super::notes::{doubtful_snapshots, warnings};
 use super::page::{page, table};
 use super::view::Viewer;
 use super::words::{ago, at, foreign, prose, set_order};
 use crate::contract::advice::Text;
+use crate::contract::restore::Mode;
 use crate::contract::restore::{ListedMember, ListedPoint};
 use crate::contract::verify::VerifyResult;
 use crate::field;
@@ -84,12 +86,12 @@ pub fn point(
 }
 
 fn summary(point: &PointDetails) -> Markup {
-    let mark = Mark::of(&point.listed);
+    let badge = Badge::of(&point.listed);
     html! {
-        (mark.with_word())
-        p { (mark.meaning()) @if let Some(flaw) = &point.listed.flaw { " Why: " (flaw) "." } }
-        // Of the other points, the mark already says why they cannot be restored as a whole.
-        @if matches!(mark, Mark::Sound | Mark::Staged | Mark::Damaged | Mark::Unread | Mark::Contradicts) {
+        (badge.with_word())
+        p { (badge.meaning()) @if let Some(flaw) = &point.listed.flaw { " Why: " (flaw) "." } }
+        // Of the other points, the badge already says why they cannot be restored as a whole.
+        @if matches!(badge, Badge::Sound | Badge::Staged | Badge::Damaged | Badge::Unread | Badge::Contradicts) {
             (set_order(&point.listed.set))
         }
     }
@@ -98,7 +100,7 @@ fn summary(point: &PointDetails) -> Markup {
 fn actions(viewer: &Viewer, etcd_cluster: &EtcdClusterId, point: &PointDetails) -> Markup {
     let event = open_point(etcd_cluster, point);
     let mut plan = event.clone();
-    plan[field!(restore.mode).as_str()] = json!("plan");
+    plan[field!(restore.mode).as_str()] = json!(Mode::Plan);
     html! {
         div class="actions" {
             (viewer.call_once_confirmed(Function::Verify, &event, ButtonStyle::Normal, "Read it now", READ))
@@ -229,15 +231,22 @@ fn word(reason: KeepReason) -> &'static str {
         KeepReason::DoubtfulSnapshots => "nothing is deleted while there are doubtful snapshots",
         KeepReason::PruneOff => "pruning is off",
         KeepReason::MaxPrune => "a later backup deletes it",
-        // `keep-hourly` is `hourly`.
-        counted => counted.name().trim_start_matches("keep-"),
+        KeepReason::KeepHourly => "hourly",
+        KeepReason::KeepDaily => "daily",
+        KeepReason::KeepWeekly => "weekly",
+        KeepReason::KeepMonthly => "monthly",
+        KeepReason::KeepYearly => "yearly",
     }
 }
 
 /// Makes the view. `failure` says which snapshots could not be read, if any.
 #[must_use]
 pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&Text>) -> String {
-    let place = json!({"cluster": result.cluster, "etcd_cluster": result.etcd_cluster, "recovery_point": result.recovery_point});
+    let place = naming(
+        &result.cluster,
+        &result.etcd_cluster,
+        Some(result.recovery_point),
+    );
     let title = html! { "Read: " (at(result.recovery_point)) " of etcd " (result.etcd_cluster) ", " (result.cluster) };
     let rows = html! {
         @for member in &result.members {
@@ -254,7 +263,7 @@ pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&Text>) 
     let body = html! {
         @if let Some(failure) = failure {
             div class="box warn" {
-                span class="state" { (Mark::Partial.shape()) span { "Not all snapshots were read" } }
+                span class="state" { (Badge::Partial.shape()) span { "Not all snapshots were read" } }
                 p { (prose(failure)) }
                 div class="actions" { (viewer.again("Try again", ButtonStyle::Normal)) }
             }
@@ -269,10 +278,10 @@ pub fn verified(viewer: &Viewer, result: &VerifyResult, failure: Option<&Text>) 
 
 fn found(verdict: Verdict) -> Markup {
     match verdict {
-        Verdict::Ok => Mark::Sound,
-        Verdict::Degraded => Mark::Damaged,
-        Verdict::Unsupported => Mark::Unreadable,
-        Verdict::Corrupt => Mark::Corrupt,
+        Verdict::Ok => Badge::Sound,
+        Verdict::Degraded => Badge::Damaged,
+        Verdict::Unsupported => Badge::Unreadable,
+        Verdict::Corrupt => Badge::Corrupt,
     }
     .with_word()
 }
@@ -285,7 +294,7 @@ pub fn refused(viewer: &Viewer, why: &Text) -> String {
     let sentence = why.first_characters(first_line.chars().count());
     let body = html! {
         div class="box warn" {
-            span class="state" { (Mark::Partial.shape()) span { "This was not done" } }
+            span class="state" { (Badge::Partial.shape()) span { "This was not done" } }
             p { (prose(sentence)) }
         }
         div class="actions" { (viewer.again("Try again", ButtonStyle::Primary)) }

@@ -3,10 +3,11 @@
 use maud::{Markup, html};
 use serde_json::json;
 
+use super::action::naming;
 use super::action::{ButtonStyle, sent};
+use super::badge::Badge;
 use super::confirmation::{READ, applied, joined, undone};
 use super::functions::Function;
-use super::mark::Mark;
 use super::notes::warnings;
 use super::page::{page, table};
 use super::view::Viewer;
@@ -32,7 +33,7 @@ pub fn interrupted(viewer: &Viewer, why: &Text, result: &RestoreResult) -> Strin
         .any(|part| matches!(part, Part::Do(Remedy::Again(_))));
     let stopped = html! {
         div class="box bad" {
-            span class="state" { (Mark::Partial.shape()) span { "It stopped before the end" } }
+            span class="state" { (Badge::Partial.shape()) span { "It stopped before the end" } }
             p { (prose(why)) }
             @if continues {
                 p { "Continue sends the same event again. It continues where this one stopped, \
@@ -50,7 +51,7 @@ pub fn interrupted(viewer: &Viewer, why: &Text, result: &RestoreResult) -> Strin
 }
 
 fn shown(viewer: &Viewer, result: &RestoreResult, first: &Markup) -> String {
-    let place = json!({"cluster": result.cluster, "etcd_cluster": result.etcd_cluster});
+    let place = naming(&result.cluster, &result.etcd_cluster, None);
     let title = html! {
         (title(result)) " etcd " (result.etcd_cluster) " of " (result.cluster)
         @if let Some(point) = result.recovery_point { " to " (at(point)) }
@@ -87,14 +88,14 @@ fn title(result: &RestoreResult) -> &'static str {
 
 /// The state of a restore in one line.
 struct Headline {
-    mark: Mark,
+    badge: Badge,
     words: String,
 }
 
 impl Headline {
-    fn new(mark: Mark, words: impl Into<String>) -> Self {
+    fn new(badge: Badge, words: impl Into<String>) -> Self {
         Self {
-            mark,
+            badge,
             words: words.into(),
         }
     }
@@ -105,12 +106,12 @@ impl Headline {
         Some(match result.outcome {
             Outcome::Interrupted => return None,
             Outcome::Planned if result.refusals.is_empty() => Self::new(
-                Mark::Sound,
+                Badge::Sound,
                 "Nothing stands in the way. Nothing has been changed yet",
             ),
-            Outcome::Planned => Self::new(Mark::Partial, "Something stands in the way"),
+            Outcome::Planned => Self::new(Badge::Partial, "Something stands in the way"),
             Outcome::Applied | Outcome::Undone if !is_accepted => Self::new(
-                Mark::Doubtful,
+                Badge::Doubtful,
                 "Done, but kops' programs do not accept the volumes as they are",
             ),
             Outcome::Applied => Self::of_apply(result),
@@ -121,14 +122,14 @@ impl Headline {
     fn of_apply(result: &RestoreResult) -> Self {
         match (result.stage, result.of_stages) {
             (None, _) => Self::new(
-                Mark::Sound,
+                Badge::Sound,
                 "The volumes for inspection are made. Delete them by hand when you are done",
             ),
             (Some(stage), Some(stages)) if stage < stages => Self::new(
-                Mark::Pending,
+                Badge::Pending,
                 format!("Stage {stage} of {stages} is done: ok so far"),
             ),
-            (Some(_), _) => Self::new(Mark::Sound, "The members have their new volumes: ok"),
+            (Some(_), _) => Self::new(Badge::Sound, "The members have their new volumes: ok"),
         }
     }
 
@@ -140,11 +141,11 @@ impl Headline {
             .map(|member| &member.member)
             .collect();
         if without_volume.is_empty() {
-            return Self::new(Mark::Sound, "The members have their old volumes again: ok");
+            return Self::new(Badge::Sound, "The members have their old volumes again: ok");
         }
         let members = list(without_volume);
         Self::new(
-            Mark::Partial,
+            Badge::Partial,
             format!("No volume again, as before the restore: {members}"),
         )
     }
@@ -152,11 +153,11 @@ impl Headline {
 
 /// The state of the restore, and what kops' programs make of its volumes.
 fn state(result: &RestoreResult) -> Markup {
-    let Some(Headline { mark, words }) = Headline::of(result) else {
+    let Some(Headline { badge, words }) = Headline::of(result) else {
         return html! {};
     };
     html! {
-        span class={ "state " (mark.tone()) } { (mark.shape()) span { (words) } }
+        span class={ "state " (badge.tone()) } { (badge.shape()) span { (words) } }
         @if result.refusals.is_empty() {
             @if let Some(acceptance) = &result.acceptance { (accepted(acceptance, result.outcome)) }
         }
@@ -199,7 +200,7 @@ fn way_out(viewer: &Viewer, result: &RestoreResult) -> Markup {
     let replace = field!(restore.replace).as_str();
     let mut replacing = viewer.asked.clone();
     replacing[replace] = json!(true);
-    let point = json!({"cluster": result.cluster, "etcd_cluster": result.etcd_cluster, "recovery_point": result.recovery_point});
+    let point = naming(&result.cluster, &result.etcd_cluster, result.recovery_point);
     html! {
         @if is_there(RefusalKind::MemberClaimed) && viewer.asked[replace] != json!(true) {
             (viewer.call(Function::Plan, &replacing, ButtonStyle::Normal, "Plan to replace the volumes that are there"))

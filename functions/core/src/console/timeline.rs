@@ -9,8 +9,8 @@ use maud::{Markup, html};
 use serde_json::Value;
 
 use super::action::open_point;
+use super::badge::Badge;
 use super::functions::Function;
-use super::mark::Mark;
 use super::view::Viewer;
 use super::words::{at, count};
 use crate::contract::restore::ListedPoint;
@@ -123,7 +123,7 @@ fn age(time: Timestamp, now: Timestamp) -> i64 {
 /// A dot on the timeline.
 struct Dot {
     time: Timestamp,
-    mark: Mark,
+    badge: Badge,
     pinned: bool,
     /// The event that a click on it sends.
     opens: Option<Value>,
@@ -136,10 +136,10 @@ struct PlacedDot<'a> {
 }
 
 impl Dot {
-    /// A pinned point is the better one. Among equals, the order of [`Mark`] decides.
+    /// A pinned point is the better one. Among equals, the order of [`Badge`] decides.
     fn is_better_than(&self, other: &Self) -> bool {
         if self.pinned == other.pinned {
-            self.mark < other.mark
+            self.badge < other.badge
         } else {
             self.pinned
         }
@@ -153,7 +153,7 @@ impl Dot {
         } = point.listed;
         Self {
             time: recovery_point,
-            mark: Mark::of(&point.listed),
+            badge: Badge::of(&point.listed),
             pinned,
             opens: None,
         }
@@ -169,7 +169,7 @@ pub(crate) fn timeline(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup 
     });
     let doubtful = details.doubtful.iter().map(|snapshot| Dot {
         time: snapshot.started,
-        mark: Mark::Doubtful,
+        badge: Badge::Doubtful,
         pinned: false,
         opens: None,
     });
@@ -178,9 +178,9 @@ pub(crate) fn timeline(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup 
         .iter()
         .filter(|dot| age(dot.time, viewer.now) >= LANES[3].to)
         .count();
-    let mut marks: Vec<Mark> = dots.iter().map(|dot| dot.mark).collect();
-    marks.sort_unstable();
-    marks.dedup();
+    let mut badges: Vec<Badge> = dots.iter().map(|dot| dot.badge).collect();
+    badges.sort_unstable();
+    badges.dedup();
     html! {
         div class="time" aria-hidden="true" {
             @for lane in &LANES {
@@ -192,7 +192,7 @@ pub(crate) fn timeline(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup 
             }
         }
         @if older > 0 { p class="soft" { (count(older, "older point")) " in the list below." } }
-        ul class="legend" { @for mark in marks { li title=(mark.meaning()) { (mark.with_word()) } } }
+        ul class="legend" { @for badge in badges { li title=(badge.meaning()) { (badge.with_word()) } } }
     }
 }
 
@@ -200,13 +200,13 @@ fn drawn(viewer: &Viewer, dot: &Dot, place: Place) -> Markup {
     let title = format!(
         "{}: {}{}",
         at(dot.time),
-        dot.mark.word(),
+        dot.badge.word(),
         if dot.pinned { ", pinned" } else { "" }
     );
     let shape = if dot.pinned {
-        dot.mark.shape_with_pin()
+        dot.badge.shape_with_pin()
     } else {
-        dot.mark.shape()
+        dot.badge.shape()
     };
     html! {
         @match &dot.opens {
@@ -223,15 +223,15 @@ fn drawn(viewer: &Viewer, dot: &Dot, place: Place) -> Markup {
 pub(crate) fn last_day(points: &[PointDetails], now: Timestamp) -> Markup {
     let is_young = |point: &&PointDetails| age(point.listed.recovery_point, now) < DAY;
     let dots: Vec<Dot> = points.iter().take_while(is_young).map(Dot::of).collect();
-    let bad = dots.iter().filter(|dot| dot.mark > Mark::Pending).count();
+    let bad = dots.iter().filter(|dot| dot.badge > Badge::Pending).count();
     let summary = format!("{}, {bad} unreliable", count(dots.len(), "point"));
     html! {
         svg class="day" role="img" aria-label=(summary) {
             title { (summary) }
             line x1="0" x2="100%" y1="9" y2="9" stroke="var(--line)" {}
             @for PlacedDot { place, dot } in LANES[0].drawn(&dots, now, SMALL) {
-                svg x=(place) y="4" width="10" height="10" viewBox="8 0 16 16" overflow="visible" class=(dot.mark.tone()) {
-                    (dot.mark.drawn())
+                svg x=(place) y="4" width="10" height="10" viewBox="8 0 16 16" overflow="visible" class=(dot.badge.tone()) {
+                    (dot.badge.drawn())
                 }
             }
         }

@@ -9,6 +9,8 @@ pub const LATEST: &str = "latest";
 pub const ETCD_CLUSTER: &str = "main";
 /// The default of `stage`.
 pub const STAGE: u32 = 1;
+/// The default of `cut_over`. Every other switch is off unless the event turns it on.
+pub const CUT_OVER: bool = true;
 
 /// The default of a field or a variable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

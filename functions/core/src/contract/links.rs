@@ -44,8 +44,6 @@ pub const AFTER_A_FAILED_UPGRADE_OF_ETCD: Link =
     Link("docs/recover.md#after-a-failed-upgrade-of-etcd");
 /// `docs/recover.md#permissions`
 pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/recover.md#permissions");
-/// `docs/reference/export.md`
-pub const REFERENCE_EXPORT: Link = Link("docs/reference/export.md");
 /// `docs/restore.md`
 pub const RESTORE: Link = Link("docs/restore.md");
 /// `docs/restore.md#a-zone-is-lost`

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
+use etcd_backup_etcd::protobuf::{self, Malformed, fields};
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
 use super::names::{self, EMBEDDED, Field, Kind, Message, Shape};
 use crate::json::{self, NotRead};
-use etcd_backup_etcd::protobuf::{self, Malformed, fields};
 
 /// The deepest message in a message. Only the schemas of custom resources contain their like, and
 /// the API server stores those as JSON.

@@ -5,8 +5,10 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use etcd_backup_core::contract::fields::Field;
+use etcd_backup_core::contract::restore::Mode;
+use etcd_backup_core::field;
 use serde::de::DeserializeOwned;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::save::last_kept;
 use crate::operations::Stopped;
@@ -101,7 +103,7 @@ pub(super) fn may_change_something(path: &Path) -> bool {
     let has = |saved: &Map<String, Value>, mode| {
         event(saved.clone(), &["apply", "then", "undo"], mode).is_ok()
     };
-    read(path).is_ok_and(|saved| has(&saved, "apply") || has(&saved, "undo"))
+    read(path).is_ok_and(|saved| has(&saved, Mode::Apply) || has(&saved, Mode::Undo))
 }
 
 /// `PowerShell` writes UTF-16.
@@ -127,7 +129,7 @@ fn text(bytes: &[u8]) -> io::Result<String> {
 pub(super) fn event(
     mut saved: Map<String, Value>,
     names: &[&str],
-    mode: &str,
+    mode: Mode,
 ) -> Result<Map<String, Value>, String> {
     if let Some(Value::String(message)) = saved.get("errorMessage")
         && let Some((_sentence, json)) = message.split_once('\n')
@@ -140,7 +142,7 @@ pub(super) fn event(
             return Ok(event);
         }
     }
-    if saved.get("mode").and_then(Value::as_str) == Some(mode) {
+    if saved.get(field!(restore.mode).as_str()) == Some(&json!(mode)) {
         return Ok(saved);
     }
     let why = match saved
@@ -148,7 +150,7 @@ pub(super) fn event(
         .and_then(|refusals| refusals[0]["type"].as_str())
     {
         Some(refusal) => format!("its plan was refused ({refusal}). Make a new plan"),
-        None if mode == "undo" => "it takes the file that `apply --save` wrote".to_owned(),
+        None if mode == Mode::Undo => "it takes the file that `apply --save` wrote".to_owned(),
         None => {
             "it takes the file that `plan --save` wrote, or that of a restore with another stage"
                 .to_owned()
@@ -208,7 +210,8 @@ mod tests {
     fn the_next_event_is_found_in_every_answer() {
         let of = |text: &str| {
             let saved = serde_json::from_str(text).expect("an object");
-            event(saved, &["apply", "then"], "apply").map(|event| Value::from(event).to_string())
+            event(saved, &["apply", "then"], Mode::Apply)
+                .map(|event| Value::from(event).to_string())
         };
         let expected = Ok(r#"{"mode":"apply"}"#.to_owned());
         assert_eq!(

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::account::{Account, now, viewer};
-use crate::console::mark::Mark;
+use crate::console::badge::Badge;
 use crate::console::words::prose;
 use crate::console::{Viewer, etcd_cluster, overview, point, restore};
 use crate::contract::restore::{Event, RestoreResult};
@@ -161,17 +161,17 @@ fn the_next_stage_of_a_restore_under_way_names_the_volumes_that_wait() {
 #[test]
 fn no_two_states_of_a_point_look_or_read_alike() {
     let all = [
-        Mark::Sound,
-        Mark::Staged,
-        Mark::Unread,
-        Mark::Damaged,
-        Mark::Unreadable,
-        Mark::Pending,
-        Mark::Partial,
-        Mark::Contradicts,
-        Mark::Flawed,
-        Mark::Corrupt,
-        Mark::Doubtful,
+        Badge::Sound,
+        Badge::Staged,
+        Badge::Unread,
+        Badge::Damaged,
+        Badge::Unreadable,
+        Badge::Pending,
+        Badge::Partial,
+        Badge::Contradicts,
+        Badge::Flawed,
+        Badge::Corrupt,
+        Badge::Doubtful,
     ];
     for (n, one) in all.iter().enumerate() {
         for other in &all[..n] {

@@ -28,7 +28,7 @@ event! {
         /// Retires the volumes that claim a member. Without it, such a volume is a refusal.
         replace: bool = Switch(false),
         /// `false` makes volumes for [inspection](../restore.md#inspect-a-volume), which no member uses.
-        cut_over: bool = Switch(true),
+        cut_over: bool = Switch(defaults::CUT_OVER),
         /// `empty` retires the volumes of all members that are not in `members`; you then
         /// [replace](../restore.md#one-of-three-members-is-lost) these members. `members` must be at least a quorum.
         others: String,

@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::contract::warning::WarningType;
 use jiff::{SignedDuration, Timestamp};
 
 use super::super::*;
 use super::{COMPLETED, OLDER, SLOT};
+use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::warning::warns;

@@ -12,6 +12,7 @@ use super::overrides::overrides;
 use super::stages::{PLAN_FIRST, stage_to_apply};
 use super::which::which_snapshots;
 use crate::contract::advice::{Text, about, valued};
+use crate::contract::defaults;
 use crate::model::ec2::fields::parsed;
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
@@ -86,7 +87,7 @@ pub(super) fn apply_request(
 
 impl PlanFields {
     fn cuts_over(&self) -> bool {
-        self.cut_over.unwrap_or(true)
+        self.cut_over.unwrap_or(defaults::CUT_OVER)
     }
 
     fn replaces(&self) -> bool {

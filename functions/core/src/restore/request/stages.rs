@@ -6,14 +6,15 @@ use super::accepted::{Apply, Pins};
 use super::fields::{ApplyFields, PinnedFields};
 use super::values::{member_names, snapshots_by_member, volume_ids};
 use crate::contract::advice::{Text, about};
+use crate::contract::defaults;
 use crate::contract::fields::FieldName;
 use crate::field;
 use crate::model::ec2::ids::Member;
+use crate::model::recovery::record::FIRST_STAGE;
 
 /// How to get an apply event.
 pub(crate) const PLAN_FIRST: &str = "plan first, and apply what the plan returns";
 
-const FIRST_STAGE: usize = 1;
 const MOST_STAGES: usize = 2;
 
 /// The stages that the event names, the one to apply, and what its plan showed.
@@ -21,10 +22,7 @@ pub(super) fn stage_to_apply(fields: &ApplyFields) -> Result<Apply, Text> {
     let stages = stages(&fields.pinned)?;
     // An event that names no stages has one.
     let last_stage = stages.len().max(FIRST_STAGE);
-    let stage = fields
-        .pinned
-        .stage
-        .map_or(FIRST_STAGE, |stage| stage as usize);
+    let stage = fields.pinned.stage.unwrap_or(defaults::STAGE) as usize;
     if !(FIRST_STAGE..=last_stage).contains(&stage) {
         return Err(about(
             field!(restore.stage),

@@ -32,6 +32,7 @@ mod undo;
 mod version_0_1;
 mod volume_settings;
 
+use fixtures::*;
 use jiff::SignedDuration;
 
 use super::*;
@@ -47,4 +48,3 @@ use crate::model::ec2::warning::warns;
 use crate::model::fixtures::{MEMBERS, main_of_example, point, stood};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::{Snapshot, SnapshotState};
-use fixtures::*;

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use etcd_backup_etcd::files::InMemory;
 use serde_json::{Value, json};
 
 use super::super::*;
@@ -10,7 +11,6 @@ use crate::decoding::metadata::Metadata;
 use crate::testing::bytes;
 use crate::testing::{revision, value};
 use crate::{Index, Kind, Wanted};
-use etcd_backup_etcd::files::InMemory;
 
 /// The kinds that the cluster serves, by version.
 const SERVED: [(&str, &str); 6] = [

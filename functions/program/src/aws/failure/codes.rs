@@ -10,10 +10,10 @@
 
 use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::backup;
+use etcd_backup_core::field;
 use etcd_backup_core::text;
 
 use super::meaning::Meaning;
-use etcd_backup_core::field;
 
 /// What an answer with this code and HTTP status means for the caller. If the call was refused for
 /// good and somebody must act, the result also says what helps.

@@ -54,7 +54,8 @@ impl Command for Apply {
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
         let has_undo = saved.contains_key("undo");
-        let saved = saved::event(saved, &["apply", "then"], "apply").map_err(Stopped::invalid)?;
+        let saved = saved::event(saved, &["apply", "then"], restore::Mode::Apply)
+            .map_err(Stopped::invalid)?;
         // Only a plan of `export` names a backup.
         if saved.contains_key(field!(export.backup).as_str()) {
             return self.apply_export(session, saved).await;

@@ -3,6 +3,7 @@
 use std::io::{self, Write};
 
 use clap::Args;
+use etcd_backup_core::contract::fields::flag;
 use serde_json::json;
 
 use crate::cli::command::Command;
@@ -13,7 +14,6 @@ use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
 use crate::operations::Stopped;
 use crate::workflows::trial::{self, Extras, Report, State, Step, Trial};
-use etcd_backup_core::contract::fields::flag;
 
 /// Proves in your account that everything works, for less than a cent
 #[derive(Debug, Args)]

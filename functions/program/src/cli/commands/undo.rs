@@ -47,7 +47,7 @@ impl Command for Undo {
     }
 
     async fn run(self, session: &mut Session, saved: Saved) -> Result<Shown, Stopped> {
-        let saved = saved::event(saved, &["undo"], "undo").map_err(Stopped::invalid)?;
+        let saved = saved::event(saved, &["undo"], Mode::Undo).map_err(Stopped::invalid)?;
         let event = Event {
             mode: Some(Mode::Undo),
             ..typed(saved, Event::FIELDS)?

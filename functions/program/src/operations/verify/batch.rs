@@ -8,8 +8,10 @@ use etcd_backup_core::verify::{Announcement, Batch, BatchPlan, Observed};
 use futures::future::join_all;
 use tracing::{info, warn};
 
+use super::clients::Verify;
+use super::error::failed;
+use super::metrics;
 use super::run::Running;
-use super::{Verify, failed, metrics};
 use crate::aws::events::MOST_DETAIL;
 use crate::aws::failure::Failure;
 use crate::aws::fit::{fit, with_failure};

@@ -5,10 +5,11 @@ use etcd_backup_etcd::{Depth, Unreadable};
 use tokio::time::Instant;
 use tracing::info;
 
+use super::clients::Verify;
+use super::marks;
 use crate::blocks::examined;
 use crate::operations::Run;
 use crate::operations::sink::Progress;
-use crate::operations::verify::{Verify, marks};
 
 /// Reads these snapshots in order, and adds their outcomes to those of the run. A sweep leaves what
 /// it cannot read before its deadline to the next one. As long as none has succeeded, each may use

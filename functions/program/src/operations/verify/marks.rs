@@ -8,9 +8,9 @@ use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 use tracing::warn;
 
+use super::clients::Verify;
 use crate::aws::time;
 use crate::operations::Deadline;
-use crate::operations::verify::Verify;
 
 const LATE: &str = "EC2 did not respond before the deadline";
 

@@ -1,6 +1,8 @@
 //! Reads finished snapshots, and says whether they contain a restorable etcd.
 
 mod batch;
+mod clients;
+mod error;
 mod examine;
 mod log;
 mod marks;
@@ -8,24 +10,17 @@ mod metrics;
 mod run;
 
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::verify::{Answer, Event, Outcome, Request, SweepResult};
+use etcd_backup_core::verify::{Answer, Event, Request};
 
+pub(crate) use self::clients::Verify;
+pub(crate) use self::error::failed;
 use self::run::Running;
-use super::{Done, Operation, Run, Stopped};
+use super::{Operation, Run, Stopped};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::VerifyConfig;
 use crate::aws::ebs::Ebs;
 use crate::aws::ec2::Ec2;
 use crate::aws::events::Events;
-
-/// The operation, ready for its requests.
-pub(crate) struct Verify {
-    config: VerifyConfig,
-    ec2: Ec2,
-    ebs: Ebs,
-    events: Events,
-}
 
 impl Operation for Verify {
     type Config = VerifyConfig;
@@ -51,15 +46,4 @@ impl Operation for Verify {
     async fn run(&self, request: Request, run: Run<'_>) -> Result<Answer, Stopped> {
         Running { verify: self, run }.answer(&request).await
     }
-}
-
-/// The error if nothing was examined.
-pub(crate) fn failed(why: impl Into<Text>) -> Stopped {
-    let nothing = SweepResult {
-        outcome: Outcome::Incomplete,
-        recovery_points: Vec::new(),
-        left: 0,
-        warnings: Vec::new(),
-    };
-    Stopped::failed(FailureKind::VerifyIncomplete, why).after(Done::Verify(Answer::Sweep(nothing)))
 }

@@ -11,8 +11,10 @@ use serde::Serialize;
 use tokio::time::timeout_at;
 use tracing::info;
 
+use super::clients::Verify;
+use super::error::failed;
 use super::examine::examine_each;
-use super::{Verify, failed, log, marks, metrics};
+use super::{log, marks, metrics};
 use crate::aws::events::MOST_DETAIL;
 use crate::aws::failure::Failure;
 use crate::aws::fit::fit;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use etcd_backup_core::contract::backup;
 use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::restore::Event;
+use etcd_backup_core::contract::variable;
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::required_tags;
 use etcd_backup_core::model::ec2::tags::{self, Tags};
@@ -138,7 +139,9 @@ impl Account<'_> {
         let function = self.function_name("verify");
         let settings = Functions::new(self.sdk).settings(&function).await?;
         if let Some(settings) = settings
-            && settings.get("VERIFY").is_some_and(|reads| reads == "off")
+            && settings
+                .get(variable::VERIFY.name)
+                .is_some_and(|reads| reads == "off")
         {
             return Ok(Passed::not_tried("the stack has Verify=off"));
         }

@@ -23,6 +23,7 @@ use crate::aws::failure::Meaning;
 use crate::aws::functions::Functions;
 use crate::aws::time;
 use crate::operations::{Run, Stopped};
+use etcd_backup_core::contract::variable;
 
 /// The most calls to EC2 that run at once.
 const CONCURRENCY: u32 = 4;
@@ -176,7 +177,7 @@ struct Worker {
 /// The stack does the work if it is deployed, and looks after all clusters.
 async fn choose_worker(functions: &Functions, prefix: &str) -> Worker {
     let why_not = match functions.settings(&format!("{prefix}-backup")).await {
-        Ok(Some(settings)) => match settings.get("CLUSTERS") {
+        Ok(Some(settings)) => match settings.get(variable::CLUSTERS.name) {
             Some(clusters) if clusters != "*" => {
                 format!("{prefix} is limited to the clusters {clusters}")
             }

@@ -1,5 +1,6 @@
 //! The steps of a trial: each asks for what a person or a schedule would ask for.
 
+use etcd_backup_core::contract::console;
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::point::{PointState, Verdict};
 use etcd_backup_core::contract::restore::{Acceptance, Event, Mode, Outcome};
@@ -173,8 +174,12 @@ impl TrialEtcd<'_> {
 
     /// Asks for the dashboard's view, as a widget does.
     pub(super) async fn dashboard(self) -> StepResult {
-        let event =
-            json!({"cluster": self.cluster, "etcd_cluster": ETCD_CLUSTER, "widgetContext": {}});
+        let mut event = json!(console::Event {
+            cluster: Some(self.cluster.to_owned()),
+            etcd_cluster: Some(ETCD_CLUSTER.to_owned()),
+            ..console::Event::default()
+        });
+        event["widgetContext"] = json!({});
         let view = self.aws.invoke("console", &event).await?;
         let shows = view
             .as_str()

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::{Event, Mode};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::objects::WhichPoint;
@@ -12,7 +13,6 @@ use crate::cli::filter::{Filter, Place};
 use crate::cli::flags::{FromFile, any_text, named, point, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::settings::Settings;
-use etcd_backup_core::contract::fields::flag;
 
 /// Reads single objects of Kubernetes out of a snapshot
 #[derive(Debug, Args)]

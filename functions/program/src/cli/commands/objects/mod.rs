@@ -11,6 +11,7 @@ use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::{Answer, Event, Mode, Source};
 use etcd_backup_core::field;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
+use etcd_backup_core::objects::GivenFiles;
 use etcd_backup_kubernetes::Keys;
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -29,7 +30,6 @@ use crate::lambda::read_answer;
 use crate::operations::objects::{self, Asked, Databases, Found, Input, Opened};
 use crate::operations::sink::Progress;
 use crate::operations::{Operation, Sink, Stopped};
-use etcd_backup_core::objects::GivenFiles;
 
 pub(crate) use self::flags::Objects;
 

@@ -5,6 +5,8 @@ mod screen;
 
 use clap::Args;
 use etcd_backup_core::contract::advice::Remedy;
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::field;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
 use etcd_backup_core::model::ec2::volume::INITIALIZATION_RATES;
 use etcd_backup_core::recover::{self, Request};
@@ -26,8 +28,6 @@ use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::Stopped;
 use crate::workflows::recover::{Recovery, Setup};
-use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::field;
 
 /// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
 #[derive(Debug, Args)]

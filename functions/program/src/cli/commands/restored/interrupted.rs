@@ -1,13 +1,13 @@
 //! The screen of an apply or an undo that stopped half-way.
 
 use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::restore::RestoreResult;
 use etcd_backup_core::text;
 
 use super::sections::{etcd_cluster, overview};
 use crate::cli::line::Line;
 use crate::cli::screen::{Screen, Tone};
-use etcd_backup_core::contract::fields::flag;
 
 pub(in crate::cli) fn interrupted(result: &RestoreResult, why: &Text) -> Screen {
     let verdict = format!(

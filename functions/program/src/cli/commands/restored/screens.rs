@@ -2,6 +2,7 @@
 
 use etcd_backup_core::contract::advice::Remedy;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::restore::{Answer, Outcome, RestoreResult};
 use etcd_backup_core::{field, text};
 
@@ -14,7 +15,6 @@ use crate::cli::output::Shown;
 use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::{Answered, Session};
 use crate::operations::Stopped;
-use etcd_backup_core::contract::fields::flag;
 
 /// How the command ends if its answer is a refused plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -9,6 +9,7 @@ use etcd_backup_core::contract::advice::{Remedy, switch, valued};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::Event;
+use etcd_backup_core::objects::GivenFiles;
 use etcd_backup_core::{field, text};
 use etcd_backup_kubernetes::Release;
 use etcd_backup_kubernetes::undelete::{Options, Plan, Report};
@@ -30,7 +31,6 @@ use crate::kubernetes::Cluster;
 use crate::operations::Stopped;
 use crate::operations::objects::{Asked, Failed, Input, Opened, Reader};
 use crate::workflows::undelete::{Proposal, Undeletion};
-use etcd_backup_core::objects::GivenFiles;
 
 pub(crate) use self::flags::Undelete;
 

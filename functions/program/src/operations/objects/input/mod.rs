@@ -13,6 +13,7 @@ use std::fs::{self, File as OsFile};
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
+use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::objects::doubts;
 use etcd_backup_etcd::files::File;
 use ring::digest;
@@ -21,7 +22,6 @@ use self::in_s3::Download;
 use self::search::{CHECKSUM, Found, Search};
 use crate::aws::clients::SdkConfig;
 use crate::blocks::{LocalFile, blocking};
-use etcd_backup_core::contract::advice::Text;
 
 /// Where a database is.
 #[derive(Debug, Clone, PartialEq, Eq)]

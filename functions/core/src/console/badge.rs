@@ -10,7 +10,7 @@ use crate::model::raft::verdict::Verdict;
 /// order matters: of two points that are close together, the timeline draws the one that comes
 /// first here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Mark {
+pub(crate) enum Badge {
     Sound,
     Staged,
     Unread,
@@ -24,7 +24,7 @@ pub(crate) enum Mark {
     Doubtful,
 }
 
-impl Mark {
+impl Badge {
     pub(crate) fn of(point: &ListedPoint) -> Self {
         match (point.state, point.verified, &point.set.set) {
             (_, Some(Verdict::Corrupt), _) => Self::Corrupt,

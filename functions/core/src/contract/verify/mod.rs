@@ -1,29 +1,16 @@
 //! The function `verify`.
 
+mod event;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::contract::defaults;
 use crate::contract::findings::Findings;
 use crate::contract::nothing::NothingResult;
 use crate::contract::point::SetReport;
 use crate::contract::warning::Warning;
 
-event! {
-    /// An event sent by hand: it names a snapshot, or a recovery point of an etcd cluster.
-    pub struct Event {
-        /// One snapshot. Of the other fields, only `deep` can be combined with it.
-        snapshot: String,
-        /// The kops cluster.
-        cluster: String = Described("needed, unless you give a `snapshot`"),
-        /// `main`, `events`, `cilium` or another one.
-        etcd_cluster: String = Described("needed, unless you give a `snapshot`"),
-        /// The point's time, or `latest`.
-        recovery_point: String = Value(defaults::LATEST),
-        /// Reads every page of the database and every record of the log.
-        deep: bool = Switch(false),
-    }
-}
+pub use event::Event;
 
 /// Messages of an SQS queue, as Lambda delivers them. Source: the Lambda developer guide, "Using Lambda with Amazon
 /// SQS".

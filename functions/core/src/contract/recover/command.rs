@@ -1,0 +1,68 @@
+//! A command `recover` that a message suggests.
+
+use std::fmt;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+/// The flags of a suggested command.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(default)]
+pub struct Recover {
+    /// The kops cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<String>,
+    /// The etcd clusters, separated by commas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub etcd_cluster: Option<String>,
+    /// The time to go back to.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at: Option<Timestamp>,
+    /// How fast EBS loads the blocks of the new volumes, in MiB/s.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub initialization_rate: Option<u32>,
+    /// Whether an etcd cluster that has its volumes goes back in time.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub replace: bool,
+    /// Whether it follows a recovery that has just ended, or that gets no leader.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub again: bool,
+    /// Whether the last recovery is taken back.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub undo: bool,
+}
+
+/// The whole command. No name in it needs quotes.
+impl fmt::Display for Recover {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            cluster,
+            etcd_cluster,
+            at,
+            initialization_rate,
+            replace,
+            again,
+            undo,
+        } = self;
+        f.write_str("etcd-backup recover")?;
+        if let Some(cluster) = cluster {
+            write!(f, " --cluster {cluster}")?;
+        }
+        if let Some(etcd_cluster) = etcd_cluster {
+            write!(f, " --etcd-cluster {etcd_cluster}")?;
+        }
+        if let Some(at) = at {
+            write!(f, " --at {at}")?;
+        }
+        if let Some(rate) = initialization_rate {
+            write!(f, " --initialization-rate {rate}")?;
+        }
+        for (flag, is_set) in [("replace", replace), ("again", again), ("undo", undo)] {
+            if *is_set {
+                write!(f, " --{flag}")?;
+            }
+        }
+        Ok(())
+    }
+}
