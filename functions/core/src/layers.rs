@@ -52,9 +52,9 @@ impl Source {
             .collect();
         module.retain(|part| part != "mod");
         let text = fs::read_to_string(file).unwrap();
-        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        let lines: Vec<&str> = product
+        let lines: Vec<&str> = text
             .lines()
+            .take_while(|line| !line.ends_with("mod tests {"))
             .filter(|line| !line.trim_start().starts_with("//"))
             .collect();
         Self {
