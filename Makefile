@@ -20,14 +20,14 @@ demo: check-tools ## A backup, a loss and a recovery, on a local AWS
 # The docs of earlier versions name it.
 tour: demo
 
-# The crates without the AWS SDK. `make test` also runs the tests that read whole volumes, and more random inputs.
+# The crates without the AWS SDK, compiled once and linted on the way. `make test` also lints and runs the tests that read
+# whole volumes, and tries more random inputs.
 # TESTS=retention runs only the tests that have this in their names.
 QUICK := --package etcd-backup-core --package etcd-backup-etcd --package etcd-backup-kubernetes
 
 quick: check-tools ## While you work: lints and unit tests without the AWS SDK
 	cargo fmt --all --check
-	cargo clippy $(QUICK) --all-targets --locked -- --deny warnings
-	PROPTEST_CASES=16 cargo test $(QUICK) --lib --locked -- --skip $(ELECTIONS) $(TESTS)
+	$(LINTED) PROPTEST_CASES=16 cargo test $(QUICK) --lib --locked -- $(LONG:%=--skip %) $(TESTS)
 
 test: check-tools ## Before a pull request: lints, docs and nearly all tests
 	@$(TOGETHER) build-tests check-without-cargo
