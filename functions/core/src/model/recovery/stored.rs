@@ -7,7 +7,7 @@
 //! - `intent/1`, …: what it restores, and the groups' sizes, as JSON.
 //! - `volumes/1`, …: the volumes that it has made, in the order of the intent's members.
 //! - `undo/1`, …: that it is taken back.
-//! - `recover-<milestone>` and `undo-<milestone>`: the time of each [`Milestone`]. After that of
+//! - `recover-<milestone>` and `undo-<milestone>`: the time of each `Milestone`. After that of
 //!   `proven` stand the members that are not proven, each as `<etcd cluster>/<member>`.
 
 use std::collections::{BTreeMap, BTreeSet};
