@@ -14,7 +14,11 @@ pub(super) const PROGRAM: &str = "etcd-backup";
 static BUILT: Mutex<Option<PathBuf>> = Mutex::new(None);
 
 /// Builds the program once per process, so that a single test never runs an old one.
+/// `TESTED_PROGRAM` names another program, such as a released one with which a new test must fail.
 pub(super) fn built() -> PathBuf {
+    if let Some(program) = env::var_os("TESTED_PROGRAM") {
+        return program.into();
+    }
     // If the build fails for one test, the next test repeats it, and so also gets the error
     // message.
     let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
