@@ -83,6 +83,17 @@ pub fn file_of_objects() -> PathBuf {
     repository().join("functions/etcd/tests/fixtures/objects/before.db.gz")
 }
 
+/// The blocks of a copy of an etcd 3.6 or 3.7. See "Histories" in the README beside the fixtures.
+pub fn of_history(copy: &str) -> Written {
+    image(&format!("history/{copy}"))
+}
+
+/// The writes of `ConfigMap`s to such an etcd: the revision, the name, and the value unless it is a
+/// deletion.
+pub fn watch_of_history(name: &str) -> Vec<(i64, String, Option<String>)> {
+    serde_json::from_value(truth(&format!("history/{name}"))).expect("a watch")
+}
+
 /// A fixture that contains only the non-empty blocks of a volume.
 #[derive(Clone, Debug)]
 pub struct LargeDisk {

@@ -318,6 +318,11 @@ impl Kubernetes {
         blocks
     }
 
+    /// Lets etcd forget all versions before this revision.
+    pub fn compact(&self, revision: &str) {
+        self.run(&format!("etcdctl compact --physical {revision}"));
+    }
+
     /// Waits until etcd has compacted this revision away.
     pub async fn until_compacted(&self, revision: i64) {
         let read = format!("etcdctl get any-key --rev={revision}");

@@ -2,6 +2,7 @@
 //! changes in AWS.
 
 use std::os::unix::fs::MetadataExt;
+use std::path::Path;
 use std::sync::Arc;
 
 use etcd_backup_etcd::files::mount;
@@ -255,21 +256,10 @@ async fn a_pipe_a_folder_and_the_store_give_the_same_as_the_file() {
 /// An etcd that was killed has acknowledged writes in its log alone.
 #[tokio::test]
 async fn a_data_directory_says_what_its_database_lacks() {
-    let (disk, shell) = (Disk::fixture(KILLED), Terminal::of(&LocalAws::account()));
-    let files = mount(Arc::new(Image(disk.bytes))).unwrap();
-    let data_dir = format!("data/{}", files.list("data").unwrap()[0].name);
-    for folder in ["member/snap", "member/wal"] {
-        std::fs::create_dir_all(shell.file(&format!("etcd/{folder}"))).unwrap();
-        for entry in files.list(&format!("{data_dir}/{folder}")).unwrap() {
-            let file = files
-                .open(&format!("{data_dir}/{folder}/{}", entry.name))
-                .unwrap();
-            let mut bytes = vec![0; usize::try_from(file.size()).unwrap()];
-            file.read_at(0, &mut bytes).unwrap();
-            std::fs::write(shell.file(&format!("etcd/{folder}/{}", entry.name)), bytes).unwrap();
-        }
-    }
-    for path in ["etcd", "etcd/member/snap/db"] {
+    let shell = Terminal::of(&LocalAws::account());
+    copy_data_directory(Disk::fixture(KILLED).bytes, &shell.file("etcd"));
+    assert_eq!(shell.line("tar -czf etcd.tgz etcd").await.code, 0);
+    for path in ["etcd", "etcd/member/snap/db", "etcd.tgz"] {
         let listed = shell.answer(&format!("objects list --db {path}")).await;
         assert!(
             listed["warnings"]
@@ -281,6 +271,23 @@ async fn a_data_directory_says_what_its_database_lacks() {
 }
 
 const KILLED: &str = "3.7-purged-crash";
+
+/// Copies the data directory of a volume into a folder.
+pub(crate) fn copy_data_directory(disk: Written, to: &Path) {
+    let files = mount(Arc::new(Image(disk))).unwrap();
+    let data_dir = format!("data/{}", files.list("data").unwrap()[0].name);
+    for folder in ["member/snap", "member/wal"] {
+        std::fs::create_dir_all(to.join(folder)).unwrap();
+        for entry in files.list(&format!("{data_dir}/{folder}")).unwrap() {
+            let file = files
+                .open(&format!("{data_dir}/{folder}/{}", entry.name))
+                .unwrap();
+            let mut bytes = vec![0; usize::try_from(file.size()).unwrap()];
+            file.read_at(0, &mut bytes).unwrap();
+            std::fs::write(to.join(folder).join(entry.name), bytes).unwrap();
+        }
+    }
+}
 
 struct Image(Written);
 

@@ -16,6 +16,7 @@ mod hung;
 mod local_aws;
 mod model;
 mod networks;
+mod newest;
 mod objects;
 mod readme;
 mod recover;

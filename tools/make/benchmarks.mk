@@ -13,8 +13,8 @@ $(if $(BESIDE),@echo "== $(1): $(BESIDE)"; $(TARGET)/debug/bench $(1) $(abspath 
 endef
 
 # backup runs against an EC2 with 40 ms latency and limits on calls. verify and export read a volume of 20 GiB, 20 ms a
-# block. `recover` compares the two programs itself, and so does `many` for one namespace. `history` measures
-# only ours, because no earlier version reads the log. export comes last, because it misses its target, which ends the run.
+# block. `recover` compares the two programs itself, and so does `many` for one namespace. `history` needs
+# version 0.5 or later. export comes last, because it misses its target, which ends the run.
 bench: check-tools local-aws stack-tools build-bench ## Time and memory; BESIDE=program measures that one too
 	@$(EC2_FIRST) cargo build --package etcd-backup --release --locked
 	$(call measure,backup)
@@ -23,7 +23,7 @@ bench: check-tools local-aws stack-tools build-bench ## Time and memory; BESIDE=
 	@$(TARGET)/debug/bench recover $(abspath $(TARGET))/release/etcd-backup $(abspath $(BESIDE))
 	$(call measure,verify)
 	$(call measure,objects)
-	@$(TARGET)/debug/bench history $(TARGET)/release/etcd-backup
+	$(call measure,history)
 	$(if $(BESIDE),@echo "== many: $(BESIDE)"; $(TARGET)/debug/bench many $(BESIDE); echo "== many: this version")
 	@$(TARGET)/debug/bench many $(TARGET)/release/etcd-backup $(BESIDE)
 	$(call measure,export)

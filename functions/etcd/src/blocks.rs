@@ -33,6 +33,9 @@ pub struct Unreadable {
     pub why: String,
     /// Whether the same read may succeed later although nobody changes anything.
     pub is_passing: bool,
+    /// Whether the disk is gone, or the reader is not allowed to read it. Other disks may be
+    /// readable.
+    pub is_withheld: bool,
 }
 
 impl Unreadable {
@@ -41,6 +44,7 @@ impl Unreadable {
         Self {
             why: why.into(),
             is_passing: true,
+            is_withheld: false,
         }
     }
 
@@ -49,6 +53,7 @@ impl Unreadable {
         Self {
             why: why.into(),
             is_passing: false,
+            is_withheld: false,
         }
     }
 }

@@ -98,10 +98,7 @@ pub struct DbFacts {
 /// Checks every page and every key of a database, as a deep look at its volume would.
 pub fn check_db(file: &dyn File) -> Result<DbFacts, Fault> {
     let db = Db::open(file)?;
-    let store = store::read(&db)?;
-    if let Some(unknown) = store.unknown_version {
-        return Err(Fault::Unsupported(unknown));
-    }
+    let store = store::read_known(&db)?;
     store::read_all(&db)?;
     Ok(DbFacts {
         etcd_version: store.etcd_version,

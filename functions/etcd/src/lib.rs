@@ -18,6 +18,7 @@ pub mod bbolt;
 mod blocks;
 mod data_dir;
 mod database;
+mod db_position;
 pub mod etcd_manager;
 mod examine;
 mod examined;
@@ -44,6 +45,7 @@ mod wal;
 
 pub use blocks::{Blocks, Unreadable};
 pub use database::{Database, DbFacts, check_db};
+pub use db_position::db_position;
 pub use etcd_backup_core::contract::findings::{EtcdId, Findings};
 pub use etcd_backup_core::contract::point::Verdict;
 pub use examine::{examine, examine_data_dir, judge_volume, mount_and_examine};

@@ -210,10 +210,5 @@ impl<'f> Log<'f> {
 /// The facts in the database at this path, if the rules know its version.
 fn read_store(files: &dyn Files, path: &str) -> Result<Store, Fault> {
     let file = files.open(path)?;
-    let store = store::read(&Db::open(file.as_ref())?)?;
-    // Of a database of an unknown version, nothing else was read.
-    match store.unknown_version {
-        Some(version) => Err(Fault::Unsupported(version)),
-        None => Ok(store),
-    }
+    store::read_known(&Db::open(file.as_ref())?)
 }

@@ -105,6 +105,15 @@ pub(crate) fn read(db: &Db<'_>) -> Result<Store, Fault> {
     Ok(store)
 }
 
+/// The same, but it refuses a version that the rules do not know, of which nothing else was read.
+pub(crate) fn read_known(db: &Db<'_>) -> Result<Store, Fault> {
+    let store = read(db)?;
+    match store.unknown_version {
+        Some(unknown) => Err(Fault::Unsupported(unknown)),
+        None => Ok(store),
+    }
+}
+
 /// Reads every page of every bucket. etcd reads the bucket `key` when it starts, and stops if it
 /// cannot (`mvcc/kvstore.go`, `restore`).
 pub(crate) fn read_all(db: &Db<'_>) -> Result<(), Fault> {

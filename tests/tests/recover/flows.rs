@@ -199,7 +199,7 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
                 .contains("were found at size 0, and will start at size 1"),
         "{ran:?}"
     );
-    let warning = format!("still has newer data than the recovery point, on {survivor}");
+    let warning = format!("may still have newer data than the recovery point, on {survivor}");
     assert!(ran.words().contains(&warning), "{ran:?}");
     assert_eq!(has_ended_well(&account, &plane).await, 1);
     let kept: Vec<_> = account
@@ -227,6 +227,23 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
     assert_eq!(
         recover(&shell, "--undo", "refused").await["refusals"][0]["type"],
         "NothingToUndo"
+    );
+}
+
+/// In the fixtures, member a is furthest behind.
+#[tokio::test]
+async fn a_survivor_that_is_behind_the_point_is_not_called_newer() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    plane.lose("main", &["b", "c"]).await;
+    later(&account, 5).await;
+    let ran = shell.run("recover --yes").await;
+    let words = ran.words();
+    assert!(
+        ran.code == 0
+            && words.contains("newer data only if it has caught up since")
+            && words.contains("its database has nothing that the recovery point lacks"),
+        "{ran:?}"
     );
 }
 

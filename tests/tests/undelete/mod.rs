@@ -11,6 +11,7 @@ mod edge;
 mod encryption;
 mod existing;
 mod field;
+mod forms;
 mod history;
 mod kinds;
 mod manifests;

@@ -125,8 +125,8 @@ explained! {
     /// together](verify.md#can-the-members-be-restored-together).
     MembersContradict = "MembersContradict" =>
         "Choose another recovery point, or send one of the events in the message",
-    /// You asked for the recovery point `latest`, and the tool chose a point that is not the newest
-    /// one. The message says why the newer points were skipped.
+    /// The tool chose a recovery point that is not the newest one, or a member that may not have
+    /// the newest data. The message says why.
     NewerPointPassedOver = "NewerPointPassedOver" =>
         "If you want a newer point, send the event in the message if there is one, or name the \
          point by its time",

@@ -4,31 +4,33 @@ use crate::contract::advice::Text;
 use crate::contract::findings::Findings;
 use crate::text;
 
-/// What may be missing from a member's database, by what was found in its data directory.
+/// The doubt about a data directory from which etcd could not be restored.
+#[must_use]
+pub fn doubt_of_verdict(findings: &Findings) -> Option<Text> {
+    let verdict = findings.verdict;
+    if verdict.is_restorable() {
+        return None;
+    }
+    Some(text![
+        "the snapshot's objects may be outdated, because its verdict is {verdict}: ",
+        Text::from_stored(findings.reason.as_ref()?)
+    ])
+}
+
+/// The doubt about a database that is read without the tail of its log.
 ///
 /// The log's last entry counts, and not its `commit`: etcd acknowledges a write before it has
 /// stored that the write is committed (raft's `MustSync`).
 #[must_use]
-pub fn doubts(findings: &Findings) -> Vec<Text> {
-    let mut doubts = Vec::new();
-    let verdict = findings.verdict;
-    if !verdict.is_restorable()
-        && let Some(why) = &findings.reason
-    {
-        doubts.push(text![
-            "the snapshot's objects may be outdated, because its verdict is {verdict}: ",
-            Text::from_stored(why)
-        ]);
+pub fn doubt_of_tail(findings: &Findings) -> Option<Text> {
+    let ahead = findings
+        .wal_last_index?
+        .saturating_sub(findings.consistent_index?);
+    if ahead == 0 {
+        return None;
     }
-    if let Some(last) = findings.wal_last_index
-        && let Some(applied) = findings.consistent_index
-        && last > applied
-    {
-        let ahead = last - applied;
-        doubts.push(text![
-            "the member's log is ahead of its database by {ahead} entries. What was written in \
-             its last seconds may be missing"
-        ]);
-    }
-    doubts
+    Some(text![
+        "the member's log is ahead of its database by {ahead} entries. What was written in its \
+         last seconds may be missing"
+    ])
 }

@@ -1,61 +1,13 @@
-//! The search for an object, backwards through the recovery points: which are read, and what the
-//! operator is told at the end.
+//! What the operator is told at the end of a search for an object, backwards through the recovery
+//! points.
 
 use jiff::Timestamp;
 
 use crate::contract::advice::{Remedy, Step, Steps, Text};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::objects::{Event, Mode, Named, Source};
-use crate::model::ec2::fields::WhichPoint;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::ec2::scope::ClusterSet;
-use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
-use crate::model::point::recovery_point::group;
-use crate::model::reading::{Choice, Observed, WhichSnapshot, choose};
 use crate::{field, text};
-
-/// What can be read of the recovery points that are meant, newest first: `latest` means each one
-/// before this time. Of each, these are its snapshots, best first, or why it has none. Damage
-/// elsewhere in an etcd does not hide its objects.
-pub fn backwards<'a>(
-    observed: &'a Observed,
-    which: &WhichSnapshot,
-    before: Option<Timestamp>,
-    clusters: &'a ClusterSet,
-) -> impl Iterator<Item = Result<Choice, Refusal>> + use<'a> {
-    let meant = match which {
-        WhichSnapshot::Point {
-            etcd_cluster,
-            point: WhichPoint::Latest,
-            ..
-        } => points_before(observed, etcd_cluster, before),
-        named => vec![named.clone()],
-    };
-    meant
-        .into_iter()
-        .map(|which| choose(observed, &which, clusters))
-}
-
-/// The etcd cluster's recovery points, newest first. If there is a time, only those before it.
-fn points_before(
-    observed: &Observed,
-    etcd_cluster: &EtcdClusterId,
-    before: Option<Timestamp>,
-) -> Vec<WhichSnapshot> {
-    let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
-    let points = group(snapshots.ours)
-        .remove(etcd_cluster)
-        .unwrap_or_default();
-    points
-        .iter()
-        .filter(|point| before.is_none_or(|before| point.slot.time() < before))
-        .map(|point| WhichSnapshot::Point {
-            etcd_cluster: etcd_cluster.clone(),
-            point: WhichPoint::Slot(point.slot),
-            member: None,
-        })
-        .collect()
-}
 
 /// No recovery point has what was looked for. `read`: how many could be read. `skipped`: why the
 /// others could not.

@@ -47,3 +47,4 @@ pub use report::stopped::{Stop, stopped};
 pub use run::giving_up::after_giving_up;
 pub use run::job::{CurrentPhase, HELP_AFTER, Job};
 pub use run::next::next;
+pub use survivors::to_compare as survivors_to_compare;

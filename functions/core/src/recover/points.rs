@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::observed::Observed;
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::model::point::usable::has_nothing_after;
 use crate::model::snapshot::Snapshot;
 
 /// The etcd cluster without which Kubernetes cannot work.
@@ -48,16 +49,9 @@ impl<'a> Points<'a> {
     }
 }
 
-/// Whether a point has nothing from after this time. A slot's own time means that slot, although
-/// its snapshots were taken a moment later.
+/// Whether a point has nothing from after this time.
 pub(super) fn is_up_to(point: &RecoveryPoint, at: Option<Timestamp>) -> bool {
     let Some(at) = at else { return true };
-    if point.slot.time() == at {
-        return true;
-    }
-    point.slot.time() < at
-        && point
-            .chosen()
-            .values()
-            .all(|snapshot| snapshot.started <= at)
+    let last_start = point.chosen().values().map(|one| one.started).max();
+    has_nothing_after(at, point.slot.time(), last_start)
 }

@@ -1,15 +1,21 @@
-//! The snapshots of members that have survived a loss. Their data are newer than the recovery
-//! point.
+//! The snapshots of members that have survived a loss. Their data are usually newer than the
+//! recovery point, but a member's etcd may also have stopped long before the loss.
+
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use super::observed::Observed;
+use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::discovery::{FoundMember, discover};
 use crate::model::inventory::new_snapshot::{NewSnapshot, Occasion, Trigger};
+use crate::model::recovery::record::Record;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::settings::BackupSettings;
+use crate::model::snapshot::{OurSnapshot, Snapshot};
 
 /// The snapshots to take of these volumes. They are like those of a backup by hand, so that they
 /// count, and their descriptions name the recovery. A volume that a backup could not snapshot gets
@@ -41,4 +47,60 @@ pub(super) fn snapshots(
         }
     }
     snapshots
+}
+
+/// The snapshots that a recovery has taken of survivors.
+pub(super) fn taken(observed: &Observed, record: &Record) -> Vec<OurSnapshot> {
+    let ours = observed.snapshots.iter().filter_map(Snapshot::ours);
+    ours.filter(|snapshot| snapshot.request == record.id.as_str())
+        .collect()
+}
+
+/// The snapshots that this run must still read to say whether a survivor had newer data than the
+/// recovery point. The result of a recovery can do without them.
+#[must_use]
+pub fn to_compare(observed: &Observed, record: &Record) -> Vec<SnapshotId> {
+    let mut snapshots = BTreeSet::new();
+    for survivor in taken(observed, record) {
+        snapshots.extend(of_point(record, &survivor).cloned());
+        snapshots.insert(survivor.id);
+    }
+    observed.unread(snapshots.iter().filter_map(|id| observed.snapshot(id)))
+}
+
+/// The revisions of a survivor's snapshot and of the recovery point that was restored.
+pub(super) struct Revisions {
+    pub survivor: i64,
+    pub point: i64,
+}
+
+/// `None` unless both were read, and are of one etcd.
+pub(super) fn revisions(
+    observed: &Observed,
+    record: &Record,
+    survivor: &OurSnapshot,
+) -> Option<Revisions> {
+    let position = |id: &SnapshotId| observed.position(id)?.of_database();
+    let own = position(&survivor.id)?;
+    let of_point: Option<Vec<_>> = of_point(record, survivor).map(position).collect();
+    let furthest = of_point?.into_iter().max_by_key(|one| one.revision)?;
+    if own.is_of_other_etcd(furthest) {
+        return None;
+    }
+    Some(Revisions {
+        survivor: own.revision,
+        point: furthest.revision,
+    })
+}
+
+/// The snapshots from which the survivor's etcd cluster is restored.
+fn of_point<'r>(
+    record: &'r Record,
+    survivor: &OurSnapshot,
+) -> impl Iterator<Item = &'r SnapshotId> + use<'r> {
+    let restored = record.intent.etcd.get(&survivor.lineage.etcd_cluster.name);
+    restored
+        .into_iter()
+        .flat_map(|restored| restored.members.values())
+        .map(|member| &member.snapshot)
 }

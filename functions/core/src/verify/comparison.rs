@@ -9,6 +9,7 @@ use crate::contract::verify::Spread;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::Member;
 use crate::model::point::advice::ways_out;
+use crate::model::raft::Rank;
 use crate::model::raft::set::Set;
 use crate::text;
 
@@ -80,16 +81,16 @@ fn spread(members: &[Judged<'_>]) -> Option<Spread> {
     })
 }
 
-/// The member with the highest revision, because a new etcd is built from the database. In a tie:
-/// the highest WAL index, then the better verdict, then the first name.
+/// The member with the newest database, because a new etcd is built from the database.
 fn best<'a>(members: &[Judged<'a>]) -> Option<&'a Member> {
-    let furthest = members.iter().max_by_key(|Judged { member, findings }| {
-        (
-            findings.revision,
-            findings.wal_last_index,
-            Reverse(findings.verdict),
-            Reverse(*member),
-        )
-    })?;
+    let furthest = members
+        .iter()
+        .max_by_key(|Judged { member, findings }| Rank {
+            revision: findings.revision,
+            logged: findings.wal_last_index,
+            verdict: Some(Reverse(findings.verdict)),
+            applied: findings.consistent_index,
+            member: Reverse(member),
+        })?;
     Some(furthest.member)
 }

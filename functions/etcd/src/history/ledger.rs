@@ -6,7 +6,7 @@ use super::stored::Stored;
 use crate::bbolt::Db;
 use crate::fault::{Fault, broken};
 use crate::files::File;
-use crate::store::{self, Alarm, Store};
+use crate::store::{self, Alarm};
 
 /// The most leases. Kubernetes shares one among the events of a minute.
 pub(super) const MOST_LEASES: usize = 1 << 20;
@@ -26,7 +26,7 @@ pub(super) struct Ledger {
 impl Ledger {
     pub(super) fn of(stored: &Stored) -> Result<Self, Fault> {
         stored.with_db(|db| {
-            let store = known_store(db)?;
+            let store = store::read_known(db)?;
             let mut alarms = BTreeSet::from_iter(store.alarms);
             alarms.retain(|alarm| !matches!(alarm, Alarm::Other(_)));
             let mut members = BTreeSet::from_iter(store.removed);
@@ -44,15 +44,7 @@ impl Ledger {
 
 /// The raft index up to which a database has applied the log. It reads only a few pages.
 pub fn consistent_index(db: &dyn File) -> Result<u64, Fault> {
-    Ok(known_store(&Db::open(db)?)?.consistent_index)
-}
-
-fn known_store(db: &Db<'_>) -> Result<Store, Fault> {
-    let store = store::read(db)?;
-    match store.unknown_version {
-        Some(unknown) => Err(Fault::Unsupported(unknown)),
-        None => Ok(store),
-    }
+    Ok(store::read_known(&Db::open(db)?)?.consistent_index)
 }
 
 /// Each key in the bucket `lease` is an id (`schema/lease.go`).

@@ -1,18 +1,17 @@
-//! Copies the requests of a member's log to a spool, and notes where each one stands.
+//! Copies the requests of the members' logs to a spool, and notes where each one stands.
 
 use std::sync::Arc;
 
+use super::entries::{Entries, Entry};
 use super::refusal::NoReplay;
-use crate::fault::{Fault, broken, index};
+use crate::fault::{Fault, broken};
 use crate::files::{File, Files, InMemory};
 use crate::log::wal_directory;
-use crate::wal::{self, Logged, Position, Segment};
+use crate::wal::{self, Logged, Segment};
 
-/// The most entries. Each takes 24 bytes of memory. 256 MB of Kubernetes' log have about 300,000.
-const MOST_ENTRIES: usize = 8 << 20;
-/// The most bytes that are read. Files can claim to be larger than their volume.
+/// The most bytes that are read of a log. Files can claim to be larger than their volume.
 const MOST_BYTES: u64 = 32 << 30;
-/// How many bytes are written to the spool at once, and read between two reports of progress.
+/// How many bytes are written to the spool at once.
 const CHUNK: usize = 1 << 20;
 
 /// A file to which entries of the log are copied, so that they take no memory.
@@ -28,34 +27,17 @@ impl Spool for InMemory<Vec<u8>> {
     }
 }
 
-/// The entries of a member's log after some index, and how many of them are committed.
+/// The entries after some index, without a hole, and how many of them are committed.
 pub struct Log {
     pub(super) spool: Arc<dyn File>,
     entries: Entries,
 }
 
-/// The entries that no later one has replaced.
-struct Entries {
-    /// The index before that of the first one.
-    after: u64,
-    list: Vec<Entry>,
-    commit: u64,
-    /// A snapshot that the leader has sent. It counts as soon as it is committed.
-    received: Option<Received>,
-}
-
-/// Where a request stands in the spool.
-struct Entry {
-    term: u64,
-    offset: u64,
-    length: usize,
-}
-
-/// The entries for which a member has received a database instead.
-#[derive(Clone, Copy)]
-struct Received {
-    from: u64,
-    snapshot: Position,
+/// The entries of a member's log after some index. Those that it lacks can be taken from the logs
+/// of other members.
+pub struct PartialLog {
+    spool: Box<dyn Spool>,
+    entries: Entries,
 }
 
 impl Log {
@@ -66,70 +48,18 @@ impl Log {
         Ok(wal::from_entry(&segments, index.saturating_add(1)).is_some())
     }
 
-    /// Reads the entries after this index, in one pass, and only from the files that have them.
-    /// `progress` is told how many bytes have been read.
+    /// Reads the entries after this index from a single member's log.
     pub fn read(
         files: &dyn Files,
         data_dir: &str,
         after_index: u64,
-        mut spool: Box<dyn Spool>,
-        progress: &dyn Fn(u64),
+        spool: Box<dyn Spool>,
     ) -> Result<Self, NoReplay> {
-        let directory = wal_directory(data_dir);
-        let segments = wal::segments(&files.list(&directory)?);
-        let segments = needed(&segments, after_index)?;
-        let open = |name: &str| files.open(&format!("{directory}/{name}"));
-
-        let mut entries = Entries {
-            after: after_index,
-            list: Vec::new(),
-            commit: 0,
-            received: None,
-        };
-        let mut offset = spool.size();
-        let mut unwritten = Vec::new();
-        let mut bytes_read = 0;
-        let mut bytes_told = 0;
-        wal::each_logged(segments, open, |logged, length| {
-            bytes_read += length;
-            if bytes_read > MOST_BYTES {
-                return Err(NoReplay::TooLarge);
-            }
-            if bytes_read - bytes_told >= CHUNK as u64 {
-                progress(bytes_read);
-                bytes_told = bytes_read;
-            }
-            match logged {
-                Logged::Commit(commit) => entries.commit(commit)?,
-                Logged::Snapshot(position) => entries.snapshot(position),
-                // It replaces all entries after it, too.
-                Logged::Entry { position, .. } if position.index <= after_index => {
-                    entries.list.clear();
-                }
-                Logged::Entry { position, request } => {
-                    let entry = Entry {
-                        term: position.term,
-                        offset,
-                        length: request.len(),
-                    };
-                    entries.add(position.index, entry)?;
-                    offset += request.len() as u64;
-                    unwritten.extend_from_slice(request);
-                }
-            }
-            if unwritten.len() >= CHUNK {
-                spool.append(&unwritten)?;
-                unwritten.clear();
-            }
-            Ok(())
-        })?;
-        spool.append(&unwritten)?;
-        progress(bytes_read);
-        let spool: Box<dyn File> = spool;
-        Ok(Self {
-            spool: spool.into(),
-            entries,
-        })
+        if !Self::reaches(files, data_dir, after_index)? {
+            let needed = after_index.saturating_add(1);
+            return Err(NoReplay::DoesNotReachBack { needed });
+        }
+        PartialLog::read(files, data_dir, after_index, spool)?.whole()
     }
 
     /// Fails unless the entries after this index were read.
@@ -162,12 +92,125 @@ impl Log {
     }
 }
 
-/// The segments that have the entries after this index.
+impl PartialLog {
+    /// Reads the entries after this index, in one pass, and only from the files that have them.
+    pub fn read(
+        files: &dyn Files,
+        data_dir: &str,
+        after_index: u64,
+        mut spool: Box<dyn Spool>,
+    ) -> Result<Self, NoReplay> {
+        let entries = copy(files, data_dir, after_index, None, spool.as_mut())?;
+        Ok(Self { spool, entries })
+    }
+
+    /// Whether entries are missing.
+    #[must_use]
+    pub fn has_hole(&self) -> bool {
+        self.entries.holes().next().is_some()
+    }
+
+    /// Adds the missing entries that another member has, and knows to be committed. It reads that
+    /// member's log only from the first hole to the end of the last one.
+    pub fn fill(&mut self, files: &dyn Files, data_dir: &str) -> Result<(), NoReplay> {
+        let (Some(first), Some(last)) = (self.entries.holes().next(), self.entries.holes().last())
+        else {
+            return Ok(());
+        };
+        let (after_index, up_to) = (first.start() - 1, Some(*last.end()));
+        let other = copy(files, data_dir, after_index, up_to, self.spool.as_mut())?;
+        self.entries.fill_from(other)
+    }
+
+    /// Fails if a hole is left.
+    pub fn whole(self) -> Result<Log, NoReplay> {
+        if let Some(hole) = self.entries.holes().next() {
+            let (from, to) = hole.into_inner();
+            return Err(NoReplay::Hole { from, to });
+        }
+        let spool: Box<dyn File> = self.spool;
+        Ok(Log {
+            spool: spool.into(),
+            entries: self.entries,
+        })
+    }
+}
+
+/// Why a log was not read to its end.
+enum Early {
+    HasEnough,
+    Failed(NoReplay),
+}
+
+impl<E: Into<NoReplay>> From<E> for Early {
+    fn from(why: E) -> Self {
+        Self::Failed(why.into())
+    }
+}
+
+/// Copies the requests after this index to the spool. It ends as soon as the entry `up_to` is
+/// committed.
+fn copy(
+    files: &dyn Files,
+    data_dir: &str,
+    after_index: u64,
+    up_to: Option<u64>,
+    spool: &mut dyn Spool,
+) -> Result<Entries, NoReplay> {
+    let directory = wal_directory(data_dir);
+    let segments = wal::segments(&files.list(&directory)?);
+    let segments = needed(&segments, after_index)?;
+    let open = |name: &str| files.open(&format!("{directory}/{name}"));
+
+    let mut entries = Entries::new(after_index, segments[0].index);
+    let mut offset = spool.size();
+    let mut unwritten = Vec::new();
+    let mut bytes_read = 0;
+    let read = wal::each_logged(segments, open, |logged, length| {
+        bytes_read += length;
+        if bytes_read > MOST_BYTES {
+            return Err(NoReplay::TooLarge.into());
+        }
+        match logged {
+            Logged::Commit(commit) => entries.commit(commit)?,
+            Logged::Snapshot(position) => entries.snapshot(position),
+            // It is not needed itself, but it replaces all entries after it.
+            Logged::Entry { position, .. } if position.index <= after_index => {
+                entries.remove_from(position.index);
+            }
+            Logged::Entry { position, request } => {
+                entries.add(Entry {
+                    position,
+                    offset,
+                    length: request.len(),
+                })?;
+                offset += request.len() as u64;
+                unwritten.extend_from_slice(request);
+            }
+        }
+        if unwritten.len() >= CHUNK {
+            spool.append(&unwritten)?;
+            unwritten.clear();
+        }
+        if up_to.is_some_and(|up_to| entries.confirmed >= up_to) {
+            return Err(Early::HasEnough);
+        }
+        Ok(())
+    });
+    if let Err(Early::Failed(why)) = read {
+        return Err(why);
+    }
+    spool.append(&unwritten)?;
+    Ok(entries)
+}
+
+/// The segments that have entries after this index. There is at least one.
 fn needed(segments: &[Segment], after_index: u64) -> Result<&[Segment], NoReplay> {
     let needed = after_index.saturating_add(1);
-    let Some(segments) = wal::from_entry(segments, needed) else {
+    if segments.is_empty() {
         return Err(NoReplay::DoesNotReachBack { needed });
-    };
+    }
+    let segments = wal::from_entry(segments, needed).unwrap_or(segments);
     if let Some([before, after]) = wal::missing_between(segments) {
         let why = format!(
             "etcd's log lacks a file between {} and {}",
@@ -176,65 +219,4 @@ fn needed(segments: &[Segment], after_index: u64) -> Result<&[Segment], NoReplay
         return Err(broken(why).into());
     }
     Ok(segments)
-}
-
-impl Entries {
-    fn last(&self) -> u64 {
-        self.after + self.list.len() as u64
-    }
-
-    fn get(&self, entry_index: u64) -> Option<&Entry> {
-        let at = entry_index.checked_sub(self.after)?.checked_sub(1)?;
-        self.list.get(index(at).ok()?)
-    }
-
-    /// Adds an entry whose index is greater than `after`.
-    fn add(&mut self, entry_index: u64, entry: Entry) -> Result<(), NoReplay> {
-        if entry_index - 1 > self.last() {
-            return Err(NoReplay::Hole {
-                from: self.last() + 1,
-                to: entry_index - 1,
-            });
-        }
-        self.list.truncate(index(entry_index - 1 - self.after)?);
-        if self.list.len() >= MOST_ENTRIES {
-            return Err(NoReplay::TooLarge);
-        }
-        self.list.push(entry);
-        Ok(())
-    }
-
-    /// A member makes a snapshot only of entries that it has logged. Any other is the leader's, and
-    /// replaces the entries that were not committed, even if their indexes leave no gap.
-    fn snapshot(&mut self, snapshot: Position) {
-        let known = self.commit.max(self.after);
-        if snapshot.index > known && !self.has(snapshot) {
-            self.received = Some(Received {
-                from: known + 1,
-                snapshot,
-            });
-        }
-    }
-
-    fn commit(&mut self, commit: u64) -> Result<(), NoReplay> {
-        // After a crash between the snapshot and its commit, the leader may send entries instead.
-        if let Some(Received { from, snapshot }) = self.received
-            && commit >= snapshot.index
-        {
-            if !self.has(snapshot) {
-                return Err(NoReplay::Hole {
-                    from,
-                    to: snapshot.index,
-                });
-            }
-            self.received = None;
-        }
-        self.commit = commit;
-        Ok(())
-    }
-
-    fn has(&self, position: Position) -> bool {
-        self.get(position.index)
-            .is_some_and(|entry| entry.term == position.term)
-    }
 }

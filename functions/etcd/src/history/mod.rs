@@ -6,6 +6,7 @@
 //!
 //! Keys are kept in memory during a replay. Values stay in the database and in a [`Spool`].
 
+mod entries;
 mod keys;
 mod ledger;
 mod log;
@@ -24,11 +25,11 @@ use std::sync::Arc;
 use self::keys::{Change, Keys, Newest};
 use self::ledger::Ledger;
 pub use self::ledger::consistent_index;
-pub use self::log::{Log, Spool};
+pub use self::log::{Log, PartialLog, Spool};
 pub use self::place::Place;
 use self::proof::Proof;
 pub use self::refusal::{Difference, NoReplay};
-use self::replay::{IfUncertain, Replay};
+use self::replay::{IfUncertain, NestedPuts, Replay};
 use self::stored::{Found, Stored};
 pub use self::values::KeyAndValue;
 use self::values::Values;
@@ -100,6 +101,13 @@ struct Outcome {
     doubt: Option<String>,
 }
 
+/// Whether a replay has led to the later database.
+enum Proven {
+    Yes,
+    /// It may, if etcd has refused them.
+    NotWithNestedPutsApplied,
+}
+
 impl History {
     /// The versions that a database has itself. It reads only a few pages.
     pub fn of_database(db: Arc<dyn File>) -> Result<Self, Fault> {
@@ -138,16 +146,33 @@ impl History {
     }
 
     /// Replays the later log from an earlier database, proves that against the later database, and
-    /// goes on with the tail. It reads each database once.
+    /// goes on with the tail. As a rule, it reads each database once.
     pub fn replayed(
         earlier: Arc<dyn File>,
         later: Arc<dyn File>,
         log: &Log,
     ) -> Result<Self, NoReplay> {
-        let mut history = Self::of_database(earlier)?;
         let later = Stored::open(later)?;
-        let start = Ledger::of(&history.values.base)?;
-        let goal = Ledger::of(&later)?;
+        let mut nested_puts = NestedPuts::Applied;
+        loop {
+            let mut history = Self::of_database(Arc::clone(&earlier))?;
+            match history.replay_up_to(&later, log, nested_puts)? {
+                Proven::Yes => return Ok(history),
+                // Nothing says which patch release of etcd has written the log, so the proof does.
+                Proven::NotWithNestedPutsApplied => nested_puts = NestedPuts::Refused,
+            }
+        }
+    }
+
+    /// Adds the log to the history of the earlier database, if that leads to the later one.
+    fn replay_up_to(
+        &mut self,
+        later: &Stored,
+        log: &Log,
+        nested_puts: NestedPuts,
+    ) -> Result<Proven, NoReplay> {
+        let start = Ledger::of(&self.values.base)?;
+        let goal = Ledger::of(later)?;
         proof::check_members(&start, &goal)?;
         if start.index > goal.index {
             return Err(NoReplay::NotEarlier {
@@ -163,17 +188,23 @@ impl History {
             });
         }
 
-        let mut proof = Proof::new(&history.values.base, &later, &goal);
-        let mut replay = history.begin_replay(start, log, |found| proof.note_earlier(found))?;
+        let mut proof = Proof::new(&self.values.base, later, &goal);
+        let mut replay = self.begin_replay(start, log, |found| proof.note_earlier(found))?;
+        replay.nested_puts = nested_puts;
         replay.advance(goal.index, IfUncertain::Guess)?;
-        proof.check(&mut replay, log)?;
+        match proof.check(&mut replay, log) {
+            Err(NoReplay::ProofFailed(_)) if replay.has_applied_nested_put => {
+                return Ok(Proven::NotWithNestedPutsApplied);
+            }
+            checked => checked?,
+        }
         let outcome = apply_tail(&mut replay, log)?;
 
-        history.reach.proven = later.last;
+        self.reach.proven = later.last;
         // The log has whatever the earlier database may have lost.
-        history.doubts = Vec::from_iter(later.doubt);
-        history.extend(outcome);
-        Ok(history)
+        self.doubts = Vec::from_iter(later.doubt.clone());
+        self.extend(outcome);
+        Ok(Proven::Yes)
     }
 
     /// Reads the keys of the database, which has this ledger, and shows each version to `note`.

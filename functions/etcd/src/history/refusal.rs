@@ -14,7 +14,7 @@ pub enum NoReplay {
         /// The first entry that the database has not applied.
         needed: u64,
     },
-    /// Entries are missing. Another member's log may have them.
+    /// Entries are missing in every log that was read.
     #[error(
         "etcd's log has a hole from entry {from} to {to}, as when a member has fallen behind and \
          received the leader's database"

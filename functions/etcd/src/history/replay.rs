@@ -26,6 +26,14 @@ pub(super) enum IfUncertain {
     Refuse,
 }
 
+/// What etcd does with a put in a nested transaction while it has the alarm NOSPACE. Since 3.5.33,
+/// 3.6.14 and 3.7.1 it refuses the request (`server/storage/quota.go`).
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum NestedPuts {
+    Applied,
+    Refused,
+}
+
 /// An etcd that applies a log.
 pub(super) struct Replay<'a> {
     values: &'a Values,
@@ -37,6 +45,9 @@ pub(super) struct Replay<'a> {
     /// Whether writes were followed by the end of an alarm that the database does not have. etcd
     /// 3.4 stores that end without its index, so the alarm may have refused those writes.
     pub(super) may_have_repeated: bool,
+    pub(super) nested_puts: NestedPuts,
+    /// Whether a newer etcd would have refused a request that was applied.
+    pub(super) has_applied_nested_put: bool,
     /// The oldest revision that a transaction can read.
     compacted: i64,
 }
@@ -82,6 +93,8 @@ impl<'a> Replay<'a> {
             keys,
             alarms: ledger.alarms,
             may_have_repeated: false,
+            nested_puts: NestedPuts::Applied,
+            has_applied_nested_put: false,
             compacted: values.base.first,
         }
     }
@@ -164,9 +177,12 @@ impl<'a> Replay<'a> {
         if steps.iter().any(|step| self.reads_missing_revision(step)) {
             return entry.allow_guess();
         }
-        // Only the newest releases count the puts of nested transactions (`storage/quota.go`).
         if self.is_full() && has_put(operation, usize::MAX) {
             entry.allow_guess()?;
+            if self.nested_puts == NestedPuts::Refused {
+                return Ok(());
+            }
+            self.has_applied_nested_put = true;
         }
         for step in steps {
             match step {

@@ -2,7 +2,7 @@
 //! and the cluster (`cut` in `wal.go`).
 
 use super::decoder::{Decoder, Next};
-use super::record::{CRC, METADATA};
+use super::record::{self, CRC, Identity, METADATA};
 use crate::fault::{Fault, broken, index};
 use crate::files::{File, InMemory};
 
@@ -30,4 +30,9 @@ pub(super) fn metadata(segment: &dyn File) -> Result<Vec<u8>, Fault> {
         Next::Record(record) if record.kind == METADATA => Ok(record.data.to_vec()),
         _ => Err(broken("it does not begin like a WAL segment")),
     }
+}
+
+/// The ids of the member and of the cluster that have written a segment.
+pub(crate) fn identity(segment: &dyn File) -> Result<Identity, Fault> {
+    record::identity(&metadata(segment)?).map_err(|_| record::invalid(METADATA))
 }

@@ -14,6 +14,8 @@ mod replay;
 pub(crate) mod testing;
 
 pub(crate) use entries::{Logged, each_logged};
+pub(crate) use head::identity;
 pub(crate) use names::{Segment, from_entry, is_unknown, missing_between, segments};
 pub(crate) use position::Position;
+pub(crate) use record::Identity;
 pub(crate) use replay::{Gap, Replay, hint, newest_snapshot, replay};

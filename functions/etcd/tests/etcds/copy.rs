@@ -50,7 +50,7 @@ impl MemberCopy {
 
     fn log_after_index(&self, index: u64) -> Log {
         let spool = Box::new(InMemory(Vec::new()));
-        Log::read(self, "", index, spool, &|_| {}).expect("a log without holes")
+        Log::read(self, "", index, spool).expect("a log without holes")
     }
 
     pub(crate) fn has_logged_what_it_applied(&self) -> bool {

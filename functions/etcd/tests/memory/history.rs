@@ -100,7 +100,7 @@ fn measured() {
     let earlier = Arc::new(folder.file("earlier"));
     let later = Arc::new(folder.file("later"));
     let before = most_held();
-    let log = Log::read(&folder, "", 0, Box::new(folder.file("spool")), &|_| {}).expect("sound");
+    let log = Log::read(&folder, "", 0, Box::new(folder.file("spool"))).expect("sound");
     let history = History::replayed(earlier.clone(), later.clone(), &log).expect("proven");
     for db in [earlier, later] {
         assert!(db.bytes_read.load(Relaxed) < db.size() + db.size() / 10);

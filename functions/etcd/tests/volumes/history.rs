@@ -70,7 +70,7 @@ impl Member {
     fn log_after(&self, base: &dyn File) -> Result<Log, NoReplay> {
         let spool = Box::new(InMemory(Vec::new()));
         let index = consistent_index(base)?;
-        Log::read(self.files.as_ref(), &self.data_dir, index, spool, &|_| {})
+        Log::read(self.files.as_ref(), &self.data_dir, index, spool)
     }
 
     fn replayed_from(&self, earlier: Arc<dyn File>) -> Result<History, NoReplay> {

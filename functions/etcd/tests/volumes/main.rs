@@ -10,6 +10,7 @@ mod history;
 mod hostile;
 mod image;
 mod journal;
+mod new_versions;
 mod objects;
 mod rounds;
 mod sets;

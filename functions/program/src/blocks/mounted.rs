@@ -1,11 +1,12 @@
-//! The data directory in a snapshot, for those who read its log. Nothing is examined, because an
-//! examination reads much of the log itself.
+//! The data directory in a snapshot, for those who read its log or only a few of its pages. It is
+//! examined only on request, because an examination reads much of the log itself.
 
 use std::sync::Arc;
 
 use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::raft::DbPosition;
 use etcd_backup_etcd::files::{Fault, File, Files, mount};
-use etcd_backup_etcd::{Database, Depth, mount_and_examine};
+use etcd_backup_etcd::{Database, Depth, Findings, Unreadable, db_position, mount_and_examine};
 
 use super::database::{blocking, download};
 use super::local::LocalFile;
@@ -50,6 +51,16 @@ impl MountedSnapshot {
     /// The database where it lies, to read a few of its pages.
     pub(crate) fn database(&self) -> Result<Box<dyn File>, Fault> {
         Database::open(self.files.as_ref(), &self.data_dir).map(Database::into_file)
+    }
+
+    pub(crate) fn db_position(&self) -> Result<DbPosition, Fault> {
+        db_position(self.files.as_ref(), &self.data_dir)
+    }
+
+    /// Judges etcd's data, as a plain read of its database does.
+    pub(crate) fn examine(&self) -> Result<Findings, Unreadable> {
+        let (volume, _) = mount_and_examine(Arc::new(self.blocks.clone()), Depth::Shallow)?;
+        Ok(volume.found)
     }
 
     /// A copy of the database on this machine.

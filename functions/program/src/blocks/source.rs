@@ -198,14 +198,9 @@ impl SnapshotBlocks {
                 BYTES_FETCHED.fetch_add(self.0.block_size, Ordering::Relaxed);
                 state.blocks.put(index, block);
             }
-            Err(Unreadable { why, is_passing }) => {
-                state.failed.insert(
-                    index,
-                    Unreadable {
-                        why: format!("block {index}: {why}"),
-                        is_passing,
-                    },
-                );
+            Err(unreadable) => {
+                let why = format!("block {index}: {}", unreadable.why);
+                state.failed.insert(index, Unreadable { why, ..unreadable });
             }
         }
         self.0.changed.notify_all();
@@ -287,6 +282,9 @@ fn unreadable(failure: &Failure) -> Unreadable {
     Unreadable {
         why: failure.to_string(),
         is_passing: failure.is_passing(),
+        // The call is the same for every snapshot, so EBS refuses it for good only because of this
+        // one: it is gone, or its key is denied, disabled or deleted.
+        is_withheld: !failure.is_passing(),
     }
 }
 

@@ -3,6 +3,7 @@
 //! knows Lambda or the terminal.
 
 pub(crate) mod backup;
+mod choosing;
 mod deadline;
 pub(crate) mod export;
 pub(crate) mod objects;

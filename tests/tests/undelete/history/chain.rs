@@ -133,6 +133,31 @@ async fn a_fresh_point_is_not_read_from_a_member_that_has_stopped() {
     assert_as_before_the_accident(&team).await;
 }
 
+/// The volume of a stopped member has no changes, so its snapshot completes first.
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn nothing_comes_back_from_a_member_that_is_behind_the_point_before() {
+    let team = founders("pensions").await;
+    let (account, kops) = (&team.account, three_members(&team.account).await);
+    team.create(with_mode("page", "old")).await;
+    let stopped = team.cluster.volume().await;
+    team.patch("configmaps/page", with_mode("page", "new"))
+        .await;
+    let running = team.cluster.volume().await;
+    let backup = team.sh("etcd-backup backup");
+    with_disks(account, &kops, [&stopped, &running, &running], backup).await;
+
+    let later = format!("{:.0}", Timestamp::now() + SignedDuration::from_mins(10));
+    account.clock(&later).await;
+    let pending = kops.past_point("main", &later).with_state("b", "pending");
+    let snapshots = pending.with_state("c", "pending").await;
+    account.put_disk(&snapshots["a"], &stopped).await;
+    team.delete("configmaps/page").await;
+
+    team.sh("etcd-backup undelete -n pensions --yes").await;
+    assert_eq!(settings::live_modes(&team).await, ["page new"]);
+}
+
 #[tokio::test]
 #[ignore = "needs Kubernetes"]
 async fn without_a_deletion_in_the_last_day_overwrite_takes_the_newest_point() {

@@ -38,14 +38,7 @@ async fn without_an_earlier_database_the_compacted_period_is_a_gap() {
 async fn an_earlier_database_of_another_cluster_gives_a_warning_and_none_of_its_objects() {
     let scene = Scene::shared().await;
     let team = visitors("payments").await;
-    // The fixture's checksum is not that of its pages.
-    let fixture = file_of_objects();
-    team.sh(&format!(
-        "gzip -dc '{}' | head -c -32 > other",
-        fixture.display()
-    ))
-    .await;
-    let other = team.shell.file("other");
+    let other = file_of_objects();
     let flags = format!("{} --earlier-db {}", scene.only_later(), other.display());
 
     let screen = team.shell.run(&format!("objects log {flags}")).await;

@@ -12,16 +12,13 @@ event! {
         cluster: String = Described("required, except with `snapshot` or in the mode `list`"),
         /// The name of the etcd cluster, such as `main`, `events` or `cilium`.
         etcd_cluster: String = Described("required, except with `snapshot` or in the mode `list`"),
-        /// The time of the recovery point to export, or `latest`. `latest` is the newest point that
-        /// has no [flaw](backup.md#which-snapshots-count) and at least one usable snapshot. A
-        /// snapshot is usable if it is finished, is not in the archive tier, and was not found
-        /// `corrupt` or `unsupported`. The point need not be complete, because an export contains
-        /// the database of only one member.
+        /// The time of the recovery point to export, or `latest` for the point with [the newest
+        /// data](objects.md#which-snapshot-is-read). The point need not be complete, because an
+        /// export contains the database of only one member.
         recovery_point: String = Value(defaults::LATEST),
-        /// The member whose database is exported. By default, `export` prefers members that
-        /// `verify` found `ok` to members that `verify` has not read. If several members are
-        /// equally good, `export` takes the member with the highest etcd revision. If that member's
-        /// database turns out to be bad, `export` takes the next member, and warns.
+        /// The member whose database is exported. By default, it is the member with the newest
+        /// data. If that member's database turns out to be bad, `export` takes the next member, and
+        /// warns.
         member: String = Described("the best member"),
         /// Exports this snapshot instead of a recovery point. `backup` must have taken the snapshot
         /// in this account.

@@ -15,8 +15,7 @@ use crate::model::ec2::scope::ClusterSet;
 use crate::model::fixtures::{our_snapshot, point};
 use crate::model::raft::verdict::Verdict;
 use crate::model::reading::Candidate;
-use crate::model::reading::Observed;
-use crate::model::reading::choose;
+use crate::model::reading::tests::choose_without_blocks;
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
 
 fn accepted(event: &Value) -> Result<Request, Text> {
@@ -28,14 +27,7 @@ fn chosen(event: &Value, snapshots: Vec<Snapshot>) -> Result<Vec<String>, Refusa
     let Ok(Request::Export(request)) = accepted(event) else {
         panic!("{event}")
     };
-    let choice = choose(
-        &Observed {
-            snapshots,
-            unreadable: Vec::new(),
-        },
-        &request.which,
-        &ClusterSet::All,
-    )?;
+    let choice = choose_without_blocks(snapshots, &request.which)?;
     Ok(choice
         .candidates
         .iter()
@@ -249,7 +241,8 @@ fn only_a_sound_etcd_is_exported_and_a_degraded_one_where_it_is_allowed() {
         lineage: (*lineage).clone(),
         slot,
         started,
-        is_placed_by_name: true,
+        position: None,
+        is_verified: false,
     };
     let found = |verdict| Findings {
         verdict,

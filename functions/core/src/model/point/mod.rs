@@ -10,3 +10,4 @@ pub mod lost;
 pub mod recovery_point;
 pub mod replaced_data;
 pub mod retention;
+pub(crate) mod usable;

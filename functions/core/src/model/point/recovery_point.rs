@@ -6,6 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 
 pub use crate::contract::point::PointState;
 
+use super::usable::{Unusable, why_unusable};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Position;
@@ -234,7 +235,12 @@ impl RecoveryPoint {
     /// corrupt.
     #[must_use]
     pub fn counts(&self) -> bool {
-        self.state() == PointState::Complete && self.flaw().is_none() && !self.is_corrupt()
+        self.why_unusable().is_none()
+    }
+
+    /// The reason why it does not count.
+    pub(crate) fn why_unusable(&self) -> Option<Unusable<Flaw>> {
+        why_unusable(self.state(), self.flaw(), self.verdict())
     }
 
     /// The reason why it does not count although it is complete.

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::contradict::{can_be_of_one_history, can_start_alone};
+use super::furthest::Rank;
 use super::judge::{Judgement, judge};
 use super::position::Position;
 use crate::model::ec2::ids::Member;
@@ -32,8 +33,14 @@ pub(crate) fn agreement(expected: usize, members: &BTreeMap<Member, Position>) -
                 .values()
                 .filter(|other| agree(position, other))
                 .count();
-            // Among equals, the first name wins.
-            (agreeing, position.revision, position.last, Reverse(*member))
+            let rank = Rank {
+                revision: position.revision,
+                logged: Some(position.last.index),
+                verdict: None,
+                applied: position.index,
+                member: Reverse(member),
+            };
+            (agreeing, rank)
         });
     match best {
         Some((member, position)) => Agreement {

@@ -11,6 +11,7 @@
 mod agree;
 mod contradict;
 pub(crate) mod findings;
+mod furthest;
 mod judge;
 mod position;
 pub mod set;
@@ -19,5 +20,7 @@ mod tests;
 pub mod verdict;
 
 pub use agree::Agreement;
+pub use furthest::DbPosition;
+pub(crate) use furthest::Rank;
 pub use judge::{Judgement, Order, judge, quorum};
 pub use position::{InvalidPosition, LogEnd, Position, Voters};

@@ -16,11 +16,13 @@ use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{
     Intent, MemberIntent, Milestone, Record, RestoredEtcdCluster,
 };
 use crate::model::restore_marks::parking::TagChange;
+use crate::model::snapshot::OurSnapshot;
 use crate::recover::action::Call;
 use crate::recover::nodes::sizes_to_record;
 use crate::recover::restoration::{Checked, Restoration};
@@ -127,7 +129,7 @@ fn plan(proposer: &Proposer<'_>, target: &Target<'_>) -> Result<Planned, NoPropo
     if let Some(survivors) = &survivors
         && !survivors.is_empty()
     {
-        warnings.push(warning_of_survivors(&points.etcd_cluster, survivors));
+        warnings.push(warning_of_survivors(&points.etcd_cluster, point, survivors));
     }
     let restored = RestoredEtcdCluster {
         point: point.slot.time(),
@@ -142,13 +144,32 @@ fn plan(proposer: &Proposer<'_>, target: &Target<'_>) -> Result<Planned, NoPropo
     })
 }
 
-fn warning_of_survivors(etcd_cluster: &EtcdClusterId, survivors: &[VolumeId]) -> Warning {
-    let message = format!(
-        "{} still has newer data than the recovery point, on {}. The recovery saves those data in \
-         a snapshot, but does not restore them",
+/// Only a new snapshot can show what a survivor has now, and none is taken before the operator has
+/// confirmed. The point shows how far each survivor had come then.
+fn warning_of_survivors(
+    etcd_cluster: &EtcdClusterId,
+    point: &RecoveryPoint,
+    survivors: &[VolumeId],
+) -> Warning {
+    let mut message = format!(
+        "{} may still have newer data than the recovery point, on {}. The recovery saves those \
+         data in a snapshot, but does not restore them",
         etcd_cluster.name,
         join(survivors)
     );
+    let revision = |snapshot: &OurSnapshot| snapshot.position()?.revision;
+    let highest = point.chosen().into_values().filter_map(revision).max();
+    for (member, snapshot) in point.chosen() {
+        if survivors.contains(&snapshot.volume.id)
+            && let (Some(own), Some(highest)) = (revision(snapshot), highest)
+            && own < highest
+        {
+            message = format!(
+                "{message}. In the point, member {member} was at revision {own} of {highest}, so \
+                 it has newer data only if it has caught up since"
+            );
+        }
+    }
     etcd_cluster.warning(WarningType::WritesLost, message)
 }
 

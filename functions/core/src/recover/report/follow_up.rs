@@ -13,10 +13,10 @@ use crate::model::kops::spec::larger_in_spec;
 use crate::model::kops::terraform;
 use crate::model::point::lost::{Leftovers, join_empty};
 use crate::model::recovery::record::{Milestone, Record, RecordedMember};
-use crate::model::snapshot::Snapshot;
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
 use crate::recover::observed::instances::{Instance, InstanceState};
+use crate::recover::survivors::{self, Revisions};
 use crate::text;
 
 /// The etcd cluster that only the API servers watch.
@@ -97,10 +97,7 @@ fn delete_retired_volumes(observed: &Observed, record: &Record) -> Option<Step> 
 /// One step for each snapshot that the recovery took of a surviving member.
 fn look_into_survivors(observed: &Observed, record: &Record) -> Vec<Step> {
     let mut steps = Vec::new();
-    for snapshot in observed.snapshots.iter().filter_map(Snapshot::ours) {
-        if snapshot.request != record.id.as_str() {
-            continue;
-        }
+    for snapshot in survivors::taken(observed, record) {
         let list = objects::Event {
             mode: Some(objects::Mode::List),
             snapshot: Some(snapshot.id.to_string()),
@@ -108,9 +105,23 @@ fn look_into_survivors(observed: &Observed, record: &Record) -> Vec<Step> {
         };
         let member = &snapshot.lineage.member;
         let name = &snapshot.lineage.etcd_cluster.name;
+        let outcome = match survivors::revisions(observed, record, &snapshot) {
+            Some(Revisions { survivor, point }) if survivor <= point => {
+                steps.push(Step::new(format!(
+                    "Member {member} of {name} had survived, but its database has nothing that \
+                     the recovery point lacks: it is at revision {survivor}, and the point at \
+                     {point}"
+                )));
+                continue;
+            }
+            Some(Revisions { survivor, point }) => {
+                format!(" with newer data: it is at revision {survivor}, and the point at {point}")
+            }
+            None => ", and may have newer data".to_owned(),
+        };
         steps.push(Step::new(text![
-            "Member {member} of {name} had survived with newer data. Its snapshot is kept for 30 \
-             days, and `export` can save those data. To see the objects in it, ",
+            "Member {member} of {name} had survived{outcome}. Its snapshot is kept for 30 days, \
+             and `export` can save those data. To see the objects in it, ",
             Remedy::send(list),
         ]));
     }

@@ -18,7 +18,7 @@ use crate::recover::survivors;
 use crate::text;
 
 impl Volumes<'_> {
-    /// Snapshots the members that have survived a loss. Their data are newer than the recovery
+    /// Snapshots the members that have survived a loss. Their data may be newer than the recovery
     /// point.
     pub(crate) fn snapshot_survivors(self) -> Due {
         let Self {

@@ -9,7 +9,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::inventory::uncounted::Existing;
 use crate::model::point::advice::verify_event;
-use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::set::Set;
 use crate::model::raft::verdict::Verdict;
 use crate::model::restoration::point::RecoveryPoints;
@@ -89,14 +89,8 @@ fn skipped_warning(
 
 /// Why the point cannot be `latest`, if there is a reason.
 fn reason_to_skip(point: &RecoveryPoint, requirements: Requirements) -> Option<Text> {
-    if point.state() != PointState::Complete {
-        return Some(format!("it is {}", point.state()).into());
-    }
-    if let Some(flaw) = point.flaw() {
-        return Some(flaw.to_string().into());
-    }
-    if point.is_corrupt() {
-        return Some(text!["it was found corrupt"]);
+    if let Some(why) = point.why_unusable() {
+        return Some(why.to_string().into());
     }
     if requirements.known_order
         && let Some(why) = why_it_cannot_start(point)

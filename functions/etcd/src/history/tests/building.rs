@@ -136,13 +136,7 @@ pub(super) fn data_dir(segments: impl IntoIterator<Item = ([u64; 2], Vec<u8>)>) 
 }
 
 pub(super) fn read(files: &Tree, after_index: u64) -> Result<Log, NoReplay> {
-    Log::read(
-        files,
-        "data",
-        after_index,
-        Box::new(InMemory(Vec::new())),
-        &|_| {},
-    )
+    Log::read(files, "data", after_index, Box::new(InMemory(Vec::new())))
 }
 
 /// Reads the only segment of a log, after [`BASE`].

@@ -3,7 +3,8 @@
 use super::building::{BASE, Database, data_dir, read, read_segment, segment_of, tail_of};
 use super::requests::put;
 use crate::fault::Fault;
-use crate::history::{History, Log, NoReplay};
+use crate::files::InMemory;
+use crate::history::{History, Log, NoReplay, PartialLog};
 use crate::wal;
 
 fn put_c(value: &str) -> Vec<u8> {
@@ -122,4 +123,63 @@ fn a_missing_or_damaged_segment_is_named() {
         };
         assert!(why.contains(words), "{why}");
     }
+}
+
+/// The tail of the first log, with the holes that the others can fill.
+fn filled(own: &wal::testing::Log, others: &[&wal::testing::Log]) -> Result<String, NoReplay> {
+    let files = |segment: &wal::testing::Log| data_dir([([0, 0], segment.bytes())]);
+    let mut log = PartialLog::read(&files(own), "data", BASE, Box::new(InMemory(Vec::new())))?;
+    for other in others {
+        log.fill(&files(other), "data")?;
+    }
+    log.whole().map(|log| tail_of(&log))
+}
+
+#[test]
+fn only_committed_entries_fill_a_hole_and_they_replace_what_was_only_proposed() {
+    let mut own = segment_of(&[put_c("1")]);
+    own.entry(1, BASE + 2, &put_c("lost"));
+    own.snapshot(BASE + 3, 2);
+    own.entry(2, BASE + 4, &put_c("4"));
+    own.state(2, BASE + 4);
+
+    let mut deposed = segment_of(&[put_c("1")]);
+    deposed.entry(1, BASE + 2, &put_c("lost"));
+    deposed.entry(1, BASE + 3, &put_c("lost too"));
+    let (from, to) = (BASE + 2, BASE + 3);
+    assert_eq!(filled(&own, &[&deposed]), Err(NoReplay::Hole { from, to }));
+
+    let has_first = segment_of(&[put_c("1"), put_c("2")]);
+    let mut has_second = segment_of(&[]);
+    has_second.snapshot(BASE + 2, 2);
+    has_second.entry(2, BASE + 3, &put_c("3"));
+    has_second.state(2, BASE + 3);
+    assert_eq!(
+        filled(&own, &[&deposed, &has_second, &has_first]),
+        Ok("5 c=1, 6 c=2, 7 c=3, 8 c=4".into())
+    );
+}
+
+#[test]
+fn a_log_that_ends_with_the_leaders_snapshot_is_filled_up_to_it() {
+    let mut own = segment_of(&[put_c("1")]);
+    own.snapshot(BASE + 2, 1);
+    own.state(1, BASE + 2);
+    let other = segment_of(&[put_c("1"), put_c("2"), put_c("3")]);
+    assert_eq!(filled(&own, &[&other]), Ok("5 c=1, 6 c=2".into()));
+}
+
+#[test]
+fn entries_that_one_member_has_purged_come_from_another() {
+    let mut purged = segment_of(&[put_c("1")]);
+    purged.cut();
+    purged.entry(1, BASE + 2, &put_c("2"));
+    purged.state(1, BASE + 2);
+    let own = data_dir([([1, BASE + 2], purged.bytes())]);
+    let spool = Box::new(InMemory(Vec::new()));
+    let mut log = PartialLog::read(&own, "data", BASE, spool).expect("sound");
+    assert!(log.has_hole());
+    let other = data_dir([([0, 0], segment_of(&[put_c("1")]).bytes())]);
+    log.fill(&other, "data").expect("sound");
+    assert_eq!(tail_of(&log.whole().expect("filled")), "5 c=1, 6 c=2");
 }

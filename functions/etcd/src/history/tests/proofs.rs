@@ -215,3 +215,20 @@ fn the_proof_decides_about_a_request_that_etcds_answer_differently() {
     let refused = replayed(&full, &full.clone().at(BASE + 1), &requests);
     assert!(matches!(refused, Err(NoReplay::ProofFailed(_))));
 }
+
+/// etcd refuses such a put since 3.5.33, 3.6.14 and 3.7.1 (`server/storage/quota.go`).
+#[test]
+fn the_proof_decides_whether_a_nested_put_was_applied_without_space() {
+    let requests = [
+        raise(NO_SPACE, 1),
+        all_of(&[all_of(&[put("c", "1")])]).request(),
+    ];
+    let full = || Database::base().alarm(NO_SPACE, 1).at(BASE + 2);
+    let told = |later: Database| {
+        replayed(&Database::base(), &later, &requests).map(|history| told_after(4, &history))
+    };
+    assert_eq!(told(full().put("c", "1")), Ok("5 c=1".into()));
+    assert_eq!(told(full()), Ok(String::new()));
+    let of_neither = told(full().put("c", "2"));
+    assert!(matches!(of_neither, Err(NoReplay::ProofFailed(_))));
+}

@@ -9,10 +9,9 @@ use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::slot::Slot;
-use etcd_backup_core::model::raft::quorum;
-use etcd_backup_core::model::reading::{Choice, Observed, WhichSnapshot, choose};
+use etcd_backup_core::model::reading::{Candidate, Observed, Points};
 use etcd_backup_core::model::snapshot::{Snapshot, SnapshotState};
-use etcd_backup_core::objects::WhichPoint;
+use etcd_backup_core::objects::{AfterLook, FreshWait, Readiness};
 use etcd_backup_core::text;
 use tokio::time::{Instant, sleep};
 
@@ -22,11 +21,6 @@ use crate::aws::failure::{Failure, Meaning};
 use crate::operations::sink::Progress;
 use crate::operations::{Sink, Stopped};
 
-/// EBS usually copies the changes of an hour within a few minutes.
-const LONGEST_WAIT_MINUTES: u64 = 30;
-/// How long the other members are waited for when a quorum can be read. They are needed only if the
-/// logs of that quorum have holes.
-const WAIT_FOR_OTHERS: Duration = Duration::from_mins(2);
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
 
@@ -38,20 +32,6 @@ pub(crate) struct NewPoint {
     pub(crate) snapshots: BTreeSet<SnapshotId>,
 }
 
-/// How far a new point is.
-enum Readiness {
-    /// It cannot be read yet, for this reason.
-    NotYet(String),
-    /// It can be read, but some snapshots are still pending.
-    Partly {
-        /// Whether the snapshots of a quorum are complete. Until then, all complete snapshots may
-        /// be of stopped members, whose snapshots have few changes and so tend to complete first.
-        has_quorum: bool,
-    },
-    /// It can be read, and no snapshot is pending.
-    Wholly,
-}
-
 impl Backup {
     /// Returns when a reader would choose snapshots of the point, and EBS lists their blocks.
     pub(crate) async fn wait_until_readable(
@@ -60,31 +40,15 @@ impl Backup {
         ebs: &Ebs,
         sink: &dyn Sink,
     ) -> Result<(), Stopped> {
-        let deadline = Instant::now() + Duration::from_mins(LONGEST_WAIT_MINUTES);
-        let mut deadline_for_others = deadline;
+        let began = Instant::now();
+        let mut wait = FreshWait::default();
         let mut pause = FIRST_PAUSE;
         loop {
             let readiness = Box::pin(self.readiness(point, ebs)).await?;
-            let now = Instant::now();
-            match readiness {
-                Readiness::Wholly => return Ok(()),
-                Readiness::Partly { .. } if now >= deadline_for_others => return Ok(()),
-                Readiness::Partly { has_quorum } => {
-                    if has_quorum {
-                        deadline_for_others = deadline_for_others.min(now + WAIT_FOR_OTHERS);
-                    }
-                    sink.progress(Progress::Waiting(
-                        "EBS is copying the other members' snapshots",
-                    ));
-                }
-                Readiness::NotYet(why) if now >= deadline => {
-                    let why = format!(
-                        "after {LONGEST_WAIT_MINUTES} minutes, {why}. The point stays, so try \
-                         again later without --fresh"
-                    );
-                    return Err(point.unreadable(why));
-                }
-                Readiness::NotYet(why) => sink.progress(Progress::Waiting(&why)),
+            match wait.decide(readiness, began.elapsed()) {
+                AfterLook::Read => return Ok(()),
+                AfterLook::GiveUp(why) => return Err(point.unreadable(why)),
+                AfterLook::Wait(why) => sink.progress(Progress::Waiting(&why)),
             }
             sleep(pause).await;
             pause = LONGEST_PAUSE.min(pause * 2);
@@ -102,23 +66,25 @@ impl Backup {
             Err(failure) => return point.after_failure(failure),
         };
         let is_pending = point.is_pending(&observed);
-        let choice = match point.choice(&observed) {
-            Ok(choice) => choice,
+        let candidates = match point.candidates(&observed) {
+            Ok(candidates) => candidates,
             Err(_) if is_pending => {
                 let why = "EBS is still copying the snapshots";
                 return Ok(Readiness::NotYet(why.to_owned()));
             }
             Err(why) => return Err(point.unreadable(why)),
         };
-        for candidate in &choice.candidates {
+        for candidate in &candidates {
             // The first page shows that EBS knows the snapshot.
             if let Err(failure) = ebs.list(&candidate.snapshot, 0).await {
                 return point.after_failure(failure);
             }
         }
         if is_pending {
-            let has_quorum = choice.candidates.len() >= quorum(point.snapshots.len());
-            Ok(Readiness::Partly { has_quorum })
+            Ok(Readiness::Partly {
+                readable: candidates.len(),
+                taken: point.snapshots.len(),
+            })
         } else {
             Ok(Readiness::Wholly)
         }
@@ -144,17 +110,13 @@ impl NewPoint {
                 .any(|snapshot| snapshot.state == SnapshotState::Pending)
     }
 
-    /// The snapshots that a reader would choose, or why there are none.
-    fn choice(&self, observed: &Observed) -> Result<Choice, Text> {
+    /// The snapshots that a reader could choose, or why there are none.
+    fn candidates(&self, observed: &Observed) -> Result<Vec<Candidate>, Text> {
         let Some(etcd_cluster) = observed.etcd_clusters(&self.scope).pop_first() else {
             return Err("EC2 does not list its snapshots".into());
         };
-        let which = WhichSnapshot::Point {
-            etcd_cluster,
-            point: WhichPoint::Slot(self.slot),
-            member: None,
-        };
-        choose(observed, &which, &self.scope.clusters)
+        Points::of(observed, &etcd_cluster)
+            .listed(self.slot)
             .map_err(|refusal| self.failed_snapshot(observed).unwrap_or(refusal.message))
     }
 

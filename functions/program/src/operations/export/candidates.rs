@@ -1,4 +1,5 @@
-//! Finds the snapshot to export: it tries the candidates, best first, until one is sound.
+//! Finds the snapshot to export: it tries the members of one recovery point, best first, until one
+//! is sound.
 
 use std::collections::BTreeSet;
 
@@ -12,9 +13,10 @@ use etcd_backup_core::export::{
 };
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::slot::Slot;
-use etcd_backup_core::model::reading::{Choice, Observed, WhichSnapshot, choose};
+use etcd_backup_core::model::reading::{Looks, Observed, Points, WhichSnapshot, choose};
 use etcd_backup_core::text;
 
+use crate::operations::choosing::Chooser;
 use crate::operations::export::Export;
 use crate::operations::export::error::ExportError;
 use crate::operations::export::snapshot::backup_name;
@@ -28,55 +30,56 @@ impl Export {
         request: &ExportRequest,
         run: Run<'_>,
     ) -> Result<ExportResult, ExportError> {
-        let Choice {
-            candidates,
-            mut warnings,
-        } = self
-            .candidates(observed, &request.which, run.deadline)
-            .await?;
+        let clusters = &self.config.settings.clusters;
+        let choose = |looks: &Looks| choose(observed, &request.which, clusters, looks);
+        let concurrency = self.ec2.concurrency();
+        let mut chooser = Chooser::new(&self.ebs, concurrency, run.deadline.stop_starting);
+        let mut choice = match Box::pin(chooser.decide(&choose)).await {
+            Ok(choice) => choice,
+            Err(refusal) => {
+                let refusal = self.with_alternatives(refusal, &request.which, run.deadline);
+                return Err(refusal.await.into());
+            }
+        };
+        let mut passed_over = Vec::new();
         let mut first_refusal = None;
-        for candidate in &candidates {
-            let exported = self
-                .export_snapshot(candidate, request, &mut warnings, run)
-                .await;
-            let refusal = match exported {
+        loop {
+            let best = choice.best().clone();
+            let etcd_cluster = &best.lineage.etcd_cluster;
+            let mut warnings = [choice.warnings.clone(), passed_over.clone()].concat();
+            for doubt in choice.doubts() {
+                warnings.push(etcd_cluster.warning(WarningType::NewerPointPassedOver, doubt));
+            }
+            let exported = self.export_snapshot(&best, request, &mut warnings, run);
+            let refusal = match exported.await {
                 Err(ExportError::Refused(refusal)) if speaks_of_one_member(&refusal) => refusal,
                 other => return other,
             };
             let message = text!["passed over: ", &refusal.message];
-            warnings.push(
-                candidate
-                    .lineage
-                    .warning(WarningType::SnapshotNotOk, message),
-            );
-            first_refusal.get_or_insert(refusal);
+            passed_over.push(best.lineage.warning(WarningType::SnapshotNotOk, message));
+            chooser.refuse(&best, refusal.clone());
+            let first_refusal = first_refusal.get_or_insert(refusal);
+
+            // The operator decides whether an older point will do, or `allow_degraded`.
+            match Box::pin(chooser.decide(&choose)).await {
+                Ok(next) if next.best().slot >= best.slot => choice = next,
+                _ => return Err(first_refusal.clone().into()),
+            }
         }
-        let refusal = first_refusal.unwrap_or_else(|| {
-            Refusal::new(
-                RefusalKind::NoSuchRecoveryPoint,
-                "there is no snapshot to export",
-            )
-        });
-        Err(refusal.into())
     }
 
-    /// The snapshots that could be exported. If a point is refused, EC2 is asked what there is
-    /// instead.
-    async fn candidates(
+    /// If a point is refused, EC2 is asked what there is instead.
+    async fn with_alternatives(
         &self,
-        observed: &Observed,
+        refusal: Refusal,
         which: &WhichSnapshot,
         deadline: Deadline,
-    ) -> Result<Choice, Refusal> {
-        let refusal = match choose(observed, which, &self.config.settings.clusters) {
-            Ok(choice) => return Ok(choice),
-            Err(refusal) => refusal,
-        };
+    ) -> Refusal {
         let WhichSnapshot::Point { etcd_cluster, .. } = which else {
-            return Err(refusal);
+            return refusal;
         };
         let until = deadline.stop_waiting;
-        Err(Box::pin(self.ec2.or_instead(refusal, etcd_cluster, until)).await)
+        Box::pin(self.ec2.or_instead(refusal, etcd_cluster, until)).await
     }
 
     /// Handles an event of `verify` that says that a recovery point is sound.
@@ -94,12 +97,11 @@ impl Export {
             member: None,
         };
         // The recovery point may have been pruned since.
-        let choice = match choose(observed, &which, &self.config.settings.clusters) {
-            Ok(choice) => choice,
+        let candidates = match Points::of(observed, etcd_cluster).listed(slot) {
+            Ok(candidates) => candidates,
             Err(refusal) => return nothing(text![format!("{}: ", refusal.kind), refusal.message]),
         };
-        let names: BTreeSet<String> = choice
-            .candidates
+        let names: BTreeSet<String> = candidates
             .iter()
             .map(|candidate| backup_name(candidate).to_string())
             .collect();

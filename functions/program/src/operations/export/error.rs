@@ -41,7 +41,11 @@ impl From<Failure> for ExportError {
 }
 
 impl From<Unreadable> for ExportError {
-    fn from(Unreadable { why, is_passing }: Unreadable) -> Self {
+    fn from(
+        Unreadable {
+            why, is_passing, ..
+        }: Unreadable,
+    ) -> Self {
         if is_passing {
             Self::Failed(why)
         } else {

@@ -19,6 +19,8 @@ pub(crate) enum Failed {
     /// The request must say more.
     Unclear(Text),
     NotRead(String),
+    /// The snapshot is gone, or the reader is not allowed to read it.
+    Withheld(String),
     /// Whoever takes the objects has failed.
     NotTaken(std::io::Error),
 }
@@ -32,6 +34,7 @@ impl Failed {
             }
             Self::Unclear(why) => Self::Unclear(text!["{name}: ", why]),
             Self::NotRead(why) => Self::NotRead(format!("{name}: {why}")),
+            Self::Withheld(why) => Self::Withheld(format!("{name}: {why}")),
             Self::NotTaken(_) => self,
         }
     }
@@ -68,7 +71,11 @@ impl From<Failure> for Failed {
 
 impl From<Unreadable> for Failed {
     fn from(unreadable: Unreadable) -> Self {
-        Self::NotRead(unreadable.why)
+        if unreadable.is_withheld {
+            Self::Withheld(unreadable.why)
+        } else {
+            Self::NotRead(unreadable.why)
+        }
     }
 }
 
@@ -91,7 +98,9 @@ impl From<Failed> for Stopped {
         match failed {
             Failed::Refused(refusal) => refusal.into(),
             Failed::Unclear(why) => Refusal::invalid(why).into(),
-            Failed::NotRead(message) => Self::failed(FailureKind::ObjectsNotRead, message),
+            Failed::NotRead(message) | Failed::Withheld(message) => {
+                Self::failed(FailureKind::ObjectsNotRead, message)
+            }
             Failed::NotTaken(error) => Failed::NotRead(error.to_string()).into(),
         }
     }

@@ -1,7 +1,6 @@
 //! Reads Kubernetes' objects out of the etcd in a snapshot, or in a file.
 
 mod failed;
-mod furthest;
 mod history;
 mod input;
 mod reader;

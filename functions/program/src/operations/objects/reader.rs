@@ -6,10 +6,13 @@ use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::{Moment, Source};
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use etcd_backup_core::model::ec2::scope::Scope;
-use etcd_backup_core::model::reading::{Candidate, Choice, Observed, WhichSnapshot};
-use etcd_backup_core::objects::{WhichPoint, backwards, doubts, not_found};
+use etcd_backup_core::model::ec2::slot::Slot;
+use etcd_backup_core::model::reading::{
+    Candidate, Choice, Looks, NoChoice, Observed, Points, WhichSnapshot, choose,
+};
+use etcd_backup_core::objects::{WhichPoint, doubt_of_tail, doubt_of_verdict, not_found};
 use etcd_backup_core::text;
 use etcd_backup_etcd::history::History;
 use etcd_backup_kubernetes::{Index, Wanted};
@@ -23,6 +26,7 @@ use crate::aws::ec2::Ec2;
 use crate::aws::failure::Failure;
 use crate::blocks::{LocalFile, ReadLimits, blocking, downloaded_database};
 use crate::operations::Run;
+use crate::operations::choosing::Chooser;
 use crate::operations::sink::Progress;
 
 /// The most bytes of blocks that are kept in memory.
@@ -58,7 +62,12 @@ pub(crate) struct SnapshotAccess<'a> {
     pub(super) run: Run<'a>,
 }
 
-impl SnapshotAccess<'_> {
+impl<'a> SnapshotAccess<'a> {
+    pub(super) fn chooser(self) -> Chooser<'a> {
+        let Objects { ebs, ec2, .. } = self.objects;
+        Chooser::new(ebs, ec2.concurrency(), self.run.deadline.stop_starting)
+    }
+
     /// The limits for reading one snapshot, of whose blocks so many bytes are kept in memory.
     pub(super) fn limits(self, memory: usize) -> ReadLimits {
         ReadLimits {
@@ -91,12 +100,6 @@ pub(crate) struct Reader<'a> {
     pub(crate) aws: Option<SnapshotAccess<'a>>,
 }
 
-/// The end of a search.
-enum Searched<T> {
-    Found(T),
-    NotFound(Refusal),
-}
-
 impl Reader<'_> {
     /// Reads the caller's file, or else the first snapshot that is enough.
     pub(crate) async fn read(
@@ -109,63 +112,68 @@ impl Reader<'_> {
             return self.read_file(file).await;
         }
         let which = which.ok_or_else(unnamed)?;
-        let judge = async |read: Read| {
-            if is_enough(&read.index) {
-                Ok(Some(read))
-            } else {
-                Ok(None)
-            }
-        };
-        match self.search(which, judge).await? {
-            Searched::Found(read) => Ok(read),
-            Searched::NotFound(refusal) => Err(refusal.into()),
-        }
-    }
-
-    /// Reads the recovery points that are meant, the newest first, until `judge` makes something of
-    /// one.
-    async fn search<T>(
-        &self,
-        which: WhichSnapshot,
-        mut judge: impl AsyncFnMut(Read) -> Result<Option<T>, Failed>,
-    ) -> Result<Searched<T>, Failed> {
         let aws = self.aws.ok_or_else(unnamed)?;
         let Objects { ec2, config, .. } = aws.objects;
         let observed = Box::pin(observe(ec2, &which)).await?;
-        let mut read_in_vain = 0;
-        let mut skipped = Vec::<Refusal>::new();
-        for choice in backwards(&observed, &which, self.before, &config.clusters) {
-            let mut read = match Box::pin(async { self.read_point(aws, choice?).await }).await {
-                Ok((read, _)) => read,
-                Err(Failed::Refused(refusal)) => {
-                    skipped.push(refusal);
-                    continue;
+        let found = if let WhichSnapshot::Point {
+            etcd_cluster,
+            point: WhichPoint::Latest,
+            ..
+        } = &which
+        {
+            Box::pin(self.search(aws, &observed, etcd_cluster, is_enough)).await?
+        } else {
+            let choose = |looks: &Looks| choose(&observed, &which, &config.clusters, looks);
+            let read = Box::pin(self.read_best(aws, &mut aws.chooser(), choose)).await?;
+            read.map(|(read, _)| read)
+        };
+        match (found, &which) {
+            (Ok(read), _) => Ok(read),
+            (Err(refusal), WhichSnapshot::Snapshot(_)) => Err(refusal.into()),
+            (Err(refusal), WhichSnapshot::Point { etcd_cluster, .. }) => {
+                let deadline = aws.run.deadline.stop_waiting;
+                let refusal = Box::pin(ec2.or_instead(refusal, etcd_cluster, deadline)).await;
+                Err(refusal.into())
+            }
+        }
+    }
+
+    /// Reads the recovery points, the one with the newest data first, until one is enough.
+    async fn search(
+        &self,
+        aws: SnapshotAccess<'_>,
+        observed: &Observed,
+        etcd_cluster: &EtcdClusterId,
+        is_enough: fn(&Index) -> bool,
+    ) -> Result<Result<Read, Refusal>, Failed> {
+        let points = Points::of(observed, etcd_cluster);
+        let mut chooser = aws.chooser();
+        let mut read_in_vain = Vec::new();
+        loop {
+            let is_meant = |slot: Slot| {
+                let is_early_enough = self.before.is_none_or(|before| slot.time() < before);
+                is_early_enough && !read_in_vain.contains(&slot.time())
+            };
+            let choose = |looks: &Looks| points.newest(is_meant, None, looks);
+            match self.read_best(aws, &mut chooser, choose).await {
+                Ok(Ok((read, _))) if is_enough(&read.index) => return Ok(Ok(read)),
+                Ok(Ok((read, _))) => {
+                    read_in_vain.extend(read.source.map(|source| source.recovery_point));
+                }
+                Ok(Err(skipped)) => {
+                    let read = read_in_vain.len();
+                    return Ok(Err(not_found(etcd_cluster, self.before, read, &skipped)));
+                }
+                // An earlier point may have been pruned meanwhile, or have a key that is denied.
+                Err(Failed::Withheld(why)) if !read_in_vain.is_empty() => {
+                    if let Ok(choice) = chooser.decide(choose).await {
+                        let refusal = Refusal::new(RefusalKind::IncompleteRecoveryPoint, why);
+                        chooser.refuse(choice.best(), refusal);
+                    }
                 }
                 Err(failed) => return Err(failed),
-            };
-            read.warnings
-                .extend(skipped.iter().map(newer_point_skipped));
-            if let Some(found) = Box::pin(judge(read)).await? {
-                return Ok(Searched::Found(found));
             }
-            read_in_vain += 1;
         }
-        // What was named is enough if it can be read, so it was refused.
-        let WhichSnapshot::Point {
-            etcd_cluster,
-            point,
-            ..
-        } = which
-        else {
-            return Err(skipped.remove(0).into());
-        };
-        let refusal = match point {
-            WhichPoint::Latest => not_found(&etcd_cluster, self.before, read_in_vain, &skipped),
-            WhichPoint::Slot(_) => skipped.remove(0),
-        };
-        Ok(Searched::NotFound(
-            Box::pin(ec2.or_instead(refusal, &etcd_cluster, aws.run.deadline.stop_waiting)).await,
-        ))
     }
 
     async fn index(&self, db: Arc<LocalFile>) -> Result<Index, Failed> {
@@ -182,7 +190,11 @@ impl Reader<'_> {
     pub(super) async fn read_file(
         &self,
         Opened {
-            name, file, doubts, ..
+            name,
+            file,
+            doubts,
+            doubt_of_tail,
+            ..
         }: Opened,
     ) -> Result<Read, Failed> {
         let index = self
@@ -196,9 +208,9 @@ impl Reader<'_> {
         }
         let all_doubts = doubts
             .into_iter()
+            .chain(doubt_of_tail)
             .chain(index.doubts.iter().cloned().map(Text::from));
-        let warning =
-            |doubt: Text| Warning::new(WarningType::ObjectsIncomplete, text!["{name}: ", doubt]);
+        let warning = |doubt: Text| incomplete(text!["{name}: ", doubt]);
         Ok(Read {
             warnings: all_doubts.map(warning).collect(),
             index,
@@ -208,29 +220,39 @@ impl Reader<'_> {
         })
     }
 
-    /// Reads the first snapshot of a recovery point whose database is not damaged.
-    pub(super) async fn read_point(
+    /// Reads the best snapshot that `choose` offers. If that is damaged, it chooses again, until
+    /// `choose` says why nothing is left.
+    pub(super) async fn read_best<Why>(
         &self,
         aws: SnapshotAccess<'_>,
-        mut choice: Choice,
-    ) -> Result<(Read, Downloaded), Failed> {
-        aws.put_furthest_first(&mut choice).await;
-        let mut last_refusal =
-            Refusal::new(RefusalKind::IncompleteRecoveryPoint, "it has no snapshot");
-        for candidate in choice.candidates {
-            match self.read_snapshot(aws, &candidate).await {
+        chooser: &mut Chooser<'_>,
+        choose: impl Fn(&Looks) -> Result<Choice, NoChoice<Why>>,
+    ) -> Result<Result<(Read, Downloaded), Why>, Failed> {
+        let mut damaged = Vec::new();
+        loop {
+            let choice = match Box::pin(chooser.decide(&choose)).await {
+                Ok(choice) => choice,
+                Err(why) => return Ok(Err(why)),
+            };
+            let best = choice.best();
+            match Box::pin(self.read_snapshot(aws, best)).await {
                 Ok((mut read, downloaded)) => {
+                    // The choice itself names the points that were skipped as a whole.
+                    damaged.retain(|(slot, _)| *slot == best.slot);
+                    let doubts = damaged.into_iter().map(|(_, why)| why);
+                    let doubts = doubts.chain(choice.doubts());
+                    read.warnings.extend(doubts.map(incomplete));
                     read.warnings.extend(choice.warnings);
-                    return Ok((read, downloaded));
+                    return Ok(Ok((read, downloaded)));
                 }
                 Err(Failed::Refused(Refusal { kind, message })) => {
-                    let Candidate { slot, snapshot, .. } = candidate;
-                    last_refusal = Refusal::new(kind, text!["{slot}: {snapshot}: ", message]);
+                    let message = text![best.snapshot.to_string(), ": ", message];
+                    damaged.push((best.slot, text!["passed over: ", &message]));
+                    chooser.refuse(best, Refusal::new(kind, message));
                 }
                 Err(failed) => return Err(failed),
             }
         }
-        Err(last_refusal.into())
     }
 
     /// Downloads the database of a snapshot, and indexes it.
@@ -257,7 +279,8 @@ impl Reader<'_> {
         let db = Arc::new(db);
         let index = self.index(Arc::clone(&db)).await?;
 
-        let mut all_doubts = doubts(&findings);
+        let mut all_doubts = Vec::from_iter(doubt_of_verdict(&findings));
+        all_doubts.extend(doubt_of_tail(&findings));
         all_doubts.extend(index.doubts.iter().cloned().map(Text::from));
         if !index.has_keys {
             all_doubts.push(NO_KEYS.into());
@@ -285,9 +308,9 @@ pub(super) fn source_of(candidate: &Candidate) -> Source {
     }
 }
 
-pub(super) fn newer_point_skipped(refusal: &Refusal) -> Warning {
-    let message = text!["a newer recovery point was skipped: ", &refusal.message];
-    Warning::new(WarningType::ObjectsIncomplete, message)
+/// The warning that objects may be missing or outdated.
+pub(super) fn incomplete(why: Text) -> Warning {
+    Warning::new(WarningType::ObjectsIncomplete, why)
 }
 
 pub(super) fn unnamed() -> Refusal {

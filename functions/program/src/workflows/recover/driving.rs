@@ -122,7 +122,18 @@ impl Recovery<'_> {
         // The core has had all probes deleted that EC2 lists. An old listing may lack some.
         let left_over = self.probes.iter().cloned().collect();
         self.delete_probes(left_over).await;
+        self.read_survivors(job).await;
         Ok(())
+    }
+
+    /// Reads what shows whether a survivor had newer data. If that fails, the result says that it
+    /// may have had some.
+    async fn read_survivors(&mut self, job: &Job) {
+        let records = self.observed.records();
+        if let Some(record) = records.iter().find(|record| record.id == job.id) {
+            let snapshots = recover::survivors_to_compare(&self.observed, record);
+            self.read(&snapshots).await.ok();
+        }
     }
 
     /// Lets the nodes run again if that is safe, and reports the stop.

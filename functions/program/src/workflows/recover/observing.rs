@@ -253,7 +253,9 @@ impl Recovery<'_> {
                 Ok((findings, _)) => {
                     self.observed.found.insert(id, findings);
                 }
-                Err(Unreadable { is_passing, why }) => {
+                Err(Unreadable {
+                    is_passing, why, ..
+                }) => {
                     let meaning = if is_passing {
                         Meaning::Unknown
                     } else {

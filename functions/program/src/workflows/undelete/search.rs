@@ -104,6 +104,7 @@ pub(crate) async fn search(
     };
     let mut proposal = Box::pin(search.back_from(newest)).await?;
     proposal.doubt(search.doubts);
+    proposal.doubt(search.histories.warning_of_withheld());
     Ok(proposal)
 }
 

@@ -10,7 +10,8 @@ use crate::cli::deletions::{by_kind, in_words, say_deletion, undelete_at};
 use crate::cli::line::{Line, Stack};
 use crate::cli::screen::{Screen, Tone, count, moment, moment_text};
 
-pub(super) fn of(log: &Log, asked: &Line) -> Screen {
+/// `is_fresh` says whether this run has just taken a recovery point.
+pub(super) fn of(log: &Log, asked: &Line, is_fresh: bool) -> Screen {
     let is_of_changes = asked.has(field!(objects.name));
     let found = match (is_of_changes, log.changes.len(), log.deletions.len()) {
         (true, 0, _) => "No change".to_owned(),
@@ -43,7 +44,7 @@ pub(super) fn of(log: &Log, asked: &Line) -> Screen {
     } else {
         say_deletions(&mut screen, log, asked);
     }
-    if !asked.has(flag::DB) {
+    if !asked.has(flag::DB) && !is_fresh {
         let fresh = Line {
             stack: Stack::Never,
             ..asked.clone().switch(flag::FRESH)

@@ -223,7 +223,7 @@ async fn read(
 /// The result of all modes but `get`.
 fn show(answer: &Answer, json: Value, wanted: &Wanted, session: &Session) -> Shown {
     Shown::Result {
-        screen: screen::of(answer, &session.related.asked),
+        screen: screen::of(answer, &session.related.asked, wanted.fresh),
         json,
         is_trouble: wanted.exit_code && screen::is_trouble(answer),
     }
@@ -294,15 +294,22 @@ impl Session {
         path: Option<&Path>,
         later: Option<&Opened>,
     ) -> Result<Option<Opened>, Stopped> {
-        if path.is_some() && !later.is_some_and(Opened::has_log) {
+        let Some(path) = path else { return Ok(None) };
+        let Some(later) = later.filter(|later| later.has_log()) else {
             return Err(Stopped::invalid(about(
                 flag::DB,
-                "with --earlier-db, it must be a member's data directory on this machine, with \
-                 `member/wal`. Unpack it first",
+                "with --earlier-db, it must be a member's data directory with `member/wal`, or an \
+                 archive of one, because a snapshot file has no log",
+            )));
+        };
+        let earlier = Input::from(path.to_owned());
+        if earlier == Input::Stdin && later.is_from_stdin() {
+            return Err(Stopped::invalid(about(
+                flag::EARLIER_DB,
+                "--db already reads standard input",
             )));
         }
-        self.open(path.map(|path| Input::from(path.to_owned())))
-            .await
+        self.open(Some(earlier)).await
     }
 
     /// Finds the database that the caller has named.

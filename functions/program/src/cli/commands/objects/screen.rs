@@ -16,12 +16,12 @@ use crate::cli::line::{Line, Stack};
 use crate::cli::screen::{Screen, Tone, count};
 use crate::cli::screen::{moment_of_history, moment_text};
 
-pub(super) fn of(answer: &Answer, asked: &Line) -> Screen {
+pub(super) fn of(answer: &Answer, asked: &Line, is_fresh: bool) -> Screen {
     match answer {
         Answer::Find(result) => found(result, asked),
         Answer::List(result) => listed(result, asked),
         Answer::Diff(result) => compared(result, asked),
-        Answer::Log(log) => log_screen::of(log, asked),
+        Answer::Log(log) => log_screen::of(log, asked, is_fresh),
         // Objects are written for kubectl.
         Answer::Get(_) => Screen::default(),
     }

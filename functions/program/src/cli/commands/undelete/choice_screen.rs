@@ -105,7 +105,7 @@ impl Explanation {
         let words = format!(
             "The history ends before the deletion or the change, so the objects may lack {lack}"
         );
-        if self.asked.has(flag::DB) {
+        if self.asked.has(flag::DB) || self.is_fresh {
             screen.say(words);
         } else {
             self.offer_fresh(

@@ -4,14 +4,22 @@ use std::sync::Arc;
 
 use etcd_backup_core::text;
 use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{History, NoReplay, consistent_index};
+use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
 
-use super::period::{Period, Start, own_history, read_log};
+use super::period::{Period, Start, own_history, spool};
 use crate::operations::objects::failed::Failed;
 use crate::operations::objects::input::{DataDir, Opened};
 
 /// The one period that these files have. It blocks.
 pub(super) fn period(later: &Opened, earlier: Option<&Opened>) -> Result<Period, Failed> {
+    let mut period = replayed_or_own(later, earlier)?;
+    for doubt in &later.doubts {
+        period.warn(text![later.name.clone(), ": ", doubt]);
+    }
+    Ok(period)
+}
+
+fn replayed_or_own(later: &Opened, earlier: Option<&Opened>) -> Result<Period, Failed> {
     let mut failed_replay = None;
     if let (Some(earlier), Some(data_dir)) = (earlier, &later.data_dir) {
         match replay(earlier, later, data_dir) {
@@ -60,6 +68,6 @@ pub(super) fn period(later: &Opened, earlier: Option<&Opened>) -> Result<Period,
 
 fn replay(earlier: &Opened, later: &Opened, data_dir: &DataDir) -> Result<History, NoReplay> {
     let index = consistent_index(earlier.file.as_ref())?;
-    let log = read_log(data_dir, DataDir::PATH, index)?;
+    let log = Log::read(data_dir, DataDir::PATH, index, spool()?)?;
     History::replayed(earlier.file.clone(), later.file.clone(), &log)
 }

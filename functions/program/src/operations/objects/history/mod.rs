@@ -5,6 +5,7 @@ mod histories;
 mod log;
 mod moment;
 mod period;
+mod points;
 mod snapshots;
 
 pub(crate) use histories::{Histories, RECENT};

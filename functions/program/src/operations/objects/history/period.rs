@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::objects::{Gap, Moment, Source};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
+use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_etcd::Unreadable;
 use etcd_backup_etcd::files::{Fault, Files};
-use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
+use etcd_backup_etcd::history::{History, Log, NoReplay, Spool, consistent_index};
 use etcd_backup_kubernetes::timeline::{Clock, Timeline};
 use etcd_backup_kubernetes::{Index, Wanted};
 use jiff::Timestamp;
 
 use crate::blocks::{LocalFile, blocking};
 use crate::operations::objects::failed::Failed;
-use crate::operations::objects::reader::Read;
+use crate::operations::objects::reader::{Read, incomplete};
 
 /// The history up to one recovery point, or up to the end of the caller's data directory.
 #[derive(Clone)]
@@ -54,16 +54,14 @@ impl Period {
     }
 
     pub(super) fn warn(&mut self, message: impl Into<Text>) {
-        self.warnings
-            .push(Warning::new(WarningType::ObjectsIncomplete, message.into()));
+        self.warnings.push(incomplete(message.into()));
     }
 
     /// Its warnings, and what may be wrong with its history, such as an end that is not known.
     pub(crate) fn doubts(&self) -> Vec<Warning> {
         let mut doubts = self.warnings.clone();
         for doubt in self.history.doubts() {
-            let message = Text::from(doubt.clone());
-            doubts.push(Warning::new(WarningType::ObjectsIncomplete, message));
+            doubts.push(incomplete(doubt.clone().into()));
         }
         doubts
     }
@@ -80,9 +78,12 @@ impl Period {
         };
         let revision = self.history.reach().first;
         let first_tick = clock.span().map(|span| *span.start());
+        let to = clock.time_of(revision).or(first_tick);
+        // A database has the versions of its last minutes, which may begin before the earlier point.
+        let from = from.filter(|from| to.is_none_or(|to| *from <= to));
         Some(Gap {
-            from: *from,
-            to: clock.time_of(revision).or(first_tick),
+            from,
+            to,
             revision,
             why: why.clone(),
         })
@@ -118,8 +119,7 @@ impl Period {
         let index = blocking(move || Index::at(history, moment.revision, &wanted)).await??;
         let mut warnings = self.warnings.clone();
         for doubt in &index.doubts {
-            let message = Text::from(doubt.clone());
-            warnings.push(Warning::new(WarningType::ObjectsIncomplete, message));
+            warnings.push(incomplete(doubt.clone().into()));
         }
         Ok(Read {
             index,
@@ -133,14 +133,13 @@ impl Period {
 
 /// The warning that names a period that cannot be seen.
 pub(crate) fn warning_of_gap(gap: &Gap) -> Warning {
-    Warning::new(WarningType::ObjectsIncomplete, Text::from(gap.to_string()))
+    incomplete(gap.to_string().into())
 }
 
-/// Copies the entries of a log after this index to this machine. It blocks.
-pub(super) fn read_log(files: &dyn Files, data_dir: &str, index: u64) -> Result<Log, NoReplay> {
-    let spool = LocalFile::temporary()
-        .map_err(|error| Fault::from(Unreadable::for_good(error.to_string())))?;
-    Log::read(files, data_dir, index, Box::new(spool), &|_| {})
+/// A file on this machine for the entries of a log.
+pub(super) fn spool() -> Result<Box<dyn Spool>, Fault> {
+    let file = LocalFile::temporary().map_err(|error| Unreadable::for_good(error.to_string()))?;
+    Ok(Box::new(file))
 }
 
 /// What a member knows without an earlier database: its own versions, and the tail of its log. If
@@ -151,8 +150,8 @@ pub(super) fn own_history(
     data_dir: &str,
 ) -> Result<(History, Option<Text>), Fault> {
     let index = consistent_index(db.as_ref())?;
-    let with_tail =
-        read_log(files, data_dir, index).and_then(|log| History::with_tail(db.clone(), &log));
+    let with_tail = Log::read(files, data_dir, index, spool()?)
+        .and_then(|log| History::with_tail(db.clone(), &log));
     match with_tail {
         Ok(history) => Ok((history, None)),
         Err(NoReplay::Fault(Fault::Unreadable(unreadable))) => Err(unreadable.into()),

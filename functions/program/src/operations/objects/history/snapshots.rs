@@ -5,22 +5,21 @@ use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::model::reading::Candidate;
-use etcd_backup_core::objects::HistoryPoint;
+use etcd_backup_core::model::reading::{Candidate, Choice};
+use etcd_backup_core::objects::doubt_of_verdict;
 use etcd_backup_core::text;
 use etcd_backup_etcd::files::Fault;
-use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
+use etcd_backup_etcd::history::{History, Log, NoReplay, PartialLog, consistent_index};
 use indicatif::HumanBytes;
 use tokio::time::sleep;
 
-use super::period::{Period, Start, own_history, read_log};
+use super::period::{Period, Start, own_history, spool};
 use crate::blocks::{LocalFile, MountedSnapshot, blocking, bytes_fetched};
 use crate::operations::objects::failed::Failed;
-use crate::operations::objects::reader::{Downloaded, SnapshotAccess, source_of};
+use crate::operations::objects::reader::{Downloaded, SnapshotAccess, incomplete, source_of};
 use crate::operations::sink::Progress;
 
-/// The most bytes of blocks that are kept in memory, for each of the two snapshots of a replay.
+/// The most bytes of blocks that are kept in memory, for each snapshot of a replay.
 const MEMORY: usize = 32 << 20;
 /// How often a long read says how far it is.
 const PROGRESS_EVERY: Duration = Duration::from_secs(1);
@@ -33,14 +32,6 @@ pub(super) struct Snapshots<'a> {
     pub(super) downloaded: Option<Downloaded>,
 }
 
-/// How far a database has come.
-#[derive(Clone, Copy)]
-pub(super) struct Position {
-    pub(super) revision: i64,
-    /// Up to where it has applied the log.
-    pub(super) index: u64,
-}
-
 /// The database from which a replay begins.
 struct Base {
     candidate: Candidate,
@@ -50,99 +41,60 @@ struct Base {
     db: Option<Arc<LocalFile>>,
 }
 
-/// Why no member's log gives a replay.
-struct FailedReplay {
-    why: String,
-    /// Whether a log was read, and did not fit the earlier database.
-    contradicts: bool,
+/// Why there is no replay between two points.
+pub(super) enum NotReplayed {
+    /// The earlier point was pruned meanwhile, or the reader is not allowed to read it.
+    EarlierWithheld(String),
+    Failed {
+        why: String,
+        /// Whether a log was read, and did not fit the earlier database.
+        contradicts: bool,
+    },
 }
 
-impl Snapshots<'_> {
-    /// The period that ends at a point. `earlier` is the point before it.
-    pub(super) async fn period(
-        &mut self,
-        later: &HistoryPoint,
-        earlier: Option<&HistoryPoint>,
-    ) -> Result<Period, Failed> {
-        let sink = self.aws.run.sink;
-        let slot = later.choice.candidates[0].slot;
-        let before = bytes_fetched();
-        let progress = async {
-            loop {
-                let read = HumanBytes(bytes_fetched() - before);
-                sink.progress(Progress::Doing(&format!(
-                    "Reading the history up to {slot}: {read}"
-                )));
-                sleep(PROGRESS_EVERY).await;
-            }
-        };
-        let mut period = tokio::select! {
-            period = Box::pin(self.replayed_or_own(later, earlier)) => period?,
-            never = progress => never,
-        };
-        period.warnings.extend_from_slice(&later.choice.warnings);
-        Ok(period)
+impl<'a> Snapshots<'a> {
+    pub(super) fn new(aws: SnapshotAccess<'a>) -> Self {
+        Self {
+            aws,
+            downloaded: None,
+        }
     }
 
-    async fn replayed_or_own(
+    /// The period between two points. It ends in the best member whose files allow a replay.
+    pub(super) async fn replayed(
         &mut self,
-        later: &HistoryPoint,
-        earlier: Option<&HistoryPoint>,
-    ) -> Result<Period, Failed> {
-        let Some(earlier) = earlier else {
-            return self.own(later, Start::Oldest).await;
-        };
-        let FailedReplay { why, contradicts } = if later.follows_restore {
-            FailedReplay {
-                why: "etcd was restored in between".to_owned(),
-                contradicts: true,
-            }
-        } else {
-            match self.replayed(later, earlier).await? {
-                Ok(period) => return Ok(period),
-                Err(failed) => failed,
-            }
-        };
-        let start = Start::Gap {
-            from: Some(earlier.taken),
-            why,
-            may_be_restore: contradicts,
-        };
-        self.own(later, start).await
+        later: &Choice,
+        earlier: &Choice,
+    ) -> Result<Result<Period, NotReplayed>, Failed> {
+        let aws = self.aws;
+        let replayed = Box::pin(self.try_each(later, earlier));
+        aws.with_progress(later.best(), replayed).await
     }
 
-    /// Tries the log of each member. One that has received the leader's database has a hole in it.
-    async fn replayed(
+    async fn try_each(
         &mut self,
-        later: &HistoryPoint,
-        earlier: &HistoryPoint,
-    ) -> Result<Result<Period, FailedReplay>, Failed> {
+        later: &Choice,
+        earlier: &Choice,
+    ) -> Result<Result<Period, NotReplayed>, Failed> {
         // Both wait for one block after the other, so they go side by side.
-        let (base, first_mounted) =
-            tokio::join!(self.base(earlier), self.mount(&later.choice.candidates[0]));
-        let mut first_mounted = Some(first_mounted);
-        let mut base = match base {
-            Ok(base) => base,
-            Err(Fault::Unreadable(unreadable)) => return Err(unreadable.into()),
-            Err(fault) => {
-                return Ok(Err(FailedReplay {
-                    why: format!(
-                        "the database of the previous recovery point cannot be read: {fault}"
-                    ),
-                    contradicts: false,
-                }));
-            }
+        let (base, first_mounted) = tokio::join!(self.base(earlier), self.mount(later.best()));
+        let mut base = match (base, &first_mounted) {
+            (Ok(base), _) => base,
+            (Err(_), Err(Fault::Unreadable(unreadable))) => return Err(unreadable.clone().into()),
+            (Err(fault), _) => return without_base(fault).map(Err),
         };
+        let mut first_mounted = Some(first_mounted);
         let mut reasons = Vec::new();
         let mut contradicts = false;
-        for candidate in &later.choice.candidates {
-            let member = &candidate.lineage.member;
+        for candidate in &later.candidates {
             let mounted = match first_mounted.take() {
                 Some(mounted) => mounted,
                 None => self.mount(candidate).await,
             };
-            match self.replay(candidate, mounted, &mut base).await {
-                Ok(Some(history)) => {
+            let mut others = Vec::from_iter(&later.candidates);
+            others.retain(|other| *other != candidate);
+            match self.replay(candidate, mounted, &others, &mut base).await {
+                Ok(history) => {
                     let for_next_period = base.db.map(|db| Downloaded {
                         snapshot: base.candidate.snapshot,
                         db,
@@ -153,82 +105,129 @@ impl Snapshots<'_> {
                     let source = Some(source_of(candidate));
                     return Ok(Ok(Period::new(history, source, Start::Joined)));
                 }
-                Ok(None) => reasons.push(format!(
-                    "member {member}: its log does not reach back to the previous recovery point"
-                )),
-                Err(NoReplay::Fault(Fault::Unreadable(unreadable))) => {
-                    return Err(unreadable.into());
+                // All logs were read for these two, so another member would lack the same entries.
+                Err(NoReplay::DoesNotReachBack { .. }) => {
+                    let why = "no member's log reaches back to the previous recovery point";
+                    reasons.push(why.to_owned());
+                    break;
+                }
+                Err(NoReplay::Hole { from, to }) => {
+                    reasons.push(format!("no member's log has the entries {from} to {to}"));
+                    break;
                 }
                 Err(why) => {
+                    if let NoReplay::Fault(fault) = &why {
+                        end_unless_of_this_snapshot(fault)?;
+                    }
                     contradicts |=
                         matches!(why, NoReplay::NotEarlier { .. } | NoReplay::ProofFailed(_));
-                    reasons.push(format!("member {member}: {why}"));
+                    reasons.push(format!("member {}: {why}", candidate.lineage.member));
                 }
             }
         }
         let why = reasons.join("; ");
-        Ok(Err(FailedReplay { why, contradicts }))
+        Ok(Err(NotReplayed::Failed { why, contradicts }))
     }
 
     /// The first snapshot of a point whose database can be opened. It reads only a few blocks.
-    async fn base(&self, point: &HistoryPoint) -> Result<Base, Fault> {
-        let (candidate, index) = self
-            .first_that_opens(point, |mounted| {
-                consistent_index(mounted.database()?.as_ref())
-            })
-            .await?;
-        Ok(Base {
-            candidate,
-            index,
-            db: None,
-        })
+    async fn base(&self, point: &Choice) -> Result<Base, Fault> {
+        let mut last_fault = no_snapshot();
+        for candidate in &point.candidates {
+            let attempt = async {
+                let mounted = self.mount(candidate).await?;
+                blocking(move || consistent_index(mounted.database()?.as_ref())).await?
+            };
+            match attempt.await {
+                Ok(index) => {
+                    return Ok(Base {
+                        candidate: candidate.clone(),
+                        index,
+                        db: None,
+                    });
+                }
+                Err(fault) => {
+                    end_unless_of_this_snapshot(&fault)?;
+                    last_fault = fault;
+                }
+            }
+        }
+        Err(last_fault)
     }
 
-    /// How far a point's database has come. It reads only a few blocks.
-    pub(super) async fn position_of(&self, point: &HistoryPoint) -> Result<Position, Fault> {
-        let position = |mounted: &MountedSnapshot| {
-            let db = mounted.database()?;
-            Ok(Position {
-                index: consistent_index(db.as_ref())?,
-                revision: History::of_database(db.into())?.reach().last,
-            })
-        };
-        Ok(self.first_that_opens(point, position).await?.1)
-    }
-
-    /// `None` if the names of the log's files show that it does not reach the base.
+    /// Replays the log of one member up to its database. The `others` fill the holes in that log.
     async fn replay(
         &mut self,
         candidate: &Candidate,
         mounted: Result<MountedSnapshot, Fault>,
+        others: &[&Candidate],
         base: &mut Base,
-    ) -> Result<Option<History>, NoReplay> {
+    ) -> Result<History, NoReplay> {
         let index = base.index;
-        let mounted = mounted?;
-        let reaches = move || {
-            let reaches = Log::reaches(mounted.files.as_ref(), &mounted.data_dir, index);
-            reaches.map(|reaches| (reaches, mounted))
-        };
-        let (reaches, mounted) = blocking(reaches).await.map_err(Fault::from)??;
-        if !reaches {
-            return Ok(None);
+        let mounted = Arc::new(mounted?);
+        if !reaches(Arc::clone(&mounted), index).await? && !self.any_reaches(others, index).await? {
+            let needed = index.saturating_add(1);
+            return Err(NoReplay::DoesNotReachBack { needed });
         }
 
         let known = self.known_database(candidate);
-        let read_later = blocking(move || -> Result<_, NoReplay> {
-            // The log comes first, because a hole in it makes the database useless.
-            let log = read_log(mounted.files.as_ref(), &mounted.data_dir, index)?;
-            Ok((database(known, &mounted)?, log))
-        });
+        let read_later = async {
+            // The log comes first, because a hole that stays in it makes the database useless.
+            let log = self.whole_log(Arc::clone(&mounted), others, index).await?;
+            let db = blocking(move || database(known, &mounted)).await;
+            Ok::<_, NoReplay>((db.map_err(Fault::from)??, log))
+        };
         let (later, earlier) = tokio::join!(read_later, self.database_of(base));
         let earlier = earlier?;
-        let (later, log) = later.map_err(Fault::from)??;
+        let (later, log) = later?;
         self.downloaded = Some(Downloaded {
             snapshot: candidate.snapshot.clone(),
             db: Arc::clone(&later),
         });
         let replayed = blocking(move || History::replayed(earlier, later, &log));
-        replayed.await.map_err(Fault::from)?.map(Some)
+        replayed.await.map_err(Fault::from)?
+    }
+
+    async fn any_reaches(&self, candidates: &[&Candidate], index: u64) -> Result<bool, Fault> {
+        for candidate in candidates {
+            let attempt = async { reaches(Arc::new(self.mount(candidate).await?), index).await };
+            match attempt.await {
+                Ok(true) => return Ok(true),
+                Ok(false) => {}
+                Err(fault) => end_unless_of_this_snapshot(&fault)?,
+            }
+        }
+        Ok(false)
+    }
+
+    /// A member's log after this index. A member that has missed too many entries receives the
+    /// leader's database instead, and only the other members have those entries.
+    async fn whole_log(
+        &self,
+        own: Arc<MountedSnapshot>,
+        others: &[&Candidate],
+        index: u64,
+    ) -> Result<Log, NoReplay> {
+        let read = move || PartialLog::read(own.files.as_ref(), &own.data_dir, index, spool()?);
+        let mut log = blocking(read).await.map_err(Fault::from)??;
+        for other in others {
+            if !log.has_hole() {
+                break;
+            }
+            let mounted = self.mount(other).await;
+            let fill = move || {
+                let filled = match mounted {
+                    Ok(other) => log.fill(other.files.as_ref(), &other.data_dir),
+                    Err(fault) => Err(fault.into()),
+                };
+                (log, filled)
+            };
+            let filled;
+            (log, filled) = blocking(fill).await.map_err(Fault::from)?;
+            if let Err(NoReplay::Fault(fault)) = filled {
+                end_unless_of_this_snapshot(&fault)?;
+            }
+        }
+        log.whole()
     }
 
     async fn database_of(&self, base: &mut Base) -> Result<Arc<LocalFile>, Fault> {
@@ -240,59 +239,53 @@ impl Snapshots<'_> {
         Ok(Arc::clone(base.db.insert(Arc::new(db))))
     }
 
-    /// The period that a point has by itself.
-    async fn own(&self, point: &HistoryPoint, start: Start) -> Result<Period, Failed> {
-        let mut last_fault = None;
-        for candidate in &point.choice.candidates {
-            let known = self.known_database(candidate);
-            let read = async {
-                let mounted = self.mount(candidate).await?;
-                blocking(move || {
-                    let db = database(known, &mounted)?;
-                    own_history(db, mounted.files.as_ref(), &mounted.data_dir)
-                })
-                .await?
-            };
-            match read.await {
-                Ok((history, doubt)) => {
-                    let mut period = Period::new(history, Some(source_of(candidate)), start);
-                    if let Some(doubt) = doubt {
-                        period.warn(text![
-                            Text::from(candidate.snapshot.to_string()),
-                            ": ",
-                            doubt
-                        ]);
-                    }
+    /// The period that a point has by itself, in the first of these snapshots that is not damaged.
+    pub(super) async fn own(
+        &self,
+        candidates: &[Candidate],
+        start: Start,
+    ) -> Result<Period, Failed> {
+        let mut passed_over = Vec::new();
+        let mut last_failure = no_snapshot().into();
+        for candidate in candidates {
+            let read = self.own_of(candidate, start.clone());
+            match Box::pin(self.aws.with_progress(candidate, read)).await {
+                Ok(mut period) => {
+                    period.warnings.extend(passed_over);
                     return Ok(period);
                 }
-                Err(Fault::Unreadable(unreadable)) => return Err(unreadable.into()),
                 Err(fault) => {
-                    last_fault = Some(Failed::from(fault).about(candidate.snapshot.as_str()));
+                    end_unless_of_this_snapshot(&fault)?;
+                    let snapshot = &candidate.snapshot;
+                    passed_over.push(incomplete(text!["passed over: {snapshot}: {fault}"]));
+                    last_failure = Failed::from(fault).about(snapshot.as_str());
                 }
             }
         }
-        Err(last_fault.unwrap_or_else(|| no_snapshot().into()))
+        Err(last_failure)
     }
 
-    /// Reads something in the first snapshot of a point that is not damaged there.
-    async fn first_that_opens<T: Send + 'static>(
-        &self,
-        point: &HistoryPoint,
-        read: fn(&MountedSnapshot) -> Result<T, Fault>,
-    ) -> Result<(Candidate, T), Fault> {
-        let mut last_fault = no_snapshot();
-        for candidate in &point.choice.candidates {
-            let attempt = async {
-                let mounted = self.mount(candidate).await?;
-                blocking(move || read(&mounted)).await?
-            };
-            match attempt.await {
-                Ok(found) => return Ok((candidate.clone(), found)),
-                Err(fault @ Fault::Unreadable(_)) => return Err(fault),
-                Err(fault) => last_fault = fault,
+    /// No proof vouches for this database. So it is examined, unless `verify` has done that.
+    async fn own_of(&self, candidate: &Candidate, start: Start) -> Result<Period, Fault> {
+        let known = self.known_database(candidate);
+        let is_verified = candidate.is_verified;
+        let mounted = self.mount(candidate).await?;
+        let read = move || -> Result<_, Fault> {
+            let mut doubts = Vec::new();
+            if !is_verified {
+                doubts.extend(doubt_of_verdict(&mounted.examine()?));
             }
+            let db = database(known, &mounted)?;
+            let (history, doubt) = own_history(db, mounted.files.as_ref(), &mounted.data_dir)?;
+            doubts.extend(doubt);
+            Ok((history, doubts))
+        };
+        let (history, doubts) = blocking(read).await??;
+        let mut period = Period::new(history, Some(source_of(candidate)), start);
+        for doubt in doubts {
+            period.warn(text![candidate.snapshot.to_string(), ": ", doubt]);
         }
-        Err(last_fault)
+        Ok(period)
     }
 
     async fn mount(&self, candidate: &Candidate) -> Result<MountedSnapshot, Fault> {
@@ -307,6 +300,53 @@ impl Snapshots<'_> {
         }
         Some(Arc::clone(&known.db))
     }
+}
+
+impl SnapshotAccess<'_> {
+    /// Says how much has been fetched, for as long as the history up to this snapshot is read.
+    async fn with_progress<T>(self, up_to: &Candidate, reading: impl Future<Output = T>) -> T {
+        let slot = up_to.slot;
+        let before = bytes_fetched();
+        let progress = async {
+            loop {
+                let read = HumanBytes(bytes_fetched() - before);
+                self.run.sink.progress(Progress::Doing(&format!(
+                    "Reading the history up to {slot}: {read}"
+                )));
+                sleep(PROGRESS_EVERY).await;
+            }
+        };
+        tokio::select! {
+            result = reading => result,
+            never = progress => never,
+        }
+    }
+}
+
+/// Another snapshot may do if this one is damaged or withheld. If AWS or this machine has failed,
+/// the command ends, because it would otherwise go on with older data than there are.
+fn end_unless_of_this_snapshot(fault: &Fault) -> Result<(), Fault> {
+    match fault {
+        Fault::Unreadable(unreadable) if !unreadable.is_withheld => Err(fault.clone()),
+        _ => Ok(()),
+    }
+}
+
+/// What it means that no database of the earlier point can be opened.
+fn without_base(fault: Fault) -> Result<NotReplayed, Failed> {
+    end_unless_of_this_snapshot(&fault)?;
+    Ok(match fault {
+        Fault::Unreadable(withheld) => NotReplayed::EarlierWithheld(withheld.why),
+        fault => NotReplayed::Failed {
+            why: format!("the database of the previous recovery point cannot be read: {fault}"),
+            contradicts: false,
+        },
+    })
+}
+
+/// Whether the names of the log's files show that it reaches back to this index.
+async fn reaches(mounted: Arc<MountedSnapshot>, index: u64) -> Result<bool, Fault> {
+    blocking(move || Log::reaches(mounted.files.as_ref(), &mounted.data_dir, index)).await?
 }
 
 /// The database of a snapshot, which is downloaded unless it is known. It blocks.

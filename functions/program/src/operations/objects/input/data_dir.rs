@@ -1,8 +1,10 @@
 //! A member's data directory on this machine. Its log shows what its database lacks.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File as OsFile};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use etcd_backup_etcd::files::{Entry, Fault, File, Files, Free, Kind};
 use etcd_backup_etcd::{Findings, Unreadable, examine_data_dir};
@@ -11,7 +13,11 @@ use crate::blocks::LocalFile;
 
 /// A folder with `member/snap/db` and `member/wal`.
 #[derive(Clone)]
-pub(crate) struct DataDir(PathBuf);
+pub(crate) enum DataDir {
+    Folder(PathBuf),
+    /// The files that an archive had, by their paths. They have no names on this machine.
+    Unpacked(Arc<BTreeMap<String, OsFile>>),
+}
 
 impl DataDir {
     /// Its path for the readers, to which it is the root.
@@ -26,7 +32,7 @@ impl DataDir {
             .ancestors()
             .nth(3)
             .filter(|data_dir| data_dir.join("member/wal").is_dir())?;
-        Some(Self(data_dir.to_owned()))
+        Some(Self::Folder(data_dir.to_owned()))
     }
 
     /// `None` if its log cannot be read.
@@ -42,27 +48,55 @@ fn fault(path: &str, error: &io::Error) -> Fault {
     }
 }
 
+/// The readers name each path from the root, which is [`DataDir::PATH`].
+fn without_root(path: &str) -> &str {
+    path.strip_prefix("./").unwrap_or(path)
+}
+
+fn list_folder(folder: &Path) -> io::Result<Vec<Entry>> {
+    let mut entries = Vec::new();
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        let kind = if entry.path().is_file() {
+            Kind::File
+        } else {
+            Kind::Other
+        };
+        entries.push(Entry {
+            name: entry.file_name().to_string_lossy().into_owned(),
+            kind,
+        });
+    }
+    Ok(entries)
+}
+
 impl Files for DataDir {
     fn list(&self, path: &str) -> Result<Vec<Entry>, Fault> {
-        let entry = |entry: io::Result<fs::DirEntry>| {
-            let entry = entry?;
-            let kind = if entry.path().is_file() {
-                Kind::File
-            } else {
-                Kind::Other
-            };
-            Ok(Entry {
-                name: entry.file_name().to_string_lossy().into_owned(),
-                kind,
-            })
-        };
-        let entries =
-            fs::read_dir(self.0.join(path)).and_then(|entries| entries.map(entry).collect());
-        entries.map_err(|error| fault(path, &error))
+        match self {
+            Self::Folder(root) => {
+                list_folder(&root.join(path)).map_err(|error| fault(path, &error))
+            }
+            Self::Unpacked(files) => {
+                let folder = format!("{}/", without_root(path));
+                let names = files.keys().filter_map(|file| file.strip_prefix(&folder));
+                let entry = |name: &str| Entry {
+                    name: name.to_owned(),
+                    kind: Kind::File,
+                };
+                Ok(names.map(entry).collect())
+            }
+        }
     }
 
     fn open(&self, path: &str) -> Result<Box<dyn File>, Fault> {
-        let file = OsFile::open(self.0.join(path))
+        let opened = match self {
+            Self::Folder(root) => OsFile::open(root.join(path)),
+            Self::Unpacked(files) => match files.get(without_root(path)) {
+                Some(file) => file.try_clone(),
+                None => Err(io::ErrorKind::NotFound.into()),
+            },
+        };
+        let file = opened
             .and_then(LocalFile::of)
             .map_err(|error| fault(path, &error))?;
         Ok(Box::new(file))

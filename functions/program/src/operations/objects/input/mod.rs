@@ -3,6 +3,7 @@
 
 mod data_dir;
 mod in_s3;
+mod member_files;
 mod readers;
 mod search;
 #[cfg(test)]
@@ -15,7 +16,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::objects::doubts;
+use etcd_backup_core::objects::{doubt_of_tail, doubt_of_verdict};
 use etcd_backup_etcd::files::File;
 use ring::digest;
 
@@ -24,6 +25,9 @@ use self::in_s3::Download;
 use self::search::{CHECKSUM, Found, Search};
 use crate::aws::clients::SdkConfig;
 use crate::blocks::{LocalFile, blocking};
+
+/// What messages call `-`.
+const STDIN: &str = "standard input";
 
 /// Where a database is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,12 +50,18 @@ pub(crate) struct Opened {
     pub(super) data_dir: Option<DataDir>,
     /// What may be missing from it.
     pub(super) doubts: Vec<Text>,
+    /// What may be missing besides, unless the tail of its log is applied.
+    pub(super) doubt_of_tail: Option<Text>,
     has_checksum: bool,
 }
 
 impl Opened {
     pub(crate) fn has_log(&self) -> bool {
         self.data_dir.is_some()
+    }
+
+    pub(crate) fn is_from_stdin(&self) -> bool {
+        self.name == STDIN
     }
 
     /// Compares the database with the SHA-256 at its end, if it has one. That takes longer than a
@@ -109,12 +119,7 @@ impl Input {
                 return Err("-: nothing is piped into the command".into());
             }
             Self::Stdin => {
-                blocking(|| {
-                    open("standard input", |search, name| {
-                        search.stream(name, &mut io::stdin())
-                    })
-                })
-                .await
+                blocking(|| open(STDIN, |search, name| search.stream(name, &mut io::stdin()))).await
             }
             Self::Local(path) => blocking(move || local(&path)).await,
             Self::InS3(path) => {
@@ -148,12 +153,12 @@ fn open(
     let mut all_doubts: Vec<Text> = about_packing.into_iter().map(Text::from).collect();
     let Found {
         file,
-        path,
+        data_dir,
         has_checksum,
     } = found;
-    let data_dir = path.as_deref().and_then(DataDir::of);
-    match data_dir.as_ref().and_then(DataDir::examine) {
-        Some(findings) => all_doubts.extend(doubts(&findings)),
+    let findings = data_dir.as_ref().and_then(DataDir::examine);
+    match &findings {
+        Some(findings) => all_doubts.extend(doubt_of_verdict(findings)),
         None if has_checksum => {}
         None => all_doubts.push(
             "this is a member's own database, not a file made by `etcdctl snapshot save`. What \
@@ -166,6 +171,7 @@ fn open(
         file: Arc::new(file),
         data_dir,
         doubts: all_doubts,
+        doubt_of_tail: findings.as_ref().and_then(doubt_of_tail),
         has_checksum,
     })
 }

@@ -4,14 +4,17 @@
 use std::cell::Cell;
 use std::fs::{self, File as OsFile};
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use etcd_backup_core::model::ec2::printable;
+use etcd_backup_etcd::files::File;
 use etcd_backup_etcd::form::{BEGINNING, Form, Other, Packing};
 use flate2::read::{MultiGzDecoder, ZlibDecoder};
 use zip::ZipArchive;
 use zip::result::ZipError;
 
+use super::data_dir::DataDir;
+use super::member_files::{MemberFile, MemberFiles};
 use super::readers::{Limited, Unpacking, blame};
 use super::zstd::Frames;
 use crate::blocks::LocalFile;
@@ -37,8 +40,8 @@ pub(super) const CHECKSUM: u64 = 32;
 /// A database.
 pub(super) struct Found {
     pub(super) file: LocalFile,
-    /// Where it lies, if it did not have to be unpacked.
-    pub(super) path: Option<PathBuf>,
+    /// The data directory in which it lies, if that has a log.
+    pub(super) data_dir: Option<DataDir>,
     pub(super) has_checksum: bool,
 }
 
@@ -49,6 +52,8 @@ pub(super) struct Search {
     /// The names of all databases.
     databases: Vec<String>,
     others: Vec<OtherFile>,
+    /// The files of data directories in archives.
+    member_files: MemberFiles,
     /// How many packings are around the current file.
     packings: usize,
     files: usize,
@@ -71,9 +76,12 @@ impl Search {
         if self.databases.len() > 1 {
             return Err(self.too_many_databases(name));
         }
-        let Some(found) = self.first else {
+        let Some(mut found) = self.first else {
             return Err(self.no_database(name));
         };
+        if found.data_dir.is_none() {
+            found.data_dir = self.member_files.into_data_dir();
+        }
         let mut doubts = Vec::new();
         let unread = self.others.iter().find(|file| {
             matches!(
@@ -162,7 +170,7 @@ impl Search {
                 let file = LocalFile::of(file).map_err(about(name))?;
                 let found = Found {
                     file,
-                    path: path.map(Path::to_owned),
+                    data_dir: path.and_then(DataDir::of),
                     has_checksum: ends_in_checksum(metadata.len()),
                 };
                 self.databases.push(name.to_owned());
@@ -226,7 +234,7 @@ impl Search {
         }?;
         // The packing around this one has its checksum at its end.
         if self.databases.len() > before {
-            self.rest(name, packed).map(drop)
+            self.rest(name, packed)
         } else {
             Ok(())
         }
@@ -239,14 +247,43 @@ impl Search {
             return Ok(());
         }
         within_largest(name, bytes)?;
-        let file = self.copied(name, stream, bytes)?;
-        let after = self.rest(name, stream)?;
+        // A checksum follows the pages, and covers the unused ones too.
+        let file = self.copied(name, stream, bytes + MOST_AFTER + 1)?;
+        let length = file.size();
+        if length > bytes + MOST_AFTER {
+            return Err(too_much_after(name));
+        }
         self.first = Some(Found {
             file,
-            path: None,
-            has_checksum: ends_in_checksum(after),
+            data_dir: None,
+            has_checksum: ends_in_checksum(length),
         });
         Ok(())
+    }
+
+    /// Looks at a file of an archive. One of a data directory is kept, because the log may have
+    /// newer data than the database, and can stand before it.
+    fn archived(
+        &mut self,
+        archive: &str,
+        name: &str,
+        path: &Path,
+        contents: &mut dyn Read,
+    ) -> Searched {
+        let Some(member_file) = MemberFile::at(archive, path) else {
+            if is_spare(path) {
+                return Ok(());
+            }
+            return self.stream(name, contents);
+        };
+        let copy = self.copied(name, contents, LocalFile::LARGEST + 1)?;
+        let file = copy.rewound().map_err(about(name))?;
+        if !is_spare(path) {
+            self.file(name, file.try_clone().map_err(about(name))?, None)?;
+        }
+        self.member_files
+            .keep(member_file, file)
+            .map_err(about(name))
     }
 
     fn zip(&mut self, name: &str, file: OsFile) -> Searched {
@@ -258,11 +295,13 @@ impl Search {
                 .name_for_index(at)
                 .unwrap_or_default()
                 .replace('\\', "/");
+            let archive_name = name;
             let name = format!("{name}: {}", shown(&path));
             self.count(&name)?;
             match archive.by_index(at) {
-                Ok(entry) if entry.is_file() && !is_spare(Path::new(&path)) => {
-                    self.stream(&name, &mut Unpacking::new("zip", entry))?;
+                Ok(entry) if entry.is_file() => {
+                    let mut contents = Unpacking::new("zip", entry);
+                    self.archived(archive_name, &name, Path::new(&path), &mut contents)?;
                 }
                 Ok(_) => {}
                 Err(
@@ -294,11 +333,12 @@ impl Search {
             let mut entry = entry.map_err(damaged)?;
             allowed.set(u64::MAX);
             let path = entry.path().map_err(damaged)?.into_owned();
+            let archive_name = name;
             let name = format!("{name}: {}", shown(&path.to_string_lossy()));
             self.count(&name)?;
             within_largest(&name, entry.size())?;
-            if entry.size() > 0 && !is_spare(&path) {
-                self.stream(&name, &mut entry)?;
+            if entry.size() > 0 {
+                self.archived(archive_name, &name, &path, &mut entry)?;
             }
             self.copy(&name, &mut entry, &mut io::sink(), u64::MAX)?;
             allowed.set(MOST_OF_HEADERS);
@@ -315,15 +355,12 @@ impl Search {
             .map_err(|failed| about(name)(failed.into_error()))
     }
 
-    /// Reads to the end, and returns how many bytes that were.
-    fn rest(&mut self, name: &str, from: &mut dyn Read) -> Result<u64, String> {
-        match self.copy(name, from, &mut io::sink(), MOST_AFTER + 1)? {
-            after @ ..=MOST_AFTER => Ok(after),
-            _ => Err(format!(
-                "{name}: more than {} MiB follow the end of its database",
-                MOST_AFTER >> 20
-            )),
+    /// Reads to the end.
+    fn rest(&mut self, name: &str, from: &mut dyn Read) -> Searched {
+        if self.copy(name, from, &mut io::sink(), MOST_AFTER + 1)? > MOST_AFTER {
+            return Err(too_much_after(name));
         }
+        Ok(())
     }
 
     fn copy(
@@ -363,6 +400,11 @@ impl Search {
         }
         Ok(())
     }
+}
+
+fn too_much_after(name: &str) -> String {
+    let most = MOST_AFTER >> 20;
+    format!("{name}: more than {most} MiB follow the end of its database")
 }
 
 /// Whether a file of this length has whole pages, and then a checksum.

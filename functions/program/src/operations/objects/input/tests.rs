@@ -71,7 +71,7 @@ fn zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     archive.finish().unwrap().into_inner()
 }
 
-/// The pages that come out of a stream, and the doubts about them.
+/// The bytes that come out of a stream, and the doubts about them.
 fn read(mut stream: impl Read) -> Result<(Vec<u8>, Vec<Text>), String> {
     let opened = open("x", |search, name| search.stream(name, &mut stream))?;
     let mut bytes = vec![0; usize::try_from(opened.file.size()).unwrap()];
@@ -123,8 +123,22 @@ fn every_packing_gives_the_same_database() {
         .enumerate()
     {
         let (bytes, doubts) = read(packed.as_slice()).unwrap_or_else(|why| panic!("{nth}: {why}"));
-        assert!(bytes == pages() && doubts.is_empty(), "{nth}: {doubts:?}");
+        assert!(bytes == *DB && doubts.is_empty(), "{nth}: {doubts:?}");
     }
+}
+
+#[test]
+fn a_checksum_is_compared_in_every_packing() {
+    let checked = |mut packed: &[u8]| {
+        let opened = open("x", |search, name| search.stream(name, &mut packed)).unwrap();
+        opened.checked().map(drop)
+    };
+    for packed in PACKED.iter() {
+        assert_eq!(checked(packed), Ok(()));
+    }
+    let mut damaged = DB.clone();
+    damaged[3 * 4096] ^= 1;
+    assert!(checked(&gzip(&damaged)).unwrap_err().contains("SHA-256"));
 }
 
 #[test]
@@ -279,7 +293,7 @@ proptest! {
         packed.truncate(cut.map_or(usize::MAX, |cut| cut.index(packed.len())));
         match read(packed.as_slice()) {
             // The reader of the database finds that one is cut between two frames.
-            Ok((bytes, _)) => prop_assert!(pages().starts_with(&bytes)),
+            Ok((bytes, _)) => prop_assert!(DB.starts_with(&bytes)),
             Err(why) => prop_assert!(why.starts_with("x: ") && !why.contains(char::is_control), "{why}"),
         }
         prop_assert!(most_held() < Some(256), "{:?} MiB", most_held());

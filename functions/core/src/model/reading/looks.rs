@@ -1,0 +1,21 @@
+//! What a reader has found out about snapshots so far.
+
+use std::collections::BTreeMap;
+
+use crate::contract::error::Refusal;
+use crate::model::ec2::ids::SnapshotId;
+use crate::model::raft::DbPosition;
+
+/// The looks of one run. They add to the tags that `verify` has written.
+pub type Looks = BTreeMap<SnapshotId, Look>;
+
+/// What a reader has found in a snapshot.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Look {
+    /// A few blocks have shown how far its database has come.
+    At(DbPosition),
+    /// They have not shown that, for this reason. Only a whole read can refuse the snapshot.
+    Unclear(String),
+    /// The reader has tried to use it, and cannot.
+    Refused(Refusal),
+}

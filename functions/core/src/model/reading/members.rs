@@ -1,0 +1,191 @@
+//! Judges each member of one recovery point by itself.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::Observed;
+use super::looks::{Look, Looks};
+use crate::contract::advice::Text;
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::model::ec2::ids::{Member, SnapshotId};
+use crate::model::ec2::slot::Slot;
+use crate::model::point::recovery_point::{RecoveryPoint, position};
+use crate::model::raft::set::PositionUnknown;
+use crate::model::raft::verdict::Verdict;
+use crate::model::raft::{DbPosition, Rank, quorum};
+use crate::model::snapshot::OurSnapshot;
+use crate::text;
+
+/// The members of a recovery point.
+pub(super) struct Members<'a> {
+    pub(super) point: &'a RecoveryPoint,
+    /// Those whose snapshots could be read, best first.
+    pub(super) readable: Vec<Readable<'a>>,
+    /// The others.
+    pub(super) passed_over: BTreeMap<Member, PassedOver>,
+}
+
+/// A snapshot against which nothing is known.
+#[derive(Clone, Copy)]
+pub(super) struct Readable<'a> {
+    pub(super) snapshot: &'a OurSnapshot,
+    pub(super) position: Option<DbPosition>,
+}
+
+/// Why a member is not read.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum PassedOver {
+    /// It has no completed snapshot.
+    NoSnapshot,
+    /// `verify` has found no restorable etcd in its snapshot.
+    Found(SnapshotId, Verdict),
+    /// Its snapshot is in the archive tier, or the reader has failed to use it.
+    Refused(Refusal),
+    /// An earlier point of the same timeline has newer data.
+    Behind {
+        /// The member's revision.
+        own: i64,
+        /// The earlier point.
+        earlier: Slot,
+        /// That point's revision.
+        revision: i64,
+    },
+    /// The other members have begun a new etcd cluster without it.
+    LeftBehind,
+}
+
+impl PassedOver {
+    /// The reason as a sentence about this member.
+    pub(super) fn about(&self, member: &Member) -> Text {
+        match self {
+            Self::NoSnapshot => text!["member {member} has no completed snapshot"],
+            Self::Found(snapshot, verdict) => text!["{snapshot} of member {member} is {verdict}"],
+            Self::Refused(refusal) => refusal.message.clone(),
+            Self::Behind {
+                own,
+                earlier,
+                revision,
+            } => text![
+                "member {member} has fallen behind: it is at revision {own}, and the earlier \
+                 recovery point {earlier} is at revision {revision}"
+            ],
+            Self::LeftBehind => text![
+                "member {member} still has the data of an etcd cluster that the other members \
+                 have replaced"
+            ],
+        }
+    }
+
+    /// The kind of the refusal, if no other member can be read either.
+    pub(super) fn kind(&self) -> RefusalKind {
+        match self {
+            Self::Found(_, Verdict::Corrupt) => RefusalKind::CorruptSnapshot,
+            Self::Found(..) => RefusalKind::UnsupportedSnapshot,
+            Self::Refused(refusal) => refusal.kind,
+            Self::NoSnapshot | Self::Behind { .. } | Self::LeftBehind => {
+                RefusalKind::IncompleteRecoveryPoint
+            }
+        }
+    }
+}
+
+impl<'a> Members<'a> {
+    pub(super) fn of(point: &'a RecoveryPoint, observed: &Observed, looks: &Looks) -> Self {
+        let chosen = point.chosen();
+        let mut readable = Vec::new();
+        let mut passed_over = BTreeMap::new();
+        for member in point.expected() {
+            match judge(chosen.get(member).copied(), observed, looks) {
+                Ok(snapshot) => readable.push(snapshot),
+                Err(why) => {
+                    passed_over.insert(member.clone(), why);
+                }
+            }
+        }
+        readable.sort_by_key(|readable| Reverse(readable.rank()));
+        Self {
+            point,
+            readable,
+            passed_over,
+        }
+    }
+
+    /// The snapshots whose positions are not known, and at which nobody has looked yet.
+    pub(super) fn unseen(&self, looks: &Looks) -> Vec<SnapshotId> {
+        let mut unseen = Vec::new();
+        for Readable { snapshot, position } in &self.readable {
+            if position.is_none() && !looks.contains_key(&snapshot.id) {
+                unseen.push(snapshot.id.clone());
+            }
+        }
+        unseen
+    }
+
+    /// The snapshots whose positions are known, best first.
+    pub(super) fn seen(&self) -> impl Iterator<Item = (&'a OurSnapshot, DbPosition)> {
+        self.readable
+            .iter()
+            .filter_map(|readable| Some((readable.snapshot, readable.position?)))
+    }
+
+    /// Whether the positions of a quorum are known. A write is committed only when a quorum has
+    /// it, so the furthest of them has all that was committed before the point.
+    pub(super) fn has_seen_a_quorum(&self) -> bool {
+        self.seen().any(|(_, one)| {
+            let of_same_etcd = self
+                .seen()
+                .filter(|(_, other)| !other.is_of_other_etcd(one));
+            of_same_etcd.count() >= self.quorum()
+        })
+    }
+
+    /// The id of the etcd cluster to which a quorum is known to belong.
+    pub(super) fn cluster_of_quorum(&self) -> Option<u64> {
+        let ids = || self.seen().filter_map(|(_, position)| position.cluster);
+        ids().find(|id| ids().filter(|other| other == id).count() >= self.quorum())
+    }
+
+    fn quorum(&self) -> usize {
+        quorum(self.point.expected().len())
+    }
+}
+
+/// It begins with the judgement that `plan` and `recover` have of a member.
+fn judge<'a>(
+    snapshot: Option<&'a OurSnapshot>,
+    observed: &Observed,
+    looks: &Looks,
+) -> Result<Readable<'a>, PassedOver> {
+    let snapshot = snapshot.ok_or(PassedOver::NoSnapshot)?;
+    let verified = match position(Some(snapshot)) {
+        Ok(position) => position.of_database(),
+        Err(PositionUnknown::Found(verdict)) => {
+            return Err(PassedOver::Found(snapshot.id.clone(), verdict));
+        }
+        Err(_) => None,
+    };
+    if let Some(listed) = observed.find(&snapshot.id)
+        && let Some(refusal) = listed.unready()
+    {
+        return Err(PassedOver::Refused(refusal));
+    }
+    let position = match looks.get(&snapshot.id) {
+        Some(Look::Refused(refusal)) => return Err(PassedOver::Refused(refusal.clone())),
+        Some(Look::At(position)) => Some(*position),
+        Some(Look::Unclear(_)) | None => verified,
+    };
+    Ok(Readable { snapshot, position })
+}
+
+impl<'a> Readable<'a> {
+    fn rank(&self) -> Rank<'a> {
+        let verified = self.snapshot.position();
+        Rank {
+            revision: self.position.map(|position| position.revision),
+            logged: verified.map(|position| position.last.index),
+            verdict: self.snapshot.verdict().map(Reverse),
+            applied: self.position.map(|position| position.index),
+            member: Reverse(&self.snapshot.lineage.member),
+        }
+    }
+}

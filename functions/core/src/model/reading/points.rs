@@ -1,0 +1,343 @@
+//! Chooses the recovery point and the member with the newest data.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::Observed;
+use super::choice::{Candidate, Choice, NoChoice};
+use super::looks::{Look, Looks};
+use super::members::{Members, PassedOver, Readable};
+use super::timeline::{Volumes, is_settled_by, why_outdated};
+use crate::contract::advice::Text;
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::warning::Warning;
+use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::slot::Slot;
+use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
+use crate::model::point::recovery_point::{RecoveryPoint, group};
+use crate::{field, text};
+
+/// The recovery points of one etcd cluster, for those who read a database.
+pub struct Points {
+    etcd_cluster: EtcdClusterId,
+    observed: Observed,
+    newest_first: Vec<Point>,
+    /// About snapshots that are no part of any point.
+    warnings: Vec<Warning>,
+}
+
+struct Point {
+    snapshots: RecoveryPoint,
+    date: PointDate,
+}
+
+/// Where a recovery point lies in etcd's life.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct PointDate {
+    /// The point.
+    pub slot: Slot,
+    /// When its first snapshot began.
+    pub taken: Timestamp,
+    /// How many restores of volumes came before it. After each, etcd goes on from an older point,
+    /// and gives out revisions a second time.
+    pub restores: usize,
+}
+
+/// What a person has named in a point. It is read even if other snapshots have newer data.
+#[derive(Clone, Copy)]
+enum Named<'a> {
+    Nothing,
+    Point,
+    Member(&'a Member),
+}
+
+impl Points {
+    /// Sorts the points by their last snapshots. A scheduled backup that comes late has an earlier
+    /// slot than one that was taken by hand in the meantime, but the newer data.
+    #[must_use]
+    pub fn of(observed: &Observed, etcd_cluster: &EtcdClusterId) -> Self {
+        let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
+        let (ours, about_doubtful) = snapshots.within(|other| other == etcd_cluster);
+        let mut all = group(ours).remove(etcd_cluster).unwrap_or_default();
+        all.sort_by_cached_key(|point| (starts(point).into_iter().max(), point.slot));
+
+        let mut points = Vec::new();
+        let mut volumes = Volumes::default();
+        let mut restores = 0;
+        for point in all {
+            if point.flaw().is_none() && volumes.show_a_restore(&point) {
+                restores += 1;
+            }
+            let first_start = starts(&point).into_iter().min();
+            let date = PointDate {
+                slot: point.slot,
+                taken: first_start.unwrap_or(point.slot.time()),
+                restores,
+            };
+            points.push(Point {
+                snapshots: point,
+                date,
+            });
+        }
+        points.reverse();
+        Self {
+            etcd_cluster: etcd_cluster.clone(),
+            observed: observed.clone(),
+            newest_first: points,
+            warnings: [observed.unreadable.clone(), about_doubtful].concat(),
+        }
+    }
+
+    /// All points, newest first.
+    pub fn dates(&self) -> impl Iterator<Item = PointDate> {
+        self.newest_first.iter().map(|point| point.date)
+    }
+
+    /// The snapshots of a point against which EC2's listing says nothing. They may be outdated.
+    pub fn listed(&self, slot: Slot) -> Result<Vec<Candidate>, Refusal> {
+        let members = self.members(self.place_of(slot)?, &Looks::new())?;
+        if members.readable.is_empty() {
+            return Err(why_unusable(&members, Named::Nothing));
+        }
+        Ok(members.readable.into_iter().map(Candidate::from).collect())
+    }
+
+    /// The newest data in the points that are meant. With a member, it is that member's newest
+    /// snapshot.
+    pub fn newest(
+        &self,
+        is_meant: impl Fn(Slot) -> bool,
+        member: Option<&Member>,
+        looks: &Looks,
+    ) -> Result<Choice, NoChoice<Vec<Refusal>>> {
+        let named = member.map_or(Named::Nothing, Named::Member);
+        let mut skipped = Vec::new();
+        for (place, point) in self.newest_first.iter().enumerate() {
+            if !is_meant(point.date.slot) {
+                continue;
+            }
+            match self.choose(place, named, looks) {
+                Ok(choice) => return Ok(Choice { skipped, ..choice }),
+                Err(NoChoice::Unseen(snapshots)) => return Err(NoChoice::Unseen(snapshots)),
+                Err(NoChoice::Refused(refusal)) => skipped.push(refusal),
+            }
+        }
+        Err(NoChoice::Refused(skipped))
+    }
+
+    /// The newest data in a point that a person has named.
+    pub fn named(
+        &self,
+        slot: Slot,
+        member: Option<&Member>,
+        looks: &Looks,
+    ) -> Result<Choice, NoChoice<Refusal>> {
+        let named = member.map_or(Named::Point, Named::Member);
+        self.choose(self.place_of(slot)?, named, looks)
+    }
+
+    /// Puts the members of one point in their order, and finds the reason for each that is passed
+    /// over.
+    fn choose(
+        &self,
+        place: usize,
+        named: Named<'_>,
+        looks: &Looks,
+    ) -> Result<Choice, NoChoice<Refusal>> {
+        let mut members = self.members(place, looks)?;
+        let is_wanted = |readable: &Readable<'_>| match named {
+            Named::Member(member) => readable.snapshot.lineage.member == *member,
+            Named::Nothing | Named::Point => true,
+        };
+        if !members.readable.iter().any(is_wanted) {
+            return Err(why_unusable(&members, named).into());
+        }
+        let earlier = self.to_compare_with(place, &members, looks)?;
+
+        let mut current = Vec::new();
+        let mut outdated = Vec::new();
+        for readable in members.readable.iter().copied().filter(is_wanted) {
+            let why = readable
+                .position
+                .and_then(|own| why_outdated(readable.snapshot, own, &members, &earlier));
+            match why {
+                Some(why) => outdated.push((readable, why)),
+                None => current.push(readable),
+            }
+        }
+
+        let mut doubt = None;
+        if let (Some(best), Named::Nothing | Named::Point) = (current.first(), named) {
+            doubt = doubt_without_a_quorum(best, &members, looks);
+        }
+        for (readable, why) in outdated {
+            let member = &readable.snapshot.lineage.member;
+            if current.is_empty() && !matches!(named, Named::Nothing) {
+                doubt = Some(text![
+                    format!("{} does not have the newest data: ", members.point.slot),
+                    why.about(member)
+                ]);
+                current.push(readable);
+            } else {
+                members.passed_over.insert(member.clone(), why);
+            }
+        }
+        if current.is_empty() {
+            return Err(why_unusable(&members, named).into());
+        }
+        Ok(Choice {
+            candidates: current.into_iter().map(Candidate::from).collect(),
+            passed_over: members.passed_over,
+            skipped: Vec::new(),
+            doubt,
+            warnings: self.warnings.clone(),
+        })
+    }
+
+    /// The earlier points that may have newer data than a member of this one, newest first. They
+    /// end at a restore, and usually with the first one in which a quorum is seen.
+    fn to_compare_with(
+        &self,
+        place: usize,
+        members: &Members<'_>,
+        looks: &Looks,
+    ) -> Result<Vec<Members<'_>>, NoChoice<Refusal>> {
+        // An only member has all that was ever committed.
+        if members.point.expected().len() == 1 {
+            return Ok(Vec::new());
+        }
+        let restores = self.newest_first[place].date.restores;
+        let mut before = (place + 1..self.newest_first.len())
+            .take_while(|place| self.newest_first[*place].date.restores == restores)
+            .filter_map(|place| self.members(place, looks).ok())
+            .peekable();
+
+        let mut unseen = members.unseen(looks);
+        if !unseen.is_empty() {
+            // The point before is nearly always needed, and one round of looks is quicker than two.
+            unseen.extend(
+                before
+                    .peek()
+                    .into_iter()
+                    .flat_map(|next| next.unseen(looks)),
+            );
+            return Err(NoChoice::Unseen(unseen));
+        }
+        let mut seen_volumes: BTreeSet<_> = members.seen().map(|(one, _)| &one.volume.id).collect();
+        if seen_volumes.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut earlier = Vec::new();
+        for point in before {
+            // While a member runs alone, many points can have only older snapshots of its volume.
+            let is_seen = |one: &Readable<'_>| seen_volumes.contains(&one.snapshot.volume.id);
+            if point.readable.len() == 1 && point.readable.iter().all(is_seen) {
+                continue;
+            }
+            let unseen = point.unseen(looks);
+            if !unseen.is_empty() {
+                return Err(NoChoice::Unseen(unseen));
+            }
+            seen_volumes.extend(point.seen().map(|(one, _)| &one.volume.id));
+            let is_enough = is_settled_by(members, &point);
+            earlier.push(point);
+            if is_enough {
+                break;
+            }
+        }
+        Ok(earlier)
+    }
+
+    /// It refuses a point with a flaw, because nobody knows which snapshots are its members'.
+    fn members(&self, place: usize, looks: &Looks) -> Result<Members<'_>, Refusal> {
+        let point = &self.newest_first[place].snapshots;
+        if let Some(flaw) = point.flaw() {
+            let message = text![
+                format!("{}: {flaw}. Name a ", point.slot),
+                field!(export.snapshot),
+                " instead"
+            ];
+            return Err(Refusal::new(RefusalKind::IncompleteRecoveryPoint, message));
+        }
+        Ok(Members::of(point, &self.observed, looks))
+    }
+
+    fn place_of(&self, slot: Slot) -> Result<usize, Refusal> {
+        let place = self.dates().position(|date| date.slot == slot);
+        place.ok_or_else(|| {
+            let message = format!(
+                "{} has no recovery point of {slot} in this account and region",
+                self.etcd_cluster
+            );
+            Refusal::new(RefusalKind::NoSuchRecoveryPoint, message)
+        })
+    }
+}
+
+/// When the point's completed snapshots began. If it has none, it is when the others began.
+fn starts(point: &RecoveryPoint) -> Vec<Timestamp> {
+    let mut snapshots = Vec::from_iter(point.chosen().into_values());
+    if snapshots.is_empty() {
+        snapshots.extend(&point.snapshots);
+    }
+    snapshots.iter().map(|snapshot| snapshot.started).collect()
+}
+
+/// Without a quorum to compare, the best member may be one whose etcd has stopped since the point
+/// before.
+fn doubt_without_a_quorum(
+    best: &Readable<'_>,
+    members: &Members<'_>,
+    looks: &Looks,
+) -> Option<Text> {
+    let mut reasons = Vec::new();
+    for (member, why) in &members.passed_over {
+        reasons.push(why.about(member));
+    }
+    for Readable { snapshot, .. } in &members.readable {
+        if let Some(Look::Unclear(why)) = looks.get(&snapshot.id)
+            && snapshot.id != best.snapshot.id
+        {
+            let member = &snapshot.lineage.member;
+            reasons.push(text!["member {member}: {why}"]);
+        }
+    }
+    if reasons.is_empty() || members.has_seen_a_quorum() {
+        return None;
+    }
+    let (slot, member) = (members.point.slot, &best.snapshot.lineage.member);
+    Some(text![
+        "the data are those of member {member} in {slot}. If its etcd had stopped, they are older \
+         than that time. Too few members can be read to check that: ",
+        Text::join(reasons, "; ")
+    ])
+}
+
+/// Why no member of the point can be read, or not the named one.
+fn why_unusable(members: &Members<'_>, named: Named<'_>) -> Refusal {
+    let slot = members.point.slot;
+    let mut kinds = Vec::new();
+    let mut reasons = Vec::new();
+    for (member, why) in &members.passed_over {
+        let is_wanted = !matches!(named, Named::Member(named) if named != member);
+        if is_wanted && *why != PassedOver::NoSnapshot {
+            kinds.push(why.kind());
+            reasons.push(why.about(member));
+        }
+    }
+    let Some(first_kind) = kinds.first() else {
+        let whose = match named {
+            Named::Member(member) => format!("member {member}"),
+            Named::Nothing | Named::Point => "any member".to_owned(),
+        };
+        let message = format!("{slot}: there is no completed snapshot of {whose}");
+        return Refusal::new(RefusalKind::IncompleteRecoveryPoint, message);
+    };
+    // An operator can bring a snapshot back from the archive, and must know of one that is corrupt.
+    let kind = [RefusalKind::SnapshotArchived, RefusalKind::CorruptSnapshot]
+        .into_iter()
+        .find(|kind| kinds.contains(kind))
+        .unwrap_or(*first_kind);
+    Refusal::new(kind, text!["{slot}: ", Text::join(reasons, "; ")])
+}

@@ -1,0 +1,51 @@
+//! Which snapshot a reader takes.
+
+mod property;
+mod rules;
+
+use super::*;
+
+/// The choice of a reader to whom no look shows anything.
+pub(crate) fn choose_without_blocks(
+    snapshots: Vec<Snapshot>,
+    which: &WhichSnapshot,
+) -> Result<Choice, Refusal> {
+    let unclear = |_: &SnapshotId| Look::Unclear("it has no blocks".to_owned());
+    decide(&listing(snapshots), which, &mut Looks::new(), unclear)
+}
+
+fn listing(snapshots: Vec<Snapshot>) -> Observed {
+    Observed {
+        snapshots,
+        unreadable: Vec::new(),
+    }
+}
+
+/// Looks at snapshots as the program does, until there is a choice.
+fn decide(
+    observed: &Observed,
+    which: &WhichSnapshot,
+    looks: &mut Looks,
+    look: impl Fn(&SnapshotId) -> Look,
+) -> Result<Choice, Refusal> {
+    loop {
+        let unseen = match choose(observed, which, &ClusterSet::All, looks) {
+            Ok(choice) => return Ok(choice),
+            Err(NoChoice::Refused(refusal)) => return Err(refusal),
+            Err(NoChoice::Unseen(unseen)) => unseen,
+        };
+        assert!(!unseen.is_empty(), "the program would ask for ever");
+        for id in unseen {
+            let before = looks.insert(id.clone(), look(&id));
+            assert_eq!(before, None, "{id} is asked for twice");
+        }
+    }
+}
+
+fn of_main(point: WhichPoint, member: Option<&str>) -> WhichSnapshot {
+    WhichSnapshot::Point {
+        etcd_cluster: crate::model::fixtures::main_of_example(),
+        point,
+        member: member.map(|member| Member::parse(member).unwrap()),
+    }
+}

@@ -1,0 +1,136 @@
+//! Tells a member that has fallen behind from an etcd that was rolled back.
+//!
+//! Both have a lower revision than the point before. A *timeline* is etcd's life between two
+//! roll-backs, and only within one does a higher revision mean newer data.
+
+use std::collections::BTreeMap;
+
+use super::members::{Members, PassedOver};
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::{DbPosition, quorum};
+use crate::model::snapshot::OurSnapshot;
+
+/// Follows the members' volumes from the oldest point to the newest one.
+#[derive(Default)]
+pub(super) struct Volumes {
+    /// The last volume of each member since the last restore.
+    last: BTreeMap<Member, VolumeId>,
+}
+
+impl Volumes {
+    /// Whether the volumes of the next point show a restore since the point before it.
+    ///
+    /// A restore gives the members volumes that were made from snapshots, and its undo gives them
+    /// their old ones back. A member that is replaced gets a blank volume, and the others keep
+    /// theirs.
+    pub(super) fn show_a_restore(&mut self, next: &RecoveryPoint) -> bool {
+        let mut volumes = BTreeMap::new();
+        for snapshot in &next.snapshots {
+            volumes.insert(&snapshot.lineage.member, &snapshot.volume);
+        }
+        let (mut kept, mut blank, mut restored) = (0, 0, 0);
+        for (member, volume) in &volumes {
+            match self.last.get(*member) {
+                None => {}
+                Some(last) if *last == volume.id => kept += 1,
+                Some(_) if volume.made_blank => blank += 1,
+                Some(_) => restored += 1,
+            }
+        }
+        let quorum = quorum(next.expected().len());
+        let has_only_other_volumes = kept == 0 && (restored > 0 || blank >= quorum);
+        let is_restore = has_only_other_volumes || restored >= quorum;
+        if is_restore {
+            self.last.clear();
+        }
+        for (member, volume) in volumes {
+            self.last.insert(member.clone(), volume.id.clone());
+        }
+        is_restore
+    }
+}
+
+/// Why a snapshot of this point does not have etcd's newest data. `earlier` are points before it,
+/// newest first, with no restore of volumes in between.
+pub(super) fn why_outdated(
+    snapshot: &OurSnapshot,
+    own: DbPosition,
+    point: &Members<'_>,
+    earlier: &[Members<'_>],
+) -> Option<PassedOver> {
+    if is_left_behind(snapshot, own, point, earlier) {
+        return Some(PassedOver::LeftBehind);
+    }
+    for earlier in earlier {
+        if let Some(before) = position_before(snapshot, earlier)
+            && own.was_replaced_since(before)
+        {
+            return None;
+        }
+        let mut of_same_etcd = earlier
+            .seen()
+            .filter(|(_, position)| !position.is_of_other_etcd(own));
+        if let Some((_, ahead)) = of_same_etcd.find(|(_, position)| own.is_behind(*position)) {
+            return Some(PassedOver::Behind {
+                own: own.revision,
+                earlier: earlier.point.slot,
+                revision: ahead.revision,
+            });
+        }
+    }
+    None
+}
+
+/// Whether other members have gone on in a new etcd cluster. etcd-manager makes one, with a new id,
+/// when it restores a backup. A member whose node is down meanwhile keeps its old data.
+fn is_left_behind(
+    snapshot: &OurSnapshot,
+    own: DbPosition,
+    point: &Members<'_>,
+    earlier: &[Members<'_>],
+) -> bool {
+    if own.cluster.is_none() || point.cluster_of_quorum().is_some() {
+        return is_quorum_elsewhere(own, point);
+    }
+    let had_this_cluster = |snapshot: &OurSnapshot, earlier: &Members<'_>| {
+        position_before(snapshot, earlier).is_some_and(|before| before.cluster == own.cluster)
+    };
+    let is_elsewhere = |(_, position): &(_, DbPosition)| position.is_of_other_etcd(own);
+    let mut elsewhere: Vec<_> = point.seen().filter(is_elsewhere).collect();
+    let mut was_quorum_elsewhere = false;
+    for earlier in earlier {
+        was_quorum_elsewhere |= is_quorum_elsewhere(own, earlier);
+        let was_left = was_quorum_elsewhere && had_this_cluster(snapshot, earlier);
+        let another_has_left = elsewhere
+            .iter()
+            .any(|(other, _)| had_this_cluster(other, earlier));
+        if was_left || another_has_left {
+            return true;
+        }
+        elsewhere.extend(earlier.seen().filter(is_elsewhere));
+    }
+    false
+}
+
+fn is_quorum_elsewhere(own: DbPosition, point: &Members<'_>) -> bool {
+    let of_quorum = point.cluster_of_quorum();
+    of_quorum.is_some() && own.cluster.is_some() && of_quorum != own.cluster
+}
+
+/// Whether the points before `earlier` can say nothing more about the members of this point.
+pub(super) fn is_settled_by(point: &Members<'_>, earlier: &Members<'_>) -> bool {
+    // Of two etcd clusters, only a member's own past shows which is the newer one.
+    let is_unclear = |(snapshot, own): (&OurSnapshot, DbPosition)| {
+        is_quorum_elsewhere(own, earlier) && position_before(snapshot, earlier).is_none()
+    };
+    earlier.has_seen_a_quorum() && !point.seen().any(is_unclear)
+}
+
+/// The position of the same volume in an earlier point.
+fn position_before(snapshot: &OurSnapshot, earlier: &Members<'_>) -> Option<DbPosition> {
+    let (_, position) = earlier.seen().find(|(before, _)| {
+        before.volume.id == snapshot.volume.id && before.started <= snapshot.started
+    })?;
+    Some(position)
+}

@@ -1,0 +1,168 @@
+//! Which entries of a log count, and which are missing.
+
+use std::ops::RangeInclusive;
+
+use super::refusal::NoReplay;
+use crate::wal::Position;
+
+/// The most entries. Each takes 32 bytes of memory. 256 MB of Kubernetes' log have about 300,000.
+const MOST_ENTRIES: usize = 8 << 20;
+/// The most databases that a member may have received from the leader. Each makes a hole.
+const MOST_RECEIVED: usize = 256;
+
+/// The entries that no later one has replaced.
+pub(super) struct Entries {
+    /// The index before that of the first one that is needed.
+    pub(super) after: u64,
+    /// Sorted by their indexes.
+    list: Vec<Entry>,
+    /// The last commit index that the member has logged.
+    pub(super) commit: u64,
+    /// The last commit index that had its entry in this log. The entries up to it are final.
+    pub(super) confirmed: u64,
+    /// The last entry that is known to exist although this log lacks it.
+    last_missing: u64,
+    /// A snapshot that the leader has sent. It counts as soon as it is committed.
+    received: Option<Received>,
+    times_received: usize,
+}
+
+/// An entry, and where its request stands in the spool.
+pub(super) struct Entry {
+    pub(super) position: Position,
+    pub(super) offset: u64,
+    pub(super) length: usize,
+}
+
+/// The entries for which a member has received a database instead.
+#[derive(Clone, Copy)]
+struct Received {
+    from: u64,
+    snapshot: Position,
+}
+
+impl Entries {
+    /// For a log whose files begin at the entry `first_logged`.
+    pub(super) fn new(after: u64, first_logged: u64) -> Self {
+        Self {
+            after,
+            list: Vec::new(),
+            commit: 0,
+            confirmed: after,
+            last_missing: first_logged.saturating_sub(1),
+            received: None,
+            times_received: 0,
+        }
+    }
+
+    pub(super) fn last(&self) -> u64 {
+        let last = self.list.last();
+        last.map_or(self.after, |entry| entry.position.index)
+    }
+
+    pub(super) fn get(&self, index: u64) -> Option<&Entry> {
+        let entry = self.list.get(self.count_before(index))?;
+        (entry.position.index == index).then_some(entry)
+    }
+
+    /// Removes the entry with this index, and all later ones.
+    pub(super) fn remove_from(&mut self, index: u64) {
+        if index <= self.last() {
+            self.list.truncate(self.count_before(index));
+        }
+    }
+
+    /// Adds an entry whose index is greater than `after`. It replaces the entry with the same
+    /// index, and all later ones.
+    pub(super) fn add(&mut self, entry: Entry) -> Result<(), NoReplay> {
+        let index = entry.position.index;
+        if index - 1 > self.last() {
+            // A later leader may have replaced the entries before the hole that were not committed.
+            self.remove_from(self.confirmed.saturating_add(1));
+        }
+        self.remove_from(index);
+        if self.list.len() >= MOST_ENTRIES {
+            return Err(NoReplay::TooLarge);
+        }
+        self.list.push(entry);
+        Ok(())
+    }
+
+    /// A member makes a snapshot only of entries that it has logged. Any other is the leader's, and
+    /// replaces the entries that were not committed, even if their indexes leave no gap.
+    pub(super) fn snapshot(&mut self, snapshot: Position) {
+        if snapshot.index > self.confirmed && !self.has(snapshot) {
+            self.received = Some(Received {
+                from: self.confirmed + 1,
+                snapshot,
+            });
+        }
+    }
+
+    pub(super) fn commit(&mut self, commit: u64) -> Result<(), NoReplay> {
+        if let Some(Received { from, snapshot }) = self.received
+            && commit >= snapshot.index
+        {
+            self.received = None;
+            // After a crash between the snapshot and its commit, the leader may send entries
+            // instead.
+            if !self.has(snapshot) {
+                self.make_hole(from..=snapshot.index)?;
+            }
+        }
+        self.commit = commit;
+        if commit <= self.last() {
+            self.confirmed = self.confirmed.max(commit);
+        }
+        Ok(())
+    }
+
+    fn make_hole(&mut self, hole: RangeInclusive<u64>) -> Result<(), NoReplay> {
+        self.times_received += 1;
+        if self.times_received > MOST_RECEIVED {
+            return Err(NoReplay::TooLarge);
+        }
+        self.list
+            .retain(|entry| !hole.contains(&entry.position.index));
+        self.last_missing = self.last_missing.max(*hole.end());
+        Ok(())
+    }
+
+    /// The indexes that are missing, the lowest first.
+    pub(super) fn holes(&self) -> impl Iterator<Item = RangeInclusive<u64>> {
+        let indexes = || self.list.iter().map(|entry| entry.position.index);
+        let before = [self.after].into_iter().chain(indexes());
+        let after = indexes().chain([self.last_missing.saturating_add(1)]);
+        before
+            .zip(after)
+            .filter(|(before, after)| after.saturating_sub(*before) > 1)
+            .map(|(before, after)| before + 1..=after - 1)
+    }
+
+    /// Takes the missing entries from another member's log. An entry that is committed is the same
+    /// in every log that has it (Raft's "State Machine Safety").
+    pub(super) fn fill_from(&mut self, other: Self) -> Result<(), NoReplay> {
+        let last_needed = self.last().max(self.last_missing).min(other.confirmed);
+        let mut missing = other.list;
+        missing.retain(|entry| {
+            let index = entry.position.index;
+            index <= last_needed && self.get(index).is_none()
+        });
+        if self.list.len() + missing.len() > MOST_ENTRIES {
+            return Err(NoReplay::TooLarge);
+        }
+        self.list.append(&mut missing);
+        self.list.sort_by_key(|entry| entry.position.index);
+        Ok(())
+    }
+
+    fn count_before(&self, index: u64) -> usize {
+        self.list
+            .partition_point(|entry| entry.position.index < index)
+    }
+
+    fn has(&self, position: Position) -> bool {
+        self.get(position.index)
+            .is_some_and(|entry| entry.position == position)
+    }
+}

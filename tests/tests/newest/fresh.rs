@@ -1,0 +1,61 @@
+//! `--fresh` waits until its recovery point has the newest data, but not for ever.
+
+use scenarios::kubernetes::until;
+
+use super::*;
+
+impl Scene<'_> {
+    /// Waits for a member's pending snapshot, and completes it with this disk.
+    async fn complete(&self, member: &str, disk: &str) {
+        let volume = self.kops.volume("main", member);
+        let pending = async || {
+            let mut snapshots = self.account.snapshots().await.into_iter();
+            snapshots.find(|one| one.volume == volume && one.state == "pending")
+        };
+        until("it has a snapshot", async || pending().await.is_some()).await;
+        let snapshot = pending().await.unwrap().id;
+        self.put(&snapshot, &of_history(disk)).await;
+        let change = self.account.change_snapshots(&snapshot);
+        change.state("completed").await;
+    }
+}
+
+#[tokio::test]
+async fn it_does_not_settle_for_the_first_snapshot_and_does_not_advise_itself() {
+    let account = LocalAws::account();
+    let scene = Scene::of_three(&account).await;
+    scene.point("11:36:30", &[STARTED; 3]).await;
+    account.snapshots_stay_pending().await;
+    let complete = async {
+        scene.complete("a", STARTED).await;
+        // Each look at a point that can be read lists the blocks of its snapshots.
+        account.until_called("ListSnapshotBlocks", 2).await;
+        scene.complete("b", KILLED).await;
+        scene.complete("c", KILLED).await;
+    };
+    let (ran, ()) = tokio::join!(scene.shell.run("objects log --fresh"), complete);
+
+    let later = scene.shell.run("objects log").await;
+    assert_eq!(ran.out.lines().next(), later.out.lines().next(), "{ran:?}");
+    assert!(later.out.contains("--fresh") && !ran.out.contains("--fresh"));
+}
+
+/// EC2 refuses a second snapshot of a volume within 15 seconds, and another tool may keep taking
+/// them. The fast clock needs Linux.
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn it_goes_on_without_a_member_whose_snapshot_ec2_keeps_refusing() {
+    let account = LocalAws::account();
+    let scene = Scene::of_three(&account).await;
+    let refused = account.fail_next("CreateSnapshot");
+    let refused = refused.on_volume(scene.kops.volume("main", "a")).always();
+    refused
+        .with("SnapshotCreationPerVolumeRateExceeded", 400)
+        .await;
+
+    let shell = scene.shell.clone().faster(10);
+    let a_third_of_a_backup = std::time::Duration::from_secs(30);
+    let ran = tokio::time::timeout(a_third_of_a_backup, shell.run("objects log --fresh")).await;
+    let ran = ran.expect("it gives up that member after three minutes");
+    assert!(ran.words().contains("a member got no snapshot"), "{ran:?}");
+}

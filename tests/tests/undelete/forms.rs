@@ -1,0 +1,127 @@
+//! Every form of `--db` works in every command. `etcdctl snapshot save` has written the file, and
+//! other programs have packed it.
+
+use super::*;
+
+/// What a line does first, and the value of `--db`. `db` is the file.
+const FORMS_OF_A_FILE: [(&str, &str); 11] = [
+    ("", "db"),
+    ("cat db |", "-"),
+    ("cat db |", "/dev/stdin"),
+    ("gzip < db > db.gz &&", "db.gz"),
+    ("gzip < db |", "-"),
+    ("tar -czf db.tgz db &&", "db.tgz"),
+    ("python3 -m zipfile -c db.zip db &&", "db.zip"),
+    (ZLIB, "db.zlib"),
+    ("mkdir -p folder && gzip < db > folder/db.gz &&", "folder"),
+    ("", "s3://backups/main/1/etcd.backup.gz"),
+    ("", "s3://backups/main/1"),
+];
+const ZLIB: &str = "python3 -c 'import sys, zlib; \
+                    sys.stdout.buffer.write(zlib.compress(sys.stdin.buffer.read()))' \
+                    < db > db.zlib &&";
+
+/// The same for the data directory `etcd`.
+const FORMS_OF_A_DATA_DIRECTORY: [(&str, &str); 5] = [
+    ("", "etcd"),
+    ("", "etcd/member/snap/db"),
+    ("", "etcd.tgz"),
+    ("cat etcd.tgz |", "-"),
+    ("", "s3://backups/etcd.tgz"),
+];
+
+/// A control plane of its own keeps the files small.
+async fn control_plane() -> Kubernetes {
+    Kubernetes::start(Setup {
+        is_bare: true,
+        ..Setup::default()
+    })
+    .await
+}
+
+/// Runs each command with each form, and expects the `ConfigMap` `lost` in its result.
+async fn each_names_it(team: &Team<'_>, forms: &[(&str, &str)], commands: &[String]) {
+    for (first, form) in forms {
+        for command in commands {
+            let line = format!(
+                "{first} etcd-backup {} --json",
+                command.replace("FORM", form)
+            );
+            let result = team.sh(&line).await;
+            let expected = if command.contains("objects list") {
+                "ConfigMap"
+            } else {
+                "\"lost\""
+            };
+            assert!(result.contains(expected), "{line}: {result}");
+            if command.starts_with("undelete") {
+                team.delete("configmaps/lost").await;
+            }
+        }
+    }
+}
+
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn every_form_of_a_snapshot_file_works_in_every_command() {
+    let cluster = control_plane().await;
+    let team = Team::visiting(&cluster, "default");
+    cluster.save(&team.shell.file("empty")).await;
+    let created = team.create(config_map("lost")).await;
+    let revision = created["metadata"]["resourceVersion"].as_str().unwrap();
+    team.lose(&["configmaps/lost"]).await;
+    let later = cluster.data_directory().await;
+    team.sh("gzip -k db").await;
+    let backup = std::fs::read(team.shell.file("db.gz")).unwrap();
+    let bucket = team.account.bucket("backups").await;
+    bucket.put("main/1/etcd.backup.gz", backup).await;
+
+    let later = later.display();
+    let commands = [
+        "objects list -n default --db FORM".to_owned(),
+        "objects get -n default --db FORM".to_owned(),
+        format!("objects get -n default --db FORM --revision {revision}"),
+        "objects diff -n default --db FORM --to-db empty".to_owned(),
+        "objects diff -n default --db empty --to-db FORM".to_owned(),
+        "objects log -n default --kind cm --name lost --db FORM".to_owned(),
+        "undelete -n default --kind cm --yes --db FORM".to_owned(),
+        format!("undelete -n default --kind cm --yes --db {later} --earlier-db FORM"),
+    ];
+    each_names_it(&team, &FORMS_OF_A_FILE, &commands).await;
+
+    let flip = "python3 -c 'import sys; b = bytearray(open(\"db\", \"rb\").read()); b[-1] ^= 1; \
+                sys.stdout.buffer.write(b)'";
+    let damaged = format!("{flip} | gzip | etcd-backup undelete -n default --yes --db -");
+    let ran = team.shell.line(&damaged).await;
+    assert!(ran.words().contains("its SHA-256 is wrong"), "{ran:?}");
+}
+
+/// Only the log has the `ConfigMap`, because it was deleted and compacted away.
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn every_form_of_a_data_directory_gives_its_log() {
+    let cluster = control_plane().await;
+    let team = Team::visiting(&cluster, "default");
+    team.save().await;
+    let created = team.create(config_map("lost")).await;
+    let revision = created["metadata"]["resourceVersion"].as_str().unwrap();
+    team.delete("configmaps/lost").await;
+    let marker = team.create(config_map("marker")).await;
+    cluster.compact(marker["metadata"]["resourceVersion"].as_str().unwrap());
+    let copy = cluster.data_directory().await;
+    let pack = format!("cp -r '{}' etcd && tar -czSf etcd.tgz etcd", copy.display());
+    team.sh(&pack).await;
+    let archive = std::fs::read(team.shell.file("etcd.tgz")).unwrap();
+    let bucket = team.account.bucket("backups").await;
+    bucket.put("etcd.tgz", archive).await;
+
+    let both = "--db FORM --earlier-db db";
+    let commands = [
+        format!("objects list -n default {both} --revision {revision}"),
+        format!("objects get -n default {both} --revision {revision}"),
+        format!("objects diff -n default {both} --revision {revision} --to-db db"),
+        format!("objects log -n default {both}"),
+        format!("undelete -n default --kind cm --yes {both}"),
+    ];
+    each_names_it(&team, &FORMS_OF_A_DATA_DIRECTORY, &commands).await;
+}
