@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The parts of the model. Each may name only those before it.
-const MODEL: [&str; 14] = [
+const MODEL: [&str; 15] = [
     "ec2",
     "raft",
     "snapshot",
@@ -19,6 +19,7 @@ const MODEL: [&str; 14] = [
     "settings",
     "trial",
     "recovery",
+    "groups",
     "restores",
     "inventory",
     "reading",

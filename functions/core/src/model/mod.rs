@@ -3,6 +3,7 @@
 pub mod ec2;
 #[cfg(test)]
 pub(crate) mod fixtures;
+pub mod groups;
 pub mod inventory;
 pub mod kops;
 pub mod point;

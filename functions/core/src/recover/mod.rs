@@ -32,8 +32,8 @@ mod tests;
 pub use crate::contract::recover::{
     Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way,
 };
+pub use crate::model::groups::{FailedLaunch, Group, GroupMember, Launch, Lifecycle, group_names};
 pub use action::{Action, Call, NewSnapshot, Next, Phase};
-pub use observed::groups::{FailedLaunch, Group, GroupMember, Launch, Lifecycle, group_names};
 pub use observed::instances::{Instance, InstanceState};
 pub use observed::stores::{Store, StoreSpec};
 pub use observed::{Observed, Settings};

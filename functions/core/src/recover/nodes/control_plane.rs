@@ -2,10 +2,10 @@
 
 use crate::contract::recover::GroupReport;
 use crate::model::ec2::volume::Volume;
+use crate::model::groups::Group;
 use crate::model::recovery::record::{Milestone, Record, Size, Sizes};
 use crate::recover::action::Call;
 use crate::recover::observed::Observed;
-use crate::recover::observed::groups::Group;
 use crate::recover::observed::instances::{Instance, InstanceState};
 
 /// The control plane of a cluster, during one recovery.

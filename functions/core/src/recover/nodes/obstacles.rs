@@ -9,8 +9,8 @@ use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
+use crate::model::groups::{Group, Launch};
 use crate::recover::action::Call;
-use crate::recover::observed::groups::{Group, Launch};
 use crate::text;
 
 /// Without these processes, a group does not replace an instance that EC2 has terminated.

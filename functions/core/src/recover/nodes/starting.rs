@@ -5,10 +5,10 @@ use crate::contract::advice::{Shell, Tool};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::printable;
 use crate::model::ec2::volume::Volume;
+use crate::model::groups::{FailedLaunch, Group};
 use crate::model::recovery::consistency::LAG;
 use crate::model::recovery::record::{Milestone, Size};
 use crate::recover::action::{Action, Due, call_all};
-use crate::recover::observed::groups::{FailedLaunch, Group};
 use crate::recover::observed::instances::Instance;
 use crate::text;
 

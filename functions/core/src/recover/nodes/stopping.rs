@@ -8,9 +8,9 @@ use crate::contract::links;
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::{InstanceId, VolumeId};
 use crate::model::ec2::volume::Volume;
+use crate::model::groups::{Group, Lifecycle};
 use crate::model::recovery::record::Size;
 use crate::recover::action::{Action, Call, Due, call_all};
-use crate::recover::observed::groups::{Group, Lifecycle};
 use crate::recover::observed::instances::{Instance, InstanceState};
 use crate::text;
 

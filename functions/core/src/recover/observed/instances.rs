@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::groups::Group;
 use crate::model::ec2::ids::{InstanceId, VolumeId, Zone};
 use crate::model::ec2::tags::{self, Tags};
+use crate::model::groups::Group;
 
 /// An EC2 instance.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -1,12 +1,10 @@
 //! What AWS shows of a cluster, as far as a recovery needs it.
 
-pub(super) mod groups;
 pub(super) mod instances;
 pub(super) mod stores;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use self::groups::{Group, Launch};
 use self::instances::Instance;
 use self::stores::Store;
 use crate::contract::findings::Findings;
@@ -14,6 +12,7 @@ use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, Snapsh
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
+use crate::model::groups::{Group, Launch};
 use crate::model::kops::discovery::{listed, live};
 use crate::model::raft::{Position, findings, quorum};
 use crate::model::recovery::record::Record;
@@ -44,7 +43,8 @@ pub struct Observed {
     pub encryption: Option<DefaultEncryption>,
     /// The Auto Scaling groups with the cluster's tag.
     pub groups: Vec<Group>,
-    /// The instances of groups that have [the names of the control plane's](groups::group_names).
+    /// The instances of groups that have
+    /// [the names of the control plane's](crate::model::groups::group_names).
     pub nodes: Vec<Instance>,
     /// The instances with the cluster's tag. They are only shown, and never touched.
     pub instances: Vec<Instance>,
