@@ -11,6 +11,7 @@ use crate::model::inventory::member::{MemberState, ReplacedVolume};
 use crate::model::inventory::new_snapshot::Prepared;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::inventory::uncounted::Existing;
+use crate::model::point::advice::verify_newest;
 use crate::model::point::ailment::Ailment;
 use crate::model::snapshot::provenance::Doubtful;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
@@ -145,8 +146,16 @@ pub(super) fn replaced_volume(
     if let Some(lost) = &state.lost
         && lost.members.contains(&lineage.member)
     {
-        let advice = lost.advice(Some(&state.etcd_cluster.cluster));
-        message.push(text![". If its data is lost, ", advice]);
+        if lost.may_have_joined() {
+            message.push(text![
+                ". If you have just replaced this member, do not replace it again. To see whether \
+                 it has joined, wait until the new recovery point is complete, and ",
+                verify_newest(&state.etcd_cluster)
+            ]);
+        } else {
+            let advice = lost.advice(Some(&state.etcd_cluster.cluster));
+            message.push(text![". If its data is lost, ", advice]);
+        }
     }
     Some(lineage.warning(WarningType::VolumeReplaced, message))
 }

@@ -3,12 +3,14 @@
 use super::health::Health;
 use super::trouble_steps::read_a_new_point;
 use crate::contract::advice::{Remedy, Step, Text, join};
+use crate::contract::backup;
 use crate::contract::recover::Recover;
 use crate::contract::restore::Mode;
 use crate::contract::status::Need;
-use crate::contract::{backup, verify};
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::printable;
+use crate::model::point::advice::verify_newest;
+use crate::model::point::lost::Lost;
 use crate::text;
 
 /// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
@@ -104,10 +106,14 @@ fn restore(health: &Health) -> Step {
 }
 
 fn replace_lost_members(health: &Health) -> Vec<Step> {
-    let mut steps = vec![Step::new(
+    let first = if health.lost.as_ref().is_some_and(Lost::may_have_joined) {
+        "Restore nothing, and replace no member again: each lost member runs on a blank volume, \
+         and may have joined already. Check that, and verify a new recovery point"
+    } else {
         "Restore nothing: the other members are a quorum, with newer data than any snapshot. \
-         Replace each lost member instead",
-    )];
+         Replace each lost member instead"
+    };
+    let mut steps = vec![Step::new(first)];
     if !health.nodes_left_behind.is_empty() {
         steps.push(Step::new(format!(
             "A lost member may still run on {}, with data from before the restore. Finish the \
@@ -172,12 +178,4 @@ fn correct_findings(etcd_cluster: &EtcdClusterId, findings: &Text) -> Vec<Step> 
         ]),
         Step::new(read_a_new_point(etcd_cluster)),
     ]
-}
-
-fn verify_newest(etcd_cluster: &EtcdClusterId) -> Remedy {
-    Remedy::send(verify::Event {
-        cluster: Some(etcd_cluster.cluster.to_string()),
-        etcd_cluster: Some(etcd_cluster.name.to_string()),
-        ..verify::Event::default()
-    })
 }

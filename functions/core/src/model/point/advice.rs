@@ -60,3 +60,12 @@ pub(crate) fn verify_event(etcd_cluster: &EtcdClusterId, slot: Slot) -> verify::
         ..verify::Event::default()
     }
 }
+
+/// Has `verify` read the etcd cluster's newest recovery point.
+pub(crate) fn verify_newest(etcd_cluster: &EtcdClusterId) -> Remedy {
+    Remedy::send(verify::Event {
+        cluster: Some(etcd_cluster.cluster.to_string()),
+        etcd_cluster: Some(etcd_cluster.name.to_string()),
+        ..verify::Event::default()
+    })
+}

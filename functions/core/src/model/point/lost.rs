@@ -34,11 +34,17 @@ const UNTAG: &str = "Remove kops' tags from the old volume. Otherwise kops keeps
                      makes no blank one";
 const START: &str = "Terminate each control-plane node that still runs with the old volume or \
                      with none, so that a new node attaches the blank volume";
-const JOINS: &str = "Wait two minutes: etcd-manager v3.0.20260531 (kops 1.35.2) and newer lets \
-                     one member join by itself. It does not if it is older, or if another member \
-                     does not run the etcd version of the cluster's spec. Then run `etcdctl \
-                     member list`, and `etcdctl member remove <id>` for the lost member: \
-                     etcd-manager adds it again";
+const NOTE_OLD_ID: &str = "Note the member's old id: `etcdctl member list`. The member will join \
+                           with a new id";
+const CHECK_JOINED: &str = "Five minutes after the new node has started, check whether the member \
+                            has joined: `etcdctl endpoint health --cluster`. If all members are \
+                            healthy, remove nothing. etcd-manager v3.0.20260531 (kops 1.35.2) and \
+                            newer lets one member join by itself, if the other members run the \
+                            etcd version of the cluster's spec";
+const REMOVE_OLD_ID: &str = "Only if the member is not healthy, and `etcdctl member list` still \
+                             shows its old id, run `etcdctl member remove <old id>`. etcd-manager \
+                             then adds the member again. Never remove the new id, or the member \
+                             stays out";
 const JOIN_IN_TURN: &str = "Wait: etcd-manager lets the new members join one after the other";
 
 const RESTORE: &str = "restore the whole etcd cluster, because the members that still have their \
@@ -70,6 +76,8 @@ pub(crate) struct Leftovers {
     nodes: BTreeSet<InstanceId>,
     /// Whether kops has already made a blank volume for each of them.
     are_blank_volumes_made: bool,
+    /// Whether nodes have attached all of those. The members may then have joined already.
+    are_blank_volumes_attached: bool,
 }
 
 /// A volume that kops still finds.
@@ -118,6 +126,7 @@ impl Leftovers {
         let mut leftovers = Self::default();
         let mut have_a_usable_volume = BTreeSet::new();
         let mut with_blank_volume = BTreeSet::new();
+        let mut with_attached_blank_volume = BTreeSet::new();
         for volume in volumes {
             let is_of_cluster =
                 tags::is(&volume.tags, tags::CLUSTER, etcd_cluster.cluster.as_str());
@@ -141,10 +150,14 @@ impl Leftovers {
                 } else if is_of_etcd_cluster {
                     have_a_usable_volume.extend(&volume.attached_to);
                     with_blank_volume.extend(lost_member);
+                    if !volume.attached_to.is_empty() {
+                        with_attached_blank_volume.extend(lost_member);
+                    }
                 }
             }
         }
         leftovers.are_blank_volumes_made = with_blank_volume.len() == members.len();
+        leftovers.are_blank_volumes_attached = with_attached_blank_volume.len() == members.len();
         // A node that has a usable volume of this etcd cluster need not be terminated.
         leftovers
             .nodes
@@ -210,10 +223,27 @@ impl Lost {
         self.cluster_size - self.members.len() >= quorum(self.cluster_size)
     }
 
+    /// Whether the lost members run on blank volumes beside a quorum. Only `verify` can tell
+    /// whether they have joined, so nobody must be told to replace them once more.
+    #[must_use]
+    pub fn may_have_joined(&self) -> bool {
+        self.leaves_quorum() && self.leftovers.are_blank_volumes_attached
+    }
+
     /// What to do, in order. The first step goes on a sentence. `cluster` is `None` if the advice
     /// is for several.
     #[must_use]
     pub fn steps(&self, cluster: Option<&Cluster>) -> Vec<Text> {
+        if self.may_have_joined() {
+            let mut steps = vec![NOTHING.into()];
+            steps.extend(self.leftovers.untag());
+            steps.extend([
+                CHECK_JOINED.into(),
+                REMOVE_OLD_ID.into(),
+                with_legacy_etcd(),
+            ]);
+            return steps;
+        }
         if self.leaves_quorum() {
             let check_health = text![
                 "First check that the other members are healthy: `etcdctl endpoint health \
@@ -263,6 +293,8 @@ pub(crate) fn join_empty(
     let mut steps = Vec::new();
     if members > 1 {
         steps.push(REMOVE_ALL.into());
+    } else {
+        steps.push(NOTE_OLD_ID.into());
     }
     if let Some(untag) = leftovers.untag() {
         steps.push(untag);
@@ -271,13 +303,20 @@ pub(crate) fn join_empty(
         steps.push(blank);
     }
     steps.push(leftovers.terminate());
-    let wait = if members > 1 { JOIN_IN_TURN } else { JOINS };
-    steps.push(wait.into());
-    steps.push(text![
+    if members > 1 {
+        steps.push(JOIN_IN_TURN.into());
+    } else {
+        steps.extend([CHECK_JOINED.into(), REMOVE_OLD_ID.into()]);
+    }
+    steps.push(with_legacy_etcd());
+    steps
+}
+
+fn with_legacy_etcd() -> Text {
+    text![
         "With legacy etcd, see ",
         links::ONE_OF_THREE_MEMBERS_IS_LOST
-    ]);
-    steps
+    ]
 }
 
 /// The newest point that shows which volumes had data: the newest one in which `verify` found an
@@ -325,6 +364,7 @@ pub(crate) fn is_blank(volume: &Volume, after: Timestamp) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::fixtures::main_of_example;
 
     /// The first ones of `of` members are lost.
     fn lost(members: usize, of: usize) -> Lost {
@@ -337,9 +377,6 @@ mod tests {
     const LEGACY: &str = "With legacy etcd, see docs/restore.md#one-of-three-members-is-lost";
     const ALONE: &str =
         "etcd-manager v3.0.20260531 (kops 1.35.2) and newer lets one member join by itself";
-    const REMOVE_ONE: &str = "It does not if it is older, or if another member does not run the \
-                              etcd version of the cluster's spec. Then run `etcdctl member list`, \
-                              and `etcdctl member remove <id>` for the lost member";
 
     /// From these sources, and tried with five real etcds (3.4.23), of which two had lost their
     /// data:
@@ -358,14 +395,14 @@ mod tests {
                 3,
                 1,
                 "etcd-manager v3.0.20260707, while etcd is being updated",
-                REMOVE_ONE,
+                REMOVE_OLD_ID,
             ),
-            (3, 1, "etcd-manager v3.0.20250704", REMOVE_ONE),
+            (3, 1, "etcd-manager v3.0.20250704", REMOVE_OLD_ID),
             (3, 1, "legacy", LEGACY),
             (3, 2, "any", RESTORE),
             (3, 3, "any", RESTORE),
             (5, 1, "etcd-manager v3.0.20260707", ALONE),
-            (5, 1, "etcd-manager v3.0.20250704", REMOVE_ONE),
+            (5, 1, "etcd-manager v3.0.20250704", REMOVE_OLD_ID),
             (5, 2, "any etcd-manager", REMOVE_ALL),
             (5, 2, "legacy", LEGACY),
             (5, 3, "any", RESTORE),
@@ -391,6 +428,60 @@ mod tests {
                 restores,
                 "{members} of {of}: {advice}"
             );
+        }
+    }
+
+    /// etcd-manager removes the old id itself, and adds the member under the same name with a new
+    /// id (`pkg/controller/replacement.go`). Whoever removes "the lost member" then removes that.
+    #[test]
+    fn only_the_old_id_is_removed_and_only_after_a_check() {
+        let steps = lost(1, 3).steps(None);
+        let place = |words: &str| {
+            let found = steps.iter().position(|step| step.contains(words));
+            found.unwrap_or_else(|| panic!("no `{words}` in {steps:?}"))
+        };
+        let order = [
+            "Note the member's old id",
+            "kops update cluster",
+            "Terminate",
+            "after the new node has started, check",
+            "etcdctl member remove",
+        ];
+        assert!(order.map(place).is_sorted(), "{steps:?}");
+        let removal = &steps[place("etcdctl member remove")];
+        assert!(
+            removal.starts_with("Only if the member is not healthy")
+                && removal.contains("remove <old id>"),
+            "{removal}"
+        );
+    }
+
+    #[test]
+    fn members_that_run_on_their_blank_volumes_are_not_replaced_again() {
+        let blank = |member: &str, is_attached: bool| {
+            let mut volume = Volume::of_member(member);
+            if is_attached {
+                let node = InstanceId::parse(&format!("i-{member}")).expect("an id");
+                volume.attached_to.push(node);
+            }
+            volume
+        };
+        for (lost, volumes, may_have_joined) in [
+            (lost(1, 3), vec![blank("a", true)], true),
+            (lost(1, 3), vec![blank("a", false)], false),
+            (lost(2, 5), vec![blank("a", true), blank("b", true)], true),
+            (lost(2, 5), vec![blank("a", true), blank("b", false)], false),
+        ] {
+            let advice = lost
+                .with_leftovers(&volumes, &main_of_example())
+                .advice(None);
+            assert_eq!(advice.contains(START), !may_have_joined, "{advice}");
+            if may_have_joined {
+                assert!(
+                    advice.contains(CHECK_JOINED) && !advice.contains(REMOVE_ALL),
+                    "{advice}"
+                );
+            }
         }
     }
 
