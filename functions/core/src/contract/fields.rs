@@ -50,6 +50,8 @@ pub mod flag {
     pub const CONTEXT: FieldName = FieldName("context");
     /// `--db`
     pub const DB: FieldName = FieldName("db");
+    /// `--dry-run`
+    pub const DRY_RUN: FieldName = FieldName("dry_run");
     /// `--earlier-db`
     pub const EARLIER_DB: FieldName = FieldName("earlier_db");
     /// `--encryption-config`

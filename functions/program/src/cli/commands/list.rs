@@ -4,6 +4,8 @@ use std::path::Path;
 
 use clap::Args;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::contract::recover::Recover;
 use etcd_backup_core::contract::restore::{Event, ListResult, ListedPoint, ListedState, Mode};
 use etcd_backup_core::contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_core::contract::warning::WarningType;
@@ -190,7 +192,7 @@ fn add_points(
 }
 
 /// Ends the screen with what is most urgent. If nothing is, and all points are of one cluster, it
-/// offers to plan a restore, of `main` if possible.
+/// offers a dry run of a recovery, of `main` if possible.
 fn add_next_step(screen: &mut Screen, result: &ListResult, session: &Session) {
     let ListResult {
         recovery_points,
@@ -220,14 +222,30 @@ fn add_next_step(screen: &mut Screen, result: &ListResult, session: &Session) {
         .iter()
         .filter(|point| is_usable(point))
         .min_by_key(|point| point.etcd_cluster != "main");
-    if let Some(point) = newest {
+    let Some(point) = newest else {
+        return;
+    };
+    // Who may only invoke functions cannot run `recover`.
+    if session.options.invoke {
         plan_of(
             screen,
             &point.cluster,
             &point.etcd_cluster,
             point.recovery_point,
         );
+        return;
     }
+    let roll_back = Recover {
+        cluster: Some(point.cluster.clone()),
+        etcd_cluster: Some(point.etcd_cluster.clone()),
+        at: Some(point.recovery_point),
+        replace: true,
+        ..Recover::default()
+    };
+    screen.otherwise(
+        "To see what going back to the newest point would do (this changes nothing)",
+        Line::recover(&roll_back).switch(flag::DRY_RUN),
+    );
 }
 
 /// Ends the screen with the command that plans the restore of a point.
