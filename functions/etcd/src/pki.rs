@@ -8,6 +8,7 @@
 use crate::blocks::Unreadable;
 use crate::fault::Fault;
 use crate::files::{Files, Kind};
+use crate::state::REMEDY;
 
 /// The folders in `pki/<token>/`: for the connections between members, and for those of clients.
 const FOLDERS: [&str; 2] = ["clients", "peers"];
@@ -34,9 +35,7 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
         return Ok(None);
     }
     Ok(Some(format!(
-        "etcd-manager starts no etcd, because files under `pki/` are empty: {}. Delete them, and \
-         reboot the node. It then makes them anew \
-         (docs/restore.md#etcd-manager-does-not-start-etcd)",
+        "etcd-manager starts no etcd, because files under `pki/` are empty: {}. {REMEDY}",
         empty.join(", ")
     )))
 }
@@ -73,7 +72,7 @@ mod tests {
         ]);
         let said = |data_dir| unfit(&tree, data_dir).expect("it can be read");
         assert!(said("data/abc").is_some_and(|why| {
-            why.contains("are empty: clients/server.key, peers/me.key. Delete them")
+            why.contains("are empty: clients/server.key, peers/me.key. ") && why.ends_with(REMEDY)
         }));
         for data_dir in ["data/whole", "data/without-keys", "var/etcd/data"] {
             assert_eq!(said(data_dir), None, "{data_dir}");

@@ -6,6 +6,12 @@ use crate::fault::Fault;
 use crate::files::Files;
 use crate::protobuf::{Malformed, bytes, fields};
 
+/// What to do about a member that etcd-manager cannot start. If the others have gone on without
+/// it, as after a restore, its log may no longer fit theirs.
+pub(crate) const REMEDY: &str = "If the member is down, replace it. Repair its files only if the \
+                                 other members are too few for a quorum \
+                                 (docs/restore.md#etcd-manager-does-not-start-etcd)";
+
 const STATE: &str = "state";
 /// The longest file that is read. With five members it has less than 2 KiB.
 const LONGEST: u64 = 64 << 10;
@@ -37,9 +43,7 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
         Ok(None) | Err(Malformed) => "is empty or damaged",
     };
     Ok(Some(format!(
-        "etcd-manager's file `state` {what}, so it starts no etcd. The data are whole. Replace \
-         the member, or put back the file and delete all empty files under `pki/` \
-         (docs/restore.md#etcd-manager-does-not-start-etcd)"
+        "etcd-manager's file `state` {what}, so it starts no etcd. The data are whole. {REMEDY}"
     )))
 }
 

@@ -40,6 +40,14 @@ pub(crate) struct Store {
     pub(crate) alarms: Vec<Alarm>,
 }
 
+impl Store {
+    /// Whether the alarm NOSPACE is set. An alarm of any member stops the writes of all.
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        let is_no_space = |alarm: &Alarm| matches!(alarm, Alarm::NoSpace(_));
+        self.alarms.iter().any(is_no_space)
+    }
+}
+
 /// An active alarm, with its member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Alarm {

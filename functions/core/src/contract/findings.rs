@@ -45,6 +45,10 @@ pub struct Findings {
     /// same data on a larger volume.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub full: bool,
+    /// Whether etcd's alarm NOSPACE is set. The database has reached its size limit, and etcd
+    /// accepts no writes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub database_full: bool,
     /// Whether etcd-manager would fail to start etcd on this volume, because its file `state` or
     /// its keys are empty or damaged.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

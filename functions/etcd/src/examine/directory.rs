@@ -162,6 +162,7 @@ impl ExaminedDirectory {
             commit_term: replay.map(|replay| replay.state.commit_term),
             db_bytes: self.db_bytes,
             full: false,
+            database_full: store.is_some_and(Store::is_out_of_space),
             unstartable: false,
             voters: voters.map(|ids| ids.into_iter().map(EtcdId).collect()),
         };

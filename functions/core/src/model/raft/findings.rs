@@ -44,6 +44,7 @@ impl Findings {
     pub(crate) fn verified(&self, now: Timestamp) -> Verified {
         let verified = Verified {
             full: self.full,
+            database_full: self.database_full,
             position: position(self).ok(),
             ..Verified::new(self.verdict, now)
         };

@@ -178,6 +178,7 @@ impl Found for Findings {
             voters: Some(ids.into()),
             db_bytes: Some(847_000_000),
             full: false,
+            database_full: false,
             unstartable: false,
         }
     }

@@ -45,11 +45,11 @@ fn an_empty_state_holds_back_etcd_manager() {
         (found.verdict, found.full, found.unstartable),
         (Degraded, false, true)
     );
+    let reason = found.reason.expect("degraded");
     assert!(
-        found
-            .reason
-            .expect("degraded")
-            .starts_with("etcd-manager's file `state` is empty or damaged")
+        reason.starts_with("etcd-manager's file `state` is empty or damaged")
+            && reason.contains("Repair its files only if the other members are too few"),
+        "{reason}"
     );
 }
 
@@ -65,6 +65,6 @@ fn an_empty_key_holds_back_etcd_manager() {
         found
             .reason
             .expect("degraded")
-            .contains("are empty: peers/me.key. Delete them")
+            .contains("are empty: peers/me.key. If the member is down, replace it")
     );
 }

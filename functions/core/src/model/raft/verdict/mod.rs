@@ -37,6 +37,8 @@ pub struct Verified {
     pub at: Option<Timestamp>,
     /// Whether the volume was full, so that a restore needs a larger one.
     pub full: bool,
+    /// Whether etcd's alarm NOSPACE was set.
+    pub database_full: bool,
     /// The member's position, if its etcd is restorable.
     pub position: Option<Position>,
     /// What is wrong, in one line.
@@ -51,6 +53,7 @@ impl Verified {
             verdict,
             at: Some(Slot::at(at).time()),
             full: false,
+            database_full: false,
             position: None,
             reason: None,
         }

@@ -6,11 +6,12 @@
 //!   cluster=6d0a… member=8e9e… voters=3:1a2b3c4d`
 //! - `corrupt at=2026-11-23T02:01:07Z reason=both bbolt metas are broken`
 //!
-//! `full=yes` follows `at` if the volume has no room for etcd to start. `revision` is etcd's
-//! revision, and `index` the consistent index of the database. `term` (of the last `HardState`),
-//! `last` (term and index of the log's last entry), `commit` and `commit-term` (the term in which
-//! the member learned of the commit, if it is not `term`) come from raft. `cluster` and `member`
-//! are etcd's own ids in hexadecimal, and `voters` is a digest of the ids of the voting members.
+//! `full=yes` follows `at` if the volume has no room for etcd to start, and `nospace=yes` if etcd's
+//! alarm NOSPACE is set. `revision` is etcd's revision, and `index` the consistent index of the
+//! database. `term` (of the last `HardState`), `last` (term and index of the log's last entry),
+//! `commit` and `commit-term` (the term in which the member learned of the commit, if it is not
+//! `term`) come from raft. `cluster` and `member` are etcd's own ids in hexadecimal, and `voters`
+//! is a digest of the ids of the voting members.
 //! `starts=no` follows if etcd-manager would start no etcd. The words from `term` on are a
 //! [`Position`].
 //!
@@ -35,6 +36,9 @@ const BEGUN: &str = "begun";
 /// The word that says that the volume was full.
 const FULL: &str = "full";
 const YES: &str = "yes";
+
+/// The word that says that etcd's alarm NOSPACE was set.
+const NO_SPACE: &str = "nospace";
 
 /// The word that says that etcd-manager would start no etcd.
 const STARTS: &str = "starts";
@@ -83,6 +87,7 @@ impl Verified {
             verdict,
             at: word("at").and_then(|at| at.parse().ok()),
             full: word(FULL) == Some(YES),
+            database_full: word(NO_SPACE) == Some(YES),
             position: position(word),
             reason: reason
                 .map(str::trim)
@@ -174,6 +179,9 @@ impl fmt::Display for Verified {
         }
         if self.full {
             write!(text, " {FULL}={YES}")?;
+        }
+        if self.database_full {
+            write!(text, " {NO_SPACE}={YES}")?;
         }
         if let Some(position) = &self.position {
             write_position(&mut text, position)?;

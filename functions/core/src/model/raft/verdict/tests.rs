@@ -65,6 +65,24 @@ fn a_verdict_is_written_as_the_contract_says() {
     );
 }
 
+/// Every released version looks up the words that it knows by their keys, and ignores all others.
+#[test]
+fn the_alarm_nospace_is_a_word_of_its_own_that_changes_no_other() {
+    let without = Verified {
+        position: Some(known()),
+        ..Verified::new(Verdict::Degraded, at())
+    }
+    .because("the alarm NOSPACE is set");
+    let with = Verified {
+        database_full: true,
+        ..without.clone()
+    };
+    let value = with.to_string();
+    assert_eq!(value.replace(" nospace=yes ", " "), without.to_string());
+    assert_eq!(Verified::parse(&value), Some(with));
+    assert_eq!(Verified::parse(&without.to_string()), Some(without));
+}
+
 /// An older version ignores the word, and reads the verdict and the position.
 #[test]
 fn a_full_volume_is_a_word_of_its_own() {
@@ -217,10 +235,10 @@ fn a_long_reason_is_cut_and_a_strange_one_is_plain() {
 }
 
 prop_compose! {
-    /// As large as etcd's numbers get: a revision and an index have 63 bits, a term far fewer.
+    /// More than an etcd reaches: an index of 12 digits takes 30 years at 1,000 writes a second.
     fn positions()(
-        (term, last, commit) in (0..u64::from(u32::MAX), 0..u64::from(u32::MAX), 0..1_u64 << 63),
-        index in 0..1_u64 << 63,
+        (term, last, commit) in (0..10_u64.pow(7), 0..10_u64.pow(7), 0..10_u64.pow(12)),
+        index in 0..10_u64.pow(12),
         of_db: (Option<u32>, Option<u32>),
         ids: (Option<u64>, Option<u64>),
         voters: Option<(u8, u32)>,
@@ -246,11 +264,11 @@ prop_compose! {
     fn verdicts()(
         verdict in prop::sample::select(vec![Verdict::Ok, Verdict::Degraded, Verdict::Unsupported, Verdict::Corrupt]),
         second in -377_705_023_201_i64..253_402_207_200,
-        (full, position) in (any::<bool>(), prop::option::of(positions())),
+        (full, database_full, position) in (any::<bool>(), any::<bool>(), prop::option::of(positions())),
         reason in ".{0,400}",
     ) -> Verified {
         let at = Timestamp::from_second(second).expect("a time");
-        Verified { full, position, ..Verified::new(verdict, at) }.because(&reason)
+        Verified { full, database_full, position, ..Verified::new(verdict, at) }.because(&reason)
     }
 }
 
