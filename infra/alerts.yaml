@@ -211,6 +211,28 @@ Resources:
       AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
       OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
 
+  # The alarm waits for two runs, because one run may fall into the rolling update of a cluster's only control-plane node.
+  MembersNotWorking:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: !Sub ${Prefix}-members-not-working
+      AlarmDescription: !Sub >-
+        Members of an etcd cluster have their volumes, but do not work. Either so many volumes are attached to no node
+        that etcd has no quorum: then check that the control-plane nodes run. Or the function verify has found a full
+        volume, a full database (NOSPACE), or a member that cannot start. Do not restore yet, because the volumes have
+        newer data than any backup. To see the cause and the remedy, run "etcd-backup status --verbose", or open the
+        dashboard: ${Dashboard}
+      Namespace: EtcdVolumeBackup
+      MetricName: MembersNotWorking
+      Statistic: Maximum
+      Period: !Ref SlotSeconds
+      EvaluationPeriods: 2
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 1
+      TreatMissingData: notBreaching
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+      OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
   PruneBacklog:
     Type: AWS::CloudWatch::Alarm
     Properties:

@@ -52,6 +52,7 @@ Resources:
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-backup-failed",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-missing",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-stalled",
+                "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-not-working",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-prune-backlog",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-snapshots-doubtful",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-failure-queue-not-empty",
@@ -89,6 +90,7 @@ Resources:
                 ["EtcdVolumeBackup", "SnapshotsFailed", {"label": "snapshots failed", "color": "#d62728"}],
                 ["EtcdVolumeBackup", "MembersMissing", {"label": "members without a usable volume", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersStalled", {"label": "members whose etcd log stands still", "stat": "Maximum"}],
+                ["EtcdVolumeBackup", "MembersNotWorking", {"label": "members that are stopped, full or cannot start", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "SnapshotsDoubtful", {"label": "snapshots with untrusted tags (doubtful)", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "PruneBacklog", {"label": "snapshots overdue for deletion", "stat": "Maximum"}]]}},
             {"type": "metric", "x": 12, "y": 20, "width": 12, "height": 7, "properties": {

@@ -177,7 +177,13 @@ Resources:
               # These actions support no resource-level permissions.
               - Sid: Look
                 Effect: Allow
-                Action: [ec2:DescribeInstanceStatus, ec2:DescribeLockedSnapshots, ec2:DescribeSnapshots, ec2:DescribeVolumeStatus, ec2:DescribeVolumes]
+                Action:
+                  - autoscaling:DescribeAutoScalingGroups
+                  - ec2:DescribeInstanceStatus
+                  - ec2:DescribeLockedSnapshots
+                  - ec2:DescribeSnapshots
+                  - ec2:DescribeVolumeStatus
+                  - ec2:DescribeVolumes
                 Resource: "*"
               - Sid: Log
                 Effect: Allow

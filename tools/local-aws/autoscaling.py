@@ -63,7 +63,10 @@ def describe_groups(groups: dict[str, Group], params: Params) -> dict[str, Any]:
     found = list(groups.values())
     if name := params.get("Filters.member.1.Name"):
         values = listed(params, "Filters.member.1.Values")
-        found = [group for group in found if group.tags.get(name.removeprefix("tag:")) in values]
+        if name == "tag-key":
+            found = [group for group in found if group.tags.keys() & values]
+        else:
+            found = [group for group in found if group.tags.get(name.removeprefix("tag:")) in values]
     # Small pages, so that a client has to follow them.
     first = int(params.get("NextToken", 0))
     token = first + 4 if len(found) > first + 4 else None

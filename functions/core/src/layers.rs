@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The parts of the model. Each may name only those before it.
-const MODEL: [&str; 15] = [
+const MODEL: [&str; 16] = [
     "ec2",
     "raft",
     "snapshot",
@@ -20,6 +20,7 @@ const MODEL: [&str; 15] = [
     "trial",
     "recovery",
     "groups",
+    "trouble",
     "restores",
     "inventory",
     "reading",

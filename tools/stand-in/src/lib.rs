@@ -276,6 +276,7 @@ impl Ec2 {
             ("DescribeInstanceStatus", _) => {
                 Ok(xml::page("instanceStatusSet", std::iter::empty(), None))
             }
+            ("DescribeAutoScalingGroups", _) => Ok("<DescribeAutoScalingGroupsResult/>".to_owned()),
             ("CreateSnapshot", Some(volume)) => {
                 match self.limited(Some(at), |limits| limits.begin(at)) {
                     Some(complete) => {

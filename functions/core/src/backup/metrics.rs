@@ -13,7 +13,9 @@ use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::inventory::problem::MemberProblem;
+use crate::model::inventory::state::EtcdClusterState;
 use crate::model::point::ailment::Ailment;
+use crate::model::raft::quorum;
 
 /// The metrics of one etcd cluster after a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,6 +34,8 @@ pub struct EtcdClusterMetrics {
     pub missing: usize,
     /// Members whose log stood still while the others' grew.
     pub stalled: usize,
+    /// Members that do not work for another reason, although they have their volumes.
+    pub not_working: usize,
     /// The time since the newest point that counts, or if there is none, since the oldest volume
     /// was made. While the first points of all are pending, it is the time since the first one.
     pub age: Option<SignedDuration>,
@@ -70,6 +74,7 @@ impl EtcdClusterMetrics {
         let mut figures = self.own();
         figures.extend([
             (Metric::MembersStalled, self.stalled as f64),
+            (Metric::MembersNotWorking, self.not_working as f64),
             (Metric::SnapshotsCreated, self.created as f64),
             (Metric::SnapshotsFailed, self.failed as f64),
             (Metric::SnapshotsPruned, self.pruned as f64),
@@ -128,11 +133,33 @@ impl EtcdClusterMetrics {
             backlog: plan.prune.backlog + plan.prune.deletions.len() - pruned,
             missing: count_members(missing),
             stalled: count_members(stalled),
+            not_working: plan.not_working,
             age: age(newest),
             verified_age: age(plan.newest_verified),
             skew_ms: point.skew_ms,
         }
     }
+}
+
+/// How many members have their volumes and do not work, as far as `backup` can see. Members that
+/// stand still have a metric of their own.
+pub(super) fn members_not_working(state: &EtcdClusterState<'_>) -> usize {
+    let mut all = BTreeSet::new();
+    let mut not_working = BTreeSet::new();
+    for member in &state.members {
+        all.extend(&member.member);
+        if !matches!(member.ailment, None | Some(Ailment::Stalled { .. })) {
+            not_working.extend(&member.member);
+        }
+    }
+    // `backup` does not see the Auto Scaling groups. A rolling update detaches one volume at a
+    // time, and a restore stops the nodes on purpose.
+    let detached = state.detached();
+    let are_too_few_attached = all.len() - detached.len() < quorum(all.len());
+    if are_too_few_attached && !state.is_being_restored() {
+        not_working.extend(detached);
+    }
+    not_working.len()
 }
 
 /// Whether the member has no volume that could be snapshotted. A member with two volumes is not

@@ -93,6 +93,8 @@ pub struct EtcdClusterPlan {
     pub members: Vec<MemberPlan>,
     /// The members that have lost their data. `None` while a restore is making volumes.
     pub lost: Option<Lost>,
+    /// How many members have their volumes and do not work.
+    pub not_working: usize,
     /// The recovery that is restoring it.
     pub recovery: Option<Unfinished>,
     /// What is deleted after every member has its snapshot.

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use super::members::MemberPlanner;
+use super::metrics::members_not_working;
 use super::plan::{BackupPlan, EtcdClusterPlan, LastTaken, MemberPlan, Step};
 use super::request::Request;
 use super::warnings;
@@ -144,6 +145,7 @@ impl Planner<'_> {
             first_pending: self.first_pending(&state.points),
             last_taken: self.last_taken(&state.points),
             only_uncounted: state.only_uncounted(),
+            not_working: members_not_working(&state),
             oldest_volume: state.oldest_volume,
             lost: state.lost,
             recovery: state.recovery,

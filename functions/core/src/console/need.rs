@@ -10,11 +10,16 @@ use crate::status::{Health, Need};
 pub(crate) fn in_words(need: Need) -> Markup {
     let (shape, tone) = match need {
         Need::FinishRestore => (Badge::Pending, "bad"),
-        Need::Restore | Need::Outage => (Badge::Corrupt, "bad"),
-        Need::Rejoin | Need::Enlarge | Need::Impaired | Need::Repair => (Badge::Partial, "bad"),
-        Need::Mend | Need::Backup | Need::Migrate | Need::Compare | Need::Recount => {
-            (Badge::Doubtful, "warn")
+        Need::Restore | Need::Start | Need::Outage => (Badge::Corrupt, "bad"),
+        Need::Rejoin | Need::Enlarge | Need::Compact | Need::Impaired | Need::Repair => {
+            (Badge::Partial, "bad")
         }
+        Need::Mend
+        | Need::Backup
+        | Need::Migrate
+        | Need::Compare
+        | Need::Correct
+        | Need::Recount => (Badge::Doubtful, "warn"),
         Need::Verify => (Badge::Unread, "wait"),
         Need::Nothing => (Badge::Sound, "good"),
         Need::Deleted => (Badge::Flawed, "plain"),
@@ -50,7 +55,12 @@ pub(crate) fn advice(health: &Health) -> Markup {
                 "No volume, or a blank one: " (list(&lost.members)) ". So " (prose(lost.advice(Some(&health.etcd_cluster.cluster)))) "."
             }
         },
-        Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => html! {
+        Need::Start
+        | Need::Outage
+        | Need::Enlarge
+        | Need::Compact
+        | Need::Impaired
+        | Need::Repair => html! {
             @for step in &health.against_troubles { (prose(step)) ". " }
         },
         Need::Mend => {
@@ -75,7 +85,7 @@ pub(crate) fn advice(health: &Health) -> Markup {
             }
             html! { (sound) ". Open the newest point, and have its snapshots read." }
         }
-        Need::Migrate | Need::Compare | Need::Recount => {
+        Need::Migrate | Need::Compare | Need::Correct | Need::Recount => {
             prose(health.explanation.clone().unwrap_or_default())
         }
         Need::Nothing => html! { "Nothing to do." },

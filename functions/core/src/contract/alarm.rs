@@ -20,6 +20,9 @@ explained! {
         /// Between two recovery points, one member's raft log did not grow while the logs of the
         /// other members did. This means that etcd is not running on that member.
         MembersStalled = "members-stalled" => "backup",
+        /// In two runs of `backup` in a row, `MembersNotWorking` was above 0. A rolling update does
+        /// not raise this alarm, because no volume stays detached for so long.
+        MembersNotWorking = "members-not-working" => "backup",
         /// For three backup periods in a row, `backup` could not delete all snapshots that were due
         /// for deletion.
         PruneBacklog = "prune-backlog" => "backup",

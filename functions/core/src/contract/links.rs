@@ -48,6 +48,8 @@ pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/recover.md#permissions");
 pub const RESTORE: Link = Link("docs/restore.md");
 /// `docs/restore.md#a-zone-is-lost`
 pub const A_ZONE_IS_LOST: Link = Link("docs/restore.md#a-zone-is-lost");
+/// `docs/restore.md#etcds-database-is-full`
+pub const ETCDS_DATABASE_IS_FULL: Link = Link("docs/restore.md#etcds-database-is-full");
 /// `docs/restore.md#etcd-filled-its-volume`
 pub const ETCD_FILLED_ITS_VOLUME: Link = Link("docs/restore.md#etcd-filled-its-volume");
 /// `docs/restore.md#etcd-is-empty-or-has-old-data`

@@ -13,6 +13,10 @@ explained! {
         /// The number of members whose raft log did not grow between the last two recovery points
         /// that `verify` read, while the logs of the other members did.
         MembersStalled = "MembersStalled" => "backup",
+        /// The number of members in whose last snapshot `verify` found a full volume, a full
+        /// database, damage, or files from which etcd-manager cannot start. If the members whose
+        /// volumes are attached to a node are too few for a quorum, the other members count too.
+        MembersNotWorking = "MembersNotWorking" => "backup",
         /// The age in seconds of the newest complete recovery point that is not known to be
         /// corrupt. If an etcd cluster has no such point, the metric is the age of that cluster's
         /// oldest volume. While the very first points of a new etcd cluster are still pending, the

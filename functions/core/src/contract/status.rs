@@ -63,8 +63,14 @@ names! {
     pub enum TroubleKind {
         /// EC2 finds its volume or its node impaired.
         Impaired = "impaired",
+        /// No node has its volume, and an Auto Scaling group of its zone has no instance.
+        Stopped = "stopped",
         /// Its volume is full.
         Full = "full",
+        /// etcd has raised its alarm NOSPACE, and accepts no writes.
+        DatabaseFull = "database-full",
+        /// etcd-manager cannot start it, because the file `state` or its keys are empty or damaged.
+        Unstartable = "unstartable",
         /// The newest snapshot of its volume that was read is corrupt.
         Damaged = "damaged",
         /// Its raft log did not grow while the logs of the other members did.
@@ -79,6 +85,9 @@ names! {
         FinishRestore = "finish-restore",
         /// So many volumes are lost that the remaining members are no quorum.
         Restore = "restore",
+        /// Members have their volumes, but their control-plane nodes do not run. Start the nodes,
+        /// and restore nothing.
+        Start = "start",
         /// Enough members have their volumes, but too few of them work for a quorum.
         Outage = "outage",
         /// Some members are lost, but the remaining ones are a quorum. Replace the lost members,
@@ -86,6 +95,8 @@ names! {
         Rejoin = "rejoin",
         /// A member's volume is full.
         Enlarge = "enlarge",
+        /// etcd's database has reached its size limit, and etcd accepts no writes.
+        Compact = "compact",
         /// EC2 finds a member's volume or node impaired, and the other members are a quorum.
         Impaired = "impaired",
         /// A member's etcd does not work on its volume, and the other members are a quorum.
@@ -103,6 +114,9 @@ names! {
         /// The data of the etcd cluster were replaced, although this tool restored no volumes.
         /// Check whether somebody intended that.
         Compare = "compare",
+        /// The last snapshot of a member that `verify` has read is `degraded`, for a reason that
+        /// has no need of its own.
+        Correct = "correct",
         /// The volumes of the etcd cluster are lost, and none of its snapshots counts as a backup.
         /// This ranks last, because anybody who may take snapshots can make such an etcd cluster
         /// appear.

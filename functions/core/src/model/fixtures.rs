@@ -11,10 +11,12 @@ use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::groups::Group;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::Policy;
 use crate::model::raft::verdict::{Verdict, Verified};
 use crate::model::raft::{LogEnd, Position, Voters};
+use crate::model::recovery::record::Size;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::marks::{Description, Marks, digest, etcd_cluster_digest, pack};
 use crate::model::snapshot::{OurSnapshot, Snapshot, SnapshotState};
@@ -403,5 +405,25 @@ impl Volume {
     pub(crate) fn without_tag(mut self, key: &str) -> Self {
         self.tags.remove(key).expect("the tag");
         self
+    }
+}
+
+impl Group {
+    /// The group of the control plane in a member's zone, scaled to 0.
+    pub(crate) fn stopped(member: &str) -> Self {
+        let tags = [(tags::CLUSTER, "k8s.example.com"), (tags::ROLE_MASTER, "1")];
+        Self {
+            name: format!("master-{member}.masters.k8s.example.com"),
+            tags: tags
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .into(),
+            zones: [Volume::of_member(member).zone].into(),
+            size: Size::default(),
+            max: 1,
+            suspended: [].into(),
+            has_warm_pool: false,
+            members: Vec::new(),
+            failure: None,
+        }
     }
 }

@@ -17,3 +17,4 @@ pub mod settings;
 pub mod snapshot;
 pub mod store;
 pub mod trial;
+pub mod trouble;

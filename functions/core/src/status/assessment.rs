@@ -6,10 +6,10 @@ use jiff::Timestamp;
 
 use super::health::{Examiner, Health};
 use super::report::statuses;
-use crate::contract::advice::Text;
+use crate::contract::advice::{Text, join};
 use crate::contract::restore::ListedPoint;
 use crate::contract::status::Status;
-use crate::contract::warning::Warning;
+use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -139,7 +139,22 @@ fn warnings(listing: &Listing, scope: &Scope, states: &[EtcdClusterState<'_>]) -
     warnings.extend(snapshots.doubtful_warnings(|etcd_cluster| scope.contains(etcd_cluster)));
     warnings.extend(listing.locks_warning());
     warnings.extend(listing.status_checks.warning());
+    warnings.extend(groups_warning(listing, states));
     warnings
+}
+
+/// The warning that the Auto Scaling groups could not be read. They only matter if a member's
+/// volume is detached.
+fn groups_warning(listing: &Listing, states: &[EtcdClusterState<'_>]) -> Option<Warning> {
+    let why = listing.groups_unknown.as_ref()?;
+    let state = states.iter().find(|state| !state.detached().is_empty())?;
+    let message = format!(
+        "no node has attached the volume of {} of {}. The Auto Scaling groups could not be read, \
+         so check yourself that the control-plane nodes run. {why}",
+        join(state.detached()),
+        state.etcd_cluster
+    );
+    Some(Warning::new(WarningType::GroupsUnknown, message))
 }
 
 /// The doubtful snapshots whose tags or description name this etcd cluster.

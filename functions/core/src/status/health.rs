@@ -1,13 +1,12 @@
 //! The health of one etcd cluster: what is wrong with it and its members, and what is most urgent.
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 
 use super::need::Symptoms;
 use super::restores::{Restores, UnfinishedRestore};
-use super::trouble::Trouble;
-use super::trouble_steps;
 use crate::contract::advice::Text;
 use crate::contract::point::PointState;
 use crate::contract::status::Need;
@@ -24,10 +23,14 @@ use crate::model::inventory::member::MemberState;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::too_many_tags;
 use crate::model::inventory::state::EtcdClusterState;
+use crate::model::point::ailment::last_read;
 use crate::model::point::lost::Lost;
+use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restores::finished::{Finished, nodes_with_retired_volumes};
+use crate::model::snapshot::OurSnapshot;
 use crate::model::snapshot::not_ok::NotOk;
+use crate::model::trouble::{Signs, Trouble, Troubles};
 
 /// A point that has been pending for longer may be stuck.
 const COPIED_WITHIN: SignedDuration = SignedDuration::from_hours(1);
@@ -45,7 +48,8 @@ pub struct Health {
     pub verified: Option<Slot>,
     /// What is wrong and what to do, in the words of a warning: for [`Need::Migrate`],
     /// [`Need::Compare`] and [`Need::Recount`]. For [`Need::Verify`], it is what `verify` has found
-    /// in the newest point, if it has read that.
+    /// in the newest point, if it has read that. For [`Need::Correct`], it is what `verify` found
+    /// last.
     pub explanation: Option<Text>,
     /// The members that it should have.
     pub members: Vec<MemberHealth>,
@@ -96,6 +100,8 @@ pub(super) struct Examiner<'a> {
     restores: Restores<'a>,
     /// What to do about each etcd cluster's recovery points of version 0.1.
     migrations: BTreeMap<&'a EtcdClusterId, Text>,
+    /// The etcd clusters that are being restored, or have to be. Found when first needed.
+    awaiting_restore: OnceCell<Vec<EtcdClusterId>>,
 }
 
 impl<'a> Examiner<'a> {
@@ -114,6 +120,7 @@ impl<'a> Examiner<'a> {
             now,
             restores: Restores::of(listing),
             migrations: former::advice_by_etcd_cluster(&listing.snapshots.doubtful, in_scope),
+            awaiting_restore: OnceCell::new(),
         }
     }
 
@@ -124,15 +131,18 @@ impl<'a> Examiner<'a> {
 
     /// The state of each etcd cluster of the scope at this moment.
     pub(super) fn states(&self) -> Vec<EtcdClusterState<'a>> {
+        self.states_in(self.scope)
+    }
+
+    fn states_in(&self, scope: &Scope) -> Vec<EtcdClusterState<'a>> {
         let Listing {
             volumes, snapshots, ..
         } = self.listing;
-        Inventory::of(volumes, snapshots.clone(), self.scope, self.now)
-            .into_states(Slot::at(self.now))
+        Inventory::of(volumes, snapshots.clone(), scope, self.now).into_states(Slot::at(self.now))
     }
 
     pub(super) fn health(&self, state: &EtcdClusterState<'_>) -> Health {
-        let troubles = Trouble::all(state, self.listing);
+        let troubles = self.troubles(state);
         let mut members = Vec::new();
         let mut has_member_problem = false;
         for member in &state.members {
@@ -144,7 +154,7 @@ impl<'a> Examiner<'a> {
                 zone: member.volume.map(|volume| volume.zone.clone()),
                 wrong: match problem {
                     Some(problem) => Some(problem.message()),
-                    None => why_not_working(member, state.lost.as_ref(), &troubles),
+                    None => why_not_working(member, state.lost.as_ref(), &troubles.all),
                 },
             });
         }
@@ -154,12 +164,14 @@ impl<'a> Examiner<'a> {
         let is_being_undone = finished.iter().any(|restore| restore.is_undo_begun);
         let migration = self.migrations.get(&state.etcd_cluster);
         let replaced_data = replaced_data_warning(&state.etcd_cluster, &state.points);
+        let damage = damage_last_found(state);
         let symptoms = Symptoms {
             troubles: &troubles,
             has_member_problem,
             is_being_restored: state.recovery.is_some() || !restores.is_empty() || is_being_undone,
             migration,
             replaced_data: replaced_data.as_ref().map(|warning| &warning.message),
+            damage: damage.as_ref(),
         };
         let need = Need::of(state, &symptoms, self.period, self.now);
         let explanation = match need {
@@ -167,6 +179,7 @@ impl<'a> Examiner<'a> {
             Need::Compare => symptoms.replaced_data.cloned(),
             Need::Recount => state.only_uncounted(),
             Need::Verify => findings_in_newest_point(state),
+            Need::Correct => symptoms.damage.cloned(),
             _ => None,
         };
         let nodes_left_behind = match &state.lost {
@@ -186,8 +199,8 @@ impl<'a> Examiner<'a> {
             explanation,
             members,
             lost: state.lost.clone(),
-            against_troubles: trouble_steps::steps(need, state, &troubles, &self.listing.volumes),
-            troubles,
+            against_troubles: self.against(&troubles, need),
+            troubles: troubles.all,
             recovery: state.recovery.clone(),
             restores,
             finished,
@@ -196,6 +209,70 @@ impl<'a> Examiner<'a> {
             point_count: state.points.len(),
             is_being_copied: self.is_being_copied(state),
         }
+    }
+
+    fn troubles<'s>(&'s self, state: &'s EtcdClusterState<'_>) -> Troubles<'s> {
+        let signs = Signs {
+            cluster: &state.etcd_cluster.cluster,
+            volumes: &self.listing.volumes,
+            status_checks: &self.listing.status_checks,
+            groups: &self.listing.groups,
+        };
+        let lost = state.lost.as_ref();
+        let mut members = BTreeSet::new();
+        let mut all = Vec::new();
+        for member in &state.members {
+            let Some(name) = &member.member else {
+                continue;
+            };
+            members.insert(name.clone());
+            let is_lost = lost.is_some_and(|lost| lost.members.contains(name));
+            if !is_lost && let Some(volume) = member.volume {
+                all.extend(signs.trouble(name, volume, member.ailment));
+            }
+        }
+        Troubles {
+            etcd_cluster: &state.etcd_cluster,
+            members,
+            lost,
+            all,
+            volumes: &self.listing.volumes,
+        }
+    }
+
+    /// What to do about the troubles. All etcd clusters of a cluster share its nodes, so nobody
+    /// must start these under the restore of another.
+    fn against(&self, troubles: &Troubles<'_>, need: Need) -> Vec<Text> {
+        if need == Need::Start
+            && let Some(other) = self
+                .awaiting_restore()
+                .iter()
+                .find(|other| other.cluster == troubles.etcd_cluster.cluster)
+        {
+            return vec![format!("Start no node until {other} is restored").into()];
+        }
+        troubles.steps(need)
+    }
+
+    /// It includes the etcd clusters that the scope leaves out by their names.
+    fn awaiting_restore(&self) -> &[EtcdClusterId] {
+        self.awaiting_restore.get_or_init(|| {
+            let whole_clusters = Scope {
+                etcd_cluster: None,
+                ..self.scope.clone()
+            };
+            let mut awaiting = Vec::new();
+            for state in self.states_in(&whole_clusters) {
+                let has_lost_quorum = state
+                    .lost
+                    .as_ref()
+                    .is_some_and(|lost| !lost.leaves_quorum());
+                if has_lost_quorum || state.is_being_restored() {
+                    awaiting.push(state.etcd_cluster);
+                }
+            }
+            awaiting
+        })
     }
 
     /// The problem that a backup would report for the member now. It would need a new snapshot
@@ -227,13 +304,32 @@ impl<'a> Examiner<'a> {
 fn findings_in_newest_point(state: &EtcdClusterState<'_>) -> Option<Text> {
     let newest = state.newest_complete()?;
     let point = state.points.iter().find(|point| point.slot == newest)?;
+    findings(&state.etcd_cluster, point.chosen().into_values())
+}
+
+/// The findings in each member's last snapshot that `verify` has read, if that is `degraded`. An
+/// earlier point that was sound does not take them back. A new volume does.
+fn damage_last_found(state: &EtcdClusterState<'_>) -> Option<Text> {
+    let degraded = state
+        .members
+        .iter()
+        .filter_map(|member| last_read(&state.points, member.member.as_ref()?, &member.volume?.id))
+        .filter(|snapshot| snapshot.verdict() == Some(Verdict::Degraded));
+    findings(&state.etcd_cluster, degraded)
+}
+
+/// What `verify` has found wrong with these snapshots, if anything.
+fn findings<'s>(
+    etcd_cluster: &EtcdClusterId,
+    snapshots: impl Iterator<Item = &'s OurSnapshot>,
+) -> Option<Text> {
     let mut not_ok = NotOk::new();
-    for (member, snapshot) in point.chosen() {
+    for snapshot in snapshots {
         if let Some(found) = snapshot.found_to_show() {
-            not_ok.add(&snapshot.id, member, &found);
+            not_ok.add(&snapshot.id, &snapshot.lineage.member, &found);
         }
     }
-    let warnings = not_ok.warnings(&state.etcd_cluster);
+    let warnings = not_ok.warnings(etcd_cluster);
     if warnings.is_empty() {
         return None;
     }

@@ -9,11 +9,9 @@
 mod health;
 mod need;
 mod restores;
-mod trouble;
 
 // What the operator does about it.
 mod next_steps;
-mod trouble_steps;
 
 // The answers: in full for the dashboard, and in a few figures.
 mod assessment;
@@ -27,4 +25,3 @@ pub use assessment::{Assessment, DoubtfulSnapshot, EtcdClusterDetails, PointDeta
 pub use health::{Health, MemberHealth};
 pub use report::of_list;
 pub use restores::UnfinishedRestore;
-pub use trouble::Trouble;

@@ -1,16 +1,12 @@
 //! What has to be done about an etcd cluster, the most urgent first.
 
-use std::collections::BTreeSet;
-
 use jiff::{SignedDuration, Timestamp};
 
-use super::trouble::Trouble;
 use crate::contract::advice::Text;
-use crate::contract::status::{Need, TroubleKind};
-use crate::model::ec2::ids::Member;
+use crate::contract::status::Need;
 use crate::model::ec2::slot::Period;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::raft::quorum;
+use crate::model::trouble::Troubles;
 
 /// The newest point may be this many periods old.
 const RECENT_PERIODS: i32 = 3;
@@ -21,7 +17,7 @@ const READ_WITHIN: SignedDuration = SignedDuration::from_hours(24);
 
 /// What says what has to be done, besides the etcd cluster's state.
 pub(super) struct Symptoms<'a> {
-    pub troubles: &'a [Trouble],
+    pub troubles: &'a Troubles<'a>,
     /// Whether a backup would fail for a member.
     pub has_member_problem: bool,
     /// Whether a recovery, a restore or an undo is not finished.
@@ -30,6 +26,8 @@ pub(super) struct Symptoms<'a> {
     pub migration: Option<&'a Text>,
     /// What happened, if its data were replaced without a restore of volumes.
     pub replaced_data: Option<&'a Text>,
+    /// What `verify` has last found on its members' volumes, if that is `degraded`.
+    pub damage: Option<&'a Text>,
 }
 
 impl Need {
@@ -39,12 +37,6 @@ impl Need {
         period: Period,
         now: Timestamp,
     ) -> Self {
-        let has = |kind| {
-            symptoms
-                .troubles
-                .iter()
-                .any(|trouble| trouble.kind() == kind)
-        };
         if symptoms.is_being_restored {
             Self::FinishRestore
         } else if state.only_uncounted().is_some() {
@@ -57,16 +49,8 @@ impl Need {
             .is_some_and(|lost| !lost.leaves_quorum())
         {
             Self::Restore
-        } else if lacks_quorum(state, symptoms.troubles) {
-            Self::Outage
-        } else if state.lost.is_some() {
-            Self::Rejoin
-        } else if has(TroubleKind::Full) {
-            Self::Enlarge
-        } else if has(TroubleKind::Impaired) {
-            Self::Impaired
-        } else if has(TroubleKind::Damaged) || has(TroubleKind::Stalled) {
-            Self::Repair
+        } else if let Some(need) = symptoms.troubles.need() {
+            need
         } else if symptoms.has_member_problem {
             Self::Mend
         } else if let Some(overdue) = Self::overdue(state, period, now) {
@@ -75,6 +59,8 @@ impl Need {
             Self::Migrate
         } else if symptoms.replaced_data.is_some() {
             Self::Compare
+        } else if symptoms.damage.is_some() {
+            Self::Correct
         } else {
             Self::Nothing
         }
@@ -101,9 +87,11 @@ impl Need {
         match self {
             Self::FinishRestore => "Restore not finished",
             Self::Restore => "Volumes lost",
+            Self::Start => "Nodes stopped",
             Self::Outage => "No quorum",
             Self::Rejoin => "Member lost",
             Self::Enlarge => "Volume full",
+            Self::Compact => "Database full",
             Self::Impaired => "Member impaired",
             Self::Repair => "Member not working",
             Self::Mend => "Backup incomplete",
@@ -111,6 +99,7 @@ impl Need {
             Self::Verify => "Not verified lately",
             Self::Migrate => "Old points do not count",
             Self::Compare => "Other data than before",
+            Self::Correct => "Damage found",
             Self::Recount => "Snapshots do not count",
             Self::Nothing => "Backed up",
             Self::Deleted => "No volumes for a week",
@@ -128,24 +117,4 @@ impl Need {
     pub fn is_any(self) -> bool {
         self < Self::Nothing
     }
-}
-
-/// Whether the members that are neither lost nor out of order are too few for a quorum. A member
-/// with a full volume may still run.
-fn lacks_quorum(state: &EtcdClusterState<'_>, troubles: &[Trouble]) -> bool {
-    let all: BTreeSet<&Member> = state
-        .members
-        .iter()
-        .filter_map(|member| member.member.as_ref())
-        .collect();
-    let mut down: BTreeSet<&Member> = BTreeSet::new();
-    if let Some(lost) = &state.lost {
-        down.extend(&lost.members);
-    }
-    for trouble in troubles {
-        if trouble.kind() != TroubleKind::Full {
-            down.insert(&trouble.member);
-        }
-    }
-    !down.is_empty() && all.difference(&down).count() < quorum(all.len())
 }

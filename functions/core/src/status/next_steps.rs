@@ -1,7 +1,6 @@
 //! The operator's next steps for each need.
 
 use super::health::Health;
-use super::trouble_steps::read_a_new_point;
 use crate::contract::advice::{Remedy, Step, Text, join};
 use crate::contract::backup;
 use crate::contract::recover::Recover;
@@ -11,6 +10,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::printable;
 use crate::model::point::advice::verify_newest;
 use crate::model::point::lost::Lost;
+use crate::model::trouble::read_a_new_point;
 use crate::text;
 
 /// `of_cluster` are all etcd clusters of the same cluster, the most urgent first.
@@ -29,9 +29,12 @@ pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) ->
         Need::FinishRestore => finish_restores(health),
         Need::Restore => vec![restore(health)],
         Need::Rejoin => replace_lost_members(health),
-        Need::Outage | Need::Enlarge | Need::Impaired | Need::Repair => {
-            health.against_troubles.iter().map(Step::new).collect()
-        }
+        Need::Start
+        | Need::Outage
+        | Need::Enlarge
+        | Need::Compact
+        | Need::Impaired
+        | Need::Repair => health.against_troubles.iter().map(Step::new).collect(),
         Need::Mend => mend_members(health),
         Need::Backup if health.is_being_copied => {
             vec![Step::new(
@@ -39,7 +42,7 @@ pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) ->
             )]
         }
         Need::Backup => vec![take_a_point(&health.etcd_cluster)],
-        Need::Verify => match &health.explanation {
+        Need::Verify | Need::Correct => match &health.explanation {
             Some(findings) => correct_findings(&health.etcd_cluster, findings),
             None => vec![read_the_newest_point(&health.etcd_cluster)],
         },
@@ -62,7 +65,9 @@ pub(super) fn next_steps(health: &Health, need: Need, of_cluster: &[&Health]) ->
 
 fn wait_for(other: &Health) -> Step {
     let etcd_cluster = &other.etcd_cluster;
-    if other.need == Need::Outage {
+    if other.need == Need::Start {
+        Step::new(format!("Do nothing until the nodes of {etcd_cluster} run"))
+    } else if other.need == Need::Outage {
         Step::new(format!(
             "Do nothing until {etcd_cluster} has a quorum again"
         ))
@@ -167,13 +172,13 @@ fn read_the_newest_point(etcd_cluster: &EtcdClusterId) -> Step {
     ])
 }
 
-/// `verify` has read the newest point already, so only a newer one can be sound.
+/// Reading the same point again changes nothing, so only a newer one can be sound.
 fn correct_findings(etcd_cluster: &EtcdClusterId, findings: &Text) -> Vec<Step> {
     vec![
         Step::new(text![
-            "Correct what `verify` has found in the newest recovery point: ",
+            "Correct what `verify` has found: ",
             findings,
-            ". To see these findings in full, ",
+            ". To see its findings in the newest recovery point in full, ",
             verify_newest(etcd_cluster),
         ]),
         Step::new(read_a_new_point(etcd_cluster)),

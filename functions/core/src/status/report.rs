@@ -6,12 +6,12 @@ use jiff::Timestamp;
 
 use super::health::{Examiner, Health, MemberHealth};
 use super::next_steps::next_steps;
-use super::trouble::Trouble;
 use crate::contract::status::{EtcdClusterStatus, Need};
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::inventory::listing::Listing;
+use crate::model::trouble::Trouble;
 
 /// The etcd cluster that Kubernetes cannot work without.
 const MAIN: &str = "main";

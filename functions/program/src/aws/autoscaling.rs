@@ -48,11 +48,30 @@ impl AutoScaling {
         &self,
         cluster: &Cluster,
     ) -> Result<Vec<(Group, Option<LaunchSource>)>, Failure> {
-        const CALL: &str = "DescribeAutoScalingGroups";
         let filter = Filter::builder()
             .name(format!("tag:{}", tags::CLUSTER))
             .values(cluster.as_str())
             .build();
+        self.groups_with(filter).await
+    }
+
+    /// The groups that run an etcd, of all clusters. A group matches if it has any of the filter's
+    /// keys (`Filter` in the API reference).
+    pub async fn groups_with_etcd(&self) -> Result<Vec<Group>, Failure> {
+        let filter = Filter::builder()
+            .name("tag-key")
+            .values(tags::ROLE_MASTER)
+            .values(tags::ROLE_CONTROL_PLANE)
+            .build();
+        let listed = self.groups_with(filter).await?;
+        Ok(listed.into_iter().map(|(group, _)| group).collect())
+    }
+
+    async fn groups_with(
+        &self,
+        filter: Filter,
+    ) -> Result<Vec<(Group, Option<LaunchSource>)>, Failure> {
+        const CALL: &str = "DescribeAutoScalingGroups";
         let mut pages = self
             .0
             .describe_auto_scaling_groups()

@@ -44,7 +44,11 @@ impl Function for Overview {
 
 /// Makes the view. An error if the event is invalid, or if EC2 did not answer.
 async fn show(
-    Overview { config, ec2 }: &Overview,
+    Overview {
+        config,
+        ec2,
+        auto_scaling,
+    }: &Overview,
     event: &Event,
     viewer: &Viewer,
     run: Run<'_>,
@@ -57,7 +61,8 @@ async fn show(
         tagged.map_err(|failure| Stopped::outside(failure.message))
     };
     let (listing, with_tags) =
-        Box::pin(async { tokio::try_join!(biased; observe(ec2, run), tagged) }).await?;
+        Box::pin(async { tokio::try_join!(biased; observe(ec2, auto_scaling, run), tagged) })
+            .await?;
     Ok(html(
         &view,
         viewer,

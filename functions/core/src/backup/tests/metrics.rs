@@ -6,8 +6,8 @@ use super::super::{BackupPlan, DeletionOutcome, EtcdClusterMetrics, MemberOutcom
 use super::outcomes::{carried_out, reported, reported_as_planned};
 use super::plans::{SLOT, planned, planned_by, scheduled, three_volumes};
 use crate::contract::metric::Metric;
-use crate::model::ec2::volume::Volume;
-use crate::model::fixtures::{main_of_example, point};
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::fixtures::{MEMBERS, main_of_example, point, stood};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
@@ -67,6 +67,7 @@ fn every_figure_has_a_metric_and_an_etcd_cluster_has_only_two_of_its_own() {
         etcd_cluster: main_of_example(),
         missing: 1,
         stalled: 9,
+        not_working: 10,
         created: 2,
         failed: 3,
         pruned: 4,
@@ -82,6 +83,7 @@ fn every_figure_has_a_metric_and_an_etcd_cluster_has_only_two_of_its_own() {
     assert_eq!(metrics.own(), own, "each costs $0.30 a month");
     let others = [
         (Metric::MembersStalled, 9.0),
+        (Metric::MembersNotWorking, 10.0),
         (Metric::SnapshotsCreated, 2.0),
         (Metric::SnapshotsFailed, 3.0),
         (Metric::SnapshotsPruned, 4.0),
@@ -90,6 +92,38 @@ fn every_figure_has_a_metric_and_an_etcd_cluster_has_only_two_of_its_own() {
         (Metric::RecoveryPointSkew, 8.0),
     ];
     assert_eq!(metrics.all(), [&own[..], &others].concat());
+}
+
+/// kops replaces the control-plane nodes one at a time (kops' `rolling-update.md`).
+#[test]
+fn detached_volumes_count_as_not_working_only_if_too_few_are_left_for_a_quorum() {
+    for (detached, not_working) in [(0, 0), (1, 0), (2, 2), (3, 3)] {
+        let mut volumes = MEMBERS.map(Volume::of_member).to_vec();
+        for volume in &mut volumes[..detached] {
+            volume.state = VolumeState::Available;
+        }
+        let metrics = of(&scheduled(volumes, points(&["2026-11-23T01:00:00Z"])));
+        assert_eq!(metrics.not_working, not_working, "{detached} detached");
+    }
+}
+
+#[test]
+fn what_verify_found_last_counts_as_not_working_although_an_earlier_point_was_sound() {
+    let sound = |slot| point(slot, &[Completed; 3]).verified();
+    for (words, not_working) in [
+        ("ok", 0),
+        ("degraded nospace=yes", 1),
+        ("degraded full=yes", 1),
+        ("degraded starts=no", 1),
+    ] {
+        let found = stood("b", 100, 100).replacen("ok", words, 1);
+        let snapshots = [
+            sound("2026-11-23T01:00:00Z").found("b", &found).observed(),
+            sound("2026-11-23T00:00:00Z").observed(),
+        ];
+        let metrics = of(&scheduled(three_volumes(), snapshots.concat()));
+        assert_eq!(metrics.not_working, not_working, "{words}");
+    }
 }
 
 #[test]

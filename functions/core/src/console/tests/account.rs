@@ -12,6 +12,7 @@ use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::{MEMBERS, our_snapshot, stood};
+use crate::model::groups::Group;
 use crate::model::inventory::listing::Listing;
 use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::restore_marks::id::RestoreId;
@@ -39,6 +40,7 @@ pub(super) struct Account {
     pub(super) volumes: Vec<Volume>,
     pub(super) snapshots: Vec<Snapshot>,
     pub(super) unreadable: Vec<Warning>,
+    pub(super) groups: Vec<Group>,
 }
 
 impl Account {
@@ -91,6 +93,7 @@ impl Account {
             volumes: self.volumes.clone(),
             snapshots: self.snapshots.iter().collect(),
             unreadable: self.unreadable.clone(),
+            groups: self.groups.clone(),
             ..Listing::default()
         }
     }

@@ -1,4 +1,5 @@
 mod account;
+mod findings;
 mod hostile;
 mod sizes;
 mod views;

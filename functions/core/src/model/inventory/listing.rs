@@ -7,6 +7,7 @@ use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::volume::Volume;
+use crate::model::groups::Group;
 
 /// What EC2 listed.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -24,6 +25,10 @@ pub struct Listing {
     pub unreadable: Vec<Warning>,
     /// What EC2 finds impaired. Only `status` and the dashboard ask for that.
     pub status_checks: StatusChecks,
+    /// The Auto Scaling groups of all control planes. Only `status` and the dashboard ask for them.
+    pub groups: Vec<Group>,
+    /// Why the groups could not be listed, if so.
+    pub groups_unknown: Option<String>,
 }
 
 impl Listing {

@@ -165,7 +165,8 @@ impl<'a> EtcdClusterState<'a> {
         self.members = expected.into_iter().map(MemberState::gone).collect();
     }
 
-    fn is_being_restored(&self) -> bool {
+    /// Whether a restore or a recovery of it is not finished.
+    pub(crate) fn is_being_restored(&self) -> bool {
         !self.restores.is_empty() || self.recovery.is_some()
     }
 
@@ -216,6 +217,15 @@ impl<'a> EtcdClusterState<'a> {
     pub(crate) fn newest_verified(&self) -> Option<Slot> {
         let point = self.points.iter().find(|point| point.is_verified())?;
         Some(point.slot)
+    }
+
+    /// The members whose volumes no node has attached.
+    pub(crate) fn detached(&self) -> BTreeSet<&Member> {
+        self.members
+            .iter()
+            .filter(|member| member.volume.is_some_and(|volume| !volume.is_attached()))
+            .filter_map(|member| member.member.as_ref())
+            .collect()
     }
 
     /// The snapshots that its slot already has.

@@ -22,6 +22,13 @@ pub enum Ailment {
         /// The size that the volume had, in GiB.
         size_gib: u32,
     },
+    /// etcd-manager cannot start it, because the file `state` or its keys are empty or damaged.
+    Unstartable {
+        /// The point of that snapshot.
+        point: Slot,
+    },
+    /// etcd has raised its alarm NOSPACE, and accepts no writes.
+    DatabaseFull,
     /// It has no etcd that could start, although an earlier snapshot of the same volume had one.
     Damaged {
         /// The point of that snapshot.
@@ -40,6 +47,12 @@ impl fmt::Display for Ailment {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Full { .. } => f.write_str("its volume is full"),
+            Self::Unstartable { point } => write!(
+                f,
+                "etcd-manager cannot start it, because the file `state` or its keys are empty or \
+                 damaged, as its snapshot of {point} shows"
+            ),
+            Self::DatabaseFull => f.write_str("its database is full (NOSPACE)"),
             Self::Damaged { point } => {
                 write!(f, "its volume is damaged, as its snapshot of {point} shows")
             }
@@ -68,8 +81,40 @@ pub(crate) fn ailment(
         });
     }
 
+    let position = later.snapshot.position();
+    if position.is_some_and(|position| !position.can_start) {
+        return Some(Ailment::Unstartable {
+            point: later.point.slot,
+        });
+    }
+
     // A blank volume is corrupt too, until its member has joined. So it must have had an etcd.
-    let earlier = readings.find(|reading| reading.snapshot.position().is_some())?;
+    let earlier = readings.find(|reading| reading.snapshot.position().is_some());
+    if let Some(change) = earlier.and_then(|earlier| change_between(earlier, later)) {
+        return Some(change);
+    }
+
+    // This comes last: a member that stands still keeps an alarm that the others have cleared.
+    if later.snapshot.had_full_database() {
+        return Some(Ailment::DatabaseFull);
+    }
+    None
+}
+
+/// The newest snapshot of this member's volume that `verify` has read.
+pub(crate) fn last_read<'a>(
+    points: &'a [RecoveryPoint],
+    member: &Member,
+    volume: &VolumeId,
+) -> Option<&'a OurSnapshot> {
+    let reading = points
+        .iter()
+        .find_map(|point| Reading::find(point, member, volume))?;
+    Some(reading.snapshot)
+}
+
+/// What has gone wrong since an earlier snapshot that had an etcd.
+fn change_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Ailment> {
     if later.snapshot.verdict() == Some(Verdict::Corrupt) {
         return Some(Ailment::Damaged {
             point: later.point.slot,
@@ -157,6 +202,8 @@ mod tests {
         });
         let before = || at(2, [93, 93, 93]);
         let full = stood("b", 139, 139).replacen("ok", "degraded full=yes", 1);
+        let empty_state = stood("b", 93, 93).replacen("ok", "degraded", 1) + " starts=no";
+        let alarm = |last| stood("b", last, last).replacen("ok", "degraded nospace=yes", 1);
         let mut partial = at(5, [139, 93, 139]);
         partial.snapshots.remove(0);
         for (what, points, expected) in [
@@ -201,6 +248,35 @@ mod tests {
                 "b never had an etcd",
                 vec![at(5, [139, 0, 139]).corrupt()],
                 None,
+            ),
+            (
+                "b cannot start, which explains why it stood still",
+                vec![at(5, [139, 0, 139]).found("b", &empty_state), before()],
+                Some(Ailment::Unstartable { point: slot(5) }),
+            ),
+            (
+                "b has written its files since",
+                vec![at(5, [139, 139, 139]), before().found("b", &empty_state)],
+                None,
+            ),
+            (
+                "NOSPACE in the only point",
+                vec![at(5, [139, 0, 139]).found("b", &alarm(139))],
+                Some(Ailment::DatabaseFull),
+            ),
+            (
+                "NOSPACE after a sound point",
+                vec![
+                    unread(6),
+                    at(5, [139, 0, 139]).found("b", &alarm(139)),
+                    before(),
+                ],
+                Some(Ailment::DatabaseFull),
+            ),
+            (
+                "b has missed the end of the alarm",
+                vec![at(5, [139, 0, 139]).found("b", &alarm(93)), before()],
+                stalled,
             ),
             (
                 "b is full",

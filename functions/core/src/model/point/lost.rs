@@ -235,13 +235,10 @@ impl Lost {
     #[must_use]
     pub fn steps(&self, cluster: Option<&Cluster>) -> Vec<Text> {
         if self.may_have_joined() {
-            let mut steps = vec![NOTHING.into()];
+            let mut steps = vec![Text::from(NOTHING)];
             steps.extend(self.leftovers.untag());
-            steps.extend([
-                CHECK_JOINED.into(),
-                REMOVE_OLD_ID.into(),
-                with_legacy_etcd(),
-            ]);
+            steps.extend([CHECK_JOINED, REMOVE_OLD_ID].map(Text::from));
+            steps.push(with_legacy_etcd());
             return steps;
         }
         if self.leaves_quorum() {
@@ -306,7 +303,7 @@ pub(crate) fn join_empty(
     if members > 1 {
         steps.push(JOIN_IN_TURN.into());
     } else {
-        steps.extend([CHECK_JOINED.into(), REMOVE_OLD_ID.into()]);
+        steps.extend([CHECK_JOINED, REMOVE_OLD_ID].map(Text::from));
     }
     steps.push(with_legacy_etcd());
     steps

@@ -72,6 +72,11 @@ impl OurSnapshot {
         self.found().is_some_and(|found| found.full)
     }
 
+    /// Whether `verify` found etcd's alarm NOSPACE set.
+    pub(crate) fn had_full_database(&self) -> bool {
+        self.found().is_some_and(|found| found.database_full)
+    }
+
     /// What `verify` found in it, for a message.
     pub(crate) fn found_to_show(&self) -> Option<Verified> {
         Verified::parse_to_show(self.verified.as_deref()?)

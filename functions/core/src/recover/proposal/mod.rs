@@ -23,3 +23,4 @@ mod readiness;
 
 // What to do instead.
 pub(super) mod by_hand;
+mod troubles;

@@ -8,6 +8,7 @@ use super::other_data::refuse_if_data_were_replaced;
 use super::proposed::{NoProposal, refuse_if_any};
 use super::proposer::Proposer;
 use super::request::Request;
+use super::troubles::refuse_if_in_trouble;
 use crate::contract::advice::{Remedy, join};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::links;
@@ -78,6 +79,7 @@ pub(super) fn targets<'a>(proposer: &Proposer<'a>) -> Result<Targets<'a>, NoProp
 
     let names_a_sound_one = !request.etcd_clusters.is_empty() && !sound.is_empty();
     if restored.is_empty() || names_a_sound_one {
+        refuse_if_in_trouble(proposer, &sound)?;
         return Err(nothing_lost(proposer, &sound)?.into());
     }
     Ok(Targets {

@@ -10,6 +10,6 @@ mod groups;
 mod outages;
 mod proof;
 mod proposals;
-
+mod troubles;
 mod unstartable;
 mod versions;

@@ -2,9 +2,10 @@
 
 use super::*;
 use crate::contract::warning::WarningType;
-use crate::model::ec2::ids::{InstanceId, VolumeId};
+use crate::model::ec2::ids::{EtcdCluster, InstanceId, VolumeId};
 use crate::model::ec2::status_checks::{StatusChecks, VolumeFault};
-use crate::model::fixtures::stood;
+use crate::model::fixtures::{etcd_cluster, stood};
+use crate::model::groups::{Group, GroupMember, Lifecycle};
 
 const NOW: &str = "2026-11-23T02:30:00Z";
 const BEFORE: &str = "2026-11-23T01:00:00Z";
@@ -227,4 +228,183 @@ fn only_the_old_node_of_the_lost_member_is_said_to_be_left_behind() {
     assert_in_order(&with_retired("a"), &["may still run on i-old"]);
     let said = with_retired("b");
     assert!(!said.contains("i-old"), "{said}");
+}
+
+/// The volumes of these members are detached, and their groups are at 0.
+fn stopped(members: &[&str]) -> Listing {
+    let mut observed = running(&MEMBERS);
+    for (volume, member) in observed.volumes.iter_mut().zip(MEMBERS) {
+        if members.contains(&member) {
+            *volume = Volume::of_member(member).in_state(VolumeState::Available);
+            observed.groups.push(Group::stopped(member));
+        }
+    }
+    observed
+}
+
+#[test]
+fn each_group_that_is_at_0_is_started_and_nothing_is_restored() {
+    for members in [&MEMBERS[..], &["a", "b"], &["b"]] {
+        let (need, said) = advice(&stopped(members));
+        assert_eq!(need, Need::Start, "{said}");
+        for member in MEMBERS {
+            let start = format!(
+                "--auto-scaling-group-name master-{member}.masters.k8s.example.com --min-size 1 \
+                 --desired-capacity 1`"
+            );
+            assert_eq!(said.contains(&start), members.contains(&member), "{said}");
+        }
+        assert!(!said.contains("--replace"), "{said}");
+    }
+}
+
+/// `UpdateAutoScalingGroup` refuses a desired capacity above the maximum (its API reference).
+#[test]
+fn a_maximum_of_0_is_raised_too() {
+    let mut observed = stopped(&["b"]);
+    observed.groups[0].max = 0;
+    assert_in_order(
+        &advice(&observed).1,
+        &["--desired-capacity 1 --max-size 1`"],
+    );
+}
+
+/// kops terminates one node, and its group launches the next (kops' `rolling-update.md`).
+#[test]
+fn a_detached_volume_is_no_trouble_while_its_group_has_a_new_node() {
+    let mut observed = stopped(&["b"]);
+    observed.groups[0].size.desired = 1;
+    let (need, said) = advice(&observed);
+    assert_eq!(need, Need::Start, "the group has launched nothing");
+    assert_in_order(&said, &["describe-scaling-activities", "master-b."]);
+
+    observed.groups[0].members.push(GroupMember {
+        id: node("new"),
+        lifecycle: Lifecycle::Staying,
+        template_version: None,
+    });
+    assert_eq!(advice(&observed).0, Need::Nothing);
+}
+
+#[test]
+fn the_groups_of_another_cluster_or_zone_stop_no_member() {
+    let mut of_another_cluster = stopped(&["b"]);
+    of_another_cluster.groups[0].name = "master-b.masters.other.example.com".to_owned();
+    let mut of_another_zone = stopped(&["b"]);
+    of_another_zone.groups = vec![Group::stopped("a")];
+    for observed in [of_another_cluster, of_another_zone] {
+        assert_eq!(advice(&observed).0, Need::Nothing);
+    }
+}
+
+#[test]
+fn no_node_is_started_while_another_etcd_cluster_waits_for_its_restore() {
+    let events = etcd_cluster("k8s.example.com", "events");
+    let of_events = complete(SLOT)
+        .snapshots
+        .into_iter()
+        .map(|snapshot| snapshot.moved_to(&events).observed());
+    let of_main = complete(SLOT).verified().observed();
+    let observed = Listing {
+        snapshots: of_events.chain(of_main).collect(),
+        ..stopped(&MEMBERS)
+    };
+    let only_main = Scope {
+        clusters: ClusterSet::All,
+        etcd_cluster: EtcdCluster::parse("main").ok(),
+    };
+    let settings = BackupSettings::retention("keep-last=5");
+    let now = NOW.parse().expect("a time");
+    let assessment = assess(&observed, &only_main, &settings, now);
+    assert_eq!(
+        assessment.etcd_clusters[0].health.against_troubles,
+        ["Start no node until events of k8s.example.com is restored"]
+    );
+}
+
+#[test]
+fn without_the_groups_it_warns_only_of_a_detached_volume() {
+    for (members, warnings) in [(&[][..], 0), (&MEMBERS, 1)] {
+        let assessment = assessed(&Listing {
+            groups: Vec::new(),
+            groups_unknown: Some("It lacks the permission".to_owned()),
+            ..stopped(members)
+        });
+        assert_eq!(assessment.etcd_clusters[0].health.need, Need::Nothing);
+        let kinds: Vec<_> = assessment.warnings.iter().map(|one| one.kind).collect();
+        assert_eq!(kinds, vec![WarningType::GroupsUnknown; warnings]);
+    }
+}
+
+/// The point before was sound. In the newest, these members are `degraded`, with these words.
+fn degraded(members: &[&str], words: &str) -> Listing {
+    let mut newest = complete(SLOT).verified();
+    for member in members {
+        let found = stood(member, 100, 100).replacen("ok", "degraded", 1);
+        newest = newest.found(member, &format!("{found} {words}"));
+    }
+    with_newest(running(&MEMBERS), &newest)
+}
+
+/// The order is that of etcd's maintenance guide, "Space quota".
+#[test]
+fn a_full_database_is_compacted_although_an_earlier_point_was_sound() {
+    let (need, said) = advice(&degraded(&MEMBERS, "nospace=yes"));
+    assert_eq!(need, Need::Compact);
+    let steps = [
+        "NOSPACE",
+        "Compact and defragment",
+        "etcdctl alarm disarm",
+        "#etcds-database-is-full",
+        "newer recovery point",
+    ];
+    assert_in_order(&said, &steps);
+}
+
+#[test]
+fn a_member_that_cannot_start_is_replaced_beside_a_quorum_and_repaired_without_one() {
+    let (need, said) = advice(&degraded(&["b"], "starts=no"));
+    assert_eq!(need, Need::Repair);
+    let steps = [
+        "cannot start",
+        "first minute",
+        "Do not repair the files",
+        "delete-tags --resources vol-b",
+    ];
+    assert_in_order(&said, &steps);
+
+    let (need, said) = advice(&degraded(&["a", "b"], "starts=no"));
+    assert_eq!(need, Need::Outage);
+    let steps = ["Replace no member", "first minute", "repair `state`"];
+    assert_in_order(&said, &steps);
+    assert!(
+        !said.contains("delete-tags") && !said.contains("--replace"),
+        "{said}"
+    );
+}
+
+/// Up to version 0.5, `verify` wrote NOSPACE only into the reason.
+#[test]
+fn any_other_damage_is_repeated_until_a_newer_snapshot_is_sound_or_the_volume_is_another() {
+    let mut observed = degraded(&["b"], "reason=the alarm NOSPACE is set");
+    let (need, said) = advice(&observed);
+    assert_eq!(need, Need::Correct);
+    assert_in_order(&said, &["the alarm NOSPACE is set", "newer recovery point"]);
+
+    let damaged = stood("b", 100, 100).replacen("ok", "degraded", 1);
+    let before = complete(BEFORE).verified().found("b", &damaged);
+    for (newest, need) in [
+        (complete(SLOT), Need::Verify),
+        (complete(SLOT).verified(), Need::Nothing),
+    ] {
+        let snapshots = [before.observed(), newest.observed()].concat();
+        let observed = Listing {
+            snapshots: snapshots.into_iter().collect(),
+            ..running(&MEMBERS)
+        };
+        assert_eq!(advice(&observed).0, need);
+    }
+
+    observed.volumes[1] = Volume::of_member("b").named("vol-restored");
+    assert_eq!(advice(&observed).0, Need::Nothing);
 }

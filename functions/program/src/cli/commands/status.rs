@@ -11,6 +11,7 @@ use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::text;
 use jiff::Timestamp;
 
+use crate::aws::autoscaling::AutoScaling;
 use crate::aws::config::BackupConfig;
 use crate::aws::ec2::Ec2;
 use crate::cli::command::Command;
@@ -94,11 +95,18 @@ async fn ask(session: &Session, event: Event) -> Result<Answered<status::Status>
             "The deployed stack is too old to report the status, so your own permissions are used.",
         );
     }
-    let ec2 = Ec2::new(session.sdk().await?, CALLS_AT_ONCE);
+    let sdk = session.sdk().await?;
+    let ec2 = Ec2::new(sdk, CALLS_AT_ONCE);
+    let auto_scaling = AutoScaling::new(sdk);
     let run = session.run();
+    let listing = observe(&ec2, &auto_scaling, run);
     let (config, observed) =
-        tokio::try_join!(biased; session.config("backup", Pruning::OnlyShown), observe(&ec2, run))?;
-    let overview = Overview { config, ec2 };
+        tokio::try_join!(biased; session.config("backup", Pruning::OnlyShown), listing)?;
+    let overview = Overview {
+        config,
+        ec2,
+        auto_scaling,
+    };
     let scope = overview.accept(event, run).map_err(Stopped::invalid)?;
     Ok(overview.judge(&observed, &scope).into())
 }
@@ -167,11 +175,14 @@ fn add_all_steps(screen: &mut Screen, status: &status::Status, asked: &Line) {
 
 /// Adds the most urgent step. If there is none, it says how to see more.
 fn add_first_step(screen: &mut Screen, status: &status::Status, session: &Session) {
-    // Without EC2's status checks, the verdict is worth less. So this warning needs no --verbose.
-    let (shown, hidden): (Vec<&Warning>, Vec<&Warning>) = status
-        .warnings
-        .iter()
-        .partition(|warning| warning.kind == WarningType::StatusChecksUnknown);
+    // The verdict is worth less for what AWS did not show. So these warnings need no --verbose.
+    let (shown, hidden): (Vec<&Warning>, Vec<&Warning>) =
+        status.warnings.iter().partition(|warning| {
+            matches!(
+                warning.kind,
+                WarningType::StatusChecksUnknown | WarningType::GroupsUnknown
+            )
+        });
     screen.warn(shown);
     if next_step(screen, &status.etcd_clusters, session) {
         return;
@@ -267,11 +278,21 @@ fn what_is_wrong(
                 lost => text!["{cluster} has lost {lost} etcd clusters."],
             }
         }
+        Need::Start if count_of(state, TroubleKind::Stopped) >= state.members => {
+            text!["No control-plane node of {cluster} runs."]
+        }
+        Need::Start => text!["Not all control-plane nodes of {cluster} run."],
+        Need::Outage | Need::Repair
+            if count_of(state, TroubleKind::Unstartable) == state.troubles.len() =>
+        {
+            text!["Not all members of {etcd_cluster} of {cluster} can start."]
+        }
         Need::Outage if zones.is_empty() => {
             text!["{cluster} has too few working members of {etcd_cluster}."]
         }
         Need::Outage => text!["{cluster} has no quorum of etcd, with a fault in {zones}."],
         Need::Enlarge => text!["{cluster} has a full volume of etcd."],
+        Need::Compact => text!["{cluster} has a full database of etcd, which accepts no writes."],
         Need::Impaired => text!["{cluster} has a fault in {zones}, but still has a quorum."],
         Need::Repair => text!["{cluster} has a member of etcd that does not work."],
         Need::Rejoin => text!["{cluster} has lost a part of etcd, but still has a quorum."],
@@ -285,9 +306,16 @@ fn what_is_wrong(
             text!["{cluster} has recovery points of version 0.1, which do not count."]
         }
         Need::Compare => text!["The data in the etcd of {cluster} were replaced."],
+        Need::Correct => text!["{cluster} has damage in its last verified snapshots."],
         Need::Recount => text!["{cluster} has lost etcd, and none of its snapshots counts."],
         Need::Nothing | Need::Deleted => return None,
     })
+}
+
+/// How many members have this trouble.
+fn count_of(state: &EtcdClusterStatus, kind: TroubleKind) -> usize {
+    let troubles = state.troubles.iter();
+    troubles.filter(|member| member.trouble == kind).count()
 }
 
 /// `eu-central-1a and eu-central-1b`.

@@ -1,48 +1,123 @@
 //! What to do about members that have their volumes and do not work.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::trouble::{Cause, Trouble};
+use super::Troubles;
+use super::member::{Cause, Trouble};
 use crate::contract::advice::{Remedy, Shell, Text, Tool, join};
 use crate::contract::recover::Recover;
 use crate::contract::status::{Need, TroubleKind};
-use crate::contract::{backup, links, verify};
+use crate::contract::{backup, links};
 use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, VolumeFault};
 use crate::model::ec2::volume::Volume;
-use crate::model::inventory::state::EtcdClusterState;
+use crate::model::groups::Group;
+use crate::model::point::advice::verify_newest;
 use crate::model::point::ailment::Ailment;
-use crate::model::point::lost::{Leftovers, join_empty};
+use crate::model::point::lost::{Leftovers, Lost, join_empty};
 use crate::text;
 
-/// What to do about the troubles that are the reason of this need. The first step says what was
-/// seen.
-pub(super) fn steps(
-    need: Need,
-    state: &EtcdClusterState<'_>,
-    troubles: &[Trouble],
-    volumes: &[Volume],
-) -> Vec<Text> {
-    use TroubleKind::{Damaged, Full, Impaired, Stalled};
+/// etcd-manager does not sync these files, so they reach the disk late (`writeState`).
+const IF_FIRST_MINUTE: &str = "If all members are healthy, skip to the last step: a snapshot from \
+                               a member's first minute can have empty files";
 
-    let of_kinds = |kinds: &[TroubleKind]| -> Vec<&Trouble> {
-        troubles
-            .iter()
-            .filter(|trouble| kinds.contains(&trouble.kind()))
-            .collect()
-    };
-    match need {
-        Need::Outage => in_an_outage(state, &of_kinds(&[Impaired, Damaged, Stalled])),
-        Need::Enlarge => to_enlarge(&state.etcd_cluster, &of_kinds(&[Full])),
-        Need::Impaired => while_impaired(&of_kinds(&[Impaired])),
-        Need::Repair => to_repair(&state.etcd_cluster, &of_kinds(&[Damaged, Stalled]), volumes),
-        _ => Vec::new(),
+impl Troubles<'_> {
+    /// What to do about the troubles that are the reason of this need. The first step says what was
+    /// seen.
+    pub(crate) fn steps(&self, need: Need) -> Vec<Text> {
+        use TroubleKind::{Damaged, DatabaseFull, Full, Impaired, Stalled, Stopped, Unstartable};
+
+        let etcd_cluster = self.etcd_cluster;
+        match need {
+            Need::Start => to_start(&self.of_kinds(&[Stopped])),
+            Need::Outage => in_an_outage(etcd_cluster, self.lost, &self.out_of_order()),
+            Need::Enlarge => to_enlarge(etcd_cluster, &self.of_kinds(&[Full])),
+            Need::Compact => to_compact(etcd_cluster, &self.of_kinds(&[DatabaseFull])),
+            Need::Impaired => while_impaired(&self.of_kinds(&[Impaired])),
+            Need::Repair => {
+                let troubles = self.of_kinds(&[Damaged, Stalled, Unstartable]);
+                to_repair(etcd_cluster, &troubles, self.volumes)
+            }
+            _ => Vec::new(),
+        }
     }
 }
 
-fn in_an_outage(state: &EtcdClusterState<'_>, troubles: &[&Trouble]) -> Vec<Text> {
+/// One step, so that a short screen has the commands too.
+fn to_start(troubles: &[&Trouble]) -> Vec<Text> {
+    // Members that share a zone have the same groups.
+    let mut groups: BTreeMap<&str, &Group> = BTreeMap::new();
+    for trouble in troubles {
+        if let Cause::Stopped(empty) = &trouble.cause {
+            groups.extend(empty.iter().map(|group| (group.name.as_str(), group)));
+        }
+    }
+    let (at_zero, not_launching): (Vec<&Group>, Vec<&Group>) = groups
+        .into_values()
+        .partition(|group| group.size.desired == 0);
+
+    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    let mut sentences = vec![text![
+        "No node runs for {members}. The volumes still have etcd's data, so a restore would only \
+         lose the newest writes"
+    ]];
+    if !at_zero.is_empty() {
+        sentences.push(text![
+            "Unless you have stopped the nodes for a restore, start each Auto Scaling group that \
+             is at 0: ",
+            Text::join(at_zero.into_iter().map(start_one_node), ", "),
+        ]);
+    }
+    if !not_launching.is_empty() {
+        sentences.push(text![
+            "See why Auto Scaling has launched no node: ",
+            Text::join(not_launching.into_iter().map(list_activities), ", "),
+        ]);
+    }
+    vec![Text::join(sentences, ". ")]
+}
+
+/// kops gives each group of the control plane one node. Auto Scaling refuses a desired capacity
+/// above the maximum (`UpdateAutoScalingGroup` in its API reference).
+fn start_one_node(group: &Group) -> Shell {
+    let mut arguments = vec![
+        "autoscaling",
+        "update-auto-scaling-group",
+        "--auto-scaling-group-name",
+        group.name.as_str(),
+        "--min-size",
+        "1",
+        "--desired-capacity",
+        "1",
+    ];
+    if group.max == 0 {
+        arguments.extend(["--max-size", "1"]);
+    }
+    Shell::new(Tool::Aws, arguments)
+}
+
+fn list_activities(group: &Group) -> Shell {
+    let arguments = [
+        "autoscaling",
+        "describe-scaling-activities",
+        "--auto-scaling-group-name",
+        group.name.as_str(),
+        "--max-items",
+        "3",
+    ];
+    Shell::new(Tool::Aws, arguments)
+}
+
+fn in_an_outage(
+    etcd_cluster: &EtcdClusterId,
+    lost: Option<&Lost>,
+    troubles: &[&Trouble],
+) -> Vec<Text> {
+    if troubles.iter().copied().all(is_unstartable) {
+        return to_repair_files(etcd_cluster, troubles);
+    }
     let mut first = observations(troubles);
-    if let Some(lost) = &state.lost {
+    if let Some(lost) = lost {
         first.push(format!(
             ". Also, the data of {} are lost",
             join(&lost.members)
@@ -60,6 +135,9 @@ fn in_an_outage(state: &EtcdClusterState<'_>, troubles: &[&Trouble]) -> Vec<Text
     {
         steps.push(look_at_etcd());
     }
+    if troubles.iter().copied().any(is_unstartable) {
+        steps.push(repair_files());
+    }
 
     // `recover` refuses while a zone may be down.
     let zone_may_be_down = troubles
@@ -73,9 +151,9 @@ fn in_an_outage(state: &EtcdClusterState<'_>, troubles: &[&Trouble]) -> Vec<Text
         ]);
     } else {
         let roll_back = Recover {
-            etcd_cluster: Some(state.etcd_cluster.name.to_string()),
+            etcd_cluster: Some(etcd_cluster.name.to_string()),
             replace: true,
-            ..Recover::of(&state.etcd_cluster.cluster)
+            ..Recover::of(&etcd_cluster.cluster)
         };
         steps.push(text![
             "If they do not come back, go back to a recovery point. To see what that would do, ",
@@ -83,6 +161,49 @@ fn in_an_outage(state: &EtcdClusterState<'_>, troubles: &[&Trouble]) -> Vec<Text
         ]);
     }
     steps
+}
+
+fn is_unstartable(trouble: &Trouble) -> bool {
+    trouble.kind() == TroubleKind::Unstartable
+}
+
+/// Without these members there is no quorum, so none of them can be replaced.
+fn to_repair_files(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
+    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    vec![
+        text![
+            "`verify` found that etcd-manager cannot start {members}, because the file `state` or \
+             the keys are empty or damaged. The data are intact, so restore nothing. Replace no \
+             member either: the others are too few for a quorum"
+        ],
+        text![look_at_etcd(), ". ", IF_FIRST_MINUTE],
+        repair_files(),
+        read_a_new_point(etcd_cluster),
+    ]
+}
+
+fn repair_files() -> Text {
+    text![
+        "On the node of each member that cannot start, repair `state` and the keys (",
+        links::ETCD_MANAGER_DOES_NOT_START_ETCD,
+        ")"
+    ]
+}
+
+/// etcd keeps the alarm until somebody clears it (etcd's maintenance guide, "Space quota").
+fn to_compact(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> {
+    let name = &etcd_cluster.name;
+    let members = join(troubles.iter().map(|trouble| &trouble.member));
+    vec![
+        text![
+            "`verify` found etcd's alarm NOSPACE on {members}: the database of {name} has reached \
+             its size limit, and etcd accepts no writes. The data are intact, so restore nothing. \
+             Compact and defragment the database, and then run `etcdctl alarm disarm` (",
+            links::ETCDS_DATABASE_IS_FULL,
+            ")"
+        ],
+        read_a_new_point(etcd_cluster),
+    ]
 }
 
 fn while_impaired(troubles: &[&Trouble]) -> Vec<Text> {
@@ -196,14 +317,23 @@ fn to_repair(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble], volumes: &[Vol
         .map(|trouble| trouble.member.clone())
         .collect();
     let names = join(&members);
-    let mut steps = vec![
-        restore_nothing(troubles),
+    let when_to_replace = if troubles.iter().copied().all(is_unstartable) {
         text![
-            look_at_etcd(),
-            ". If all members are healthy, as after a zone has come back, skip to the last step. \
+            IF_FIRST_MINUTE,
+            ". Otherwise the steps between replace {names}. Follow them if all other members are \
+             healthy. Do not repair the files: the log on that volume may no longer fit the logs \
+             of the other members",
+        ]
+    } else {
+        text![
+            "If all members are healthy, as after a zone has come back, skip to the last step. \
              The steps between replace {names}. Follow them only if the fault cannot be repaired, \
              and all other members are healthy",
-        ],
+        ]
+    };
+    let mut steps = vec![
+        restore_nothing(troubles),
+        text![look_at_etcd(), ". ", when_to_replace],
     ];
     let is_useless = |_: &Volume| true;
     let leftovers = Leftovers::of(volumes, etcd_cluster, &members, is_useless);
@@ -241,21 +371,16 @@ fn look_at_etcd() -> Text {
 
 /// Only a newer snapshot can show that an ailment has ended. One from the first minute of a member
 /// can have its files empty.
-pub(super) fn read_a_new_point(EtcdClusterId { cluster, name }: &EtcdClusterId) -> Text {
+pub(crate) fn read_a_new_point(etcd_cluster: &EtcdClusterId) -> Text {
     let take = backup::Event {
-        cluster: Some(cluster.to_string()),
+        cluster: Some(etcd_cluster.cluster.to_string()),
         ..backup::Event::default()
-    };
-    let read = verify::Event {
-        cluster: Some(cluster.to_string()),
-        etcd_cluster: Some(name.to_string()),
-        ..verify::Event::default()
     };
     text![
         "Only a newer recovery point shows that the member works again. When the member has run \
          for two minutes, ",
         Remedy::send(take),
         ". To verify that point when it is complete, ",
-        Remedy::send(read),
+        verify_newest(etcd_cluster),
     ]
 }

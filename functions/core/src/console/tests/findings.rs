@@ -1,0 +1,97 @@
+//! The dashboard repeats what `status` has found, with the same remedy.
+
+use serde_json::json;
+
+use super::account::{Account, viewer};
+use crate::console::{etcd_cluster, overview};
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::VolumeState;
+use crate::model::fixtures::{MEMBERS, stood};
+use crate::model::groups::Group;
+
+const NEWEST: &str = "2026-11-23T02:00:00Z";
+
+/// An account with a sound point at each of these times.
+fn backed_up(times: &[&str]) -> Account {
+    let mut account = Account::default().with("k8s.example.com");
+    for time in times {
+        account = account.backed_up(time, 0);
+    }
+    account
+}
+
+/// `verify` has found the newest snapshot of member c `degraded`, with these words.
+fn degraded(mut account: Account, words: &str) -> Account {
+    let found = stood("c", 100, 100).replacen("ok", "degraded", 1);
+    let newest = account.snapshots.pop().expect("a snapshot");
+    let newest = newest.tagged(tags::VERIFIED, &format!("{found} {words}"));
+    account.snapshots.push(newest);
+    account
+}
+
+/// Both the overview and the view of the etcd cluster say all of this.
+fn assert_shown(account: &Account, all: &[&str]) {
+    let viewer = viewer("light", &json!({}));
+    for view in [
+        overview(&viewer, &account.assessment()),
+        etcd_cluster(&viewer, Some(&account.one()), &[]),
+    ] {
+        for words in all {
+            assert!(view.contains(words), "no `{words}` in {view}");
+        }
+        assert!(!view.contains("Backed up"), "{view}");
+    }
+}
+
+#[test]
+fn a_point_that_was_read_shows_its_findings_instead_of_asking_to_be_read() {
+    let account = degraded(backed_up(&[NEWEST]), "reason=one meta page is bad");
+    assert_shown(
+        &account,
+        &[
+            "No point was found sound yet. In the newest point, ",
+            "was found degraded: one meta page is bad",
+        ],
+    );
+
+    let mut unread = backed_up(&[NEWEST]);
+    for snapshot in &mut unread.snapshots {
+        snapshot.tags.remove(tags::VERIFIED);
+    }
+    assert_shown(&unread, &["have its snapshots read"]);
+}
+
+#[test]
+fn findings_are_shown_although_an_earlier_point_was_sound() {
+    for (words, shown) in [
+        ("nospace=yes", ["Database full", "etcdctl alarm disarm"]),
+        ("full=yes", ["Volume full", "volumeSize: 40"]),
+        (
+            "starts=no",
+            ["Member not working", "Do not repair the files"],
+        ),
+        (
+            "reason=one meta page is bad",
+            ["Damage found", "one meta page is bad"],
+        ),
+    ] {
+        let account = backed_up(&["2026-11-23T01:00:00Z", NEWEST]);
+        assert_shown(&degraded(account, words), &shown);
+    }
+}
+
+#[test]
+fn stopped_nodes_are_shown_with_the_commands_that_start_them() {
+    let mut account = backed_up(&[NEWEST]);
+    account.groups = MEMBERS.map(Group::stopped).to_vec();
+    for volume in &mut account.volumes {
+        volume.state = VolumeState::Available;
+    }
+    assert_shown(
+        &account,
+        &[
+            "Nodes stopped",
+            "master-c.masters.k8s.example.com --min-size 1 --desired-capacity 1",
+        ],
+    );
+}

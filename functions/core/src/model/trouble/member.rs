@@ -1,0 +1,127 @@
+//! The trouble of one member, as AWS or its snapshots show it.
+
+use crate::contract::status::{MemberTrouble, TroubleKind};
+use crate::model::ec2::ids::{Cluster, Member};
+use crate::model::ec2::status_checks::{Impairment, StatusChecks, VolumeFault};
+use crate::model::ec2::volume::Volume;
+use crate::model::groups::Group;
+use crate::model::point::ailment::Ailment;
+
+/// One member in trouble.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Trouble {
+    /// The member.
+    pub member: Member,
+    pub(super) volume: Volume,
+    pub(super) cause: Cause,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// EC2's status checks show it.
+    Impaired(Impairment),
+    /// No node has its volume, and these groups of its zone have no instance.
+    Stopped(Vec<Group>),
+    /// The member's snapshots show it.
+    Ailing(Ailment),
+}
+
+/// What AWS shows of a cluster's members at this moment.
+#[derive(Clone, Copy)]
+pub(crate) struct Signs<'a> {
+    pub cluster: &'a Cluster,
+    /// The volumes of all etcd clusters.
+    pub volumes: &'a [Volume],
+    pub status_checks: &'a StatusChecks,
+    /// They may include those of other clusters. Empty if they could not be read.
+    pub groups: &'a [Group],
+}
+
+impl Signs<'_> {
+    /// The trouble of the member on this volume. What AWS shows comes before its ailment: it is
+    /// newer, and it explains a log that stands still.
+    pub(crate) fn trouble(
+        self,
+        member: &Member,
+        volume: &Volume,
+        ailment: Option<Ailment>,
+    ) -> Option<Trouble> {
+        let empty_groups = self.empty_groups_for(volume);
+        let cause = if let Some(impairment) = self.status_checks.of_member(volume, self.volumes) {
+            Cause::Impaired(impairment)
+        } else if !empty_groups.is_empty() {
+            Cause::Stopped(empty_groups)
+        } else {
+            Cause::Ailing(ailment?)
+        };
+        Some(Trouble {
+            member: member.clone(),
+            volume: volume.clone(),
+            cause,
+        })
+    }
+
+    /// The groups that should run a node for this volume, and do not. Only the zone links a group
+    /// and a member. A detached volume alone says nothing: in a rolling update, it waits for a node
+    /// that its group already lists.
+    fn empty_groups_for(self, volume: &Volume) -> Vec<Group> {
+        if volume.is_attached() {
+            return Vec::new();
+        }
+        self.groups
+            .iter()
+            .filter(|group| group.is_control_plane(self.cluster) && group.runs_etcd())
+            .filter(|group| group.zones.contains(&volume.zone))
+            .filter(|group| group.size.desired == 0 || group.members.is_empty())
+            .cloned()
+            .collect()
+    }
+}
+
+impl Trouble {
+    /// What kind of trouble it is.
+    #[must_use]
+    pub fn kind(&self) -> TroubleKind {
+        match self.cause {
+            Cause::Impaired(_) => TroubleKind::Impaired,
+            Cause::Ailing(Ailment::Full { .. }) => TroubleKind::Full,
+            Cause::Stopped(_) => TroubleKind::Stopped,
+            Cause::Ailing(Ailment::DatabaseFull) => TroubleKind::DatabaseFull,
+            Cause::Ailing(Ailment::Unstartable { .. }) => TroubleKind::Unstartable,
+            Cause::Ailing(Ailment::Damaged { .. }) => TroubleKind::Damaged,
+            Cause::Ailing(Ailment::Stalled { .. }) => TroubleKind::Stalled,
+        }
+    }
+
+    pub(crate) fn report(&self) -> MemberTrouble {
+        MemberTrouble {
+            member: self.member.to_string(),
+            zone: self.volume.zone.to_string(),
+            trouble: self.kind(),
+        }
+    }
+
+    /// What was seen of the member.
+    pub(crate) fn observation(&self) -> String {
+        let Volume { id, zone, .. } = &self.volume;
+        match &self.cause {
+            Cause::Impaired(Impairment::VolumeAndHost(node)) => {
+                format!("EC2 finds {id} and the host of {node} impaired, so {zone} may be down")
+            }
+            Cause::Impaired(Impairment::Volume(VolumeFault::Stalled)) => {
+                format!("EC2 finds {id} in {zone} impaired")
+            }
+            Cause::Impaired(Impairment::Volume(VolumeFault::IoDisabled)) => {
+                format!(
+                    "EBS has disabled the I/O of {id} in {zone}, because its data may be \
+                     inconsistent"
+                )
+            }
+            Cause::Impaired(Impairment::Node(node)) => {
+                format!("EC2 finds {node} in {zone} impaired")
+            }
+            Cause::Stopped(_) => format!("no node runs with its volume in {zone}"),
+            Cause::Ailing(ailment) => ailment.to_string(),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! `recover` without `--replace`, if etcd has its volumes and does not work.
+
+use super::super::Request;
+use super::bad_days::words;
+use super::world::{POINT, World};
+use crate::contract::error::RefusalKind;
+use crate::contract::findings::Findings;
+use crate::model::raft::verdict::Verdict;
+
+/// The refusal, which must not suggest going back in time.
+fn remedy(world: &mut World) -> String {
+    let answer = world.recover(&Request::default());
+    let said = words(&answer);
+    assert_eq!(answer.refusals[0].kind, RefusalKind::NothingLost, "{said}");
+    assert!(!said.contains("--replace"), "{said}");
+    said
+}
+
+/// The newest snapshot of member b has this damage. `verify` has not read it.
+fn damaged(damage: fn(&mut Findings)) -> World {
+    let mut world = World::of_three();
+    world.back_up();
+    let content = world.content("snap-main-b-02:30");
+    content.verdict = Verdict::Degraded;
+    damage(content);
+    world.pass_minutes(5);
+    world
+}
+
+#[test]
+fn what_the_newest_point_shows_gets_the_remedy_of_status() {
+    for (mut world, words) in [
+        (damaged(|found| found.full = true), "volumeSize"),
+        (damaged(|found| found.database_full = true), "alarm disarm"),
+        (damaged(|found| found.unstartable = true), "Do not repair"),
+    ] {
+        let said = remedy(&mut world);
+        assert!(said.contains(words), "{said}");
+    }
+}
+
+#[test]
+fn stopped_nodes_are_started_also_before_a_lost_member_is_replaced() {
+    for lost in [&[][..], &["a"]] {
+        let mut world = World::of_three();
+        world.stop_all_nodes();
+        world.lose("main", lost);
+        let said = remedy(&mut world);
+        assert!(said.contains("--desired-capacity 1"), "{said}");
+    }
+}
+
+#[test]
+fn whoever_names_a_time_is_still_told_how_to_go_back_to_it() {
+    let mut world = World::of_three();
+    world.stop_all_nodes();
+    let request = Request {
+        at: Some(POINT.parse().unwrap()),
+        ..Request::default()
+    };
+    let said = words(&world.recover(&request));
+    assert!(said.contains(&format!("--at {POINT} --replace")), "{said}");
+}
