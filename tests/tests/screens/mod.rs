@@ -11,6 +11,7 @@ mod refusals;
 mod restores;
 mod states;
 mod transcript;
+mod troubles;
 
 use scenarios::{Account, Disk, Kops, LocalAws, tags};
 

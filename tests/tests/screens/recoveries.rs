@@ -8,7 +8,10 @@ use crate::recover::interference::killed_at;
 use crate::recover::{ALL, let_the_hooks_end};
 
 /// A running cluster with a recovery point at [`POINT`], and its snapshots of `main`.
-async fn running<'a>(account: &'a Account, etcd: &[&str]) -> (ControlPlane<'a>, Vec<String>) {
+pub(super) async fn running<'a>(
+    account: &'a Account,
+    etcd: &[&str],
+) -> (ControlPlane<'a>, Vec<String>) {
     let (plane, mut snapshots) = (cluster_in(account, etcd).await.start().await, Vec::new());
     for name in etcd {
         snapshots.clear();
