@@ -1,0 +1,138 @@
+"""Lets a real etcd write log files on ext4, and counts the EBS blocks that a snapshot would have to store.
+
+Usage: touched_blocks.py TOOLS WORK OUTPUT. The script `measure` starts it.
+"""
+
+import contextlib
+import json
+import platform
+import statistics
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from block_trace import traced
+
+# With its folder, because mypy would take the module `server` of the local AWS.
+from fixtures.server import Server, version
+from volume import run, sparse
+
+# kops' default (`DefaultEtcdVolumeSize`), and a smaller volume.
+VOLUME_GIB = (20, 8)
+# `SegmentSizeBytes` and `DefaultMaxWALs` in etcd.
+LOG_FILE_BYTES = 64_000_000
+KEPT_LOG_FILES = 5
+# Large requests save processor time. With their headers, these just overfill a file, as small requests do.
+REQUESTS_PER_FILE = 8
+# The log gets this many times the volume's size, which shows what happens after ext4 has reached the volume's end.
+CROSSINGS = 1.4
+
+ETCD_FLAGS = (
+    f"--max-request-bytes={LOG_FILE_BYTES}",
+    # Without these two, etcd would keep thousands of the large entries in its memory.
+    f"--snapshot-count={REQUESTS_PER_FILE}",
+    "--experimental-snapshot-catchup-entries=1",
+    # etcd removes old files only twice a minute, which is too rare at this speed. `remove_old_files` does it instead.
+    "--max-wals=0",
+    "--log-level=error",
+)
+
+
+def field(number: int, contents: bytes) -> bytes:
+    """A field of a protobuf message."""
+    head = [number << 3 | 2]
+    length = len(contents)
+    while length >= 0x80:
+        head.append(length & 0x7F | 0x80)
+        length >>= 7
+    return bytes([*head, length]) + contents
+
+
+def request_for_log_only() -> bytes:
+    """A transaction for gRPC. Its put is in the branch `failure`, so it fills the log and leaves the database empty."""
+    put = field(1, b"key") + field(2, b"v" * (LOG_FILE_BYTES // REQUESTS_PER_FILE))
+    transaction = field(3, field(2, put))
+    return b"\0" + len(transaction).to_bytes(4, "big") + transaction
+
+
+def write_log_file(server: Server, request: Path, log: Path) -> None:
+    """curl speaks gRPC here, because etcd needs several times as long for a request in JSON."""
+    newest = max(log.glob("*.wal"))
+    address = f"http://127.0.0.1:{server.client}/etcdserverpb.KV/Txn"
+    for _ in range(REQUESTS_PER_FILE):
+        run(
+            "curl", "--silent", "--show-error", "--noproxy", "*", "--http2-prior-knowledge", "--output", "/dev/null",
+            "--header", "Content-Type: application/grpc", "--data-binary", f"@{request}", address,
+        )  # fmt: skip
+    if max(log.glob("*.wal")) == newest:
+        raise RuntimeError(f"etcd has not begun a new log file:\n{server.log.read_text()}")
+
+
+def remove_old_files(log: Path) -> None:
+    for file in sorted(log.glob("*.wal"))[:-KEPT_LOG_FILES]:
+        file.unlink()
+
+
+@contextlib.contextmanager
+def blank_volume(image: Path, gib: int) -> Iterator[Path]:
+    sparse(image, gib << 30)
+    device = Path(run("losetup", "--find", "--show", image).strip())
+    try:
+        yield device
+    finally:
+        run("losetup", "--detach", device)
+        image.unlink()
+
+
+def written_blocks(tools: Path, work: Path, gib: int) -> list[set[int]]:
+    """The blocks that were written until etcd had started, and then those that were written with each log file."""
+    request, folder = work / "request", work / "mounted"
+    request.write_bytes(request_for_log_only())
+    folder.mkdir(exist_ok=True)
+    log = folder / "data/member/wal"
+    with blank_volume(work / "volume", gib) as device, traced(device, work) as trace, contextlib.ExitStack() as cleanup:
+        # etcd-manager formats with `FormatAndMount` of Kubernetes' mount-utils, and gives no options for the mount.
+        # On a node, the kernel writes the inode tables afterwards. Here mkfs does, so that they count from the start.
+        run("mkfs.ext4", "-q", "-F", "-m0", "-E", "lazy_itable_init=0", device)
+        run("mount", device, folder)
+        cleanup.callback(run, "umount", folder)
+        server = Server(tools, "newest", folder / "data", work / "etcd.log", flags=ETCD_FLAGS)
+        cleanup.callback(server.stop)
+        server.wait()
+        steps = [trace.take_written()]
+        files = int(CROSSINGS * (gib << 30) / LOG_FILE_BYTES)
+        for number in range(1, files + 1):
+            write_log_file(server, request, log)
+            remove_old_files(log)
+            run("sync", "--file-system", folder)
+            steps.append(trace.take_written())
+            if number % 20 == 0:
+                print(f"{gib} GiB: {number} of {files} log files, {len(set().union(*steps))} blocks", flush=True)
+    return steps
+
+
+def summary(steps: list[set[int]]) -> list[dict[str, int]]:
+    """For some amounts of log: the blocks of a first snapshot, and the mean of the blocks between two snapshots."""
+    files = len(steps) - 1
+    rows = []
+    for count in sorted({1, 2, 4, 8, 16, *range(32, files, 32), files}):
+        starts = range(1, files - count + 2)
+        changed = [len(set().union(*steps[start : start + count])) for start in starts]
+        ever_written = len(set().union(*steps[: count + 1]))
+        log_mb = count * LOG_FILE_BYTES // 1_000_000
+        rows.append({"log_mb": log_mb, "ever_written": ever_written, "changed": round(statistics.mean(changed))})
+    return [{"log_mb": 0, "ever_written": len(steps[0]), "changed": 0}, *rows]
+
+
+def main(tools: Path, work: Path, output: Path) -> None:
+    run("ip", "link", "set", "lo", "up")
+    measured = {
+        "etcd": version(tools, "newest"),
+        "linux": platform.release().partition("-")[0],
+        "blocks_by_volume_gib": {gib: summary(written_blocks(tools, work, gib)) for gib in VOLUME_GIB},
+    }
+    output.write_text(json.dumps(measured, indent=1) + "\n")
+
+
+if __name__ == "__main__":
+    main(*map(Path, sys.argv[1:]))
