@@ -1,6 +1,6 @@
 # The benchmarks and the proof. docs/benchmarks.md has their results.
 
-.PHONY: bench bench-undelete compare-objects prove
+.PHONY: bench bench-undelete compare-objects prove measure-costs costs
 
 # FLEET=300 takes 12 minutes, because EC2 accepts only five snapshots a second, and half as many beside another caller.
 FLEET := 40
@@ -42,3 +42,12 @@ compare-objects: check-tools ## objects get beside etcd's own tools (needs root)
 # PROVE="sets=2" tries fewer sets of each kind.
 prove: check-tools local-aws build-prove ## Restores of real etcds (needs root)
 	@tools/prove/make $(INSTALLED)/fixtures $(TARGET)/debug/prove $(PROVE)
+
+# It writes 42 GB of log, in 14 minutes of processor time. It needs root, loop mounts, tracefs, curl, 20 GiB of disk, and
+# Debian's etcd, which it fetches.
+measure-costs: ## Which blocks a real etcd writes on ext4 (needs root)
+	@tools/costs/measure $(INSTALLED)/fixtures
+	@$(MAKE) costs
+
+costs: ## Computes the tables in docs/costs.md from that measurement
+	@WRITE=1 python3 -m unittest discover --start-directory tools/costs

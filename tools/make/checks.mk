@@ -6,7 +6,7 @@ check-without-cargo: local-aws check-docs check-recording check-python target/te
 
 # The check of the template reads neither what is installed or compiled, nor the tools in Rust, nor these files.
 NOT_READ := -name node_modules -o -name __pycache__ -o -path tools/programs -o -path tools/stand-in -o -path tools/make \
-	-o -path tools/recording
+	-o -path tools/recording -o -path tools/costs
 
 # `make test` repeats these checks only after a change of a file that they read.
 target/template.checked: template.yaml docs/deploy.md $(wildcard functions/*/Cargo.toml) \
@@ -18,7 +18,8 @@ target/local-aws.checked: $(wildcard tools/local-aws/*.py) | local-aws
 	$(LOCAL_AWS_PYTHON) -m unittest discover --start-directory tools/local-aws
 	@mkdir -p $(@D) && touch $@
 
-check-docs: check-tools stack-tools ## Checks the documents' links, names and commands
+check-docs: check-tools stack-tools ## Checks the documents' links, names, commands and costs
+	@python3 -m unittest discover --start-directory tools/costs
 	@SAM_CLI_TELEMETRY=0 $(STACK_PYTHON) -m unittest discover --start-directory tools/docs
 
 check-recording: check-tools ## Tests the recorder, and that the README's recording is up to date

@@ -1,0 +1,94 @@
+"""Computes what the snapshots of one cluster cost in a month, from the blocks in measured.json."""
+
+import json
+import statistics
+from collections.abc import Callable, Hashable
+from dataclasses import dataclass, field
+from datetime import datetime, timedelta
+from itertools import pairwise
+from pathlib import Path
+
+MEASURED = json.loads((Path(__file__).parent / "measured.json").read_text())
+
+MB = 1_000_000
+GIB = 1 << 30
+EBS_BLOCK = 512 << 10
+# The list price in us-east-1. A GB on AWS's bill is a GiB.
+DOLLARS_PER_GIB = 0.05
+MEMBERS = 3
+# The size that mkfs gives the journal of a volume of 20 GiB. Smaller volumes have a smaller one.
+JOURNAL = 128 << 20
+
+HOUR = timedelta(hours=1)
+# Any day would do.
+FIRST_BACKUP = datetime(2026, 1, 1)
+# Each rule keeps the newest point of so many periods. With hourly backups, the last points are the hourly ones.
+PERIOD_OF: dict[str, Callable[[datetime], Hashable]] = {
+    "keep-last": lambda time: time,
+    "keep-hourly": lambda time: time,
+    "keep-daily": lambda time: time.date(),
+    "keep-weekly": lambda time: time.isocalendar()[:2],
+    "keep-monthly": lambda time: (time.year, time.month),
+}
+DEFAULT_RETENTION = {"keep-last": 3, "keep-hourly": 24, "keep-daily": 7, "keep-weekly": 4, "keep-monthly": 12}
+
+
+@dataclass(frozen=True)
+class Etcd:
+    log_mb_per_hour: float
+    database_mb: float
+
+
+@dataclass(frozen=True)
+class Setup:
+    # The month of the bill. The first backup was at the start of month 1, on new volumes.
+    month: int = 13
+    volume_gib: int = 20
+    retention: dict[str, int] = field(default_factory=DEFAULT_RETENTION.copy)
+
+
+def kept_points(now: datetime, retention: dict[str, int]) -> list[datetime]:
+    """The times of the points that the retention keeps, oldest first."""
+    kept: set[datetime] = set()
+    for rule, count in retention.items():
+        newest_by_period: dict[Hashable, datetime] = {}
+        time = now
+        while len(newest_by_period) < count and time >= FIRST_BACKUP:
+            newest_by_period.setdefault(PERIOD_OF[rule](time), time)
+            time -= HOUR
+        kept.update(newest_by_period.values())
+    return sorted(kept)
+
+
+def measured_blocks(volume_gib: int, column: str, log_mb: float) -> float:
+    """Interpolates between two rows. The last row has nine tenths of the volume, and stands for any more log."""
+    rows = MEASURED["blocks_by_volume_gib"][str(volume_gib)]
+    for below, above in pairwise(rows):
+        if log_mb <= above["log_mb"]:
+            share = (log_mb - below["log_mb"]) / (above["log_mb"] - below["log_mb"])
+            return below[column] + share * (above[column] - below[column])
+    return rows[-1][column]
+
+
+def stored_bytes(etcd: Etcd, volume_gib: int, points: list[datetime]) -> float:
+    """The size of the snapshots of one volume: the oldest has all that was written, and each other one what changed."""
+
+    def snapshot(column: str, since: datetime, until: datetime) -> float:
+        log = measured_blocks(volume_gib, column, etcd.log_mb_per_hour * ((until - since) / HOUR)) * EBS_BLOCK
+        # Small writes change far more of the database and the journal than the measurement's large ones. Both are
+        # overwritten in place, so their size is the most that they can add.
+        return min(log + etcd.database_mb * MB + JOURNAL, volume_gib * GIB)
+
+    oldest = snapshot("ever_written", FIRST_BACKUP, points[0])
+    return oldest + sum(snapshot("changed", earlier, later) for earlier, later in pairwise(points))
+
+
+def monthly_price(etcds: tuple[Etcd, ...], setup: Setup) -> float:
+    """The mean of the prices at noon of each day, in dollars."""
+    years, month = divmod(setup.month - 1, 12)
+    first_noon = FIRST_BACKUP.replace(year=FIRST_BACKUP.year + years, month=month + 1, hour=12)
+    sizes = []
+    for day in range(30):
+        points = kept_points(first_noon + timedelta(days=day), setup.retention)
+        sizes.append(sum(MEMBERS * stored_bytes(etcd, setup.volume_gib, points) for etcd in etcds))
+    return statistics.mean(sizes) / GIB * DOLLARS_PER_GIB
