@@ -25,7 +25,7 @@ pub struct Identity {
 }
 
 /// The groups of Kubernetes itself that have a dot. A group of custom resources always has one.
-const GROUPS: [&str; 19] = [
+const GROUPS: [&str; 20] = [
     "admissionregistration",
     "apiextensions",
     "apiregistration",
@@ -38,6 +38,7 @@ const GROUPS: [&str; 19] = [
     "events",
     "flowcontrol.apiserver",
     "internal.apiserver",
+    "lifecycle",
     "networking",
     "node",
     "rbac.authorization",

@@ -35,6 +35,9 @@ pub(crate) enum Rule {
     PartlyOfCluster,
     /// Their owner makes them and deletes them as it goes.
     Transient,
+    /// Kubernetes deletes them when they have served their purpose, also if they have no owner.
+    /// Only their deletion is routine: they come back like any other object.
+    ShortLived,
     /// Their owner would make another one, with another password or an empty disk, or none.
     Irreplaceable,
     /// They give somebody access or power, so a person should see their names before they come
@@ -55,8 +58,8 @@ pub(crate) enum Rule {
 }
 
 use Rule::{
-    AfterOwner, Irreplaceable, OfCluster, PartlyOfCluster, Revision, Sensitive, StaleStatus,
-    Stamped, Transient, Unchanged,
+    AfterOwner, Irreplaceable, OfCluster, PartlyOfCluster, Revision, Sensitive, ShortLived,
+    StaleStatus, Stamped, Transient, Unchanged,
 };
 
 /// The custom kinds of which something is known. Their names have their group after a dot.
@@ -97,6 +100,13 @@ const TABLE: &[(&str, Stage, &[Rule])] = &[
     ("RangeAllocation", Stage::Plain, &[OfCluster]),
     ("VolumeAttachment", Stage::Plain, &[OfCluster]),
     ("HorizontalPodAutoscaler", Stage::Plain, &[AfterOwner]),
+    ("CertificateSigningRequest", Stage::Plain, &[ShortLived]),
+    ("Eviction", Stage::Plain, &[ShortLived]),
+    ("LeaseCandidate", Stage::Plain, &[ShortLived]),
+    ("PodCertificateRequest", Stage::Plain, &[ShortLived]),
+    ("ResourcePoolStatusRequest", Stage::Plain, &[ShortLived]),
+    ("ResourceSlice", Stage::Plain, &[ShortLived]),
+    ("StorageVersion", Stage::Plain, &[ShortLived]),
     (
         "ClusterRoleBinding",
         Stage::Bindings,

@@ -11,6 +11,10 @@ use crate::kinds::table::Rule;
 
 /// The annotation of an object that Helm makes, and deletes, around an install or an upgrade.
 const HELM_HOOK: &str = "helm.sh/hook";
+/// The annotation of the rules of flow control that the API server makes, and deletes, itself.
+const UPDATED_BY_API_SERVER: &str = "apf.kubernetes.io/autoupdate-spec";
+/// The signer whose bundle kube-controller-manager replaces when the cluster's CA changes.
+const API_SERVER_SIGNER: &str = "kubernetes.io/kube-apiserver-serving";
 
 /// When the deletion of an object is routine.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,9 +41,10 @@ impl Routine {
         }
         let is_disposable = if object.helm_record().is_some() {
             is_pruned(object, sighting)
+        } else if let Some(metadata) = &object.metadata {
+            is_disposable(kind, metadata, || object.contents())
         } else {
-            let metadata = object.metadata.as_ref();
-            metadata.is_some_and(|metadata| is_disposable(kind, metadata, || object.contents()))
+            kind.is(Rule::ShortLived)
         };
         if is_disposable {
             Self::UnlessTakenAlong
@@ -62,7 +67,8 @@ pub(crate) fn is_disposable(
     metadata: &Metadata,
     contents: impl Fn() -> Value,
 ) -> bool {
-    !kind.is(Rule::Irreplaceable) && (is_managed(metadata) || is_spent(kind, contents))
+    let is_replaceable = is_managed(metadata) && !kind.is(Rule::Irreplaceable);
+    is_replaceable || is_cleared_away(kind, metadata, contents)
 }
 
 /// Whether a controller, or Helm, makes and deletes the object as it goes.
@@ -71,16 +77,27 @@ fn is_managed(metadata: &Metadata) -> bool {
         || metadata.annotations.contains_key(HELM_HOOK)
 }
 
-/// Whether it has ended, and is of those that Kubernetes then clears away (`podgc` and
-/// `ttlafterfinished` in its `pkg/controller`).
-fn is_spent(kind: &Kind, contents: impl Fn() -> Value) -> bool {
+/// Whether Kubernetes deletes it by itself, without an owner. For Pods and Jobs, see `podgc` and
+/// `ttlafterfinished` in its `pkg/controller`. The tests name the code for the other kinds.
+fn is_cleared_away(kind: &Kind, metadata: &Metadata, contents: impl Fn() -> Value) -> bool {
     match kind.built_in() {
         "Pod" => has_ended(kind, &contents()),
         "Job" => {
             let job = contents();
             has_ended(kind, &job) && !job["spec"]["ttlSecondsAfterFinished"].is_null()
         }
-        _ => false,
+        "ClusterTrustBundle" => contents()["spec"]["signerName"] == API_SERVER_SIGNER,
+        "FlowSchema" | "PriorityLevelConfiguration" => {
+            let is_updated = metadata.annotations.get(UPDATED_BY_API_SERVER);
+            is_updated.is_some_and(|value| value == "true")
+        }
+        // Every bootstrap token has such a name, so no other Secret is read here.
+        "Secret" if metadata.name.starts_with("bootstrap-token-") => {
+            let secret = contents();
+            secret["type"] == "bootstrap.kubernetes.io/token"
+                && !secret["data"]["expiration"].is_null()
+        }
+        _ => kind.is(Rule::ShortLived),
     }
 }
 

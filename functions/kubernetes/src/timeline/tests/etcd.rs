@@ -45,6 +45,7 @@ pub(super) fn object(kind: &str, path: &str) -> Object {
         ),
         "Deployment" | "ReplicaSet" => ("apps/v1", plural),
         "Job" => ("batch/v1", plural),
+        "Eviction" | "EvictionRequest" => ("lifecycle.k8s.io/v1alpha1", plural),
         _ => ("v1", plural),
     };
     let mut metadata = json!({"name": path, "uid": format!("{kind} {path}")});

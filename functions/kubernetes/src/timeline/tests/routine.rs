@@ -3,6 +3,8 @@
 use serde_json::json;
 
 use super::etcd::{ENCRYPTED, Etcd, accident, everything, named, object, record};
+use crate::decoding::head::Head;
+use crate::kinds::origin::left_out;
 
 #[test]
 fn what_the_cluster_clears_away_counts_only_by_its_name() {
@@ -35,6 +37,120 @@ fn what_the_cluster_clears_away_counts_only_by_its_name() {
         let began = etcd.delete(&object);
         assert_eq!(etcd.accidents(&everything()), [], "{object:?}");
         assert_eq!(etcd.accidents(&named(name)), [accident(began, &[name])]);
+    }
+}
+
+/// The kinds that Kubernetes 1.34 to 1.37 deletes although they have no controller, each with the
+/// code that does it. `controller_policy.go` of Kubernetes lists what each controller may delete.
+const SHORT_LIVED: [&str; 7] = [
+    // `pkg/controller/certificates/cleaner`
+    "CertificateSigningRequest",
+    "PodCertificateRequest",
+    // `pkg/controlplane/controller/leaderelection/leasecandidategc_controller.go`
+    "LeaseCandidate",
+    // The comment on the type, in `lifecycle/v1alpha1` of `k8s.io/api`
+    "Eviction",
+    // `cleanupExpiredRequests` of its controller
+    "ResourcePoolStatusRequest",
+    // The kubelet's manager of DRA plugins, when a driver has gone
+    "ResourceSlice",
+    // `pkg/controller/storageversiongc`
+    "StorageVersion",
+];
+
+#[test]
+fn a_short_lived_kind_does_not_hide_the_accident_before_it() {
+    let lost = object("ConfigMap", "a/lost");
+    for kind in SHORT_LIVED {
+        let cleared = object(kind, "x");
+        for value in [cleared.value(), ENCRYPTED.to_vec()] {
+            let mut etcd = Etcd::with(&[&lost]);
+            etcd.write(&cleared.key, &value);
+            let lost_at = etcd.delete(&lost);
+            etcd.wait(120);
+            let cleared_at = etcd.delete(&cleared);
+            let accidents = etcd.accidents(&everything());
+            assert_eq!(accidents, [accident(lost_at, &["lost"])], "{kind}");
+            assert_eq!(etcd.accidents(&named("x")), [accident(cleared_at, &["x"])]);
+        }
+    }
+}
+
+/// People make a `CertificateSigningRequest` too, so `objects get` and `undelete` must return it.
+#[test]
+fn a_short_lived_object_is_not_left_out() {
+    for kind in SHORT_LIVED {
+        let identity = Head::read(&object(kind, "x").value()).unwrap().identity;
+        assert_eq!(left_out(&identity, false), None, "{kind}");
+    }
+}
+
+/// In Kubernetes, see `pkg/controller/certificates/clustertrustbundlepublisher`,
+/// `RemoveUnwantedObjects` in `pkg/registry/flowcontrol/ensurer`, and
+/// `pkg/controller/bootstrap/tokencleaner.go`.
+#[test]
+fn of_some_kinds_kubernetes_clears_away_only_a_part() {
+    const TOKEN: &str = "bootstrap-token-abcdef";
+    let bundle = |signer: &str| {
+        object("ClusterTrustBundle", "x").with("spec", json!({"signerName": signer}))
+    };
+    let flow_control = |kind: &str, is_updated: &str| {
+        let annotations = json!({"apf.kubernetes.io/autoupdate-spec": is_updated});
+        object(kind, "x").with_metadata("annotations", annotations)
+    };
+    let token = object("Secret", &format!("kube-system/{TOKEN}"))
+        .with("type", json!("bootstrap.kubernetes.io/token"));
+    let expiration = json!({"expiration": "MjAyNy0wMS0xNVQwODowMDowMFo="});
+    let cases = [
+        (
+            "x",
+            bundle("kubernetes.io/kube-apiserver-serving"),
+            bundle("example.com/signer"),
+        ),
+        (
+            "x",
+            flow_control("FlowSchema", "true"),
+            flow_control("FlowSchema", "false"),
+        ),
+        (
+            "x",
+            flow_control("PriorityLevelConfiguration", "true"),
+            object("PriorityLevelConfiguration", "x"),
+        ),
+        (TOKEN, token.clone().with("data", expiration), token),
+    ];
+    for (name, cleared, lost) in cases {
+        let mut etcd = Etcd::with(&[&cleared]);
+        etcd.delete(&cleared);
+        assert_eq!(etcd.accidents(&everything()), [], "{cleared:?}");
+
+        let mut etcd = Etcd::with(&[&lost]);
+        let began = etcd.delete(&lost);
+        assert_eq!(etcd.accidents(&everything()), [accident(began, &[name])]);
+    }
+}
+
+/// No controller of Kubernetes 1.34 to 1.37 deletes these, unless it deletes their owner.
+#[test]
+fn the_other_new_kinds_are_no_routine() {
+    for kind in [
+        "CompositePodGroup",
+        "DeviceClass",
+        "DeviceTaintRule",
+        "EvictionRequest",
+        "PodGroup",
+        "ResourceClaim",
+        "ResourceClaimTemplate",
+        "ServiceCIDR",
+        "StorageVersionMigration",
+        "VolumeAttributesClass",
+        "Workload",
+    ] {
+        let lost = object(kind, "x");
+        let mut etcd = Etcd::with(&[&lost]);
+        let began = etcd.delete(&lost);
+        let accidents = etcd.accidents(&everything());
+        assert_eq!(accidents, [accident(began, &["x"])], "{kind}");
     }
 }
 
