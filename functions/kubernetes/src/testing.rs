@@ -6,6 +6,10 @@ const PAGE: usize = 4096;
 const ROOT_PAGE: u64 = 2;
 const KEYS_PAGE: u64 = 3;
 
+/// An empty map in CBOR. Kubernetes 1.34 stores a custom object with the same first three bytes if
+/// the feature gate `CBORServingAndStorage` is on (`NewCRDRESTOptionsGetter`).
+pub(crate) const IN_CBOR: &[u8] = b"\xd9\xd9\xf7\xa0";
+
 /// An element of a leaf of bbolt.
 #[derive(Clone)]
 pub(crate) struct Element {

@@ -16,7 +16,7 @@ use super::decoding::encryption::Sealed;
 use super::decoding::stored::{NoObject, Stored};
 use super::json::DEEPEST;
 use super::*;
-use crate::testing::{bytes, number};
+use crate::testing::{IN_CBOR, bytes, number};
 use crate::testing::{db, deleted, put, stored};
 
 fn index(file: &[u8], wanted: &Wanted) -> Index {
@@ -140,7 +140,6 @@ fn what_cannot_be_read_is_told_and_never_guessed() {
         ),
         (b"{\"a\": 1}".to_vec(), NoObject::Other),
         (br#"{"apiVersion":"a/v1","ki"#.to_vec(), NoObject::Malformed),
-        (b"\xd9\xd9\xf7\xa0".to_vec(), NoObject::Malformed),
         (b"28".to_vec(), NoObject::Other),
         (Vec::new(), NoObject::Other),
     ] {
@@ -305,5 +304,25 @@ fn a_cut_value_is_an_object_or_is_told() {
                 String::from_utf8_lossy(cut)
             );
         }
+    }
+}
+
+#[test]
+fn the_warning_about_an_object_in_cbor_names_cbor_and_no_keys() {
+    let file = db([put(2, "/registry/example.com/orders/a/x", IN_CBOR)]);
+    let by_labels = Wanted {
+        selector: Some("app=web".parse().unwrap()),
+        ..Wanted::default()
+    };
+    let (objects, warnings) = got(&file, &Wanted::default(), Form::default());
+    assert!(objects.is_empty());
+    for message in [
+        warnings.join("\n"),
+        index(&file, &by_labels).doubts.join("\n"),
+    ] {
+        assert!(message.contains("stored in CBOR"), "{message}");
+        assert!(message.contains("CBORServingAndStorage"), "{message}");
+        assert!(message.contains("a/x"), "{message}");
+        assert!(!message.contains("--encryption-config"), "{message}");
     }
 }

@@ -7,14 +7,16 @@ use crate::kinds::identity::Kind;
 /// What stands before an object in protobuf.
 pub(crate) const PROTOBUF: &[u8] = b"k8s\0";
 pub(crate) const ENCRYPTED: &[u8] = b"k8s:enc:";
-/// How objects begin in JSON, and in CBOR, which this version cannot read.
-const OTHER_FORMS: [&[u8]; 3] = [br#"{"apiVersion""#, br#"{"kind""#, b"\xd9\xd9\xf7"];
+/// What stands before an object in CBOR, which this version cannot read.
+pub(crate) const CBOR: &[u8] = b"\xd9\xd9\xf7";
+/// How objects begin in JSON.
+const JSON: [&[u8]; 2] = [br#"{"apiVersion""#, br#"{"kind""#];
 
 /// Whether a value begins as the API server's objects do.
 pub(crate) fn is_object(value: &[u8]) -> bool {
-    [PROTOBUF, ENCRYPTED]
+    [PROTOBUF, ENCRYPTED, CBOR]
         .iter()
-        .chain(&OTHER_FORMS)
+        .chain(&JSON)
         .any(|beginning| value.starts_with(beginning))
 }
 

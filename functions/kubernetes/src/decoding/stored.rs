@@ -8,11 +8,16 @@ use etcd_backup_core::text;
 use serde_json::Value;
 
 use super::encryption::Sealed;
-use super::envelope::{ENCRYPTED, Envelope, PROTOBUF, is_object};
+use super::envelope::{CBOR, ENCRYPTED, Envelope, PROTOBUF, is_object};
 use super::message::Decoder;
 use super::names;
 use crate::json::{self, NotRead};
 use crate::kinds::identity::Kind;
+
+/// What somebody can do about an object in CBOR.
+pub(crate) const CBOR_ADVICE: &str = "An API server on a restored copy of etcd can read CBOR. To \
+    make later backups readable, turn off the API server's feature gate CBORServingAndStorage, \
+    and write each object again";
 
 /// An object that was read.
 #[derive(Debug, Clone, PartialEq)]
@@ -28,6 +33,8 @@ pub(crate) enum NoObject {
     /// An object of a kind that this version does not know, such as `Route`.
     Unknown(Kind),
     Encrypted(Sealed),
+    /// A custom object in CBOR.
+    Cbor,
     /// No object: Calico, Cilium and the API server itself store other things.
     Other,
     /// It has this many levels, more than are read.
@@ -45,6 +52,7 @@ impl NoObject {
                 text!["{kind} is a kind that this version cannot read"]
             }
             Self::Encrypted(sealed) => sealed.message(),
+            Self::Cbor => text!["stored in CBOR, which this version cannot read. {CBOR_ADVICE}"],
             Self::TooDeep(levels) => {
                 let why = NotRead::TooDeep(*levels);
                 text!["cannot be read, because {why}"]
@@ -62,6 +70,9 @@ impl Stored {
         }
         if let Some(sealed) = value.strip_prefix(ENCRYPTED) {
             return Err(NoObject::Encrypted(Sealed::of(sealed)));
+        }
+        if value.starts_with(CBOR) {
+            return Err(NoObject::Cbor);
         }
         match json::parse(value) {
             Err(NotRead::TooDeep(levels)) => Err(NoObject::TooDeep(levels)),

@@ -12,8 +12,10 @@ use indexmap::IndexMap;
 use super::api_server::ApiServer;
 use super::walk::{State, Walk};
 use super::{Group, Index, NoIndex};
+use crate::decoding::envelope::CBOR;
 use crate::decoding::etcd_keys::{self, DEFINITIONS, Folder, SERVICES, VOLUMES};
 use crate::decoding::metadata::Metadata;
+use crate::decoding::stored::CBOR_ADVICE;
 use crate::selection::wanted::Wanted;
 
 impl Index {
@@ -140,14 +142,27 @@ impl Index {
     fn keep_wanted_by_metadata(&mut self) -> Result<(), Fault> {
         let mut fits = Vec::new();
         let mut unread = Vec::new();
+        let mut in_cbor = Vec::new();
         for (key, entry) in &self.entries {
             let object = self.group(entry).identity(key);
-            if let Some(metadata) = Metadata::read(&self.value(entry)?) {
+            let value = self.value(entry)?;
+            if let Some(metadata) = Metadata::read(&value) {
                 fits.push(self.wanted.fits(&object, &metadata));
+                continue;
+            }
+            fits.push(false);
+            if value.starts_with(CBOR) {
+                in_cbor.push(object.to_string());
             } else {
-                fits.push(false);
                 unread.push(object.to_string());
             }
+        }
+        if !in_cbor.is_empty() {
+            let which = printable::list(&in_cbor);
+            self.doubts.push(format!(
+                "this version cannot read the labels of objects that are stored in CBOR. \
+                 {CBOR_ADVICE}: {which}"
+            ));
         }
         if !unread.is_empty() {
             let which = printable::list(&unread);

@@ -8,6 +8,7 @@ use etcd_backup_etcd::history::Place;
 
 use super::reread::{Object, Rereader};
 use crate::decoding::metadata::RELEASE_NAMESPACE;
+use crate::decoding::stored::CBOR_ADVICE;
 use crate::index::Group;
 use crate::selection::kind_names::Names;
 use crate::selection::wanted::Wanted;
@@ -21,6 +22,8 @@ pub(super) struct Choice<'c> {
     names_by_definition: HashMap<Option<String>, Names>,
     /// The resources of the objects that may be wanted, and cannot be read.
     unreadable: BTreeSet<String>,
+    /// The same for objects in CBOR, for which no key helps.
+    in_cbor: BTreeSet<String>,
 }
 
 impl<'c> Choice<'c> {
@@ -35,6 +38,7 @@ impl<'c> Choice<'c> {
             definitions,
             names_by_definition: HashMap::new(),
             unreadable: BTreeSet::new(),
+            in_cbor: BTreeSet::new(),
         }
     }
 
@@ -50,7 +54,12 @@ impl<'c> Choice<'c> {
         if let Some(metadata) = &object.metadata {
             return Ok(wanted.fits(&object.identity, metadata));
         }
-        self.unreadable.insert(object.group.folder.resource.clone());
+        let resource = object.group.folder.resource.clone();
+        if object.is_in_cbor() {
+            self.in_cbor.insert(resource);
+        } else {
+            self.unreadable.insert(resource);
+        }
         // If its labels were taken to fit, each encrypted Secret would be the newest accident.
         Ok(!wanted.needs_metadata() || self.is_record_of_wanted_release(object))
     }
@@ -115,14 +124,23 @@ impl<'c> Choice<'c> {
 
     /// One for each resource whose objects could not be read.
     pub(super) fn doubts(&self) -> Vec<String> {
-        let doubt = |resource: &String| {
-            format!(
-                "some {} cannot be read, so their labels, owners and Helm releases are not known, \
-                 and a deletion may have begun earlier than it seems. If they are encrypted, give \
-                 the keys with --encryption-config",
+        const CONSEQUENCE: &str = "so their labels, owners and Helm releases are not known, and a \
+                                   deletion may have begun earlier than it seems";
+        let mut doubts = Vec::new();
+        for resource in &self.unreadable {
+            doubts.push(format!(
+                "some {} cannot be read, {CONSEQUENCE}. If they are encrypted, give the keys with \
+                 --encryption-config",
                 printable::value(resource)
-            )
-        };
-        self.unreadable.iter().map(doubt).collect()
+            ));
+        }
+        for resource in &self.in_cbor {
+            doubts.push(format!(
+                "some {} are stored in CBOR, which this version cannot read, {CONSEQUENCE}. \
+                 {CBOR_ADVICE}",
+                printable::value(resource)
+            ));
+        }
+        doubts
     }
 }

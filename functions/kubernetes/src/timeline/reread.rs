@@ -5,6 +5,7 @@ use etcd_backup_etcd::history::{History, KeyAndValue, Place};
 use serde_json::Value;
 
 use crate::decoding::encryption::Keys;
+use crate::decoding::envelope::CBOR;
 use crate::decoding::etcd_keys;
 use crate::decoding::head::Head;
 use crate::decoding::metadata::Metadata;
@@ -55,6 +56,10 @@ impl Object {
     /// The whole object, or `null` if it cannot be read.
     pub(super) fn contents(&self) -> Value {
         Stored::read(&self.value).map_or(Value::Null, |stored| stored.object)
+    }
+
+    pub(super) fn is_in_cbor(&self) -> bool {
+        self.value.starts_with(CBOR)
     }
 
     /// Its kind as the table of kinds has it. If the object is encrypted, its key says which it is.

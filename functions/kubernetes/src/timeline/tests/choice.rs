@@ -6,6 +6,7 @@ use super::etcd::{
     ENCRYPTED, Etcd, accident, accidents_of, definition, everything, lease, object, of_kind,
     record, time,
 };
+use crate::testing::IN_CBOR;
 use crate::timeline::Timeline;
 use crate::{Exclusion, NoIndex, Wanted};
 
@@ -90,6 +91,23 @@ fn an_encrypted_object_counts_as_far_as_its_key_tells() {
         [accident(deleted_at[1], &[RECORD])]
     );
     assert!(timeline.doubts()[0].starts_with("some secrets cannot be read"));
+}
+
+#[test]
+fn the_doubt_about_an_object_in_cbor_names_cbor_and_no_keys() {
+    let order = object("Order", "a/order");
+    let mut etcd = Etcd::with(&[&definition()]);
+    etcd.write(&order.key, IN_CBOR);
+    let began = etcd.delete(&order);
+    let timeline = etcd.timeline(&everything());
+    assert_eq!(accidents_of(&timeline), [accident(began, &["order"])]);
+    let doubts = timeline.doubts().join("\n");
+    assert!(
+        doubts.starts_with("some orders are stored in CBOR"),
+        "{doubts}"
+    );
+    assert!(doubts.contains("CBORServingAndStorage"), "{doubts}");
+    assert!(!doubts.contains("--encryption-config"), "{doubts}");
 }
 
 #[test]
