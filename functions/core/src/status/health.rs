@@ -134,7 +134,10 @@ impl<'a> Examiner<'a> {
         self.states_in(self.scope)
     }
 
-    fn states_in(&self, scope: &Scope) -> Vec<EtcdClusterState<'a>> {
+    fn states_in<'s>(&self, scope: &'s Scope) -> Vec<EtcdClusterState<'s>>
+    where
+        'a: 's,
+    {
         let Listing {
             volumes, snapshots, ..
         } = self.listing;
