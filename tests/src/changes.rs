@@ -125,6 +125,13 @@ impl Change<'_> {
             .set("kms_key_id", kms_key)
     }
 
+    /// Gives the volume this type, these IOPS and this throughput.
+    pub fn speed(self, volume_type: &str, iops: u32, throughput: Option<u32>) -> Self {
+        self.set("volume_type", volume_type)
+            .set("iops", iops)
+            .set("throughput", throughput)
+    }
+
     /// Adds tags. Keys that start with `aws:` are allowed.
     pub fn tags(self, tags: &Tags) -> Self {
         self.set("tags", json!(tags))

@@ -23,7 +23,7 @@ DEFAULT_SETTINGS = {
 }
 
 RULE = {"action", "where", "contains", "lacks", "skip", "times", "effect"}
-EFFECTS = {"error", "dropped", "lost", "late", "delay_ms", "when"}
+EFFECTS = {"error", "dropped", "lost", "late", "delay_ms", "when", "answered_at"}
 
 
 class Fault:

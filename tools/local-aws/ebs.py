@@ -93,6 +93,8 @@ class LocalEBS(EBSResponse):
         snapshot = ec2.snapshots[started.result["SnapshotId"]]
         ec2.volumes.pop(snapshot.volume.id)
         snapshot.volume = SimpleNamespace(id=NO_VOLUME, size=snapshot.volume.size)
+        if key := self._get_param("KmsKeyArn"):
+            snapshot.encrypted, snapshot.kms_key_id = True, key
         snapshot.status = "pending"
         started.result["BlockSize"] = BLOCK_SIZE
         return started

@@ -7,6 +7,7 @@ from uuid import uuid4
 
 from moto.core.responses import ActionResult, EmptyResult
 from moto.ec2.exceptions import EC2ClientError
+from moto.ec2.models import elastic_block_store
 from moto.ec2.utils import filter_dict_attribute_mapping, is_tag_filter
 
 import views
@@ -16,6 +17,11 @@ from status_checks import StatusCheckCalls
 
 # The volume id of a copied snapshot. Real EC2 says that it is arbitrary and not to be used.
 NO_VOLUME = "vol-ffffffff"
+
+# moto lacks the adaptive volume types (EC2's model in botocore 1.45.8, `CreateVolume`).
+elastic_block_store.IOPS_REQUIRED_VOLUME_TYPES.append("io2a")
+elastic_block_store.IOPS_SUPPORTED_VOLUME_TYPES.extend(["gp3a", "io2a"])
+elastic_block_store.THROUGHPUT_SUPPORTED_VOLUME_TYPES.append("gp3a")
 
 
 class LocalEC2(StatusCheckCalls):

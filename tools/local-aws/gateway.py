@@ -180,6 +180,8 @@ def perform(
 
     if effect.get("when") == "after":
         time.sleep(delay)
+    if answered_at := effect.get("answered_at"):
+        time.sleep(max(0, answered_at - time.time()))
     if late or lost == "connection":
         return None
     if lost:
@@ -258,7 +260,8 @@ def is_for_ebs(request: Request) -> bool:
 def error_answer(request: Request, code: str, message: str, status: int, reason: str | None = None) -> Answer:
     if "/s3/" in request.headers.get("Authorization", ""):
         return s3_error(code, message, status)
-    if "/autoscaling/" in request.headers.get("Authorization", ""):
+    # Both services speak the Query protocol.
+    if any(f"/{service}/" in request.headers.get("Authorization", "") for service in ("autoscaling", "sts")):
         return Answer(status, "text/xml", autoscaling.error_text(code, message).encode())
     if request.headers.get("X-Amz-Target") or is_for_ebs(request):
         body = json.dumps({"__type": code, "message": message} | ({"Reason": reason} if reason else {}))

@@ -102,13 +102,13 @@ def iops(volume: Any) -> int | None:
     """EC2 also shows the IOPS that a gp2 volume has because of its size."""
     if volume.volume_type == "gp2":
         return min(max(3 * int(volume.size), 100), 16_000)
-    if volume.volume_type == "gp3":
+    if volume.volume_type in ("gp3", "gp3a"):
         return int(volume.iops or 3000)
     return volume.iops and int(volume.iops)
 
 
 def throughput(volume: Any) -> int | None:
-    return int(volume.throughput or 125) if volume.volume_type == "gp3" else None
+    return int(volume.throughput or 125) if volume.volume_type in ("gp3", "gp3a") else None
 
 
 def deletes_on_termination(attachment: Any) -> bool:
