@@ -1,6 +1,6 @@
 //! Failures are reported, and everything else continues.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use scenarios::{Function, Kops, LocalAws, events};
 
@@ -120,13 +120,6 @@ async fn near_the_deadline_no_snapshot_and_no_deletion_is_started_and_the_rest_i
     let cluster = Kops::cluster("k8s.example.com").create(&account).await;
     cluster.past_hours("main", &hours_ago(2), 3).await;
     cluster.past_hours("events", &hours_ago(2), 3).await;
-    // The answer arrives after the run stops making new calls (4.8 s), and before it stops waiting
-    // (5.4 s).
-    account
-        .on_next("CreateSnapshot")
-        .answered_after(Duration::from_millis(4800))
-        .always()
-        .await;
     let function = Function::named("backup").account(&account);
     let backup = function
         .env("CONCURRENCY", "3")
@@ -134,10 +127,18 @@ async fn near_the_deadline_no_snapshot_and_no_deletion_is_started_and_the_rest_i
         .start()
         .await;
 
-    let error = backup
-        .invoke_within(Duration::from_secs(6), scheduled(1))
-        .await
-        .unwrap_err();
+    // The run stops making new calls 3 s before its deadline, and stops waiting 1.5 s before it. The
+    // answers come in between, however long the run has needed for its listings.
+    let time = Duration::from_secs(15);
+    let deadline = SystemTime::now() + time;
+    account
+        .on_next("CreateSnapshot")
+        .answered_at(deadline - Duration::from_millis(2800))
+        .always()
+        .await;
+
+    let left = deadline.duration_since(SystemTime::now()).unwrap();
+    let error = backup.invoke_within(left, scheduled(1)).await.unwrap_err();
 
     assert!(
         error.sentence().contains("3 of 6 members"),
@@ -152,7 +153,7 @@ async fn near_the_deadline_no_snapshot_and_no_deletion_is_started_and_the_rest_i
     assert_eq!(account.calls("CreateSnapshot").await.len(), 3);
     assert!(account.calls("DeleteSnapshot").await.is_empty());
     assert_eq!(backup.metric("PruneBacklog", &[]), [12.0]);
-    assert!(backup.run_time() < Duration::from_secs(6));
+    assert!(backup.run_time() < left);
 }
 
 #[tokio::test]

@@ -205,9 +205,11 @@ async fn a_volume_that_is_listed_late_is_waited_for() {
 async fn near_the_deadline_it_stops_and_the_same_event_goes_on() {
     let (account, restore, apply) = planned_three().await;
     account.volumes_stay_creating().await;
+    // The run keeps a fifth of it for its last call and its report. A busy machine needs seconds.
+    let time = Duration::from_secs(20);
 
     let error = restore
-        .invoke_within(Duration::from_secs(5), apply.clone())
+        .invoke_within(time, apply.clone())
         .await
         .unwrap_err();
 
@@ -217,7 +219,7 @@ async fn near_the_deadline_it_stops_and_the_same_event_goes_on() {
             .contains("the deadline is near; send the same event again"),
         "{error}"
     );
-    assert!(restore.run_time() < Duration::from_secs(5));
+    assert!(restore.run_time() < time);
     assert_eq!(
         steps(&error.result())[..4],
         [
