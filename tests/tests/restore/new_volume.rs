@@ -1,6 +1,7 @@
 //! The properties of a new volume.
 
 use scenarios::Disk;
+use scenarios::terminal::Terminal;
 
 use super::*;
 use crate::etcds::one;
@@ -62,6 +63,28 @@ async fn the_call_that_makes_it_has_the_recorded_settings_or_those_of_the_event(
         assert_eq!(
             new_volume(&account, &result).await.kms_key.as_deref(),
             new_key
+        );
+    }
+}
+
+/// EC2's model in botocore 1.45.8, `CreateVolume`: both types take IOPS, and gp3a a throughput.
+#[tokio::test]
+async fn a_volume_of_an_adaptive_type_keeps_its_speed() {
+    for (volume_type, throughput) in [("gp3a", Some(400)), ("io2a", None)] {
+        let account = LocalAws::account();
+        let single = Kops::cluster(CLUSTER).single_master().etcd(["main"]);
+        let mut cluster = single.create(&account).await;
+        let volume = account.change_volumes(cluster.volume("main", "a"));
+        volume.speed(volume_type, 9000, throughput).await;
+        Terminal::of(&account).answer("backup").await;
+        cluster.lose("main", "a").await;
+
+        let result = applied(&restore(&account).await, main(json!({}))).await;
+
+        let made = new_volume(&account, &result).await;
+        assert_eq!(
+            (made.volume_type.as_str(), made.iops, made.throughput),
+            (volume_type, Some(9000), throughput)
         );
     }
 }

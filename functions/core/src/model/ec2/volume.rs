@@ -133,12 +133,12 @@ impl Volume {
 
 /// Whether EC2 accepts a number of IOPS for volumes of this type.
 pub(crate) fn takes_iops(volume_type: &str) -> bool {
-    matches!(volume_type, "gp3" | "io1" | "io2")
+    matches!(volume_type, "gp3" | "gp3a" | "io1" | "io2" | "io2a")
 }
 
 /// Whether EC2 accepts a throughput for volumes of this type.
 pub(crate) fn takes_throughput(volume_type: &str) -> bool {
-    volume_type == "gp3"
+    matches!(volume_type, "gp3" | "gp3a")
 }
 
 /// The least and the most GiB of a volume of this type (EC2's API reference, `CreateVolume`).
@@ -146,7 +146,7 @@ pub(crate) fn sizes(volume_type: &str) -> (u32, u32) {
     match volume_type {
         "gp2" => (1, 16_384),
         "io1" => (4, 16_384),
-        "io2" => (4, 65_536),
+        "io2" | "io2a" => (4, 65_536),
         "st1" | "sc1" => (125, 16_384),
         "standard" => (1, 1024),
         _ => (1, 65_536),
@@ -159,15 +159,22 @@ pub(crate) fn iops_range(volume_type: &str, size_gib: u32) -> RangeInclusive<u32
     let (least, most, per_gib) = match volume_type {
         "io1" => (100, 64_000, 50),
         "io2" => (100, 256_000, 1000),
+        // The API reference gives no ratio for these, so EC2 itself has to judge it.
+        "gp3a" => return 1000..=80_000,
+        "io2a" => return 100..=256_000,
         _ => (3000, 80_000, 500),
     };
     least..=size_gib.saturating_mul(per_gib).clamp(least, most)
 }
 
-/// The MiB/s that EC2 accepts for a gp3 volume: at most a quarter of its IOPS.
-pub(crate) fn throughput_range(iops: u32) -> RangeInclusive<u32> {
+/// The MiB/s that EC2 accepts for a volume that takes any. For gp3, that is at most a quarter of its
+/// IOPS.
+pub(crate) fn throughput_range(volume_type: &str, iops: u32) -> RangeInclusive<u32> {
     const LEAST: u32 = 125;
     const MOST: u32 = 2000;
+    if volume_type != "gp3" {
+        return LEAST..=MOST;
+    }
     LEAST..=(iops / 4).clamp(LEAST, MOST)
 }
 

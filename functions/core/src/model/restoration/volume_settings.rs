@@ -12,11 +12,12 @@ use crate::model::ec2::volume::{
 };
 use crate::model::snapshot::Snapshot;
 
-const GP3: &str = "gp3";
 /// The volume type that kops uses since 1.20 (`pkg/model/master_volumes.go`).
-const DEFAULT_TYPE: &str = GP3;
-const GP3_IOPS: u32 = 3000;
-const GP3_THROUGHPUT: u32 = 125;
+const DEFAULT_TYPE: &str = "gp3";
+/// The types for which EC2 has a default speed.
+const GENERAL_PURPOSE: [&str; 2] = ["gp3", "gp3a"];
+const DEFAULT_IOPS: u32 = 3000;
+const DEFAULT_THROUGHPUT: u32 = 125;
 
 /// The settings of a volume made from this snapshot. The error names the wrong field and what is
 /// accepted.
@@ -68,18 +69,19 @@ pub(crate) fn settings(
 /// Refuses IOPS or a throughput for a volume type that has none to set.
 fn check_type_takes_overrides(volume_type: &str, overrides: &Overrides) -> Result<(), Text> {
     if overrides.iops.is_some() && !takes_iops(volume_type) {
-        let why =
-            format!("a {volume_type} volume has no such setting; only gp3, io1 and io2 have it");
+        let why = format!(
+            "a {volume_type} volume has no such setting; only gp3, gp3a, io1, io2 and io2a have it"
+        );
         return Err(about(field!(restore.iops), why));
     }
     if overrides.throughput.is_some() && !takes_throughput(volume_type) {
-        let why = format!("a {volume_type} volume has no such setting; only gp3 has it");
+        let why = format!("a {volume_type} volume has no such setting; only gp3 and gp3a have it");
         return Err(about(field!(restore.throughput), why));
     }
     Ok(())
 }
 
-/// The IOPS, if the type takes them. Only gp3 has a default.
+/// The IOPS, if the type takes them.
 fn iops(
     volume_type: &str,
     overrides: &Overrides,
@@ -90,7 +92,7 @@ fn iops(
     }
     match overrides.iops.or_else(|| inherited?.iops) {
         Some(iops) => Ok(Some(iops)),
-        None if volume_type == GP3 => Ok(Some(GP3_IOPS)),
+        None if GENERAL_PURPOSE.contains(&volume_type) => Ok(Some(DEFAULT_IOPS)),
         None => {
             let why = format!("is missing, and a {volume_type} volume needs it");
             Err(about(field!(restore.iops), why))
@@ -108,7 +110,7 @@ fn throughput(
         return None;
     }
     match overrides.throughput.or_else(|| inherited?.throughput) {
-        None if volume_type == GP3 => Some(GP3_THROUGHPUT),
+        None if GENERAL_PURPOSE.contains(&volume_type) => Some(DEFAULT_THROUGHPUT),
         known => known,
     }
 }
@@ -160,7 +162,7 @@ fn check_throughput(settings: &VolumeSettings) -> Result<(), Text> {
     let (Some(iops), Some(throughput)) = (settings.iops, settings.throughput) else {
         return Ok(());
     };
-    let accepted = throughput_range(iops);
+    let accepted = throughput_range(&settings.volume_type, iops);
     if accepted.contains(&throughput) {
         return Ok(());
     }

@@ -8,7 +8,9 @@ use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::model::restoration::overrides::Overrides;
 
 /// The volume types that EC2 has.
-const VOLUME_TYPES: [&str; 7] = ["gp3", "gp2", "io1", "io2", "st1", "sc1", "standard"];
+const VOLUME_TYPES: [&str; 9] = [
+    "gp3", "gp2", "gp3a", "io1", "io2", "io2a", "st1", "sc1", "standard",
+];
 
 pub(super) fn overrides(fields: &PlanFields) -> Result<Overrides, Text> {
     if let Some(volume_type) = fields.volume_type.as_deref()

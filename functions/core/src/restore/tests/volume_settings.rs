@@ -101,12 +101,12 @@ fn a_volume_is_as_it_was_recorded_unless_the_event_says_otherwise() {
         (
             "type=gp2 size=20",
             given("", 3000, 0),
-            "iops: a gp2 volume has no such setting; only gp3, io1 and io2 have it",
+            "iops: a gp2 volume has no such setting; only gp3, gp3a, io1, io2 and io2a have it",
         ),
         (
             gp3,
             given("io2", 0, 125),
-            "throughput: a io2 volume has no such setting; only gp3 has it",
+            "throughput: a io2 volume has no such setting; only gp3 and gp3a have it",
         ),
     ] {
         let recorded = Some(recorded_words)
