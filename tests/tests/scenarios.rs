@@ -9,6 +9,7 @@
 mod attacks;
 mod backup;
 mod console;
+mod credentials;
 mod demo;
 mod etcds;
 mod export;

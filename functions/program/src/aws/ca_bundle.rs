@@ -8,17 +8,19 @@ use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
+use crate::aws::profile::Profile;
+
 const END: &str = "-----END CERTIFICATE-----";
 
 /// The authorities of this machine, and those of `AWS_CA_BUNDLE`, or else of the profile's
 /// `ca_bundle` (botocore, `configprovider.py`). The error says why that file cannot be used.
-pub async fn trusted(profile: Option<&str>) -> Result<TrustStore, String> {
+pub async fn trusted(profile: &Profile) -> Result<TrustStore, String> {
     let (setting, path) = match env::var("AWS_CA_BUNDLE")
         .ok()
         .filter(|path| !path.trim().is_empty())
     {
         Some(path) => ("AWS_CA_BUNDLE", Some(path)),
-        None => ("ca_bundle", of_profile(profile).await),
+        None => ("ca_bundle", profile.setting("ca_bundle").await),
     };
     let Some(path) = path else {
         return Ok(TrustStore::default());
@@ -35,21 +37,4 @@ pub async fn trusted(profile: Option<&str>) -> Result<TrustStore, String> {
         return Err(format!("{setting}: {path} has no certificate in PEM"));
     }
     Ok(TrustStore::default().with_pem_certificate(usable.join("\n")))
-}
-
-#[allow(
-    clippy::default_trait_access,
-    reason = "these are the real files and variables, and the SDK hides their types"
-)]
-async fn of_profile(profile: Option<&str>) -> Option<String> {
-    let files = Default::default();
-    let variables = Default::default();
-    let paths = Default::default();
-    let profiles = aws_config::profile::load(
-        &files,
-        &variables,
-        &paths,
-        profile.map(|name| name.to_owned().into()),
-    );
-    Some(profiles.await.ok()?.get("ca_bundle")?.to_owned())
 }

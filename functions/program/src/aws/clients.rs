@@ -12,16 +12,17 @@ use aws_config::provider_config::ProviderConfig;
 use aws_config::retry::RetryConfig;
 use aws_config::timeout::TimeoutConfig;
 use aws_config::{BehaviorVersion, ConfigLoader, Region};
-use aws_credential_types::provider::ProvideCredentials;
-use aws_credential_types::provider::error::CredentialsError;
 use aws_sdk_ec2::config::SharedHttpClient;
 use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls::Provider;
 use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_http_client::tls::{TlsContext, TrustStore};
 use aws_smithy_http_client::{Builder, Connector, pool};
+use etcd_backup_core::contract::advice::Text;
 
+use crate::aws::credentials;
 use crate::aws::failure::causes;
+use crate::aws::profile::Profile;
 
 /// How long EC2 may take for one attempt. It usually answers within a second or two, and within
 /// some seconds if it lists a thousand snapshots.
@@ -46,16 +47,17 @@ pub async fn load() -> SdkConfig {
 
 /// The same for a person, with the profile and the region that she names, and the authorities that
 /// she trusts. Her credentials can come from a program or from another service, which takes longer.
+/// The error says what is missing for the first call.
 pub async fn load_for(
-    profile: Option<&str>,
+    profile: &Profile,
     region: Option<&str>,
     trusted: TrustStore,
-) -> Result<SdkConfig, String> {
+) -> Result<SdkConfig, Text> {
     let http = patient_http(trusted)
         .map_err(|error| format!("No connection can be made: {}", causes(error.as_ref())))?;
     let config = ProviderConfig::without_region().with_http_client(http.clone());
     // The SDK's own chain would ask the instance without any HTTP client.
-    let of_profile = profile.into_iter().fold(
+    let of_profile = profile.name().into_iter().fold(
         ProfileFileRegionProvider::builder(),
         aws_config::profile::region::Builder::profile_name,
     );
@@ -66,16 +68,22 @@ pub async fn load_for(
             .or_else(ImdsRegionProvider::builder().configure(&config).build());
     let region = regions.region().await;
     let mut settings = settings(http, CALL).region(region.clone());
-    if let Some(profile) = profile {
+    if let Some(name) = profile.name() {
+        settings = settings.profile_name(name);
+    }
+    if let Profile::OfFlag(name) = profile {
         // Otherwise the credentials of the environment would come first. The AWS CLI prefers the
         // profile too.
         let credentials =
             ProfileFileCredentialsProvider::builder().configure(&config.with_region(region));
-        settings = settings
-            .profile_name(profile)
-            .credentials_provider(credentials.profile_name(profile).build());
+        settings = settings.credentials_provider(credentials.profile_name(name).build());
     }
-    Ok(settings.load().await)
+    let loaded = credentials::fetch(settings.load().await, profile).await?;
+    if loaded.region().is_none() {
+        let why = "No region is known: add --region, or set AWS_REGION or the profile's region";
+        return Err(why.into());
+    }
+    Ok(loaded)
 }
 
 /// Connections that survive a long wait. Only the SDK's pool can ask for that.
@@ -89,32 +97,6 @@ fn patient_http(trusted: TrustStore) -> Result<SharedHttpClient, Box<dyn std::er
         .tls_context(tls)
         .build_https()?;
     Ok(SharedHttpClient::new(pool::Client::new(&pool)?))
-}
-
-/// Says in one sentence what is missing for the first call.
-pub async fn check(config: &SdkConfig, profile: Option<&str>) -> Result<(), String> {
-    let nothing = || match profile {
-        Some(profile) => format!("The profile `{profile}` does not exist, or has no credentials"),
-        None => {
-            "No AWS credentials were found: sign in, or name a profile with --profile".to_owned()
-        }
-    };
-    let Some(credentials) = config.credentials_provider() else {
-        return Err(nothing());
-    };
-    match credentials.provide_credentials().await {
-        Err(CredentialsError::CredentialsNotLoaded(_)) => Err(nothing()),
-        Err(error) => Err(format!(
-            "The AWS credentials cannot be used: {}. If your session has ended, sign in again: \
-             `aws sso login` or `aws login`",
-            causes(&error)
-        )),
-        Ok(_) => {
-            let unknown =
-                "No region is known: add --region, or set AWS_REGION or the profile's region";
-            config.region().map(drop).ok_or_else(|| unknown.to_owned())
-        }
-    }
 }
 
 /// The account of the credentials. Everybody may ask for it.

@@ -66,7 +66,21 @@ impl Failure {
     fn refused(call: &str, code: Option<&str>, words: Option<&str>, status: u16) -> Self {
         let (meaning, remedy) = codes::judge(call, code, status);
         let code = code.map_or_else(|| format!("HTTP status {status}"), str::to_owned);
-        let mut message = about(call, &format!("{code}: {}", words.unwrap_or("no message")));
+        Self::answered(call, &code_and_message(&code, words), meaning, remedy)
+    }
+
+    /// A denial that the service's code does not show as one, or that has a remedy of its own.
+    pub(crate) fn denied(call: &str, answer: &ErrorMetadata, remedy: &str) -> Self {
+        Self::answered(
+            call,
+            &in_words(answer),
+            Meaning::Denied,
+            Some(remedy.into()),
+        )
+    }
+
+    fn answered(call: &str, answer: &str, meaning: Meaning, remedy: Option<Text>) -> Self {
+        let mut message = about(call, answer);
         if let Some(remedy) = remedy {
             message = text![
                 message,
@@ -127,13 +141,29 @@ fn lacks_credentials(error: &(dyn std::error::Error + 'static)) -> bool {
     }
 }
 
-/// The error and all its causes.
-pub(crate) fn causes(error: &dyn std::error::Error) -> String {
-    let causes = std::iter::successors(Some(error), |error| error.source());
-    causes
-        .map(ToString::to_string)
-        .collect::<Vec<_>>()
-        .join(": ")
+/// The error and all its causes. If a service has answered, only its answer counts.
+pub(crate) fn causes(error: &(dyn std::error::Error + 'static)) -> String {
+    let mut sentences = Vec::new();
+    for cause in std::iter::successors(Some(error), |error| error.source()) {
+        // The SDK would print this one as a Rust struct.
+        if let Some(answer) = cause.downcast_ref::<ErrorMetadata>() {
+            return in_words(answer);
+        }
+        sentences.push(cause.to_string());
+    }
+    sentences.dedup();
+    sentences.join(": ")
+}
+
+fn in_words(answer: &ErrorMetadata) -> String {
+    code_and_message(
+        answer.code().unwrap_or("an error without a code"),
+        answer.message(),
+    )
+}
+
+fn code_and_message(code: &str, message: Option<&str>) -> String {
+    format!("{code}: {}", message.unwrap_or("no message"))
 }
 
 /// Makes the text safe to show: EC2 quotes the request, which may contain text that others wrote

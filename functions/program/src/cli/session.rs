@@ -22,6 +22,7 @@ use crate::aws::clients::{self, SdkConfig};
 use crate::aws::config::Configuration;
 use crate::aws::ec2::Ec2;
 use crate::aws::functions::Functions;
+use crate::aws::profile::Profile;
 use crate::aws::{ca_bundle, time};
 use crate::lambda;
 use crate::operations::sink::Progress;
@@ -222,18 +223,21 @@ impl Session {
         })
     }
 
+    pub(super) fn profile(&self) -> Profile {
+        Profile::choose(self.options.profile.as_deref())
+    }
+
     /// The caller's connection to AWS.
     pub(super) async fn sdk(&self) -> Result<&SdkConfig, Stopped> {
         let connect = async || {
-            let profile = self.options.profile.as_deref();
+            let profile = &self.profile();
             let region = self.options.region.as_deref();
             let trusted = ca_bundle::trusted(profile).await.inspect_err(|why| {
                 self.spinner.note(&format!(
                     "{why}. So only this machine's own certificate authorities are trusted"
                 ));
             });
-            let sdk = clients::load_for(profile, region, trusted.unwrap_or_default()).await?;
-            clients::check(&sdk, profile).await.map(|()| sdk)
+            clients::load_for(profile, region, trusted.unwrap_or_default()).await
         };
         Box::pin(self.sdk.get_or_try_init(connect))
             .await

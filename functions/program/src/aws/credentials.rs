@@ -1,0 +1,96 @@
+//! A person's credentials: which profile they come from, what helps if they cannot be had, and when
+//! they expire.
+
+use std::env;
+use std::sync::{Mutex, PoisonError};
+
+use aws_config::SdkConfig;
+use aws_credential_types::Credentials;
+use aws_credential_types::provider::error::CredentialsError;
+use aws_credential_types::provider::{ProvideCredentials, SharedCredentialsProvider, future};
+use etcd_backup_core::contract::advice::{Shell, Text, Tool, quoted};
+use etcd_backup_core::text;
+use jiff::Timestamp;
+
+use crate::aws::failure::causes;
+use crate::aws::profile::Profile;
+
+/// Fetches the credentials, so that a failure is explained before the first call. The error says
+/// what to do.
+pub(super) async fn fetch(config: SdkConfig, profile: &Profile) -> Result<SdkConfig, Text> {
+    let Some(source) = config.credentials_provider() else {
+        return Err(none_found(profile));
+    };
+    let first = match source.provide_credentials().await {
+        Ok(credentials) => Mutex::new(Some(credentials)),
+        Err(CredentialsError::CredentialsNotLoaded(_)) => return Err(none_found(profile)),
+        Err(error) => return Err(unusable(&error, profile).await),
+    };
+    let fetched = SharedCredentialsProvider::new(Fetched { first, source });
+    Ok(config.into_builder().credentials_provider(fetched).build())
+}
+
+/// Hands out the credentials that were already fetched, and asks their source only for later ones.
+/// The SDK's cache does not know the first, and a credential helper may ask the person each time.
+#[derive(Debug)]
+struct Fetched {
+    first: Mutex<Option<Credentials>>,
+    source: SharedCredentialsProvider,
+}
+
+impl ProvideCredentials for Fetched {
+    fn provide_credentials<'a>(&'a self) -> future::ProvideCredentials<'a>
+    where
+        Self: 'a,
+    {
+        let mut first = self.first.lock().unwrap_or_else(PoisonError::into_inner);
+        match first.take() {
+            Some(credentials) => future::ProvideCredentials::ready(Ok(credentials)),
+            None => self.source.provide_credentials(),
+        }
+    }
+}
+
+fn none_found(profile: &Profile) -> Text {
+    match profile.name() {
+        Some(name) => text!["The profile `{name}` does not exist, or has no credentials"],
+        None => text!["No AWS credentials were found: sign in, or name a profile with --profile"],
+    }
+}
+
+async fn unusable(error: &CredentialsError, profile: &Profile) -> Text {
+    let why = causes(error);
+    if !profile.needs_mfa().await {
+        return text![
+            "The AWS credentials cannot be used: {why}. If your session has ended, sign in again: \
+             `aws sso login` or `aws login`"
+        ];
+    }
+    // The exported variables have no region. `AWS_PROFILE` still gives that, and unlike --profile
+    // it leaves the credentials to the environment.
+    let name = quoted(profile.name().unwrap_or("default"));
+    text![
+        "The profile {name} needs an MFA code, and etcd-backup cannot ask for one ({why}). Put the \
+         profile's credentials into your shell, and use AWS_PROFILE={name} instead of --profile. \
+         The AWS CLI asks for the code, and prints the lines for your shell: ",
+        Shell::new(
+            Tool::Aws,
+            ["configure", "export-credentials", "--format", "env"]
+        )
+    ]
+}
+
+/// When the credentials expire, if they come from the environment. Nothing renews those.
+/// `aws configure export-credentials` sets this variable.
+#[must_use]
+pub fn expiry(profile: &Profile) -> Option<Timestamp> {
+    let has_keys = env::var("AWS_ACCESS_KEY_ID").is_ok_and(|key| !key.trim().is_empty());
+    if !has_keys || matches!(profile, Profile::OfFlag(_)) {
+        return None;
+    }
+    env::var("AWS_CREDENTIAL_EXPIRATION")
+        .ok()?
+        .trim()
+        .parse()
+        .ok()
+}

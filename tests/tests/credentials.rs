@@ -1,0 +1,124 @@
+//! Profiles and credentials work as in version 2 of the AWS CLI.
+
+use scenarios::terminal::Terminal;
+use scenarios::{Account, Kops, LocalAws, REGION};
+use serde_json::json;
+
+use crate::etcds::CLUSTER;
+
+/// A shell that has this configuration, and neither keys nor a region in its environment.
+fn with_config(account: &Account, config: &str) -> Terminal {
+    let shell = Terminal::of(account)
+        .without("AWS_ACCESS_KEY_ID")
+        .without("AWS_SECRET_ACCESS_KEY")
+        .without("AWS_REGION")
+        .env("AWS_CONFIG_FILE", "config");
+    std::fs::write(shell.file("config"), config).unwrap();
+    shell
+}
+
+/// A section of the configuration with the keys of this account.
+fn section(title: &str, account: &Account) -> String {
+    let id = account.id();
+    format!(
+        "[{title}]\nregion = {REGION}\naws_access_key_id = {id}\naws_secret_access_key = local\n"
+    )
+}
+
+/// The order is that of `awscli/botocore/configprovider.py`, and of `create_credential_resolver` in
+/// botocore.
+#[tokio::test]
+async fn aws_default_profile_counts_after_the_flag_the_keys_and_aws_profile() {
+    let (default, work) = (LocalAws::account(), LocalAws::account());
+    for (account, cluster) in [(&default, "default.example.com"), (&work, CLUSTER)] {
+        Kops::cluster(cluster).etcd(["main"]).create(account).await;
+    }
+    let config = section("default", &default) + &section("profile work", &work);
+    let shell = with_config(&default, &config).env("AWS_DEFAULT_PROFILE", "work");
+    let cluster_of = async |shell: Terminal, flags: &str| {
+        let answer = shell.answer(&format!("backup --dry-run {flags}")).await;
+        answer["recovery_points"][0]["cluster"].clone()
+    };
+
+    assert_eq!(cluster_of(shell.clone(), "").await, CLUSTER);
+    let with_keys = shell
+        .clone()
+        .env("AWS_ACCESS_KEY_ID", default.id())
+        .env("AWS_SECRET_ACCESS_KEY", "local");
+    for (shell, flags) in [
+        (with_keys, ""),
+        (shell.clone().env("AWS_PROFILE", "default"), ""),
+        (shell, "--profile default"),
+    ] {
+        assert_eq!(cluster_of(shell, flags).await, "default.example.com");
+    }
+}
+
+/// The output is that of "Sourcing credentials with an external process" in the AWS CLI's guide.
+#[tokio::test]
+async fn a_credential_helper_runs_once() {
+    let account = LocalAws::account();
+    let config = format!("[profile work]\nregion = {REGION}\ncredential_process = sh helper\n");
+    let shell = with_config(&account, &config).env("PATH", "/usr/bin:/bin");
+    let keys = json!({"Version": 1, "AccessKeyId": account.id(), "SecretAccessKey": "local"});
+    std::fs::write(
+        shell.file("helper"),
+        format!("echo ran >>runs; echo '{keys}'"),
+    )
+    .unwrap();
+
+    for (shell, flags) in [
+        (shell.clone().env("AWS_PROFILE", "work"), ""),
+        (shell, "--profile work"),
+    ] {
+        std::fs::write(shell.file("runs"), "").unwrap();
+        shell.answer(&format!("list {flags}")).await;
+        assert_eq!(
+            std::fs::read_to_string(shell.file("runs")).unwrap(),
+            "ran\n"
+        );
+    }
+}
+
+/// STS denies `AssumeRole` without a code if the role's trust policy requires one (IAM's user
+/// guide, "Secure API access with MFA").
+#[tokio::test]
+async fn a_role_that_needs_an_mfa_code_gets_words_and_a_command_of_the_aws_cli() {
+    let account = LocalAws::account();
+    let role = "role_arn = arn:aws:iam::111122223333:role/admin\n";
+    let config = format!(
+        "{}[profile admin]\nregion = {REGION}\n{role}source_profile = me\n\
+         mfa_serial = arn:aws:iam::111122223333:mfa/me\n\
+         [profile chained]\nregion = {REGION}\n{role}source_profile = admin\n\
+         [profile plain]\nregion = {REGION}\n{role}source_profile = me\n",
+        section("profile me", &account)
+    );
+    let shell = with_config(&account, &config);
+    let denial = account.fail_next("AssumeRole").always();
+    denial
+        .saying("AccessDenied", "me may not assume admin", 403)
+        .await;
+
+    for (profile, needs_code) in [("admin", true), ("chained", true), ("plain", false)] {
+        let ran = shell.run(&format!("list --profile {profile}")).await;
+        let words = ran.words();
+        assert!(
+            ran.code == 1 && words.contains("AccessDenied: me may not assume admin"),
+            "{ran:?}"
+        );
+        assert!(!words.contains('{'), "{ran:?}");
+        let command = format!("aws configure export-credentials --format env --profile {profile}");
+        assert_eq!(
+            ran.err.trim_end().ends_with(&command),
+            needs_code,
+            "{ran:?}"
+        );
+    }
+
+    // These are the variables with which the advice leaves the shell.
+    let exported = shell
+        .env("AWS_ACCESS_KEY_ID", account.id())
+        .env("AWS_SECRET_ACCESS_KEY", "local")
+        .env("AWS_PROFILE", "admin");
+    exported.answer("list").await;
+}
