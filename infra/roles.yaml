@@ -334,7 +334,7 @@ Resources:
                 - HasKeys
                 - Sid: ReadEncryptedBlocksThroughEbs
                   Effect: Allow
-                  Action: kms:Decrypt
+                  Action: [kms:Decrypt, kms:DescribeKey]
                   Resource: !Ref KmsKeyArns
                   Condition:
                     StringEquals:
@@ -385,7 +385,7 @@ Resources:
                 - HasKeys
                 - Sid: ReadEncryptedBlocksThroughEbs
                   Effect: Allow
-                  Action: kms:Decrypt
+                  Action: [kms:Decrypt, kms:DescribeKey]
                   Resource: !Ref KmsKeyArns
                   Condition:
                     StringEquals:
@@ -444,6 +444,26 @@ Resources:
                       - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${Stores}/"]]]]
                         Between: !Select [1, !Split ["*", !Sub "${Stores}**"]]
                         After: !Select [2, !Split ["*", !Sub "${Stores}**"]]
+              # The mode list finds the stores by the names of the folders that stand for the two placeholders. With the
+              # delimiter, S3 shows nothing of what is in these folders.
+              - Sid: FindTheStores
+                Effect: Allow
+                Action: s3:ListBucket
+                Resource: !Sub
+                  - arn:${AWS::Partition}:s3:::${Bucket}
+                  - {Bucket: !Select [0, !Split ["/", !Ref Stores]]}
+                Condition:
+                  StringEquals: {s3:delimiter: /}
+                  StringLike:
+                    s3:prefix:
+                      - !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${Stores}/"]]]]
+                      - !Sub
+                        - ${First}/
+                        - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${Stores}/"]]]]
+                      - !Sub
+                        - ${First}*${Between}
+                        - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${Stores}/"]]]]
+                          Between: !Select [1, !Split ["*", !Sub "${Stores}**"]]
               # Only these files. The role has no access to what kops keeps in the same bucket, wherever the
               # placeholders are in Store.
               - Sid: ReadTheStores
@@ -483,7 +503,7 @@ Resources:
                 - HasKeys
                 - Sid: ReadEncryptedBlocksThroughEbs
                   Effect: Allow
-                  Action: kms:Decrypt
+                  Action: [kms:Decrypt, kms:DescribeKey]
                   Resource: !Ref KmsKeyArns
                   Condition:
                     StringEquals:

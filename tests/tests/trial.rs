@@ -140,6 +140,32 @@ async fn without_a_stack_everything_is_tried_with_the_callers_rights() {
     }
 }
 
+/// EBS's model: `StartSnapshot` takes the default key, unless it gets `KmsKeyArn`.
+#[tokio::test]
+async fn the_trials_volume_has_the_key_of_the_etcd_volumes() {
+    let key = "arn:aws:kms:eu-central-1:111122223333:key/of-etcd";
+    let account = LocalAws::account();
+    let (shell, before) = with_a_cluster(&account).await;
+    for volume in account.volumes().await {
+        account
+            .change_volumes(volume.id.as_str())
+            .encrypted_with(key)
+            .await;
+    }
+
+    let ran = shell.run(TRY).await;
+
+    assert_eq!(ran.code, 0, "{ran:?}");
+    let started = account.calls("StartSnapshot").await;
+    assert_eq!(started[0].param("KmsKeyArn"), Some(key));
+    let backup = &account.calls("CreateSnapshot").await[0];
+    assert!(
+        format!("{:?}", backup.params).contains(&format!("kms={key}")),
+        "{backup:?}"
+    );
+    is_untouched(&account, &before).await;
+}
+
 /// Tells `verify` of each new snapshot, as EC2, EventBridge and the queue do.
 async fn notifications(
     account: &Account,

@@ -22,6 +22,30 @@ async fn has_backup(bucket: &Bucket) -> bool {
         && keys.iter().any(|key| key.ends_with("etcd.backup.gz"))
 }
 
+#[tokio::test]
+async fn an_upload_that_s3_does_not_show_is_reported_in_words() {
+    let account = LocalAws::account();
+    let (snapshot, _bucket) = ready(&account).await;
+    account
+        .fail_next("HeadObject")
+        .with("NotFound", 404)
+        .always()
+        .await;
+
+    let export = export(&account).await;
+    let error = export
+        .invoke(json!({"snapshot": snapshot}))
+        .await
+        .unwrap_err();
+
+    assert!(
+        error
+            .sentence()
+            .contains("/etcd.backup.gz does not exist; no backup"),
+        "{error}"
+    );
+}
+
 const READS: [&str; 5] = [
     "DescribeSnapshots",
     "ListSnapshotBlocks",

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use scenarios::terminal::Terminal;
 use scenarios::{Kops, LocalAws, events};
 
 use super::*;
@@ -37,7 +38,60 @@ async fn both_kinds_are_in_one_list_and_each_account_needs_one_listing() {
         .map(|one| &one["kind"]);
     assert!(kinds.eq(["recovery-point", "backup"]), "{list:#}");
     assert_eq!(list["backups"][1]["made_by"], "etcd-manager");
-    assert_eq!(account.calls("ListObjectsV2").await.len(), 1);
+    let listings = account.calls("ListObjectsV2").await;
+    let of_files = listings
+        .iter()
+        .filter(|call| call.param("Delimiter").is_none());
+    assert_eq!(of_files.count(), 1);
+}
+
+#[tokio::test]
+async fn in_an_account_without_snapshots_the_list_has_what_the_store_has() {
+    let account = LocalAws::account();
+    let bucket = store(&account).await;
+    put(&bucket, "2026-11-23T01:45:00Z-000001", b"x").await;
+    for place in [
+        "k8s.example.com/backups/etcd/events",
+        "other.example.com/backups/etcd/main",
+    ] {
+        for file in ["etcd.backup.gz", "_etcd_backup.meta"] {
+            let key = format!("{place}/2026-11-23T01:50:00Z-000001/{file}");
+            bucket.put(&key, "x").await;
+        }
+    }
+    bucket.put("k8s.example.com/config", "kops").await;
+    account.pages_of(1).await;
+    let shell = Terminal::of(&account).env("STORE", STORE);
+    let stores_in = async |flags: &str| -> Vec<String> {
+        let list = shell.answer(&format!("export --mode list {flags}")).await;
+        assert!(!warns(&list, "AnswerIncomplete", &[]), "{list:#}");
+        let backups = list["backups"].as_array().unwrap().iter();
+        backups
+            .map(|one| format!("{} {}", one["cluster"], one["etcd_cluster"]).replace('"', ""))
+            .collect()
+    };
+
+    let all = [
+        "k8s.example.com events",
+        "k8s.example.com main",
+        "other.example.com main",
+    ];
+    assert_eq!(stores_in("").await, all);
+    assert_eq!(stores_in("--cluster k8s.example.com").await, all[..2]);
+    assert_eq!(stores_in("--etcd-cluster main").await, all[1..]);
+
+    let searches = account.fail_next("ListObjectsV2").on("Delimiter", "/");
+    searches.with("AccessDenied", 403).always().await;
+    let ran = shell.run("export --mode list").await;
+    assert!(
+        ran.words()
+            .contains("name it with --cluster and --etcd-cluster"),
+        "{ran:?}"
+    );
+    assert_eq!(
+        stores_in("--cluster k8s.example.com --etcd-cluster main").await,
+        all[1..2]
+    );
 }
 
 /// A cluster that was backed up an hour ago.

@@ -62,6 +62,12 @@ pub(crate) fn asked(call: &Call, tags_of: impl Fn(&str) -> Tags) -> Vec<Request>
                 &Tags::new(),
             )]
         }
+        "ListObjectsV2" if call.param("Delimiter") == Some("/") => {
+            vec![folders(
+                param(call, "Bucket"),
+                call.param("Prefix").unwrap_or_default(),
+            )]
+        }
         "ListObjectsV2" => vec![listing(param(call, "Bucket"), call.param("Prefix"))],
         "GetObject" | "HeadObject" if call.status == Some(404) => {
             vec![
@@ -177,6 +183,12 @@ pub(crate) fn listing(bucket: &str, prefix: Option<&str>) -> Request {
         Some(prefix) => with(all, "s3:prefix", prefix),
         None => all,
     }
+}
+
+/// A listing of one level of folders (S3's user guide, "Controlling access to a bucket with user
+/// policies").
+pub(crate) fn folders(bucket: &str, prefix: &str) -> Request {
+    with(listing(bucket, Some(prefix)), "s3:delimiter", "/")
 }
 
 /// A request on a resource that has the tags `of_resource`. The request itself names the tags

@@ -19,7 +19,7 @@ const MAIN: &str = "pre/k8s.example.com/backups/etcd/main";
 /// and
 /// [S3](https://docs.aws.amazon.com/AmazonS3/latest/userguide/mpuoverview.html#mpuAndPermissions)
 /// use the KMS key with the caller's permissions.
-const UNSEEN: [&str; 2] = ["kms:Decrypt", "kms:GenerateDataKey"];
+const UNSEEN: [&str; 3] = ["kms:Decrypt", "kms:DescribeKey", "kms:GenerateDataKey"];
 
 #[test]
 fn verified_points_are_exported_if_that_is_wanted_and_their_events_can_arrive() {
@@ -329,6 +329,25 @@ fn it_reads_marked_snapshots_and_the_store_and_writes_only_exports_and_commands(
                 "another bucket",
                 listing("payments", Some(&format!("{MAIN}/"))),
             ),
+        ]);
+}
+
+#[test]
+fn it_sees_the_names_of_clusters_and_etcd_clusters_and_no_other_folders_of_kops() {
+    let store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
+    let in_folder = |prefix: &str| super::asked::folders("state-store", prefix);
+    Stack::with(&json!({"Store": store}))
+        .role("ExportRole")
+        .answers(&[
+            (true, "the clusters", in_folder("")),
+            (
+                true,
+                "their stores",
+                in_folder("k8s.example.com/backups/etcd/"),
+            ),
+            (false, "a cluster's files", in_folder("k8s.example.com/")),
+            (false, "its keys", in_folder("k8s.example.com/pki/")),
+            (false, "all files", listing("state-store", Some(""))),
         ]);
 }
 

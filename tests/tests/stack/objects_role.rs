@@ -42,5 +42,9 @@ async fn every_call_is_allowed_and_no_other_action_is() {
     let questions = asked_to_look(&account, &tags).await;
     let stack = Stack::with(&json!({"Objects": "on", "Clusters": CLUSTER, "KmsKeyArns": KEY}));
     // https://docs.aws.amazon.com/ebs/latest/userguide/ebsapi-permissions.html#ebsapi-kms-permissions
-    is_exactly(&stack.role("ObjectsRole"), &questions, &["kms:Decrypt"]);
+    is_exactly(
+        &stack.role("ObjectsRole"),
+        &questions,
+        &["kms:Decrypt", "kms:DescribeKey"],
+    );
 }

@@ -68,6 +68,19 @@ fn events_may_be_sent_to_the_bus_that_is_named_and_to_none_where_none_is() {
     }
 }
 
+/// AWS's own policy for reading blocks, `AWSBackupServiceRolePolicyForIndexing`, has both actions.
+#[test]
+fn each_role_that_reads_blocks_may_describe_their_key_and_decrypt_with_it() {
+    let stack = with_store(json!({"KmsKeyArns": KEY, "Objects": "on"}));
+    let requests = ["kms:DescribeKey", "kms:Decrypt"].map(|action| {
+        let request = on(KEY, action, &Tags::new(), &Tags::new());
+        with(request, "kms:ViaService", "ec2.eu-central-1.amazonaws.com")
+    });
+    for role in ["VerifyRole", "ObjectsRole", "ExportRole"] {
+        assert_eq!(stack.role(role).allows(&requests), [true; 2], "{role}");
+    }
+}
+
 #[test]
 fn keys_are_used_through_their_service_and_region_alone_and_only_those_given() {
     let with_keys = |region: &str| {

@@ -11,8 +11,9 @@ use super::{CLUSTER, KEY, OTHER, is_exactly};
 /// key](https://docs.aws.amazon.com/ebs/latest/userguide/ebsapi-permissions.html#ebsapi-kms-permissions),
 /// and Lambda [reads the
 /// queue](https://docs.aws.amazon.com/lambda/latest/dg/services-sqs-configure.html).
-const UNSEEN: [&str; 4] = [
+const UNSEEN: [&str; 5] = [
     "kms:Decrypt",
+    "kms:DescribeKey",
     "sqs:DeleteMessage",
     "sqs:GetQueueAttributes",
     "sqs:ReceiveMessage",

@@ -37,6 +37,38 @@ async fn pages_are_followed_and_throttled_calls_repeated() {
     assert!(account.calls("ListSnapshotBlocks").await.len() > 4);
 }
 
+/// streamsec-terraform/terraform-streamsec-aws-account, `modules/volume-scanner`, has this response
+/// from AWS. A snapshot that EBS does not know yet gets the same code.
+#[tokio::test]
+async fn a_key_that_is_not_found_is_a_denial_at_once_and_both_permissions_are_named() {
+    let account = LocalAws::account();
+    let snapshot = one(&account, &sound()).await;
+    account
+        .fail_next("ListSnapshotBlocks")
+        .saying("ResourceNotFoundException", "KMS key not found", 404)
+        .always()
+        .await;
+    let shell = scenarios::terminal::Terminal::of(&account);
+
+    for command in [
+        format!("verify --snapshot {snapshot}"),
+        format!("objects list --snapshot {snapshot}"),
+        "objects list --fresh".to_owned(),
+    ] {
+        account.forget_calls().await;
+        let ran = shell.run(&command).await;
+        assert!(
+            ran.code == 1 && ran.words().contains("`kms:DescribeKey` and `kms:Decrypt`"),
+            "{ran:?}"
+        );
+        assert_eq!(
+            account.calls("ListSnapshotBlocks").await.len(),
+            1,
+            "{command}"
+        );
+    }
+}
+
 #[tokio::test]
 async fn where_the_key_is_not_given_the_message_says_what_to_do() {
     let account = LocalAws::account();

@@ -1,6 +1,6 @@
 //! A trial of the whole chain in a real account: the cluster that it makes, and what belongs to it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -32,6 +32,23 @@ pub fn cluster(now: Timestamp, random: u16) -> String {
 #[must_use]
 pub fn is_cluster(name: &str) -> bool {
     name.starts_with(BEGIN) && name.ends_with(END)
+}
+
+/// The KMS key with which a trial encrypts its volume: the one that most of these etcd volumes
+/// have. With another key, a trial could succeed although no real snapshot can be read.
+#[must_use]
+pub fn kms_key(etcd_volumes: &[Volume]) -> Option<&str> {
+    let mut volumes_by_key: BTreeMap<&str, usize> = BTreeMap::new();
+    for volume in etcd_volumes {
+        let is_real = volume.size_gib != GIB && !volume.is_retired();
+        if is_real && let Some(key) = &volume.kms_key {
+            *volumes_by_key.entry(key).or_default() += 1;
+        }
+    }
+    let (key, _) = volumes_by_key
+        .into_iter()
+        .max_by_key(|(_, volumes)| *volumes)?;
+    Some(key)
 }
 
 /// What trials made, and what others made from that, such as the hourly backup. Only what EC2
@@ -214,6 +231,18 @@ mod tests {
         snapshots
             .chain(remains.volumes.iter().map(VolumeId::as_str))
             .collect()
+    }
+
+    #[test]
+    fn a_trial_takes_the_key_of_most_real_volumes() {
+        let with = |key: &str, size_gib| Volume {
+            kms_key: Some(key.to_owned()),
+            size_gib,
+            ..Volume::of_member("a")
+        };
+        let volumes = [with("common", 20), with("common", 20), with("rare", 20)];
+        assert_eq!(kms_key(&volumes), Some("common"));
+        assert_eq!(kms_key(&[with("of an earlier trial", GIB)]), None);
     }
 
     #[test]

@@ -27,6 +27,42 @@ pub struct Place {
     pub prefix: String,
 }
 
+/// As much as is known of the two names of a store.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct StoreNames {
+    /// The kops cluster.
+    pub cluster: Option<String>,
+    /// The etcd cluster.
+    pub etcd_cluster: Option<String>,
+}
+
+/// The folders in whose names the next unknown name of a store stands.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FolderSearch {
+    /// The beginning of their keys, up to that name.
+    pub prefix: String,
+    /// What follows that name within the folder's name.
+    suffix: String,
+    placeholder: &'static str,
+    known: StoreNames,
+}
+
+impl FolderSearch {
+    /// What is known of the stores in a folder. `rest` is the folder's name after the prefix.
+    /// `None` if it does not fit the template.
+    #[must_use]
+    pub fn names_in(&self, rest: &str) -> Option<StoreNames> {
+        let name = rest.strip_suffix(&self.suffix)?.to_owned();
+        let mut names = self.known.clone();
+        if self.placeholder == CLUSTER {
+            names.cluster = Some(name);
+        } else {
+            names.etcd_cluster = Some(name);
+        }
+        Some(names)
+    }
+}
+
 /// Why a template is invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub struct InvalidLocation {
@@ -80,6 +116,26 @@ impl Template {
             bucket: self.bucket.clone(),
             prefix,
         }
+    }
+
+    /// Where to look for the stores of which this much is known. `None` if both names are known.
+    #[must_use]
+    pub fn search(&self, known: &StoreNames) -> Option<FolderSearch> {
+        let Place { prefix, .. } = self.of(
+            known.cluster.as_deref().unwrap_or(CLUSTER),
+            known.etcd_cluster.as_deref().unwrap_or(ETCD_CLUSTER),
+        );
+        let (at, placeholder) = [CLUSTER, ETCD_CLUSTER]
+            .into_iter()
+            .filter_map(|placeholder| Some((prefix.find(placeholder)?, placeholder)))
+            .min()?;
+        let after = &prefix[at + placeholder.len()..];
+        Some(FolderSearch {
+            prefix: prefix[..at].to_owned(),
+            suffix: after.split('/').next().unwrap_or_default().to_owned(),
+            placeholder,
+            known: known.clone(),
+        })
     }
 
     /// The bucket that all stores share.
@@ -159,6 +215,21 @@ mod tests {
                 place
             );
         }
+    }
+
+    #[test]
+    fn both_names_are_found_folder_by_folder_wherever_they_stand() {
+        let template = Template::parse("s3://bucket/x/etcd-{etcd_cluster}-y/of/{cluster}").unwrap();
+        let first = template.search(&StoreNames::default()).unwrap();
+        assert_eq!(first.prefix, "x/etcd-");
+        assert_eq!(first.names_in("main"), None);
+
+        let second = template.search(&first.names_in("main-y").unwrap()).unwrap();
+        assert_eq!(second.prefix, "x/etcd-main-y/of/");
+        let names = second.names_in("k8s.example.com").unwrap();
+        assert_eq!(names.cluster.as_deref(), Some("k8s.example.com"));
+        assert_eq!(names.etcd_cluster.as_deref(), Some("main"));
+        assert_eq!(template.search(&names), None);
     }
 
     #[test]

@@ -7,11 +7,12 @@ use std::time::Duration;
 use aws_sdk_ebs::Client;
 use aws_sdk_ebs::config::Builder;
 use aws_sdk_ebs::config::http::HttpResponse;
-use aws_sdk_ebs::error::SdkError;
+use aws_sdk_ebs::error::{ProvideErrorMetadata, SdkError};
 use aws_sdk_ebs::operation::get_snapshot_block::GetSnapshotBlockError;
 use aws_sdk_ebs::primitives::ByteStream;
 use aws_sdk_ebs::types::{
-    AccessDeniedExceptionReason, ChecksumAlgorithm, Tag, ValidationExceptionReason,
+    AccessDeniedExceptionReason, ChecksumAlgorithm, ResourceNotFoundExceptionReason, Tag,
+    ValidationExceptionReason,
 };
 use bytes::Bytes;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
@@ -38,6 +39,13 @@ const LARGE_CALL: Duration = Duration::from_secs(90);
 /// is short, because a deleted snapshot costs it too.
 const UNTIL_WRITABLE: Duration = Duration::from_mins(2);
 const UNTIL_READABLE: Duration = Duration::from_secs(15);
+
+const TO_READ_WITH_THE_KEY: &str = "the caller needs `kms:DescribeKey` and `kms:Decrypt` for the \
+     snapshot's KMS key. Add that key to the stack's parameter `KmsKeyArns`, or allow both actions \
+     to your own role. The key's policy must allow them too";
+const TO_WRITE_WITH_THE_KEY: &str = "the caller needs `kms:DescribeKey`, `kms:CreateGrant`, \
+     `kms:Decrypt`, `kms:GenerateDataKey*` and `kms:ReEncrypt*` for the snapshot's KMS key. Allow \
+     them to your role. The key's policy must allow them too";
 
 /// The client for the EBS direct APIs.
 #[derive(Debug, Clone)]
@@ -78,13 +86,15 @@ impl Ebs {
         }
     }
 
-    /// Writes an encrypted snapshot with these blocks, all others being empty. If it ends early,
-    /// EC2 shows a snapshot that never completes, with this description.
+    /// Writes an encrypted snapshot with these blocks, all others being empty. Without a key, EBS
+    /// takes the account's default key. If it ends early, EC2 shows a snapshot that never
+    /// completes, with this description.
     pub async fn write(
         &self,
         gib: i64,
         description: &str,
         tags: &Tags,
+        kms_key: Option<&str>,
         blocks: &BTreeMap<i32, Bytes>,
     ) -> Result<SnapshotId, Failure> {
         const START: &str = "StartSnapshot";
@@ -93,14 +103,15 @@ impl Ebs {
             .start_snapshot()
             .volume_size(gib)
             .description(description)
-            .encrypted(true);
+            .encrypted(true)
+            .set_kms_key_arn(kms_key.map(str::to_owned));
         let call = tags.iter().fold(call, |call, (key, value)| {
             call.tags(Tag::builder().key(key).value(value).build())
         });
         let started = call
             .send()
             .await
-            .map_err(|error| Failure::of(START, &error))?;
+            .map_err(|error| failed(START, error, TO_WRITE_WITH_THE_KEY))?;
         let id = started
             .snapshot_id()
             .and_then(|id| SnapshotId::parse(id).ok());
@@ -117,7 +128,7 @@ impl Ebs {
                 let call = call.checksum(aws_smithy_types::base64::encode(digest(&SHA256, block)));
                 let call = call.block_data(ByteStream::from(block.clone()));
                 let written = call.customize().config_override(large()).send().await;
-                written.map_err(|error| Failure::of("PutSnapshotBlock", &error))
+                written.map_err(|error| failed("PutSnapshotBlock", error, TO_WRITE_WITH_THE_KEY))
             };
             once_found(UNTIL_WRITABLE, put).await?;
         }
@@ -157,7 +168,7 @@ impl Ebs {
                     .config_override(large())
                     .send()
                     .await;
-                listed.map_err(|error| Failure::of(CALL, &error))
+                listed.map_err(|error| failed(CALL, error, TO_READ_WITH_THE_KEY))
             };
             let answer = once_found(UNTIL_READABLE, send).await?;
             let missing = |what| Failure::unreadable(CALL, what);
@@ -234,7 +245,7 @@ impl Ebs {
             if is_expired {
                 BlockFailure::Expired
             } else {
-                BlockFailure::Failed(failed(CALL, &error))
+                BlockFailure::Failed(failed(CALL, error, TO_READ_WITH_THE_KEY))
             }
         })?;
         let checksum = answer.checksum().map(str::to_owned);
@@ -303,19 +314,33 @@ where
     }
 }
 
-/// The failure of a call. If the cause is the KMS key of an encrypted snapshot, the message says
-/// what to do.
-fn failed(call: &'static str, error: &SdkError<GetSnapshotBlockError, HttpResponse>) -> Failure {
-    let mut failure = Failure::of(call, error);
-    let is_key = matches!(error.as_service_error(), Some(GetSnapshotBlockError::AccessDeniedException(why))
-        if why.reason() == &AccessDeniedExceptionReason::DependencyAccessDenied);
-    if is_key {
-        failure.message.push(
-            "; add its KMS key to the stack's parameter KmsKeyArns, and let the key's policy \
-             allow the function's role",
-        );
+/// The failure of a call. If the cause is the snapshot's KMS key, it is a denial with this remedy.
+fn failed<E>(call: &'static str, error: SdkError<E, HttpResponse>, key_remedy: &str) -> Failure
+where
+    E: ProvideErrorMetadata + std::error::Error + 'static,
+    aws_sdk_ebs::Error: From<SdkError<E, HttpResponse>>,
+{
+    let failure = Failure::of(call, &error);
+    let error = aws_sdk_ebs::Error::from(error);
+    if is_about_the_key(&error) {
+        return Failure::denied(call, error.meta(), key_remedy);
     }
     failure
+}
+
+fn is_about_the_key(error: &aws_sdk_ebs::Error) -> bool {
+    match error {
+        aws_sdk_ebs::Error::AccessDeniedException(why) => {
+            why.reason() == &AccessDeniedExceptionReason::DependencyAccessDenied
+        }
+        // EBS says "KMS key not found" to a caller who may not describe the key. That response need
+        // not have a reason.
+        aws_sdk_ebs::Error::ResourceNotFoundException(why) => {
+            why.reason() == Some(&ResourceNotFoundExceptionReason::DependencyResourceNotFound)
+                || why.message().is_some_and(|words| words.contains("KMS key"))
+        }
+        _ => false,
+    }
 }
 
 fn is_expired(error: &GetSnapshotBlockError) -> bool {

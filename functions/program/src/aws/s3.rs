@@ -9,6 +9,7 @@ use aws_sdk_s3::Client;
 use aws_sdk_s3::config::Builder;
 use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::error::SdkError;
+use aws_sdk_s3::operation::list_objects_v2::ListObjectsV2Output;
 use aws_sdk_s3::primitives::ByteStream;
 use aws_sdk_s3::types::{
     ChecksumAlgorithm, ChecksumMode, ChecksumType, CompletedMultipartUpload, CompletedPart,
@@ -21,7 +22,7 @@ use ring::digest::{Context, Digest, SHA256, digest};
 use tokio::time::timeout;
 
 use crate::aws::clients::timeouts;
-use crate::aws::failure::{Failure, Meaning};
+use crate::aws::failure::{Failure, Meaning, causes};
 
 /// S3 answers within a second.
 const ATTEMPT: Duration = Duration::from_secs(20);
@@ -186,6 +187,24 @@ impl S3 {
         }
     }
 
+    /// The names of the folders that begin with this prefix, without the prefix and the last `/`.
+    pub async fn folders(&self, bucket: &str, prefix: &str) -> Result<Vec<String>, Failure> {
+        let call = self.client.list_objects_v2().bucket(bucket).prefix(prefix);
+        let pages = call
+            .delimiter("/")
+            .into_paginator()
+            .send()
+            .try_collect()
+            .await;
+        let pages = pages.map_err(|error| Failure::of("ListObjectsV2", &error))?;
+        Ok(pages
+            .iter()
+            .flat_map(ListObjectsV2Output::common_prefixes)
+            .filter_map(|folder| folder.prefix()?.strip_prefix(prefix)?.strip_suffix('/'))
+            .map(str::to_owned)
+            .collect())
+    }
+
     /// A complete small object; `None` if it does not exist.
     pub async fn get(&self, place: &Place, most: u64) -> Result<Option<Vec<u8>>, Failure> {
         let Some((stored, body)) = self.read(place).await? else {
@@ -204,7 +223,7 @@ impl S3 {
             )
         };
         let bytes = timeout(ATTEMPT, body.collect()).await.map_err(late)?;
-        let bytes = bytes.map_err(|error| Failure::unreadable("GetObject", error))?;
+        let bytes = bytes.map_err(|error| Failure::unreadable("GetObject", causes(&error)))?;
         Ok(Some(bytes.into_bytes().into()))
     }
 
@@ -421,24 +440,21 @@ impl S3 {
         if let Some(failure) = failure.as_ref().filter(|failure| !is_open(failure)) {
             return Err(failure.clone());
         }
-        let expected = (
-            parts.iter().map(|part| part.bytes).sum::<u64>(),
-            composite(&parts),
-        );
-        match self.head(&upload.place).await? {
-            Some(stored)
-                if (stored.bytes, stored.checksum.as_ref()) == (expected.0, Some(&expected.1)) =>
-            {
-                Ok(stored)
+        let bytes: u64 = parts.iter().map(|part| part.bytes).sum();
+        let checksum = composite(&parts);
+        let difference = match self.head(&upload.place).await? {
+            None => "does not exist".to_owned(),
+            Some(stored) if stored.bytes != bytes => {
+                format!("has {} bytes instead of {bytes}", stored.bytes)
             }
-            found => Err(failure.unwrap_or_else(|| {
-                let found = found.map_or("nothing".to_owned(), |stored| format!("{stored:?}"));
-                Failure::unreadable(
-                    "HeadObject",
-                    format!("{}: {found}, not {expected:?}", upload.place),
-                )
-            })),
-        }
+            Some(stored) => match &stored.checksum {
+                Some(found) if *found == checksum => return Ok(stored),
+                Some(found) => format!("has the SHA-256 {found} instead of {checksum}"),
+                None => "has no SHA-256 checksum".to_owned(),
+            },
+        };
+        let what = format!("after its upload, {} {difference}", upload.place);
+        Err(failure.unwrap_or_else(|| Failure::late("HeadObject", &what)))
     }
 
     /// Deletes the parts that were sent. It succeeds if the upload is already gone.

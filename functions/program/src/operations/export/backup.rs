@@ -10,7 +10,7 @@ use etcd_backup_etcd::{DbFacts, check_db};
 use tokio::sync::mpsc::{self, Receiver};
 use tokio::time::{Instant, timeout_at};
 
-use crate::aws::failure::Failure;
+use crate::aws::failure::{Failure, causes};
 use crate::blocks::LocalFile;
 use crate::operations::export::Export;
 use crate::operations::export::store::object;
@@ -84,7 +84,7 @@ async fn download_and_unpack(mut body: ByteStream) -> Result<Unpacked, Failure> 
     };
     let unpacking = tokio::task::spawn_blocking(move || unpack(pieces));
     while let Some(piece) = body.next().await {
-        let piece = piece.map_err(|error| Failure::late("GetObject", &error.to_string()))?;
+        let piece = piece.map_err(|error| Failure::late("GetObject", &causes(&error)))?;
         // The thread may already have found damage, and may read no further.
         if sender.send(piece.to_vec()).await.is_err() {
             break;

@@ -8,6 +8,7 @@ mod error;
 mod local_copy;
 mod parts;
 mod run;
+mod search;
 mod snapshot;
 mod store;
 mod watch;

@@ -8,6 +8,7 @@ use etcd_backup_core::export::{self, ExportRequest, Request};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::uncounted::Existing;
 use etcd_backup_core::model::reading::{Observed, WhichSnapshot};
+use etcd_backup_core::{field, text};
 use tokio::join;
 use tokio::time::timeout_at;
 
@@ -98,11 +99,26 @@ impl Export {
 
     /// Lists backups and recovery points, and warns about snapshots that do not count.
     async fn list(&self, observed: &Observed, scope: &Scope, limit: usize) -> ListResult {
-        let (stores, snapshots) = join!(
-            self.stores(observed, scope),
+        let (found, snapshots) = join!(
+            Box::pin(self.search_stores(scope)),
             Box::pin(self.ec2.etcd_snapshots())
         );
+        let mut etcd_clusters = observed.etcd_clusters(scope);
+        etcd_clusters.extend(found.iter().flatten().cloned());
+        let stores = self.stores(etcd_clusters).await;
         let mut listed = export::list(observed, &stores, scope, limit, time::now());
+        if let Err(failure) = found {
+            let message = text![
+                "the list lacks the stores of etcd clusters that have no recovery point, because \
+                 the bucket could not be searched: {failure}. To see such a store, name it with ",
+                field!(export.cluster),
+                " and ",
+                field!(export.etcd_cluster)
+            ];
+            listed
+                .warnings
+                .push(Warning::new(WarningType::AnswerIncomplete, message));
+        }
         match snapshots {
             Ok((snapshots, _)) => {
                 let points = observed.points();

@@ -1,10 +1,8 @@
 //! Lists a store, and translates its layout into the types that the core uses.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
-use etcd_backup_core::model::ec2::scope::Scope;
-use etcd_backup_core::model::reading::Observed;
 use etcd_backup_core::model::store::contents::{Backup, Control, Store};
 use etcd_backup_etcd::etcd_manager::{BackupFolder, Listing, MOST_BYTES, Place};
 use futures::future::join_all;
@@ -55,14 +53,11 @@ impl Export {
             .await
     }
 
-    /// The stores of the etcd clusters that have recovery points, and the store of the one that the
-    /// event names.
+    /// The contents of these etcd clusters' stores.
     pub(crate) async fn stores(
         &self,
-        observed: &Observed,
-        scope: &Scope,
+        etcd_clusters: BTreeSet<EtcdClusterId>,
     ) -> BTreeMap<EtcdClusterId, Result<Store, String>> {
-        let etcd_clusters = observed.etcd_clusters(scope);
         let listings = etcd_clusters
             .iter()
             .map(|etcd_cluster| self.list_store(etcd_cluster));

@@ -69,7 +69,7 @@ async fn stores_to_watch(
     };
     let mut all_points = observed.points();
     let mut stores = BTreeMap::new();
-    for (etcd_cluster, store) in exporter.stores(observed, &scope).await {
+    for (etcd_cluster, store) in exporter.stores(observed.etcd_clusters(&scope)).await {
         if let Some(points) = all_points.remove(&etcd_cluster) {
             stores.insert(etcd_cluster, StoreToWatch { store, points });
         }

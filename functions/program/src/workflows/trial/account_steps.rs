@@ -11,7 +11,7 @@ use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::required_tags;
 use etcd_backup_core::model::ec2::tags::{self, Tags};
 use etcd_backup_core::model::snapshot::SnapshotState;
-use etcd_backup_core::model::trial::Belongings;
+use etcd_backup_core::model::trial::{self, Belongings};
 use etcd_backup_core::text;
 use jiff::Timestamp;
 use tokio::time::sleep;
@@ -89,13 +89,19 @@ impl Account<'_> {
         let description = Belongings::of(cluster).descriptions();
         let tags = required_tags::parse(&self.snapshot_tags)
             .map_err(|error| format!("SNAPSHOT_TAGS: {error}"))?;
+        let (etcd_volumes, _) = self.ec2.etcd_volumes(&self.ec2.permit().await).await?;
+        let key = trial::kms_key(&etcd_volumes);
         let first = Ebs::new(self.sdk)
-            .write(GIB, &description, &tags, &blocks)
+            .write(GIB, &description, &tags, key, &blocks)
             .await?;
         self.wait_until_completed(&first).await?;
         self.may_mark(&first).await?;
         self.ec2.would_delete_snapshot(&first).await?;
-        Ok(Passed::works(first.clone(), first.to_string()))
+        let message = match key {
+            Some(key) => format!("{first}, with the key of the etcd volumes: {key}"),
+            None => first.to_string(),
+        };
+        Ok(Passed::works(first, message))
     }
 
     /// Makes the volume as a restore of another tool's snapshot does.
