@@ -5,6 +5,7 @@ mod deaths;
 mod etcds;
 mod flows;
 pub(crate) mod interference;
+mod interruptions;
 mod members;
 mod others;
 mod outages;

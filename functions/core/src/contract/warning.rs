@@ -79,7 +79,8 @@ explained! {
         "Remove the cause that the message names. Until then, old snapshots pile up and cost money",
     /// EC2 refused to delete a snapshot, for example because an AMI uses it.
     DeletionRefused = "DeletionRefused" =>
-        "Remove whatever uses the snapshot. The next run of `backup` tries again to delete it",
+        "Remove whatever uses the snapshot. The next run of `backup` tries again to delete it. A \
+         probe of `recover` you must delete yourself",
     /// A restore or a recovery has begun and is not finished.
     RestoreUnderWay = "RestoreUnderWay" =>
         "Finish it or undo it. The message says how",
@@ -93,6 +94,10 @@ explained! {
     EtcdWillUpgrade = "EtcdWillUpgrade" =>
         "Nothing, if you want the newer version. Otherwise [set the version of etcd back before \
          you recover](../recover.md#after-a-failed-upgrade-of-etcd)",
+    /// Your AWS credentials expire soon, and the control-plane nodes stay down if that happens while
+    /// `recover` has stopped them.
+    CredentialsExpire = "CredentialsExpire" =>
+        "Renew the credentials before you confirm the recovery",
     /// EC2's status checks could not be read, so an impaired volume, node or zone would go unnoticed.
     StatusChecksUnknown = "StatusChecksUnknown" =>
         "Allow `ec2:DescribeVolumeStatus` and `ec2:DescribeInstanceStatus` in your IAM policy. If \

@@ -175,7 +175,12 @@ pub(super) fn call_all(calls: impl IntoIterator<Item = Call>) -> Due {
 /// [`Observed::not_snapshotted`](super::Observed::not_snapshotted). The caller must leave those
 /// out, or the step would never be done.
 pub(super) fn try_all(snapshots: impl IntoIterator<Item = NewSnapshot>) -> Due {
-    let optional: Vec<Call> = snapshots.into_iter().map(Call::Snapshot).collect();
+    try_calls(snapshots.into_iter().map(Call::Snapshot))
+}
+
+/// These calls are due, and the recovery can do without them.
+pub(super) fn try_calls(calls: impl IntoIterator<Item = Call>) -> Due {
+    let optional: Vec<Call> = calls.into_iter().collect();
     if optional.is_empty() {
         return Ok(());
     }

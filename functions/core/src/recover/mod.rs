@@ -43,6 +43,7 @@ pub use proposal::proposed::{Proposal, Proposed};
 pub use proposal::request::Request;
 pub use report::answer::refused;
 pub use report::ended::{ended, repeated};
+pub use report::planned::warning_of_expiry;
 pub use report::stopped::{Stop, stopped};
 pub use run::giving_up::after_giving_up;
 pub use run::job::{CurrentPhase, HELP_AFTER, Job};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::action::{Action, Due, NewSnapshot};
+use super::action::{Action, Call, Due, NewSnapshot, try_calls};
 use super::observed::{Observed, Settings};
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
@@ -158,4 +158,15 @@ pub(super) fn read<'s>(
         return Ok(());
     }
     Err(Action::Read(unread))
+}
+
+/// Has these probes deleted. One that cannot be deleted stops nothing: it only costs money.
+///
+/// No deletion is repeated for an old listing. Under a policy with a condition on tags, EC2 may deny
+/// a call for what is gone.
+pub(super) fn delete(observed: &Observed, probes: Vec<SnapshotId>) -> Due {
+    let unsettled = probes
+        .into_iter()
+        .filter(|probe| !observed.settled_probes.contains(probe));
+    try_calls(unsettled.map(Call::Delete))
 }

@@ -1,5 +1,6 @@
 //! What takes several operations.
 
+pub(crate) mod ctrl_c;
 pub(crate) mod recover;
 pub(crate) mod trial;
 pub(crate) mod undelete;

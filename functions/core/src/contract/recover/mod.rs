@@ -48,6 +48,10 @@ pub struct Answer {
     /// Whether a run that is only planned would stop these instances. If not, it only gives the groups their sizes back.
     #[serde(skip)]
     pub stops_nodes: bool,
+    /// What a dry run could not check. The real run checks it before it stops a node.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(test, schemars(default))]
+    pub unchecked: Vec<String>,
     /// The seconds from the stop of the control-plane nodes to the probes that showed a quorum.
     pub down_seconds: Option<i64>,
     /// Why the command was refused.

@@ -324,6 +324,20 @@ impl Record {
         self.had_either_way(Milestone::Down)
     }
 
+    /// Whether it has begun to stop the nodes, and no etcd is known to run since.
+    pub(crate) fn may_keep_api_down(&self) -> bool {
+        let is_over = [Milestone::Quorum, Milestone::Proven, Milestone::Ended]
+            .into_iter()
+            .any(|milestone| self.has(milestone));
+        self.has(Milestone::Down) && !is_over
+    }
+
+    /// Whether it has neither its new volumes nor come to the nodes. Another recovery can then take
+    /// its place without an undo.
+    pub(crate) fn has_only_prepared(&self) -> bool {
+        self.way() == Way::Forward && self.made.is_none() && !self.has_come_to_the_nodes()
+    }
+
     /// Whether it was ended in favour of another recovery.
     pub(crate) fn is_given_up(&self) -> bool {
         self.has(Milestone::Ended) && !self.has(Milestone::Proven)

@@ -24,6 +24,7 @@ pub struct Unfinished {
     began: Timestamp,
     /// If only an undo can end it: why.
     why_stuck: Option<String>,
+    may_keep_api_down: bool,
 }
 
 /// The recoveries that are under way, for each etcd cluster that they restore.
@@ -60,6 +61,7 @@ impl Unfinished {
             way: record.way(),
             began: record.began(),
             why_stuck: record.why_stuck(volumes),
+            may_keep_api_down: record.may_keep_api_down(),
         }
     }
 
@@ -78,10 +80,16 @@ impl Unfinished {
             Way::Back => "The undo of a recovery",
         };
         let began = Slot::at(self.began);
-        text![
-            "{what} began at {began}, and is not finished. To go on from any machine, ",
-            Recover::going(&self.cluster, self.way)
-        ]
+        let mut advice = text!["{what} began at {began}, and is not finished. "];
+        if self.may_keep_api_down {
+            advice.push("It stops the control-plane nodes, so the Kubernetes API may be down. ");
+            if self.way == Way::Forward {
+                let undo = Recover::going(&self.cluster, Way::Back);
+                advice.push(text!["To take it back, ", undo, ". "]);
+            }
+        }
+        let go_on = Recover::going(&self.cluster, self.way);
+        text![advice, "To go on from any machine, ", go_on]
     }
 
     /// The same as a warning about one of its etcd clusters.

@@ -9,7 +9,7 @@ use crate::contract::recover::Way;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
 use crate::recover::action::{Call, Due, call_all, try_all};
-use crate::recover::probes::ProbeKind;
+use crate::recover::probes::{self, ProbeKind};
 
 /// EC2 takes no second snapshot of a volume sooner (`SnapshotCreationPerVolumeRateExceeded`).
 const LEAST_BETWEEN_PROBES: SignedDuration = SignedDuration::from_secs(15);
@@ -58,7 +58,7 @@ impl Watcher<'_> {
             // An undo can end without the proof, also if EC2 refuses the snapshots of one zone.
             Way::Back => try_all(to_take)?,
         }
-        call_all(useless.into_iter().map(Call::Delete))
+        probes::delete(self.observed, useless)
     }
 
     /// A member is probed once its volume is attached. The longer it is waited for, the less often.

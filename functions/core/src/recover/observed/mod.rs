@@ -63,6 +63,8 @@ pub struct Observed {
     /// Volumes of which EC2 took no snapshot, although this run has asked. The recovery can do
     /// without these.
     pub not_snapshotted: BTreeSet<VolumeId>,
+    /// Probes that this run has deleted, or has tried to delete in vain. EC2 may still list them.
+    pub settled_probes: BTreeSet<SnapshotId>,
 }
 
 /// A volume that a control-plane node would use.
@@ -74,6 +76,13 @@ pub(super) struct LiveVolume<'a> {
 }
 
 impl Observed {
+    /// Whether the record is stored in its present direction, and not only proposed.
+    pub(super) fn has_begun(&self, record: &Record) -> bool {
+        self.records()
+            .iter()
+            .any(|stored| stored.id == record.id && stored.way() == record.way())
+    }
+
     /// Nothing is known yet.
     #[must_use]
     pub fn of(cluster: Cluster) -> Self {
@@ -91,6 +100,7 @@ impl Observed {
             found: BTreeMap::new(),
             created: BTreeMap::new(),
             not_snapshotted: BTreeSet::new(),
+            settled_probes: BTreeSet::new(),
         }
     }
 

@@ -96,10 +96,11 @@ fn asks_for_another(proposer: &Proposer<'_>, record: &Record) -> bool {
     if record.has(Milestone::Ended) {
         return true;
     }
-    // etcd may never start on its volumes. Then only other data help. But the command that began
-    // this very recovery has `--again` too, and must go on with it when it is repeated.
+    // etcd may never start on its volumes, or a store may not fit them. Then only other data help.
+    // But the command that began this very recovery has `--again` too, and must go on with it when
+    // it is repeated.
     let is_other = record.way() == Way::Back || !fits(proposer, record);
-    record.has(Milestone::Started) && is_other
+    (record.has(Milestone::Started) || record.has_only_prepared()) && is_other
 }
 
 /// Whether the request names no other etcd clusters and no other time than the record.
@@ -151,7 +152,9 @@ fn another_is_under_way(observed: &Observed, record: &Record) -> Refusal {
         .collect();
     let points = join(&points);
     let mut message = text!["this cluster already has a recovery of {points}. "];
-    if record.way() == Way::Forward && record.can_be_undone(volumes) {
+    // While the API may be down, the advice itself names the undo.
+    if record.way() == Way::Forward && record.can_be_undone(volumes) && !record.may_keep_api_down()
+    {
         message.push(text![
             "To take it back, ",
             Recover::going(&record.cluster, Way::Back),

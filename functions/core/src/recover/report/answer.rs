@@ -31,6 +31,7 @@ pub(super) fn without_record(outcome: Outcome, cluster: &Cluster, way: Way) -> A
         etcd_clusters: Vec::new(),
         groups: Vec::new(),
         stops_nodes: false,
+        unchecked: Vec::new(),
         down_seconds: None,
         refusals: Vec::new(),
         stopped: None,

@@ -1,11 +1,18 @@
 //! The result that the operator confirms.
 
+use jiff::Timestamp;
+
 use super::answer::of_record;
 use super::undo_limits;
-use crate::contract::recover::{Answer, Outcome, Way};
-use crate::contract::warning::Warning;
-use crate::model::recovery::record::Record;
+use crate::contract::advice::join;
+use crate::contract::recover::{Answer, Outcome, Recover, Way};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::recovery::record::{Milestone, Record};
+use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
+use crate::recover::run::job::PATIENCE;
+use crate::recover::stores::Versions;
+use crate::text;
 
 /// What a run still has to do to the control-plane nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,11 +35,12 @@ pub(crate) fn answer(
     let mut answer = of_record(Outcome::Planned, observed, record);
     answer.warnings = warnings;
 
-    let has_begun = observed
-        .records()
-        .iter()
-        .any(|stored| stored.id == record.id && stored.way() == record.way());
-    if !has_begun {
+    let has_begun = observed.has_begun(record);
+    if has_begun {
+        answer
+            .warnings
+            .extend(warning_of_stopped_nodes(observed, record));
+    } else {
         answer
             .warnings
             .extend(undo_limits::before_beginning(observed, record));
@@ -48,5 +56,70 @@ pub(crate) fn answer(
         NodeEffect::SizesGivenBack => {}
         NodeEffect::Replaced => answer.stops_nodes = !answer.groups.is_empty(),
     }
+    if effect != NodeEffect::None {
+        answer.unchecked = unchecked(observed, record, effect);
+    }
     answer
+}
+
+/// What only a run can check, because that takes a probe or an update.
+fn unchecked(observed: &Observed, record: &Record, effect: NodeEffect) -> Vec<String> {
+    let mut unchecked = Vec::new();
+    let will_probe = match record.way() {
+        Way::Forward => !record.has(Milestone::Down),
+        Way::Back => !observed.has_begun(record),
+    };
+    if will_probe {
+        let names = Versions { observed, record }.of_unknown_version();
+        if !names.is_empty() {
+            unchecked.push(format!(
+                "whether the version of etcd in the store's spec fits the data of {}",
+                join(names)
+            ));
+        }
+        if record.way() == Way::Back
+            && !record.is_only_withdrawn()
+            && effect == NodeEffect::Replaced
+        {
+            unchecked.push("whether etcd can start on the old volumes".to_owned());
+        }
+    }
+    if effect == NodeEffect::Replaced {
+        unchecked.push("whether you may resize the Auto Scaling groups".to_owned());
+    }
+    unchecked
+}
+
+/// The warning for whoever comes back to a run that was interrupted with its nodes down.
+fn warning_of_stopped_nodes(observed: &Observed, record: &Record) -> Option<Warning> {
+    let is_down = record.may_keep_api_down() && ControlPlane { observed, record }.is_kept_down();
+    if !is_down {
+        return None;
+    }
+    let mut message =
+        text!["the control-plane nodes are stopped, so the Kubernetes API is down now"];
+    if record.way() == Way::Forward {
+        message.push(text![
+            ". To take the recovery back instead, ",
+            Recover::going(&record.cluster, Way::Back)
+        ]);
+    }
+    Some(Warning::new(WarningType::RestoreUnderWay, message))
+}
+
+/// The warning that the operator's credentials may expire before the planned run has started the
+/// nodes again. It waits for the new volumes, and then for the nodes to stop.
+#[must_use]
+pub fn warning_of_expiry(planned: &Answer, expiry: Timestamp, now: Timestamp) -> Option<Warning> {
+    let left = expiry.duration_since(now);
+    if !planned.stops_nodes || left >= PATIENCE * 2 {
+        return None;
+    }
+    let minutes = left.as_mins().max(0);
+    let message = format!(
+        "your AWS credentials expire in {minutes} min (AWS_CREDENTIAL_EXPIRATION). If that happens \
+         while the control-plane nodes are stopped, they stay down until you run this command \
+         with new credentials. Renew them first"
+    );
+    Some(Warning::new(WarningType::CredentialsExpire, message))
 }

@@ -12,6 +12,7 @@ use crate::recover::observed::{Observed, Settings};
 use crate::recover::points::Points;
 use crate::recover::run::context::Run;
 use crate::recover::run::job::Job;
+use crate::recover::stores;
 use crate::text;
 
 /// Why a run has stopped.
@@ -21,6 +22,16 @@ pub struct Stop {
     pub why: Text,
     /// Why it could not give the groups their sizes back, if it tried that.
     pub nodes_stay_down: Option<Text>,
+}
+
+impl Stop {
+    /// A stop after which the run has not tried to start the nodes.
+    pub fn because(why: impl Into<Text>) -> Self {
+        Self {
+            why: why.into(),
+            nodes_stay_down: None,
+        }
+    }
 }
 
 /// The result of a run that stopped on the way.
@@ -90,7 +101,7 @@ fn after_own_withdrawal(observed: &Observed, record: &Record) -> Vec<Step> {
     steps
 }
 
-/// What has become of the nodes, if a run has stopped between their termination and their start.
+/// What has become of the nodes, if a run has stopped between their termination and a quorum.
 /// `why_down` is why it could not start them again.
 fn state_of_the_nodes(run: Run<'_>, why_down: Option<Text>) -> Option<Step> {
     let record = run.record;
@@ -98,14 +109,23 @@ fn state_of_the_nodes(run: Run<'_>, why_down: Option<Text>) -> Option<Step> {
     // them.
     let is_undo_before_the_cut = record.has_come_to_the_nodes() && run.volumes().are_as_found();
     let may_have_stopped_nodes = record.has(Milestone::Down) || is_undo_before_the_cut;
-    if !may_have_stopped_nodes || record.has(Milestone::Started) || record.has(Milestone::Ended) {
+    let has_started_nodes = record.has(Milestone::Started);
+    let is_over =
+        record.has(Milestone::Ended) || (has_started_nodes && !record.may_keep_api_down());
+    if !may_have_stopped_nodes || is_over {
         return None;
     }
     if run.control_plane().is_kept_down() {
+        let down = "The Kubernetes API is down. The control-plane nodes stay down";
         return Some(match why_down {
-            Some(why) => Step::new(text!["The control-plane nodes stay down, because ", why]),
-            None => Step::new("The control-plane nodes stay down until you go on"),
+            Some(why) => Step::new(text!["{down}, because ", why]),
+            None => Step::new(text!["{down} until you go on"]),
         });
+    }
+    if has_started_nodes {
+        return Some(Step::new(
+            "The Kubernetes API is down until etcd has a quorum on the new nodes",
+        ));
     }
     let mut state = Text::from(
         "The Auto Scaling groups have their normal sizes, so the other control-plane nodes are \
@@ -162,10 +182,14 @@ fn commands_that_can_follow(run: Run<'_>) -> Vec<Step> {
     }
     if is_open && record.contradiction(volumes).is_none() {
         let way = if is_undo { Way::Back } else { Way::Forward };
-        commands.push(text![
-            "To go on, from any machine, ",
-            Recover::going(cluster, way)
-        ]);
+        let is_store_in_the_way =
+            !record.has(Milestone::Started) && !stores::refusals(observed, record).is_empty();
+        let purpose = if is_store_in_the_way {
+            "To go on when you have corrected the store, "
+        } else {
+            "To go on, from any machine, "
+        };
+        commands.push(text![purpose, Recover::going(cluster, way)]);
     } else if !record.is_stuck(volumes) {
         commands.push(text!["To begin anew, ", Remedy::again()]);
     }

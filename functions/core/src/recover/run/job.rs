@@ -8,7 +8,7 @@ use crate::recover::action::Phase;
 
 /// How long a phase waits. A lifecycle hook and a load balancer can hold a node for ten minutes,
 /// and a new one needs about five to start etcd.
-pub(super) const PATIENCE: SignedDuration = SignedDuration::from_mins(20);
+pub(crate) const PATIENCE: SignedDuration = SignedDuration::from_mins(20);
 /// When the same wait has lasted this long, the operator is shown what may help.
 pub const HELP_AFTER: SignedDuration = SignedDuration::from_mins(5);
 

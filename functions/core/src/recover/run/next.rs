@@ -148,7 +148,7 @@ fn clean_up(run: Run<'_>, records: &[Record]) -> Due {
     // probes.
     let is_another_open = history::open(records).is_some_and(|open| open.id != run.record.id);
     if !is_another_open {
-        call_all(probes::all(run.observed).into_iter().map(Call::Delete))?;
+        probes::delete(run.observed, probes::all(run.observed))?;
     }
     run.reach(Milestone::Ended)
 }

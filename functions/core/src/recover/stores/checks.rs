@@ -56,7 +56,7 @@ fn against_these_data(observed: &Observed, record: &Record) -> Vec<Refusal> {
         if !store.control.has_created {
             continue;
         }
-        let mismatch = other_members(record, name, store)
+        let mismatch = other_members(observed, record, name, store)
             .or_else(|| Versions { observed, record }.mismatch(name));
         refusals.extend(mismatch.map(unfit));
     }
@@ -87,7 +87,12 @@ fn missing_marker(Store { place, .. }: &Store) -> Refusal {
 }
 
 /// Why the spec does not fit the members of a restored etcd cluster.
-fn other_members(record: &Record, name: &EtcdCluster, store: &Store) -> Option<Text> {
+fn other_members(
+    observed: &Observed,
+    record: &Record,
+    name: &EtcdCluster,
+    store: &Store,
+) -> Option<Text> {
     let in_data = record.intent.etcd.get(name)?.members.len();
     // An undo without a quorum of old volumes brings no etcd back, so the spec need not fit.
     if record.is_only_withdrawn() {
@@ -107,6 +112,8 @@ fn other_members(record: &Record, name: &EtcdCluster, store: &Store) -> Option<T
     }
     let mismatch = if record.undo.is_some() {
         format!("the old volumes have {in_data}. Change")
+    } else if observed.has_begun(record) {
+        format!("the recovery point has {in_data}. Change")
     } else {
         format!("the recovery point has {in_data}. Take another point, or change")
     };

@@ -9,10 +9,11 @@
 //! cluster that is not restored is checked too, and so are the old volumes of an undo.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use crate::contract::advice::Text;
 use crate::contract::links;
-use crate::contract::recover::Way;
+use crate::contract::recover::{Recover, Way};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::printable;
@@ -22,6 +23,7 @@ use crate::model::store::version::{is_newer_minor, upgrades_in_place};
 use crate::recover::action::{Action, Due, try_all};
 use crate::recover::observed::stores::Store;
 use crate::recover::observed::{Observed, Settings};
+use crate::recover::points::Points;
 use crate::recover::probes::{self, ProbeKind, Probes};
 use crate::text;
 
@@ -89,7 +91,11 @@ impl<'a> Versions<'a> {
     pub(crate) fn probe_unknown_versions(self, settings: &Settings) -> Due {
         let mut to_take = Vec::new();
         let mut taken = Vec::new();
-        for volume in self.volumes_of_unknown_version() {
+        let specified = self.specified();
+        let unknown = specified
+            .iter()
+            .flat_map(|etcd_cluster| self.volumes_of_unknown_version(etcd_cluster));
+        for volume in unknown {
             let probes = self.probes_before_start(volume);
             if probes.is_empty() && !self.observed.not_snapshotted.contains(volume) {
                 to_take.push(self.probes(ProbeKind::Version).new_probe(volume, settings));
@@ -118,41 +124,75 @@ impl<'a> Versions<'a> {
             .specified()
             .into_iter()
             .find(|specified| specified.name == name)?;
-        let (data_have, remedy) = match self.data(name) {
+        let mut other_way = None;
+        let data_have = match self.data(name) {
             Data::Point(snapshots) => {
-                let version = self
-                    .versions_in(&snapshots)
-                    .find(|version| !upgrades_in_place(version, etcd_cluster.version))?;
-                (
-                    format!("the recovery point has {version}"),
-                    "Take another point, or write".to_owned(),
-                )
+                let version = self.unfit_version_in(&snapshots, &etcd_cluster)?;
+                if !self.observed.has_begun(self.record) {
+                    other_way = Some(text!["Or take another point"]);
+                }
+                format!("the recovery point has {version}")
             }
             Data::Old(volumes) => {
                 let version = self.unfit_version_on(&volumes, &etcd_cluster)?;
-                (
-                    format!("the old volumes have {version}"),
-                    "First write".to_owned(),
-                )
+                format!("the old volumes have {version}")
             }
             Data::Own(volumes) => {
                 let version = self.unfit_version_on(&volumes, &etcd_cluster)?;
-                let remedy = match self.record.way() {
-                    Way::Forward => format!("Restore {name} too, or write"),
-                    Way::Back => "First write".to_owned(),
-                };
-                (format!("the volumes of {name} have {version}"), remedy)
+                other_way = self
+                    .recovery_of_all_unfit()
+                    .map(|command| text!["Or, to restore {name} too, ", command]);
+                format!("the volumes of {name} have {version}")
             }
         };
         let place = &etcd_cluster.store.place;
         let in_spec = printable::value(etcd_cluster.version);
-        Some(text![
+        let message = text![
             "the spec in {place} names etcd {in_spec}, and {data_have}. etcd-manager would move \
-             these data away, and build a new etcd from a dump. {remedy} the version of the data \
-             into the spec (",
+             these data away, and build a new etcd from a dump. Write the version of the data into \
+             the spec (",
             links::AFTER_A_FAILED_UPGRADE_OF_ETCD,
             ")"
-        ])
+        ];
+        Some(message.and(other_way))
+    }
+
+    /// The recovery that also restores each etcd cluster whose own volumes do not fit its spec.
+    /// `None` if that is known to be refused.
+    fn recovery_of_all_unfit(self) -> Option<Recover> {
+        let Self { observed, record } = self;
+        if !record.has_only_prepared() {
+            return None;
+        }
+        let restored = &record.intent.etcd;
+        let newest_point = restored.values().map(|restored| restored.point).max();
+        let at = record.intent.at.or(newest_point);
+
+        let mut names: BTreeSet<&str> = restored.keys().map(EtcdCluster::as_str).collect();
+        for etcd_cluster in self.specified() {
+            let Data::Own(volumes) = self.data(etcd_cluster.name) else {
+                continue;
+            };
+            if self.unfit_version_on(&volumes, &etcd_cluster).is_none() {
+                continue;
+            }
+            let points = Points::of(observed, &observed.snapshots, etcd_cluster.name);
+            let of_point = points.newest_up_to(at)?.chosen().into_values();
+            let snapshots: Vec<&Snapshot> = of_point
+                .filter_map(|ours| observed.snapshot(&ours.id))
+                .collect();
+            if self.unfit_version_in(&snapshots, &etcd_cluster).is_some() {
+                return None;
+            }
+            names.insert(etcd_cluster.name.as_str());
+        }
+        let names: Vec<&str> = names.into_iter().collect();
+        Some(Recover {
+            etcd_cluster: Some(names.join(",")),
+            // It replaces this recovery if that has begun, and may follow one that has just ended.
+            again: !observed.records().is_empty(),
+            ..record.command_for_another(at)
+        })
     }
 
     /// The warnings that etcd-manager will upgrade the restored data. After a failed upgrade,
@@ -222,22 +262,36 @@ impl<'a> Versions<'a> {
         Data::Old(old.filter(|id| observed.volume(id).is_some()).collect())
     }
 
-    /// The volumes of the etcd clusters that start on volumes of their own, and of which no
-    /// conclusive snapshot was read.
-    fn volumes_of_unknown_version(self) -> Vec<&'a VolumeId> {
-        let mut unknown = Vec::new();
-        for Specified { name, store, .. } in self.specified() {
-            let (Data::Old(volumes) | Data::Own(volumes)) = self.data(name) else {
-                continue;
-            };
-            let is_known = self
-                .newest_reading(&volumes)
-                .is_some_and(|reading| reading.is_conclusive(store));
-            if !is_known {
-                unknown.extend(volumes);
-            }
-        }
-        unknown
+    /// The etcd clusters whose spec only a probe can check.
+    pub(crate) fn of_unknown_version(self) -> Vec<&'a EtcdCluster> {
+        self.specified()
+            .into_iter()
+            .filter(|etcd_cluster| !self.volumes_of_unknown_version(etcd_cluster).is_empty())
+            .map(|etcd_cluster| etcd_cluster.name)
+            .collect()
+    }
+
+    /// Its volumes, if it starts on volumes of its own, and no conclusive snapshot of them was
+    /// read.
+    fn volumes_of_unknown_version(self, etcd_cluster: &Specified<'_>) -> Vec<&'a VolumeId> {
+        let (Data::Old(volumes) | Data::Own(volumes)) = self.data(etcd_cluster.name) else {
+            return Vec::new();
+        };
+        let is_known = self
+            .newest_reading(&volumes)
+            .is_some_and(|reading| reading.is_conclusive(etcd_cluster.store));
+        if is_known { Vec::new() } else { volumes }
+    }
+
+    /// A version of etcd that was read in these snapshots, and whose data etcd-manager would not
+    /// keep.
+    fn unfit_version_in(
+        self,
+        snapshots: &[&Snapshot],
+        etcd_cluster: &Specified<'_>,
+    ) -> Option<&'a str> {
+        self.versions_in(snapshots)
+            .find(|version| !upgrades_in_place(version, etcd_cluster.version))
     }
 
     /// The version of etcd on these volumes, if etcd-manager would not keep data of that version.

@@ -8,6 +8,7 @@ use super::super::{Outcome, Request};
 use super::bad_days::words;
 use super::operator::{roll_back, undo};
 use super::world::World;
+use crate::contract::advice::{Part, Remedy, Text};
 use crate::model::ec2::ids::EtcdCluster;
 
 /// A cluster whose etcd was upgraded from 3.5 to 3.6 after its recovery point.
@@ -125,4 +126,72 @@ fn an_etcd_cluster_that_only_starts_again_must_fit_its_spec_too() {
             words(&answer)
         );
     }
+}
+
+/// The command with which the reason for a stop or a refusal ends.
+fn advised(why: &Text) -> Option<Request> {
+    let Some(Part::Do(Remedy::Recover(command))) = why.parts().last() else {
+        return None;
+    };
+    let names = command.etcd_cluster.as_deref()?.split(',');
+    Some(Request {
+        etcd_clusters: names
+            .map(|name| EtcdCluster::parse(name).unwrap())
+            .collect(),
+        at: command.at,
+        replace: command.replace,
+        again: command.again,
+        ..Request::default()
+    })
+}
+
+#[test]
+fn the_advice_to_restore_another_etcd_cluster_too_works_after_a_stop_and_after_a_refusal() {
+    for has_a_point_since in [false, true] {
+        let mut world = upgraded();
+        if has_a_point_since {
+            world.back_up();
+        }
+        set_back(&mut world);
+        let answer = world.recover(&Request {
+            etcd_clusters: [].into(),
+            ..all_back()
+        });
+        let why = match &answer.stopped {
+            Some(why) => why,
+            None => &answer.refusals[0].message,
+        };
+        world.pass_minutes(1);
+        let followed = world.recover(&advised(why).unwrap());
+        assert_eq!(followed.outcome, Outcome::Recovered, "{}", words(&followed));
+    }
+}
+
+#[test]
+fn no_recovery_is_advised_whose_point_does_not_fit_the_spec_either() {
+    let mut world = upgraded();
+    world.back_up();
+    world.pass_minutes(1);
+    world.write_spec("events", "3.5.16");
+    let answer = world.recover(&roll_back());
+    assert_eq!(
+        advised(&answer.refusals[0].message),
+        None,
+        "{}",
+        words(&answer)
+    );
+}
+
+#[test]
+fn a_dry_run_names_the_spec_that_no_snapshot_can_check() {
+    let mut world = upgraded();
+    let names_events = |world: &mut World| {
+        let unchecked = world.proposal(&roll_back()).answer.unchecked;
+        unchecked
+            .iter()
+            .any(|what| what.ends_with("the data of events"))
+    };
+    assert!(names_events(&mut world));
+    world.back_up();
+    assert!(!names_events(&mut world));
 }

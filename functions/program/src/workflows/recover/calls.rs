@@ -1,20 +1,23 @@
 //! Makes the calls that the core has decided on, and remembers what EC2's listings may not show
 //! yet.
 
+use std::collections::BTreeMap;
+
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::recovery::stored::RecordTags;
 use etcd_backup_core::model::restore_marks::parking::TagChange;
 use etcd_backup_core::recover::{Call, NewSnapshot};
 use futures::future::join_all;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 
+use super::driving::SHORT_PAUSE;
 use super::recovery::{FailedCall, Recovery};
 use crate::aws::failure::{Failure, Meaning};
 
-/// How often an optional snapshot is tried. EC2 refuses one for 15 s after another of the same
-/// volume.
-const TRIES_OF_A_SNAPSHOT: u32 = 18;
+/// How often an optional snapshot or a deletion is tried. EC2 refuses a snapshot for 15 s after
+/// another of the same volume.
+const TRIES: u32 = 18;
 
 /// What a call has made.
 enum Made {
@@ -92,27 +95,60 @@ impl Recovery<'_> {
     /// end.
     pub(super) async fn try_optional(&mut self, calls: &[Call]) {
         for failed in self.make_all(calls).await {
-            if let Call::Snapshot(NewSnapshot { volume, .. }) = &failed.call {
-                let failures = self.failed_snapshots.entry(volume.clone()).or_default();
-                *failures += 1;
-                if failed.failure.is_passing() && *failures < TRIES_OF_A_SNAPSHOT {
-                    // The core asks for it again.
-                    continue;
+            let may_pass = failed.failure.is_passing();
+            match &failed.call {
+                Call::Snapshot(NewSnapshot { volume, .. }) => {
+                    if may_pass && has_tries_left(&mut self.failed_snapshots, volume) {
+                        // The core asks for it again.
+                        continue;
+                    }
+                    self.observed.not_snapshotted.insert(volume.clone());
                 }
-                self.observed.not_snapshotted.insert(volume.clone());
+                Call::Delete(probe) => {
+                    if may_pass && has_tries_left(&mut self.failed_deletions, probe) {
+                        continue;
+                    }
+                    self.observed.settled_probes.insert(probe.clone());
+                }
+                _ => {}
             }
             self.given_up.push(failed);
         }
     }
 
-    pub(super) async fn delete_probes(&mut self, probes: Vec<SnapshotId>) {
-        let deletions: Vec<Call> = probes.into_iter().map(Call::Delete).collect();
-        self.try_optional(&deletions).await;
+    /// Returns when each of these probes is deleted, or its deletion is given up.
+    pub(super) async fn delete_probes(&mut self, probes: &[SnapshotId]) {
+        loop {
+            let deletions = self.deletions_of(probes);
+            self.try_optional(&deletions).await;
+            if self.deletions_of(probes).is_empty() {
+                return;
+            }
+            sleep(SHORT_PAUSE).await;
+        }
+    }
+
+    fn deletions_of(&self, probes: &[SnapshotId]) -> Vec<Call> {
+        let unsettled = probes
+            .iter()
+            .filter(|probe| !self.observed.settled_probes.contains(*probe));
+        unsettled.cloned().map(Call::Delete).collect()
+    }
+
+    /// After Ctrl-C: a call that was on its way may still stop nodes, and the report must say so.
+    pub(super) fn assume_that_nodes_stop(&mut self) {
+        for call in std::mem::take(&mut self.in_flight) {
+            if matches!(call, Call::Resize { size, .. } if size.desired == 0) {
+                self.remember(&call, Made::Nothing);
+            }
+        }
     }
 
     /// Makes the calls at once, and returns those that have failed.
     async fn make_all(&mut self, calls: &[Call]) -> Vec<FailedCall> {
+        self.in_flight = calls.to_vec();
         let results = join_all(calls.iter().map(|call| Box::pin(self.make_one(call)))).await;
+        self.in_flight.clear();
         let mut failed = Vec::new();
         for (call, result) in calls.iter().zip(results) {
             match result {
@@ -174,12 +210,19 @@ impl Recovery<'_> {
             }
             (Call::Snapshot(new), Made::Snapshot(snapshot)) => {
                 if new.tags.contains_key(tags::PROBE) {
-                    self.probes.insert(snapshot.clone());
+                    self.probes.push(snapshot.clone());
                 }
                 self.unlisted.insert(snapshot, Instant::now());
             }
             (Call::Delete(probe), _) => {
-                self.probes.remove(probe);
+                self.observed.settled_probes.insert(probe.clone());
+            }
+            (Call::Resize { group, size, .. }, _) => {
+                for observed in &mut self.observed.groups {
+                    if observed.name == *group {
+                        observed.size = *size;
+                    }
+                }
             }
             (Call::Record(written), _) => {
                 for snapshot in &mut self.observed.snapshots {
@@ -191,6 +234,13 @@ impl Recovery<'_> {
             _ => {}
         }
     }
+}
+
+/// Counts a failure for this volume or probe.
+fn has_tries_left<Id: Ord + Clone>(failures: &mut BTreeMap<Id, u32>, id: &Id) -> bool {
+    let count = failures.entry(id.clone()).or_default();
+    *count += 1;
+    *count < TRIES
 }
 
 /// Fails if there is a failure. One that will not pass says most, so it is preferred.

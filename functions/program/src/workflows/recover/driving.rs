@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::advice::{Shell, Text, Tool};
 use etcd_backup_core::contract::error::Refusal;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::recovery::consistency::LAG;
@@ -18,10 +18,11 @@ use super::recovery::{FailedCall, Recovery};
 use super::streak::{LongWait, Streak};
 use crate::aws::failure::{Failure, Meaning};
 use crate::operations::sink::Progress;
+use crate::workflows::ctrl_c::unless_stopped;
 
 /// The pause between two looks while the recovery keeps the API down, and before a call is
 /// repeated.
-const SHORT_PAUSE: Duration = Duration::from_secs(1);
+pub(super) const SHORT_PAUSE: Duration = Duration::from_secs(1);
 /// The pause between two looks at other times.
 const LONG_PAUSE: Duration = Duration::from_secs(3);
 /// How long a call is repeated that fails for now, or has no effect.
@@ -69,7 +70,7 @@ impl Interruption {
 }
 
 impl Recovery<'_> {
-    /// Does what the operator has confirmed, until it has ended or has to stop.
+    /// Does what the operator has confirmed, until it has ended, has to stop, or gets Ctrl-C.
     pub(crate) async fn run(&mut self, proposal: Proposal, advise: Advise<'_>) -> Answer {
         let mut job = Job {
             id: proposal.record.id,
@@ -77,23 +78,12 @@ impl Recovery<'_> {
             since: self.ec2.now(),
             current: None,
         };
-        let mut answer = match self
-            .begin_and_drive(&proposal.begin, &mut job, advise)
-            .await
-        {
-            Ok(()) => self.ended(&job),
-            Err(Interruption::Refused(refusals)) => {
-                recover::refused(&self.observed.cluster, job.way, refusals)
-            }
-            Err(Interruption::CredentialsExpired(why)) => self.stopped(
-                &job,
-                Stop {
-                    why,
-                    nodes_stay_down: None,
-                },
-            ),
-            Err(Interruption::GaveUp(why)) => self.give_up(&job, why, advise).await,
-        };
+        let work = Box::pin(self.carry_out(&proposal.begin, &mut job, advise));
+        let ended = unless_stopped(work).await;
+        let mut answer = ended.unwrap_or_else(|| {
+            self.assume_that_nodes_stop();
+            self.stopped(&job, Stop::because("you have interrupted it"))
+        });
 
         let was_warned_of_status_checks = proposal
             .answer
@@ -109,6 +99,17 @@ impl Recovery<'_> {
         answer
     }
 
+    async fn carry_out(&mut self, begin: &[Call], job: &mut Job, advise: Advise<'_>) -> Answer {
+        match self.begin_and_drive(begin, job, advise).await {
+            Ok(()) => self.ended(job),
+            Err(Interruption::Refused(refusals)) => {
+                recover::refused(&self.observed.cluster, job.way, refusals)
+            }
+            Err(Interruption::CredentialsExpired(why)) => self.stopped(job, Stop::because(why)),
+            Err(Interruption::GaveUp(why)) => self.give_up(job, why, advise).await,
+        }
+    }
+
     async fn begin_and_drive(
         &mut self,
         begin: &[Call],
@@ -120,8 +121,8 @@ impl Recovery<'_> {
         }
         self.drive(recover::next, job, advise).await?;
         // The core has had all probes deleted that EC2 lists. An old listing may lack some.
-        let left_over = self.probes.iter().cloned().collect();
-        self.delete_probes(left_over).await;
+        let taken = self.probes.clone();
+        self.delete_probes(&taken).await;
         Ok(())
     }
 
@@ -153,13 +154,7 @@ impl Recovery<'_> {
             .find(|record| record.id == job.id)
         {
             Some(record) => recover::ended(&self.observed, record),
-            None => self.stopped(
-                job,
-                Stop {
-                    why: "the recovery's record is gone".into(),
-                    nodes_stay_down: None,
-                },
-            ),
+            None => self.stopped(job, Stop::because("the recovery's record is gone")),
         }
     }
 
@@ -194,11 +189,11 @@ impl Recovery<'_> {
                     return Ok(());
                 }
                 Action::Stop { why, probes } => {
-                    self.delete_probes(probes).await;
+                    self.delete_probes(&probes).await;
                     return Err(Interruption::GaveUp(why));
                 }
                 Action::Refuse { refusals, probes } => {
-                    self.delete_probes(probes).await;
+                    self.delete_probes(&probes).await;
                     return Err(Interruption::Refused(refusals));
                 }
                 Action::Read(_) | Action::Call { .. } | Action::Wait { .. } | Action::Adopt(_) => {}
@@ -341,7 +336,13 @@ fn warning_of(FailedCall { call, failure }: &FailedCall) -> Warning {
         ),
         Call::Delete(probe) => Warning::new(
             WarningType::DeletionRefused,
-            format!("the probe {probe} could not be deleted: {failure}"),
+            text![
+                "the probe {probe} could not be deleted: {failure}. If it still exists, delete it: ",
+                Shell::new(
+                    Tool::Aws,
+                    ["ec2", "delete-snapshot", "--snapshot-id", probe.as_str()]
+                )
+            ],
         ),
         // The only other optional calls write labels.
         _ => Warning::new(

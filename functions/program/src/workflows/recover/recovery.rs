@@ -1,6 +1,6 @@
 //! The clients of one run, and what it remembers between two looks.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use etcd_backup_core::model::ec2::ids::{Cluster, SnapshotId, VolumeId};
 use etcd_backup_core::recover::{Call, Observed, Settings};
@@ -38,10 +38,14 @@ pub(crate) struct Recovery<'a> {
     /// The snapshots that this run has taken and EC2 does not list yet, each with when it was
     /// taken.
     pub(super) unlisted: BTreeMap<SnapshotId, Instant>,
-    /// The probes that this run has taken and not deleted. An old listing may lack them at the end.
-    pub(super) probes: BTreeSet<SnapshotId>,
+    /// The probes that this run has taken. An old listing may lack them at the end.
+    pub(super) probes: Vec<SnapshotId>,
     /// How often an optional snapshot of a volume has failed.
     pub(super) failed_snapshots: BTreeMap<VolumeId, u32>,
+    /// How often the deletion of a probe has failed.
+    pub(super) failed_deletions: BTreeMap<SnapshotId, u32>,
+    /// The calls that are on their way.
+    pub(super) in_flight: Vec<Call>,
     /// The optional calls that were given up.
     pub(super) given_up: Vec<FailedCall>,
 }
@@ -67,8 +71,10 @@ impl<'a> Recovery<'a> {
             sink,
             observed: Observed::of(setup.cluster),
             unlisted: BTreeMap::new(),
-            probes: BTreeSet::new(),
+            probes: Vec::new(),
             failed_snapshots: BTreeMap::new(),
+            failed_deletions: BTreeMap::new(),
+            in_flight: Vec::new(),
             given_up: Vec::new(),
         }
     }

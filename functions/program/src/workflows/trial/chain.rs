@@ -9,6 +9,7 @@ use super::step_result::{Passed, StepError, StepResult};
 use super::steps::TrialEtcd;
 use crate::aws::time;
 use crate::operations::sink::Progress;
+use crate::workflows::ctrl_c::unless_stopped;
 
 pub(super) const CLEAN_UP: &str = "clean-up";
 
@@ -173,14 +174,6 @@ impl<'a> Chain<'a> {
             None => note(State::Stopped, ""),
         }
         Err(Ended)
-    }
-}
-
-/// Does the work. `None` if the caller stops it.
-pub(super) async fn unless_stopped<T>(work: impl Future<Output = T>) -> Option<T> {
-    tokio::select! {
-        done = Box::pin(work) => Some(done),
-        _ = tokio::signal::ctrl_c() => None,
     }
 }
 

@@ -14,7 +14,7 @@ use etcd_backup_core::text;
 use serde::Serialize;
 
 use self::account::Account;
-use self::chain::{CLEAN_UP, Chain, unless_stopped};
+use self::chain::{CLEAN_UP, Chain};
 pub(crate) use self::chain::{State, Step};
 use self::clean_up::{Listing, clean_up};
 use crate::aws::clients::SdkConfig;
@@ -23,6 +23,7 @@ use crate::aws::failure::Meaning;
 use crate::aws::functions::Functions;
 use crate::aws::time;
 use crate::operations::{Run, Stopped};
+use crate::workflows::ctrl_c::unless_stopped;
 use etcd_backup_core::contract::variable;
 
 /// The most calls to EC2 that run at once.

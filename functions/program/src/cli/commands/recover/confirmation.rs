@@ -10,11 +10,13 @@ use etcd_backup_core::text;
 
 use super::screen;
 use crate::aws::failure::{Failure, Meaning};
-use crate::aws::time;
+use crate::aws::{credentials, time};
+use crate::cli::failure::interrupted_while_reading;
 use crate::cli::output::{ask, print};
 use crate::cli::screen::{Screen, Tone};
 use crate::cli::session::Session;
 use crate::operations::Stopped;
+use crate::workflows::ctrl_c::unless_stopped;
 use crate::workflows::recover::{RENEW_CREDENTIALS, Recovery};
 
 /// What the flags say about beginning.
@@ -49,7 +51,8 @@ impl From<Answer> for NotBegun {
 
 impl Dialogue<'_> {
     pub(super) async fn hold(mut self, consent: Consent) -> Result<Answer, Stopped> {
-        let confirmed = match self.get_confirmation(consent).await {
+        let confirmation = unless_stopped(Box::pin(self.get_confirmation(consent))).await;
+        let confirmed = match confirmation.ok_or_else(interrupted_while_reading)? {
             Ok(proposal) => proposal,
             Err(NotBegun::Answered(answer)) => return Ok(*answer),
             Err(NotBegun::Failed(stopped)) => return Err(stopped),
@@ -137,7 +140,7 @@ impl Dialogue<'_> {
     async fn propose(&mut self) -> Result<Proposal, NotBegun> {
         let proposed = Box::pin(self.recovery.propose(&self.request)).await;
         let observed = &self.recovery.observed;
-        let proposal = match proposed {
+        let mut proposal = match proposed {
             Ok(Proposed::Ready(proposal)) => *proposal,
             Ok(Proposed::Ended(record)) => return Err(recover::repeated(observed, &record).into()),
             Ok(Proposed::Refused(_)) if observed.etcd_clusters().is_empty() => {
@@ -155,6 +158,10 @@ impl Dialogue<'_> {
             .filter(|call| !is_asked_by_an_update(call));
         if let Err(failure) = self.recovery.ask(dry_runs).await {
             return Err(self.not_permitted(failure, Some(&proposal)));
+        }
+        if let Some(expiry) = credentials::expiry(&self.session.profile()) {
+            let warning = recover::warning_of_expiry(&proposal.answer, expiry, time::now());
+            proposal.answer.warnings.extend(warning);
         }
         Ok(proposal)
     }

@@ -20,6 +20,7 @@ use crate::aws::config::{BackupConfig, RestoreConfig, StoreConfig};
 use crate::aws::time;
 use crate::cli::choose::read_time_of;
 use crate::cli::command::Command;
+use crate::cli::failure::interrupted_while_reading;
 use crate::cli::flags::trimmed;
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
@@ -27,6 +28,7 @@ use crate::cli::saved::Saved;
 use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::Stopped;
+use crate::workflows::ctrl_c::unless_stopped;
 use crate::workflows::recover::{Recovery, Setup};
 
 /// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
@@ -64,8 +66,8 @@ pub(crate) struct Recover {
     /// AWS charges a fee for it. A recovery that has already begun keeps its original rate
     #[arg(long, value_name = "MIB/S", value_parser = trimmed(initialization_rate), hide_short_help = true)]
     initialization_rate: Option<u32>,
-    /// Begins a new recovery even though the last recovery ended less than an hour ago, or even
-    /// though the last recovery restored an etcd that does not start
+    /// Begins a new recovery even though the last recovery ended less than an hour ago, stopped
+    /// before it had its new volumes, or restored an etcd that does not start
     #[arg(long, hide_short_help = true)]
     again: bool,
     /// Undoes the last recovery
@@ -86,6 +88,8 @@ pub(crate) struct Recover {
 }
 
 impl Command for Recover {
+    const HANDLES_CTRL_C: bool = true;
+
     fn name(&self) -> &'static str {
         "recover"
     }
@@ -95,6 +99,26 @@ impl Command for Recover {
     }
 
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
+        let dialogue = unless_stopped(Box::pin(self.prepare(session))).await;
+        let dialogue = dialogue.ok_or_else(interrupted_while_reading)??;
+        let answer = Box::pin(dialogue.hold(self.consent())).await?;
+        let screen = screen::of(
+            &answer,
+            &session.related.asked,
+            session.options.verbose,
+            time::now(),
+        );
+        Ok(Shown::Result {
+            screen,
+            is_trouble: !answer.is_success(),
+            json: json!(answer),
+        })
+    }
+}
+
+impl Recover {
+    /// Finds the cluster and the settings, and makes the request.
+    async fn prepare<'s>(&self, session: &'s mut Session) -> Result<Dialogue<'s>, Stopped> {
         // Messages suggest the same command again. It becomes more exact as more is known.
         session.related.asked = self.command_line();
         self.check_flags(session)?;
@@ -125,27 +149,13 @@ impl Command for Recover {
         };
 
         let recovery = Recovery::new(session.sdk().await?, setup, &session.spinner).await;
-        let dialogue = Dialogue {
+        Ok(Dialogue {
             recovery,
             request,
             session,
-        };
-        let answer = Box::pin(dialogue.hold(self.consent())).await?;
-        let screen = screen::of(
-            &answer,
-            &session.related.asked,
-            session.options.verbose,
-            time::now(),
-        );
-        Ok(Shown::Result {
-            screen,
-            is_trouble: !answer.is_success(),
-            json: json!(answer),
         })
     }
-}
 
-impl Recover {
     /// The command as it was typed, without `--dry-run` and `--yes`.
     fn command_line(&self) -> Line {
         let mut flags = recover::Recover {

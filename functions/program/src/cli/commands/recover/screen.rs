@@ -19,16 +19,24 @@ pub(super) fn of(answer: &Answer, asked: &Line, in_full: bool, now: Timestamp) -
     match answer.outcome {
         Outcome::Planned => {
             let mut screen = proposal(answer, now);
-            screen.command(
-                "All checks have passed. This dry run changed nothing. To do it",
-                asked.clone(),
-            );
+            screen.command(end_of_dry_run(answer), asked.clone());
             screen
         }
         Outcome::Refused => refused(answer, asked, now),
         Outcome::Stopped => stopped(answer),
         Outcome::Recovered | Outcome::Undone | Outcome::Withdrawn => ended(answer, in_full, now),
     }
+}
+
+fn end_of_dry_run(answer: &Answer) -> String {
+    if answer.unchecked.is_empty() {
+        return "All checks have passed. This dry run changed nothing. To do it".to_owned();
+    }
+    format!(
+        "This dry run found no obstacle, and changed nothing. It could not check {}. The real run \
+         checks that before it stops a node. To do it",
+        answer.unchecked.join(", nor ")
+    )
 }
 
 /// What a person confirms.
