@@ -25,6 +25,7 @@ from documents import DOCUMENTS, FILES, REPOSITORY, blocks, matching, quoted, re
 GLOBAL = {"--cli-binary-format", "--cli-read-timeout", "--output", "--query", "--region"}
 OWN = {
     "cloudformation deploy": {"--capabilities", "--parameter-overrides", "--s3-bucket", "--stack-name", "--tags", "--template-file"},
+    "configure export-credentials": {"--format", "--profile"},
     "ec2 wait": {"--instance-ids"},
     "s3 cp": {"--exclude", "--recursive"},
     "s3 ls": {"--recursive"},
@@ -37,14 +38,15 @@ OWN = {
 OTHERS = set(
     """
     basename cp crictl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls mount nsenter openssl pgrep
-    pip ps resize2fs rustup sha256sum tail tar terraform xxd
+    pip ps python3 resize2fs rustup sha256sum tail tar terraform xxd
     """.split()
 )
 
 # Records each program with its arguments, instead of running it. Both ends of a pipe run at the same time, so each has
-# its own file.
+# its own file. No virtual environment is activated, because its programs would really run.
 SHELL = r"""
 PATH=/nowhere CALLS=$PWD/calls
+.() { :; }
 command_not_found_handle() {
     if [ "$1" = cat ]; then shift; /bin/cat "$@"; else printf '%s\0' "$@" > "$CALLS/$BASHPID"; fi
 }
