@@ -153,15 +153,14 @@ impl History {
         log: &Log,
     ) -> Result<Self, NoReplay> {
         let later = Stored::open(later)?;
-        let mut nested_puts = NestedPuts::Applied;
-        loop {
-            let mut history = Self::of_database(Arc::clone(&earlier))?;
-            match history.replay_up_to(&later, log, nested_puts)? {
-                Proven::Yes => return Ok(history),
-                // Nothing says which patch release of etcd has written the log, so the proof does.
-                Proven::NotWithNestedPutsApplied => nested_puts = NestedPuts::Refused,
-            }
+        let mut history = Self::of_database(Arc::clone(&earlier))?;
+        let proven = history.replay_up_to(&later, log, NestedPuts::Applied)?;
+        // Nothing says which patch release of etcd has written the log, so the proof does.
+        if let Proven::NotWithNestedPutsApplied = proven {
+            history = Self::of_database(earlier)?;
+            history.replay_up_to(&later, log, NestedPuts::Refused)?;
         }
+        Ok(history)
     }
 
     /// Adds the log to the history of the earlier database, if that leads to the later one.

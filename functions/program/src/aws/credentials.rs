@@ -52,10 +52,10 @@ impl ProvideCredentials for Fetched {
 }
 
 fn none_found(profile: &Profile) -> Text {
-    match profile.name() {
-        Some(name) => text!["The profile `{name}` does not exist, or has no credentials"],
-        None => text!["No AWS credentials were found: sign in, or name a profile with --profile"],
+    if let Some(name) = profile.name() {
+        return text!["The profile `{name}` does not exist, or has no credentials"];
     }
+    text!["No AWS credentials were found: sign in, or name a profile with --profile"]
 }
 
 async fn unusable(error: &CredentialsError, profile: &Profile) -> Text {

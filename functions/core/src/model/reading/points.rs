@@ -277,7 +277,7 @@ impl Points {
 
 /// When the point's completed snapshots began. If it has none, it is when the others began.
 fn starts(point: &RecoveryPoint) -> Vec<Timestamp> {
-    let mut snapshots = Vec::from_iter(point.chosen().into_values());
+    let mut snapshots: Vec<_> = point.chosen().into_values().collect();
     if snapshots.is_empty() {
         snapshots.extend(&point.snapshots);
     }

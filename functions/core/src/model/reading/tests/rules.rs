@@ -132,9 +132,9 @@ fn a_stopped_member_is_no_candidate_beside_those_that_run() {
     let choice = account.then_all([32, 300, 301]).latest();
     assert_eq!(
         (told(&choice), doubts(&choice)),
-        ("1 c b".into(), "".into())
+        ("1 c b".into(), String::new())
     );
-    let why = Vec::from_iter(choice.passed_over.into_values());
+    let why: Vec<_> = choice.passed_over.into_values().collect();
     assert!(matches!(why[..], [PassedOver::Behind { own: 32, .. }]));
 }
 

@@ -29,7 +29,7 @@ pub(crate) struct Histories<'a> {
 enum Origin<'a> {
     Files {
         /// Their only period, until it is given out.
-        period: Option<Period>,
+        period: Option<Box<Period>>,
         /// The earlier database, if the period could not be replayed from it.
         unjoined: Option<Opened>,
     },
@@ -44,24 +44,17 @@ impl<'a> Reader<'a> {
         earlier: Option<Opened>,
         which: Option<WhichSnapshot>,
     ) -> Result<Histories<'a>, Failed> {
-        let origin = match later {
-            Some(later) => {
-                let given = earlier.clone();
-                let period = blocking(move || files::period(&later, given.as_ref())).await??;
-                let unjoined = if period.may_follow_restore() {
-                    earlier
-                } else {
-                    None
-                };
-                Origin::Files {
-                    unjoined,
-                    period: Some(period),
-                }
+        let origin = if let Some(later) = later {
+            let given = earlier.clone();
+            let period = blocking(move || files::period(&later, given.as_ref())).await??;
+            let unjoined = earlier.filter(|_| period.may_follow_restore());
+            Origin::Files {
+                unjoined,
+                period: Some(Box::new(period)),
             }
-            None => {
-                let points = Box::pin(self.points(which.ok_or_else(unnamed)?)).await?;
-                Origin::Points(Box::new(points))
-            }
+        } else {
+            let points = Box::pin(self.points(which.ok_or_else(unnamed)?)).await?;
+            Origin::Points(Box::new(points))
         };
         Ok(Histories {
             reader: self,
@@ -96,7 +89,7 @@ impl Histories<'_> {
     /// The next older period.
     pub(crate) async fn next(&mut self) -> Result<Option<Period>, Failed> {
         match &mut self.origin {
-            Origin::Files { period, .. } => Ok(period.take()),
+            Origin::Files { period, .. } => Ok(period.take().map(|period| *period)),
             Origin::Points(points) => Box::pin(points.next_period()).await,
         }
     }

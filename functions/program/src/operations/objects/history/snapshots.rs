@@ -91,7 +91,7 @@ impl<'a> Snapshots<'a> {
                 Some(mounted) => mounted,
                 None => self.mount(candidate).await,
             };
-            let mut others = Vec::from_iter(&later.candidates);
+            let mut others: Vec<&Candidate> = later.candidates.iter().collect();
             others.retain(|other| *other != candidate);
             match self.replay(candidate, mounted, &others, &mut base).await {
                 Ok(history) => {
