@@ -199,10 +199,11 @@ async fn where_the_copy_shows_that_a_member_is_corrupt_the_next_one_is_exported(
     let account = LocalAws::account();
     let (_cluster, snapshots) = three(&account).await;
     let bucket = store(&account).await;
+    // Member c has come furthest, and b is next.
     account
         .put_disk(
-            &snapshots["a"],
-            &Disk::fixture("member-a").with_a_broken_leaf().bytes,
+            &snapshots["c"],
+            &Disk::fixture("member-c").with_a_broken_leaf().bytes,
         )
         .await;
     // Also a database that is too large for a local copy is checked, and exported.
@@ -213,7 +214,7 @@ async fn where_the_copy_shows_that_a_member_is_corrupt_the_next_one_is_exported(
         warns(
             &answer,
             "SnapshotNotOk",
-            &["passed over", &snapshots["a"], "is corrupt: its db: "]
+            &["passed over", &snapshots["c"], "is corrupt: its db: "]
         ),
         "{answer:#}"
     );

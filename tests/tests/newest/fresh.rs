@@ -37,7 +37,8 @@ async fn it_does_not_settle_for_the_first_snapshot_and_does_not_advise_itself() 
 
     let later = scene.shell.run("objects log").await;
     assert_eq!(ran.out.lines().next(), later.out.lines().next(), "{ran:?}");
-    assert!(later.out.contains("--fresh") && !ran.out.contains("--fresh"));
+    assert!(later.out.contains("--fresh"), "{later:?}");
+    assert!(!ran.out.contains("--fresh"), "{ran:?}");
 }
 
 /// EC2 refuses a second snapshot of a volume within 15 seconds, and another tool may keep taking

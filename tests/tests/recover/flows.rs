@@ -183,6 +183,8 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
     let survivor = plane.live("main", "b").await.unwrap();
+    let newer = Disk::fixture("member-b").with_more_revisions(1000);
+    plane.overwrite(&survivor, &newer.bytes).await;
     plane.lose("main", &["a", "c"]).await;
     plane
         .change_groups(
@@ -201,6 +203,8 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
     );
     let warning = format!("may still have newer data than the recovery point, on {survivor}");
     assert!(ran.words().contains(&warning), "{ran:?}");
+    let compared = "with newer data: it is at revision 2350, and the point at 1944";
+    assert!(ran.words().contains(compared), "{ran:?}");
     assert_eq!(has_ended_well(&account, &plane).await, 1);
     let kept: Vec<_> = account
         .snapshots()

@@ -100,7 +100,9 @@ async fn a_probe_that_cannot_be_deleted_stops_nothing() {
     let mut probes = account.snapshots().await;
     probes.retain(|snapshot| snapshot.tags.contains_key("etcd-backup/probe"));
     assert!(probes.len() >= ALL.len(), "{probes:?}");
-    assert_eq!(account.calls("DeleteSnapshot").await.len(), probes.len());
+    let mut deletions = account.calls("DeleteSnapshot").await;
+    deletions.retain(|call| !call.is_question());
+    assert_eq!(deletions.len(), probes.len());
     for Snapshot { id, .. } in probes {
         let command = format!("aws ec2 delete-snapshot --snapshot-id {id}");
         assert!(

@@ -53,7 +53,7 @@ async fn a_key_that_is_not_found_is_a_denial_at_once_and_both_permissions_are_na
     for command in [
         format!("verify --snapshot {snapshot}"),
         format!("objects list --snapshot {snapshot}"),
-        "objects list --fresh".to_owned(),
+        "objects log --fresh".to_owned(),
     ] {
         account.forget_calls().await;
         let ran = shell.run(&command).await;

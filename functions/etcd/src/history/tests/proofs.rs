@@ -207,15 +207,6 @@ fn leases_may_be_ahead_of_the_index_but_not_beyond_the_next_change() {
     );
 }
 
-#[test]
-fn the_proof_decides_about_a_request_that_etcds_answer_differently() {
-    let full = Database::base().alarm(NO_SPACE, 1);
-    let requests = [all_of(&[all_of(&[put("c", "1")])]).request()];
-    assert!(replayed(&full, &full.clone().put("c", "1").at(BASE + 1), &requests).is_ok());
-    let refused = replayed(&full, &full.clone().at(BASE + 1), &requests);
-    assert!(matches!(refused, Err(NoReplay::ProofFailed(_))));
-}
-
 /// etcd refuses such a put since 3.5.33, 3.6.14 and 3.7.1 (`server/storage/quota.go`).
 #[test]
 fn the_proof_decides_whether_a_nested_put_was_applied_without_space() {

@@ -176,13 +176,9 @@ fn denied(call: &str) -> &'static str {
              organisation or the KMS key's policy. Allow it there. If a policy requires tags, \
              list them in the stack's parameter `VolumeTags`"
         }
-        // Auto Scaling may check these for a launch template's `$Latest`, which kops uses (its user
-        // guide, on the permissions for launch templates).
         "UpdateAutoScalingGroup" => {
             "a policy denies it: the caller's role, a permissions boundary or a policy of the \
-             organisation. Allow `autoscaling:UpdateAutoScalingGroup` there. If the message is \
-             about a launch template, also allow `ec2:RunInstances`, and `iam:PassRole` for the \
-             role of the control-plane nodes"
+             organisation. Allow `autoscaling:UpdateAutoScalingGroup` there"
         }
         _ => {
             "a policy denies it: the caller's role, a permissions boundary, a policy of the \
@@ -563,10 +559,10 @@ mod tests {
         };
         assert!(says("CreateSnapshot", "`SnapshotTags`") && says("CreateVolume", "`VolumeTags`"));
         assert!(!says("DeleteTags", "Tags`"));
-        assert!(
-            says("UpdateAutoScalingGroup", "`ec2:RunInstances`")
-                && says("UpdateAutoScalingGroup", "`iam:PassRole`")
-        );
+        assert!(says(
+            "UpdateAutoScalingGroup",
+            "`autoscaling:UpdateAutoScalingGroup`"
+        ));
         let redirected = judge("HeadObject", None, 301).1;
         assert!(
             redirected
