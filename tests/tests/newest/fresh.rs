@@ -33,9 +33,11 @@ async fn it_does_not_settle_for_the_first_snapshot_and_does_not_advise_itself() 
         scene.complete("b", KILLED).await;
         scene.complete("c", KILLED).await;
     };
-    let (ran, ()) = tokio::join!(scene.shell.run("objects log --fresh"), complete);
+    // Only a screen without deletions advises --fresh.
+    let fresh = scene.shell.run("objects log -n quiet --fresh");
+    let (ran, ()) = tokio::join!(fresh, complete);
 
-    let later = scene.shell.run("objects log").await;
+    let later = scene.shell.run("objects log -n quiet").await;
     assert_eq!(ran.out.lines().next(), later.out.lines().next(), "{ran:?}");
     assert!(later.out.contains("--fresh"), "{later:?}");
     assert!(!ran.out.contains("--fresh"), "{ran:?}");

@@ -1,5 +1,7 @@
 //! Recoveries that nobody disturbs.
 
+use scenarios::Disk;
+
 use super::*;
 
 #[tokio::test]

@@ -94,15 +94,14 @@ async fn a_probe_that_cannot_be_deleted_stops_nothing() {
     let (_plane, shell) = running(&account, &["main"]).await;
     let deletions = account.fail_next("DeleteSnapshot").always();
     deletions.with("UnauthorizedOperation", 403).await;
+    account.forget_calls().await;
 
     let answer = succeeds(&shell, "--replace", "recovered").await;
 
     let mut probes = account.snapshots().await;
     probes.retain(|snapshot| snapshot.tags.contains_key("etcd-backup/probe"));
     assert!(probes.len() >= ALL.len(), "{probes:?}");
-    let mut deletions = account.calls("DeleteSnapshot").await;
-    deletions.retain(|call| !call.is_question());
-    assert_eq!(deletions.len(), probes.len());
+    assert_eq!(account.calls("DeleteSnapshot").await.len(), probes.len());
     for Snapshot { id, .. } in probes {
         let command = format!("aws ec2 delete-snapshot --snapshot-id {id}");
         assert!(
