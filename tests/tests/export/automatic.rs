@@ -4,12 +4,6 @@ use scenarios::{Disk, LocalAws};
 
 use super::*;
 
-/// The event that `verify` sends for a point.
-fn announced(point: &str) -> Value {
-    json!({"version": "0", "source": "etcd-volume-backup", "detail-type": "Etcd Snapshot Verified",
-        "detail": {"outcome": "verified", "cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": point}})
-}
-
 #[tokio::test]
 async fn each_sound_point_is_exported_once_if_that_is_asked_for() {
     let account = LocalAws::account();

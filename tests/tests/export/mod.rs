@@ -20,7 +20,7 @@ const STORE: &str = "s3://backups/{cluster}/backups/etcd/{etcd_cluster}";
 const MAIN: &str = "k8s.example.com/backups/etcd/main";
 const SPEC: &str = "{\n  \"memberCount\": 3,\n  \"etcdVersion\": \"3.5.16\"\n}";
 
-fn function(account: &Account) -> Function {
+pub(crate) fn function(account: &Account) -> Function {
     Function::named("export")
         .account(account)
         .env("STORE", STORE)
@@ -67,4 +67,10 @@ async fn of_backups(bucket: &Bucket) -> Vec<String> {
 fn says(list: &Value, words: &[&str]) -> bool {
     let mut list = list.as_array().unwrap().iter().filter_map(Value::as_str);
     list.any(|text| words.iter().all(|word| text.contains(word)))
+}
+
+/// The event that `verify` sends for a point.
+pub(crate) fn announced(point: &str) -> Value {
+    json!({"version": "0", "source": "etcd-volume-backup", "detail-type": "Etcd Snapshot Verified",
+        "detail": {"outcome": "verified", "cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": point}})
 }

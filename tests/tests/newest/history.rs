@@ -32,6 +32,20 @@ async fn a_hole_that_no_log_can_fill_is_a_gap() {
     assert!(gaps(&log)[0].starts_with("no member's log has the entries"));
 }
 
+/// Member b stopped early, and member a has received the leader's database since.
+#[tokio::test]
+async fn a_member_that_stopped_before_a_hole_gives_the_history_up_to_there() {
+    let account = LocalAws::account();
+    let scene = Scene::of_three(&account).await;
+    scene.point("11:39:05", &["3.6-before"; 3]).await;
+    let disks = ["3.6-rolled-a", "3.6-before", PENDING];
+    scene.point("11:40:10", &disks).await;
+    let log = scene.json("objects log").await;
+    assert_eq!(gaps(&log).len(), 1, "{log}");
+    assert!(gaps(&log)[0].contains("the others end before"), "{log}");
+    scene.assert_state_at(16_708, "3.6").await;
+}
+
 #[tokio::test]
 async fn a_nested_put_that_etcd_has_refused_leaves_no_gap() {
     let account = LocalAws::account();
@@ -81,7 +95,9 @@ async fn a_replay_begins_before_a_point_that_is_denied() {
     let fault = fault.on_snapshot(&denied["a"]).always();
     fault.with("AccessDeniedException", 403).await;
 
-    assert_eq!(gaps(&scene.json("objects log").await), [""; 0]);
+    let log = scene.json("objects log").await;
+    assert_eq!(gaps(&log), [""; 0]);
+    assert!(warns(&log, "11:37:00Z cannot be read"), "{log}");
     scene.assert_state_at(300, "3.7").await;
 }
 

@@ -3,6 +3,7 @@
 use scenarios::Disk;
 
 use super::*;
+use crate::export::{announced, function};
 
 const STORE: &str = "s3://backups/{cluster}/{etcd_cluster}";
 
@@ -14,11 +15,15 @@ impl Scene<'_> {
         self
     }
 
-    async fn export(&self, flags: &str) -> Value {
+    async fn make_store(&self) {
         let bucket = self.account.bucket("backups").await;
         let spec = r#"{"memberCount": 3, "etcdVersion": "3.7.1"}"#;
         let spec_file = format!("{CLUSTER}/main/control/etcd-cluster-spec");
         bucket.put(&spec_file, spec).await;
+    }
+
+    async fn export(&self, flags: &str) -> Value {
+        self.make_store().await;
         let shell = self.shell.clone().env("STORE", STORE);
         let ran = shell.run(&format!("export {flags} --json")).await;
         assert_eq!(ran.code, 0, "{ran:?}");
@@ -67,6 +72,21 @@ async fn export_does_not_copy_a_member_that_is_behind_an_earlier_point() {
     let exported = scene.export("--recovery-point latest").await;
     assert_eq!(source(&exported), ("11:37:40", "b"));
     assert!(warns(&exported, "has fallen behind"), "{exported}");
+}
+
+/// An event names a point too, but no person reads the warning.
+#[tokio::test]
+async fn an_automatic_export_does_not_copy_a_member_that_is_behind() {
+    let account = LocalAws::account();
+    let scene = Scene::of_three(&account).await.with_stopped_member().await;
+    scene.make_store().await;
+    let function = function(&account).env("STORE", STORE).env("EXPORT", "all");
+    let event = announced(&time("11:50:00"));
+    let failed = function.start().await.invoke(event).await.unwrap_err();
+    assert!(
+        failed.error_message.contains("has fallen behind"),
+        "{failed:?}"
+    );
 }
 
 #[tokio::test]

@@ -253,6 +253,19 @@ async fn a_survivor_that_is_behind_the_point_is_not_called_newer() {
     );
 }
 
+/// The first recovery has rolled etcd back, so the same revision means other data.
+#[tokio::test]
+async fn a_survivor_of_a_later_timeline_is_not_compared_with_the_point() {
+    let account = LocalAws::account();
+    let (plane, shell) = running(&account, &["main"]).await;
+    succeeds(&shell, "--replace", "recovered").await;
+    plane.lose("main", &["b", "c"]).await;
+    later(&account, 30).await;
+    let ran = shell.run("recover --yes").await;
+    let says_may = ran.words().contains("survived, and may have newer data");
+    assert!(ran.code == 0 && says_may, "{ran:?}");
+}
+
 /// Nobody has read the point of the blank volumes, so only the recovery can find that it has no
 /// etcd.
 #[tokio::test]

@@ -74,12 +74,18 @@ pub(super) struct Revisions {
     pub point: i64,
 }
 
-/// `None` unless both were read, and are of one etcd.
+/// `None` unless both were read, and are of one timeline.
 pub(super) fn revisions(
     observed: &Observed,
     record: &Record,
     survivor: &OurSnapshot,
 ) -> Option<Revisions> {
+    // A restore since the point has given the survivor another volume, and etcd has given out the
+    // same revisions a second time.
+    let mut in_point = of_point(record, survivor).filter_map(|id| observed.snapshot(id)?.ours());
+    if !in_point.any(|earlier| earlier.volume.id == survivor.volume.id) {
+        return None;
+    }
     let position = |id: &SnapshotId| observed.position(id)?.of_database();
     let own = position(&survivor.id)?;
     let of_point: Option<Vec<_>> = of_point(record, survivor).map(position).collect();

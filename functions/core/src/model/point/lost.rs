@@ -45,6 +45,8 @@ const REMOVE_OLD_ID: &str = "Only if the member is not healthy, and `etcdctl mem
                              shows its old id, run `etcdctl member remove <old id>`. etcd-manager \
                              then adds the member again. Never remove the new id, or the member \
                              stays out";
+const FIND_OLD_ID: &str = "If you have not noted the old id, it follows `member=` in the tag \
+                           `etcd-backup/verified` of a snapshot of the member's old volume";
 const JOIN_IN_TURN: &str = "Wait: etcd-manager lets the new members join one after the other";
 
 const RESTORE: &str = "restore the whole etcd cluster, because the members that still have their \
@@ -237,7 +239,7 @@ impl Lost {
         if self.may_have_joined() {
             let mut steps = vec![Text::from(NOTHING)];
             steps.extend(self.leftovers.untag());
-            steps.extend([CHECK_JOINED, REMOVE_OLD_ID].map(Text::from));
+            steps.extend([CHECK_JOINED, REMOVE_OLD_ID, FIND_OLD_ID].map(Text::from));
             steps.push(with_legacy_etcd());
             return steps;
         }
@@ -475,7 +477,7 @@ mod tests {
             assert_eq!(advice.contains(START), !may_have_joined, "{advice}");
             if may_have_joined {
                 assert!(
-                    advice.contains(CHECK_JOINED) && !advice.contains(REMOVE_ALL),
+                    advice.contains(FIND_OLD_ID) && !advice.contains(REMOVE_ALL),
                     "{advice}"
                 );
             }

@@ -126,6 +126,11 @@ impl Points {
         Err(NoChoice::Refused(skipped))
     }
 
+    /// The newest data in a point that no person has named. It passes over members that are behind.
+    pub fn current(&self, slot: Slot, looks: &Looks) -> Result<Choice, NoChoice<Refusal>> {
+        self.choose(self.place_of(slot)?, Named::Nothing, looks)
+    }
+
     /// The newest data in a point that a person has named.
     pub fn named(
         &self,

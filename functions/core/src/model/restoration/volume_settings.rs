@@ -93,6 +93,8 @@ fn iops(
     match overrides.iops.or_else(|| inherited?.iops) {
         Some(iops) => Ok(Some(iops)),
         None if GENERAL_PURPOSE.contains(&volume_type) => Ok(Some(DEFAULT_IOPS)),
+        // Versions up to 0.5 did not record them, and left the choice to EC2.
+        None if volume_type == "io2a" && inherited.is_some() => Ok(None),
         None => {
             let why = format!("is missing, and a {volume_type} volume needs it");
             Err(about(field!(restore.iops), why))

@@ -1,7 +1,7 @@
 //! The trouble of one member, as AWS or its snapshots show it.
 
 use crate::contract::status::{MemberTrouble, TroubleKind};
-use crate::model::ec2::ids::{Cluster, Member};
+use crate::model::ec2::ids::{Cluster, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, StatusChecks, VolumeFault};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
@@ -68,13 +68,23 @@ impl Signs<'_> {
         if volume.is_attached() {
             return Vec::new();
         }
-        self.groups
+        let (empty, running): (Vec<&Group>, Vec<&Group>) = self
+            .groups
             .iter()
             .filter(|group| group.is_control_plane(self.cluster) && group.runs_etcd())
             .filter(|group| group.zones.contains(&volume.zone))
-            .filter(|group| group.size.desired == 0 || group.members.is_empty())
-            .cloned()
-            .collect()
+            .partition(|group| group.size.desired == 0 || group.members.is_empty());
+        // An empty group may be a spare one, and the volume's node may be in another group.
+        let mut nodes = running.iter().flat_map(|group| &group.members);
+        if nodes.any(|node| !self.has_volume(&node.id)) {
+            return Vec::new();
+        }
+        empty.into_iter().cloned().collect()
+    }
+
+    fn has_volume(self, node: &InstanceId) -> bool {
+        let is_attached = |volume: &Volume| volume.attached_to.contains(node);
+        self.volumes.iter().any(is_attached)
     }
 }
 

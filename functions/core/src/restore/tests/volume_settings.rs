@@ -69,6 +69,8 @@ fn a_volume_is_as_it_was_recorded_unless_the_event_says_otherwise() {
             given("", 0, 0),
             "iops: is missing, and a io2 volume needs it",
         ),
+        // As version 0.5 recorded it.
+        ("type=io2a size=20", given("", 0, 0), "io2a 20 - - plain -"),
         // A volume is never smaller than its snapshot, nor than the old one.
         ("type=gp2 size=8", given("", 0, 0), "gp2 20 - - plain -"),
         ("type=gp2 size=64", given("", 0, 0), "gp2 64 - - plain -"),

@@ -284,6 +284,11 @@ fn a_detached_volume_is_no_trouble_while_its_group_has_a_new_node() {
         template_version: None,
     });
     assert_eq!(advice(&observed).0, Need::Nothing);
+
+    observed.groups.push(Group::stopped("b"));
+    assert_eq!(advice(&observed).0, Need::Nothing, "a spare group");
+    observed.groups[0].members[0].id = node("a");
+    assert_eq!(advice(&observed).0, Need::Start, "another member's node");
 }
 
 #[test]

@@ -13,7 +13,9 @@ use etcd_backup_core::export::{
 };
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::slot::Slot;
-use etcd_backup_core::model::reading::{Looks, Observed, Points, WhichSnapshot, choose};
+use etcd_backup_core::model::reading::{
+    Choice, Looks, NoChoice, Observed, Points, WhichSnapshot, choose,
+};
 use etcd_backup_core::text;
 
 use crate::operations::choosing::Chooser;
@@ -32,6 +34,15 @@ impl Export {
     ) -> Result<ExportResult, ExportError> {
         let clusters = &self.config.settings.clusters;
         let choose = |looks: &Looks| choose(observed, &request.which, clusters, looks);
+        self.export_best(choose, request, run).await
+    }
+
+    async fn export_best(
+        &self,
+        choose: impl Fn(&Looks) -> Result<Choice, NoChoice<Refusal>>,
+        request: &ExportRequest,
+        run: Run<'_>,
+    ) -> Result<ExportResult, ExportError> {
         let concurrency = self.ec2.concurrency();
         let mut chooser = Chooser::new(&self.ebs, concurrency, run.deadline.stop_starting);
         let mut choice = match Box::pin(chooser.decide(&choose)).await {
@@ -97,7 +108,8 @@ impl Export {
             member: None,
         };
         // The recovery point may have been pruned since.
-        let candidates = match Points::of(observed, etcd_cluster).listed(slot) {
+        let points = Points::of(observed, etcd_cluster);
+        let candidates = match points.listed(slot) {
             Ok(candidates) => candidates,
             Err(refusal) => return nothing(text![format!("{}: ", refusal.kind), refusal.message]),
         };
@@ -115,7 +127,8 @@ impl Export {
             which,
             allow_degraded: false,
         };
-        match self.export(observed, &request, run).await {
+        let choose = |looks: &Looks| points.current(slot, looks);
+        match self.export_best(choose, &request, run).await {
             Ok(result) => Ok(Answer::Export(Box::new(result))),
             Err(ExportError::Refused(refusal)) if refusal.kind == RefusalKind::AlreadyExported => {
                 nothing(refusal.message)

@@ -41,6 +41,7 @@ pub(super) async fn take_back(
         proposal = undeletion.plan(read).await?;
     }
     proposal.doubt(doubts);
+    proposal.doubt(histories.warning_of_withheld());
     Ok(proposal.because(match choice {
         VersionChoice::Newest => Choice::Newest,
         VersionChoice::Before(chosen) => {

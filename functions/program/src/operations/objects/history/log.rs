@@ -65,6 +65,7 @@ impl Histories<'_> {
                 break;
             }
         }
+        collector.warn(self.warning_of_withheld().into_iter());
         Ok(collector.log)
     }
 }

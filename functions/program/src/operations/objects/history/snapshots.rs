@@ -105,15 +105,18 @@ impl<'a> Snapshots<'a> {
                     let source = Some(source_of(candidate));
                     return Ok(Ok(Period::new(history, source, Start::Joined)));
                 }
-                // All logs were read for these two, so another member would lack the same entries.
+                // All members' logs were looked at for this.
                 Err(NoReplay::DoesNotReachBack { .. }) => {
                     let why = "no member's log reaches back to the previous recovery point";
                     reasons.push(why.to_owned());
                     break;
                 }
+                // Another member's database may have stopped before the hole.
                 Err(NoReplay::Hole { from, to }) => {
-                    reasons.push(format!("no member's log has the entries {from} to {to}"));
-                    break;
+                    let why = format!("no member's log has the entries {from} to {to}");
+                    if !reasons.contains(&why) {
+                        reasons.push(why);
+                    }
                 }
                 Err(why) => {
                     if let NoReplay::Fault(fault) = &why {
