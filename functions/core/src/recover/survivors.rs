@@ -80,8 +80,8 @@ pub(super) fn revisions(
     record: &Record,
     survivor: &OurSnapshot,
 ) -> Option<Revisions> {
-    // A restore since the point has given the survivor another volume, and etcd has given out the
-    // same revisions a second time.
+    // If the survivor has another volume than in the point, etcd may have been restored since, and
+    // may have given out the same revisions a second time.
     let mut in_point = of_point(record, survivor).filter_map(|id| observed.snapshot(id)?.ours());
     if !in_point.any(|earlier| earlier.volume.id == survivor.volume.id) {
         return None;

@@ -477,7 +477,9 @@ mod tests {
             assert_eq!(advice.contains(START), !may_have_joined, "{advice}");
             if may_have_joined {
                 assert!(
-                    advice.contains(FIND_OLD_ID) && !advice.contains(REMOVE_ALL),
+                    advice.contains(CHECK_JOINED)
+                        && advice.contains(FIND_OLD_ID)
+                        && !advice.contains(REMOVE_ALL),
                     "{advice}"
                 );
             }

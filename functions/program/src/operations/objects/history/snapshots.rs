@@ -105,7 +105,7 @@ impl<'a> Snapshots<'a> {
                     let source = Some(source_of(candidate));
                     return Ok(Ok(Period::new(history, source, Start::Joined)));
                 }
-                // All members' logs were looked at for this.
+                // `replay` has checked the logs of the other members too.
                 Err(NoReplay::DoesNotReachBack { .. }) => {
                     let why = "no member's log reaches back to the previous recovery point";
                     reasons.push(why.to_owned());
