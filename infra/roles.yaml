@@ -650,13 +650,19 @@ Resources:
             - !Ref AWS::NoValue
           - !If
             - HasStore
-            - Sid: ListWhatControlsEtcdManager
+            - Sid: ListTheStores
               Effect: Allow
               Action: s3:ListBucket
               Resource: !Sub
                 - arn:${AWS::Partition}:s3:::${Bucket}
                 - {Bucket: !Select [0, !Split ["/", !Ref Stores]]}
-              Condition: {StringLike: {s3:prefix: "*/control/"}}
+              Condition:
+                StringLike:
+                  s3:prefix: !Sub
+                    - ${First}*${Between}*${After}/*
+                    - First: !Select [0, !Split ["*", !Select [1, !Split ["/", !Sub "${Stores}/"]]]]
+                      Between: !Select [1, !Split ["*", !Sub "${Stores}**"]]
+                      After: !Select [2, !Split ["*", !Sub "${Stores}**"]]
             - !Ref AWS::NoValue
           - !If
             - HasStore

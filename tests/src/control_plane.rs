@@ -81,10 +81,13 @@ impl<'a> Kops<'a> {
     }
 
     /// Starts this etcd for each member, as a new etcd cluster.
-    pub async fn start_real(self, etcd: &Path, version: &str) -> ControlPlane<'a> {
+    pub async fn start_real(self, etcd: &Path, version: &str, flags: &[&str]) -> ControlPlane<'a> {
         self.account
             .control
-            .put("members", &json!({"region": REGION, "etcd": etcd}))
+            .put(
+                "members",
+                &json!({"region": REGION, "etcd": etcd, "flags": flags}),
+            )
             .await;
         self.launch(version).await
     }
@@ -309,8 +312,33 @@ impl ControlPlane<'_> {
             .await;
     }
 
+    /// Writes one key into a real etcd.
+    pub async fn put(&self, etcd: &str, key: &str, value: &Value) {
+        let put = json!({"name": etcd, "key": key, "value": value.to_string()});
+        self.account.control.post("etcd/put", &put).await;
+    }
+
+    /// Writes keys below the prefix through this member, until one is not acknowledged. It returns
+    /// when the first one is.
+    pub async fn keep_writing(&self, etcd: &str, member: &str, prefix: &str) {
+        let writer = json!({"name": etcd, "member": member, "prefix": prefix});
+        self.account.control.post("etcd/writer", &writer).await;
+    }
+
+    /// Waits until those writes fail, and returns how many were acknowledged.
+    pub async fn stop_writing(&self) -> u64 {
+        let acknowledged = self.account.control.get("etcd/acknowledged").await;
+        acknowledged.as_u64().expect("a number")
+    }
+
+    /// The member that leads a real etcd.
+    pub async fn leader(&self, etcd: &str) -> String {
+        let leader = self.account.control.post("etcd/leader", &json!(etcd)).await;
+        leader.as_str().expect("a name").to_owned()
+    }
+
     /// Writes through each real member. Returns its `hashkv` in `hashes`, and in `keys` how many
-    /// keys it has below each prefix.
+    /// keys it has below each prefix. `got_a_database` has those that needed the leader's.
     pub async fn state_of(&self, etcd: &str, prefixes: &[&str]) -> Value {
         self.account
             .control

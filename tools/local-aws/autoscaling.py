@@ -148,7 +148,7 @@ CALLS: dict[str, Callable[[dict[str, Group], Params], Any]] = {
 
 def put_members(owner: Account, asked: dict[str, Any]) -> None:
     """Lets the account have groups. `etcd` is the path of a real one, or nothing for simulated members."""
-    members = Etcds(asked["etcd"]) if asked.get("etcd") else Members()
+    members = Etcds(asked["etcd"], asked["flags"]) if asked.get("etcd") else Members()
     owner.groups = Groups(owner, ec2_backends[owner.id][asked["region"]], members)
 
 
@@ -219,5 +219,9 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("PUT", "silent"): put_silent,
     ("POST", "lost"): post_lost,
     ("POST", "etcd/writes"): lambda owner, asked: owner.groups.members.write(**asked),
+    ("POST", "etcd/put"): lambda owner, asked: owner.groups.members.put(**asked),
+    ("POST", "etcd/writer"): lambda owner, asked: owner.groups.members.keep_writing(**asked),
+    ("GET", "etcd/acknowledged"): lambda owner, _: owner.groups.members.acknowledged(),
+    ("POST", "etcd/leader"): lambda owner, name: owner.groups.members.leader(name),
     ("POST", "etcd/state"): lambda owner, asked: owner.groups.members.state(**asked),
 }

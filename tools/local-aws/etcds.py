@@ -16,6 +16,7 @@ import subprocess
 import tempfile
 import time
 from base64 import b64encode
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -34,9 +35,10 @@ ALL: list["Etcds"] = []
 
 
 class Etcds(Members):
-    def __init__(self, program: str):
+    def __init__(self, program: str, flags: list[str]):
         super().__init__()
-        self.program, self.is_new = program, True
+        self.program, self.flags, self.is_new = program, flags, True
+        self.writer: Future[int] | None = None
         self.folder = Path(tempfile.mkdtemp(prefix="local-aws-etcds-"))
         self.processes: dict[str, tuple[Running, subprocess.Popen[bytes]]] = {}
         self.ports: dict[tuple[str, str, str], tuple[int, int]] = {}
@@ -67,7 +69,7 @@ class Etcds(Members):
             self.program, "--name", one.member, "--data-dir", str(self.mounted(one.volume) / DATA),
             "--listen-client-urls", client, "--advertise-client-urls", client,
             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-            "--initial-cluster", members, "--initial-cluster-token", one.name,
+            "--initial-cluster", members, "--initial-cluster-token", one.name, *self.flags,
         ]  # fmt: skip
         with (self.folder / f"{one.volume.id}.log").open("ab") as log:
             return subprocess.Popen(command, stdout=log, stderr=log, env={})
@@ -115,11 +117,40 @@ class Etcds(Members):
     def of(self, name: str) -> list[Running]:
         return sorted((one for one, _ in self.processes.values() if one.name == name), key=lambda one: one.member)
 
+    def put(self, name: str, key: str, value: str) -> None:
+        self.call(self.of(name)[0], "/v3/kv/put", {"key": text(key), "value": text(value)})
+
     def write(self, name: str, prefix: str, count: int) -> None:
         for nth in range(count):
-            self.call(self.of(name)[0], "/v3/kv/put", {"key": text(f"{prefix}/{nth}"), "value": text("written")})
+            self.put(name, f"{prefix}/{nth}", "written")
         # From now on, the store has its marker.
         self.is_new = False
+
+    def keep_writing(self, name: str, member: str, prefix: str) -> None:
+        """Writes once, and goes on in the background until the member has lost its quorum."""
+        [one] = [one for one in self.of(name) if one.member == member]
+
+        def write(nth: int) -> None:
+            # An election takes up to two seconds, and loses the write that waits for it.
+            self.call(one, "/v3/kv/put", {"key": text(f"{prefix}/{nth}"), "value": text("written")}, seconds=4)
+
+        def write_until_it_fails() -> int:
+            acknowledged = 1
+            with contextlib.suppress(ValueError):
+                while True:
+                    write(acknowledged)
+                    acknowledged += 1
+            return acknowledged
+
+        write(0)
+        self.writer = ThreadPoolExecutor(1).submit(write_until_it_fails)
+
+    def acknowledged(self) -> int:
+        return self.writer.result() if self.writer else 0
+
+    def leader(self, name: str) -> str:
+        statuses = {one.member: self.call(one, "/v3/maintenance/status", {}) for one in self.of(name)}
+        return next(member for member, status in statuses.items() if status["leader"] == status["header"]["member_id"])
 
     def state(self, name: str, prefixes: list[str]) -> dict[str, Any]:
         """Writes through each member. Then: how many keys with each prefix it has, and its `hashkv`."""
@@ -138,7 +169,9 @@ class Etcds(Members):
             if len(set(hashes.values())) <= 1:
                 break
             time.sleep(0.1)
-        return {"keys": keys, "hashes": hashes}
+        logs = {one.member: (self.folder / f"{one.volume.id}.log").read_text() for one in members}
+        got_a_database = [member for member, log in logs.items() if "applying snapshot" in log]
+        return {"keys": keys, "hashes": hashes, "got_a_database": got_a_database}
 
     def hash(self, one: Running, revision: Any) -> int:
         etcdctl = str(Path(self.program).with_name("etcdctl"))

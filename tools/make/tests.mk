@@ -39,7 +39,7 @@ $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd:
 # Needs Linux, e2fsprogs, etcd or micromamba, and etcd 3.5 or apt-get.
 test-etcd: check-tools local-aws $(ETCD) $(ETCD_3_5) ## Recoveries with real etcds, and replays of their logs
 	$(LINTED) ETCD=$(ETCD) ETCD_3_5=$(ETCD_3_5) cargo test --workspace --locked --test etcds -- --ignored
-	$(LINTED) ETCD=$(ETCD) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds
+	$(LINTED) ETCD=$(ETCD) RUST_TEST_THREADS=3 cargo test --workspace --locked --test scenarios -- --ignored recover::etcds recover::real_survivors
 
 # Needs Linux, e2fsprogs, openssl and micromamba.
 test-kubernetes: check-tools local-aws $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver ## undelete against a real control plane and Helm

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The parts of the model. Each may name only those before it.
-const MODEL: [&str; 16] = [
+const MODEL: [&str; 17] = [
     "ec2",
     "raft",
     "snapshot",
@@ -16,6 +16,7 @@ const MODEL: [&str; 16] = [
     "restore_marks",
     "kops",
     "store",
+    "continuation",
     "settings",
     "trial",
     "recovery",

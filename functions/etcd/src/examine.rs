@@ -43,6 +43,7 @@ pub fn judge_volume(examined: ExaminedVolume, files: &dyn Files) -> Result<Findi
         return Ok(found);
     }
 
+    found.quarantined = state::is_quarantined(files)?;
     let mut reasons = Vec::new();
     if let Some(reason) = room::lacks(files, &path)? {
         found.full = true;

@@ -4,7 +4,7 @@
 use crate::blocks::Unreadable;
 use crate::fault::Fault;
 use crate::files::Files;
-use crate::protobuf::{Malformed, bytes, fields};
+use crate::protobuf::{Malformed, Value, bytes, fields};
 
 /// What to do about a member that etcd-manager cannot start. If the others have gone on without
 /// it, as after a restore, its log may no longer fit theirs.
@@ -19,6 +19,8 @@ const LONGEST: u64 = 64 << 10;
 /// `etcdapi.proto`).
 const CLUSTER: u64 = 2;
 const TOKEN: u64 = 5;
+/// The field `quarantined` of `EtcdState`.
+const QUARANTINED: u64 = 4;
 
 /// Says why etcd-manager would not start etcd from this data directory. `None` if it would.
 ///
@@ -45,6 +47,18 @@ pub(crate) fn unfit(files: &dyn Files, data_dir: &str) -> Result<Option<String>,
     Ok(Some(format!(
         "etcd-manager's file `state` {what}, so it starts no etcd. The data are whole. {REMEDY}"
     )))
+}
+
+/// Whether etcd-manager would start etcd on a port that its clients do not know
+/// (`startEtcdProcess`).
+pub(crate) fn is_quarantined(files: &dyn Files) -> Result<bool, Unreadable> {
+    let state = match read(files) {
+        Ok(state) => state,
+        Err(Fault::Unreadable(failure)) => return Err(failure),
+        Err(_) => return Ok(false),
+    };
+    let is_set = |(id, value)| id == QUARANTINED && matches!(value, Value::Number(1..));
+    Ok(fields(&state).map_while(Result::ok).any(is_set))
 }
 
 fn read(files: &dyn Files) -> Result<Vec<u8>, Fault> {
@@ -88,6 +102,14 @@ mod tests {
         unfit(&tree, data_dir)
             .expect("it can be read")
             .unwrap_or_default()
+    }
+
+    #[test]
+    fn a_quarantine_is_noticed() {
+        let of = |state: Vec<u8>| is_quarantined(&Tree::new([("state", state)]));
+        assert_eq!(of(OF_ABC.to_vec()), Ok(false));
+        // `quarantined: true`
+        assert_eq!(of([OF_ABC, b"\x20\x01"].concat()), Ok(true));
     }
 
     #[test]

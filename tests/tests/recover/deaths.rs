@@ -6,7 +6,7 @@ use futures::{StreamExt, stream};
 use super::*;
 
 /// Each run dies after its first change, so the next one goes on from every state there is.
-async fn step_by_step(account: &Account, shell: &Terminal, command: &str) -> usize {
+pub(super) async fn step_by_step(account: &Account, shell: &Terminal, command: &str) -> usize {
     let mut runs = 0;
     while account.dying(shell, command, 1).await {
         runs += 1;

@@ -5,13 +5,23 @@ use std::time::Duration;
 
 use super::*;
 
-const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
+pub(super) const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
 
 /// A cluster with 30 keys in each etcd cluster, then a recovery point, and then 5 keys more.
-async fn real<'a>(
+pub(super) async fn real<'a>(
     account: &'a Account,
     members: usize,
     etcd: &[&str],
+) -> (ControlPlane<'a>, Terminal) {
+    real_with(account, members, etcd, &[]).await
+}
+
+/// The same with these flags of etcd.
+pub(super) async fn real_with<'a>(
+    account: &'a Account,
+    members: usize,
+    etcd: &[&str],
+    flags: &[&str],
 ) -> (ControlPlane<'a>, Terminal) {
     let program =
         PathBuf::from(std::env::var_os("ETCD").expect("`make test-etcd` names the program"));
@@ -32,7 +42,7 @@ async fn real<'a>(
     let plane = kops
         .create(account)
         .await
-        .start_real(&program, &version)
+        .start_real(&program, &version, flags)
         .await;
     plane
         .change_groups("master-", json!({"shutdown_seconds": 1}))
@@ -55,7 +65,7 @@ async fn real<'a>(
 
 /// Every member takes a write, has the same `hashkv`, and has so many keys from before the point,
 /// after it, and since the recovery.
-async fn all_have(plane: &ControlPlane<'_>, etcd: &str, members: usize, keys: [u32; 3]) {
+pub(super) async fn all_have(plane: &ControlPlane<'_>, etcd: &str, members: usize, keys: [u32; 3]) {
     let state = plane.state_of(etcd, &["before", "after", "since"]).await;
     for member in &NAMES[..members] {
         assert_eq!(state["keys"][member], json!(keys), "{etcd}: {state}");

@@ -195,7 +195,8 @@ async fn a_survivor_gets_a_snapshot_and_groups_at_zero_start_at_one() {
         )
         .await;
     later(&account, 5).await;
-    let ran = shell.run("recover --yes").await;
+    let now = Timestamp::now() + SignedDuration::from_mins(4);
+    let ran = shell.run(&format!("recover --at {now} --yes")).await;
     assert!(
         ran.code == 0
             && ran
@@ -247,7 +248,7 @@ async fn a_survivor_that_is_behind_the_point_is_not_called_newer() {
     let words = ran.words();
     assert!(
         ran.code == 0
-            && words.contains("newer data only if it has caught up since")
+            && words.contains("member a has less data than member b")
             && words.contains("its database has nothing that the recovery point lacks"),
         "{ran:?}"
     );
@@ -347,29 +348,30 @@ async fn an_etcd_cluster_that_was_not_restored_and_does_not_run_is_named() {
     assert_eq!(has_ended_well(&account, &plane).await, 1);
 }
 
-/// Python's `pty` gives the program a terminal.
+/// Runs `recover`, and types this at its question. Python's `pty` gives the program a terminal.
+pub(super) async fn confirming_with(shell: &Terminal, typed: &str) -> Ran {
+    let python = scenarios::local_aws::python();
+    let line = format!(
+        "echo '{typed}' | '{}' -c 'import pty; pty.spawn([\"etcd-backup\", \"recover\"])'",
+        python.display()
+    );
+    shell.line(&line).await
+}
+
 #[tokio::test]
 async fn a_person_confirms_with_the_name_of_the_cluster() {
     let account = LocalAws::account();
     let (plane, shell) = running(&account, &["main"]).await;
     plane.lose("main", &ALL).await;
-    let python = scenarios::local_aws::python();
-    let typing = |typed: &str| {
-        format!(
-            "echo '{typed}' | '{}' -c 'import pty; pty.spawn([\"etcd-backup\", \"recover\"])'",
-            python.display()
-        )
-    };
     account.forget_calls().await;
     assert!(
-        shell
-            .line(&typing("yes"))
+        confirming_with(&shell, "yes")
             .await
             .out
             .contains("that is not the cluster's name")
     );
     assert!(account.writes().await.is_empty());
-    let ran = shell.line(&typing(" K8s.example.com ")).await;
+    let ran = confirming_with(&shell, " K8s.example.com ").await;
     assert!(
         ran.out.contains(&format!("Account {}", account.id())) && ran.out.contains("Recovered"),
         "{ran:?}"

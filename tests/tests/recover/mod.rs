@@ -9,7 +9,9 @@ mod interruptions;
 mod members;
 mod others;
 mod outages;
+mod real_survivors;
 mod refusals;
+mod survivors;
 mod undo;
 
 use jiff::{SignedDuration, Timestamp};
@@ -47,15 +49,19 @@ async fn later(account: &Account, minutes: i64) {
         .await;
 }
 
-/// Waits until a record has this mark.
-async fn until_marked(account: &Account, mark: &str) {
+/// Whether a record has this mark.
+async fn is_marked(account: &Account, mark: &str) -> bool {
     let has_it = |snapshot: &Snapshot| {
         snapshot
             .tags
             .keys()
             .any(|key| key.contains(&format!("/{mark}")))
     };
-    while !account.snapshots().await.iter().any(has_it) {
+    account.snapshots().await.iter().any(has_it)
+}
+
+async fn until_marked(account: &Account, mark: &str) {
+    while !is_marked(account, mark).await {
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
     }
 }
@@ -143,7 +149,14 @@ async fn has_ended_well(account: &Account, plane: &ControlPlane<'_>) -> usize {
 /// What must be true after every recovery and every undo. Returns how often each group's node was
 /// replaced.
 pub(crate) async fn replaced_in_the_end(account: &Account, plane: &ControlPlane<'_>) -> Vec<usize> {
-    let groups = plane.groups().await;
+    let mut groups = plane.groups().await;
+    let snapshots = account.snapshots().await;
+    let records: String = snapshots
+        .iter()
+        .flat_map(|one| one.tags.values().cloned())
+        .collect();
+    let is_kept_survivor = |volume: &str| records.contains(&format!(r#""volume":"{volume}""#));
+    groups.mixed.retain(|[_, old]| !is_kept_survivor(old));
     assert_eq!(
         groups.mixed,
         Vec::<[String; 2]>::new(),

@@ -11,6 +11,10 @@ use crate::contract::point::Verdict;
 /// not be read.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a finding of its own"
+)]
 pub struct Findings {
     /// The verdict.
     pub verdict: Verdict,
@@ -53,6 +57,15 @@ pub struct Findings {
     /// its keys are empty or damaged.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unstartable: bool,
+    /// Whether etcd-manager kept etcd's clients away, as it does during an upgrade or a restore.
+    #[serde(skip)]
+    pub quarantined: bool,
+    /// Whether any alarm of etcd is set.
+    #[serde(skip)]
+    pub has_alarm: bool,
+    /// The index of the Raft snapshot from which etcd would start, or 0.
+    #[serde(skip)]
+    pub snapshot_index: u64,
 }
 
 /// The id that etcd gave a member or an etcd cluster. As text it has hexadecimal digits, as etcd prints it.

@@ -169,6 +169,13 @@ explained! {
     /// something that belonged to it.
     ObjectsIncomplete = "ObjectsIncomplete" =>
         "Read the message, and check the object before you apply it",
+    /// A recovery continues from a member that has survived. But it cannot use the volume of another
+    /// member, or that member's snapshot in the recovery point.
+    MemberPassedOver = "MemberPassedOver" =>
+        "If the member gets no volume, replace it when the recovery has ended",
+    /// etcd-manager's store has a backup with newer data than those that a recovery brings back.
+    NewerBackup = "NewerBackup" =>
+        "Let the recovery finish. Its end has the commands that restore that backup",
     /// The restore, the recovery or the undo discards writes that are newer than the restored data.
     WritesLost = "WritesLost" =>
         "If you may need those writes later, first take a recovery point with `etcd-backup backup \

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::export::{ListResult, Listed, ListedBackup, ListedPoint, Outcome};
+use crate::contract::export::{BackupData, ListResult, Listed, ListedBackup, ListedPoint, Outcome};
+use crate::contract::recover::Way;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::printable;
@@ -13,7 +14,11 @@ use crate::model::ec2::scope::Scope;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::point::recovery_point::{RecoveryPoint, group};
 use crate::model::reading::Observed;
+use crate::model::recovery::record::{Milestone, Record};
 use crate::model::store::contents::{Backup, Store};
+
+/// For this long after a recovery, the newest backup is seldom the one that the operator wants.
+const RECOVERY_MATTERS_FOR: SignedDuration = SignedDuration::from_hours(24);
 
 /// Lists backups and recovery points: for each etcd cluster the `limit` newest of each kind.
 #[must_use]
@@ -25,6 +30,7 @@ pub fn list(
     now: Timestamp,
 ) -> ListResult {
     let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
+    let records = snapshots.recoveries.clone();
     let (ours, about_doubtful) = snapshots.within(|etcd_cluster| scope.contains(etcd_cluster));
     let mut warnings = observed.unreadable.clone();
     warnings.extend(about_doubtful);
@@ -34,8 +40,13 @@ pub fn list(
         let mut entries = Vec::new();
         match store {
             Ok(store) => {
-                for backup in store.newest_first().into_iter().take(limit) {
-                    entries.push(Listed::Backup(listed_backup(etcd_cluster, backup, now)));
+                let recovery = last_recovery(&records, etcd_cluster, now);
+                for (nth, backup) in store.newest_first().into_iter().enumerate() {
+                    let data = recovery.and_then(|record| data_of(backup, record, etcd_cluster));
+                    if nth < limit || data == Some(BackupData::Lost) {
+                        let listed = listed_backup(etcd_cluster, backup, now);
+                        entries.push(Listed::Backup(ListedBackup { data, ..listed }));
+                    }
                 }
                 warnings.extend(incomplete_backups(etcd_cluster, store));
             }
@@ -62,6 +73,32 @@ pub fn list(
     }
 }
 
+/// The last recovery that has started this etcd cluster, if it is recent and was not undone.
+fn last_recovery<'r>(
+    records: &'r [Record],
+    etcd_cluster: &EtcdClusterId,
+    now: Timestamp,
+) -> Option<&'r Record> {
+    let last = records
+        .iter()
+        .filter(|record| record.cluster == etcd_cluster.cluster)
+        .filter(|record| record.restores(&etcd_cluster.name) && record.has(Milestone::Started))
+        .max_by_key(|record| &record.id)?;
+    let is_recent = now.duration_since(last.began()) < RECOVERY_MATTERS_FOR;
+    (is_recent && last.way() == Way::Forward).then_some(last)
+}
+
+fn data_of(backup: &Backup, recovery: &Record, etcd_cluster: &EtcdClusterId) -> Option<BackupData> {
+    let restored = recovery.intent.etcd.get(&etcd_cluster.name)?;
+    let newer = restored.newer_backup.as_ref();
+    if newer.is_some_and(|newer| newer.name == backup.name) {
+        return Some(BackupData::Lost);
+    }
+    let has_lost_writes = restored.continued.is_none() || newer.is_some();
+    let is_since = backup.at? >= recovery.when(Way::Forward, Milestone::Started)?;
+    (has_lost_writes && is_since).then_some(BackupData::Restored)
+}
+
 /// The moment that an entry captured, if it is known.
 fn time_of(entry: &Listed) -> Option<Timestamp> {
     match entry {
@@ -84,6 +121,7 @@ fn listed_backup(etcd_cluster: &EtcdClusterId, backup: &Backup, now: Timestamp) 
         age_seconds: backup.at.map(|at| age_seconds(at, now)),
         made_by: backup.maker,
         bytes: backup.bytes,
+        data: None,
     }
 }
 

@@ -1,5 +1,6 @@
 //! What is there, and what it means.
 
+pub mod continuation;
 pub mod ec2;
 #[cfg(test)]
 pub(crate) mod fixtures;

@@ -22,6 +22,8 @@ pub struct Next {
 /// The parts of a recovery, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Phase {
+    /// The survivors get their probes. Nothing is confirmed yet.
+    Judge,
     /// The volumes on which etcd is to run are made, or read.
     Prepare,
     /// The control-plane nodes are terminated.

@@ -19,6 +19,7 @@ mod probes;
 mod restoration;
 mod stores;
 mod survivors;
+mod timeline;
 mod volumes;
 
 // Whether it may begin, each step from then on, and its result.
@@ -39,7 +40,7 @@ pub use observed::stores::{Store, StoreSpec};
 pub use observed::{Observed, Settings};
 pub use proposal::by_hand::by_hand;
 pub use proposal::propose::propose;
-pub use proposal::proposed::{Proposal, Proposed};
+pub use proposal::proposed::{Proposal, Proposed, Reading};
 pub use proposal::request::Request;
 pub use report::answer::refused;
 pub use report::ended::{ended, repeated};
@@ -48,4 +49,5 @@ pub use report::stopped::{Stop, stopped};
 pub use run::giving_up::after_giving_up;
 pub use run::job::{CurrentPhase, HELP_AFTER, Job};
 pub use run::next::next;
-pub use survivors::to_compare as survivors_to_compare;
+pub use survivors::probing::{Unjudged, all as probes_of_survivors, await_probes};
+pub use survivors::snapshots::to_compare as survivors_to_compare;

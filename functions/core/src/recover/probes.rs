@@ -7,14 +7,15 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::action::{Action, Call, Due, NewSnapshot, try_calls};
 use super::observed::{Observed, Settings};
+use super::survivors::probing;
 use crate::contract::recover::Way;
-use crate::model::ec2::ids::{SnapshotId, VolumeId};
-use crate::model::ec2::tags;
+use crate::model::ec2::ids::{Cluster, SnapshotId, VolumeId};
+use crate::model::ec2::tags::{self, Tags};
 use crate::model::recovery::record::Record;
 use crate::model::snapshot::Snapshot;
 
 /// By how much a record's times may be ahead of EC2's. They are estimated from its last response.
-const RECORD_AHEAD_BY: SignedDuration = SignedDuration::from_mins(1);
+pub(super) const RECORD_AHEAD_BY: SignedDuration = SignedDuration::from_mins(1);
 
 /// What a probe is taken for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,16 +65,10 @@ impl<'a> Probes<'a> {
 
     /// The snapshot to take for another probe of this volume.
     pub(super) fn new_probe(&self, volume: &VolumeId, settings: &Settings) -> NewSnapshot {
-        let mut tags = settings.backup.required_tags.clone();
-        tags.insert(tags::PROBE.to_owned(), self.record.id.to_string());
-        tags.insert(
-            tags::SNAPSHOT_CLUSTER.to_owned(),
-            self.record.cluster.to_string(),
-        );
         NewSnapshot {
             volume: volume.clone(),
             description: self.description(),
-            tags,
+            tags: tags(&self.record.cluster, self.record.id.as_str(), settings),
         }
     }
 
@@ -85,24 +80,36 @@ impl<'a> Probes<'a> {
     /// Those of a volume that were taken since then, the oldest first.
     pub(super) fn taken_since(&self, volume: &VolumeId, since: Timestamp) -> Vec<&'a Snapshot> {
         let description = self.description();
-        // Nobody can forge a probe. Only EC2 writes a snapshot's owner, volume and time, and a
-        // control-plane node cannot take a snapshot without a tag of kops.
-        let is_probe = |snapshot: &&Snapshot| {
-            snapshot.is_of_account
-                && snapshot.volume == *volume
+        let is_meant = |snapshot: &&Snapshot| {
+            snapshot.volume == *volume
                 && since.duration_since(snapshot.started) <= RECORD_AHEAD_BY
-                && snapshot.description == description
-                && !snapshot.tags.keys().any(|key| tags::gives_rights(key))
+                && is_probe(snapshot, &description)
         };
-        let mut probes: Vec<&Snapshot> = self.observed.snapshots.iter().filter(is_probe).collect();
+        let mut probes: Vec<&Snapshot> = self.observed.snapshots.iter().filter(is_meant).collect();
         probes.sort_by_key(|probe| (probe.started, &probe.id));
         probes
     }
 }
 
+/// The tags of a probe. `of` says who has taken it.
+pub(super) fn tags(cluster: &Cluster, of: &str, settings: &Settings) -> Tags {
+    let mut tags = settings.backup.required_tags.clone();
+    tags.insert(tags::PROBE.to_owned(), of.to_owned());
+    tags.insert(tags::SNAPSHOT_CLUSTER.to_owned(), cluster.to_string());
+    tags
+}
+
+/// Nobody can forge a probe. Only EC2 writes a snapshot's owner, volume and time, and a
+/// control-plane node cannot take a snapshot without a tag of kops.
+pub(super) fn is_probe(snapshot: &Snapshot, description: &str) -> bool {
+    snapshot.is_of_account
+        && snapshot.description == description
+        && !snapshot.tags.keys().any(|key| tags::gives_rights(key))
+}
+
 /// All probes of the cluster's recoveries, also of one that was killed or given up.
 pub(super) fn all(observed: &Observed) -> Vec<SnapshotId> {
-    let mut probes = Vec::new();
+    let mut probes = probing::all(observed);
     for record in &observed.records() {
         for way in Way::ALL {
             probes.extend(all_of(observed, record, *way));
@@ -134,10 +141,10 @@ pub(super) fn all_of(observed: &Observed, record: &Record, way: Way) -> Vec<Snap
 }
 
 /// The volumes of the cluster's etcd, whether or not they still exist.
-fn volumes_ever_known(observed: &Observed) -> BTreeSet<VolumeId> {
+pub(super) fn volumes_ever_known(observed: &Observed) -> BTreeSet<VolumeId> {
     let mut volumes = BTreeSet::new();
     for record in observed.records() {
-        volumes.extend(record.volumes().cloned());
+        volumes.extend(record.volumes().chain(record.kept_volumes()).cloned());
     }
     for volume in observed.all_live_volumes() {
         volumes.insert(volume.id.clone());

@@ -1,6 +1,6 @@
 //! How a recovery turns one recovery point into the volumes of all its members.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -13,6 +13,7 @@ use crate::model::inventory::former;
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::kops::generation::Generation;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::Continued;
 use crate::model::restoration::blueprint::{Blueprint, Purpose, VolumeTemplate};
 use crate::model::restoration::changed_members::ChangedMembers;
 use crate::model::restoration::encryption::DefaultEncryption;
@@ -64,6 +65,13 @@ pub(super) struct RestoredMember {
     pub old: Vec<VolumeId>,
 }
 
+/// That only some members get volumes, because etcd continues from the others.
+pub(super) struct BesideSurvivors<'a> {
+    /// Those members.
+    pub stages: &'a Stages,
+    pub continued: &'a Continued,
+}
+
 impl Restoration<'_> {
     /// Checks a recovery that has not begun. The point [counts](RecoveryPoint::counts), each of its
     /// snapshots was read, has an etcd and is not archived, and the order of its members is known.
@@ -75,24 +83,72 @@ impl Restoration<'_> {
 
         let mut warnings = self.points_to_migrate();
         warnings.extend(sources.align_member_lists());
+        let stages = stages_of_point(point, &sources);
+        let unknown = membership::unknown_members(self.volumes, self.id, &sources);
+        if let Some(changed) = ChangedMembers::find(self.volumes, self.id, &sources) {
+            warnings.push(changed.warning());
+        }
+        let mut checked = self.check_members(&sources, &stages, unknown, now)?.0;
+        checked.warnings.splice(0..0, warnings);
+        let refusals = &mut checked.refusals;
+        refusals.extend(membership::rollback_refusal(self.volumes, &sources));
+        refusals.extend(membership::left_live(self.volumes, &sources));
+        Ok(checked)
+    }
+
+    /// The same for members that join survivors, as the [conditions](crate::model::continuation)
+    /// allow.
+    pub(super) fn check_beside(
+        &self,
+        BesideSurvivors { stages, continued }: &BesideSurvivors<'_>,
+        now: Timestamp,
+    ) -> Result<Checked, Refusal> {
+        let points = RecoveryPoints::new(self.etcd_cluster, self.snapshots);
+        let point = points.at(self.slot)?;
+        let restored = stages.0.concat();
+        let mut chosen: Vec<&OurSnapshot> = point.chosen().into_values().collect();
+        chosen.retain(|snapshot| restored.contains(&snapshot.lineage.member));
+        let mut sources = points.sources(point, &chosen);
+        // etcd keeps the members that it has today, so the new volumes list those.
+        sources.expected = membership::listed_today(self.volumes, self.etcd_cluster);
+        sources.align_member_lists();
+
+        let left_out = continued.left_out.clone();
+        let (mut checked, emptied) = self.check_members(&sources, stages, left_out, now)?;
+        // The record names old volumes only beside a new one, and an undo needs them all.
+        if let Some(first) = checked.members.first_mut() {
+            first
+                .old
+                .extend(emptied.into_iter().flat_map(|plan| plan.old));
+        }
+        Ok(checked)
+    }
+
+    /// Checks the members that get new volumes, and those that only lose theirs. It also returns
+    /// the plans of the latter.
+    fn check_members(
+        &self,
+        sources: &Sources<'_>,
+        stages: &Stages,
+        to_empty: BTreeSet<Member>,
+        now: Timestamp,
+    ) -> Result<(Checked, Vec<EmptiedPlan>), Refusal> {
+        let mut warnings = Vec::new();
         let mut overrides = Overrides::default();
-        if let Some(enlargement) = enlargement_if_full(&sources, self.volumes) {
+        if let Some(enlargement) = enlargement_if_full(sources, self.volumes) {
             overrides.size = Some(enlargement.size_gib);
             warnings.push(enlargement.warning);
         }
 
-        let stages = stages_of_point(point, &sources);
-        let template = self.template(&stages, &overrides, now);
+        let template = self.template(stages, &overrides, now);
         let mut refusals = Vec::new();
         let plans = MemberPlans {
-            restored: self.plan_restored_members(&sources, &template, &mut refusals)?,
-            emptied: self.plan_unknown_members(&sources, now, &mut refusals),
+            restored: self.plan_restored_members(sources, &template, &mut refusals)?,
+            emptied: self.plan_emptied_members(sources, to_empty, now, &mut refusals),
         };
-        refusals.extend(membership::rollback_refusal(self.volumes, &sources));
-        refusals.extend(membership::left_live(self.volumes, &sources));
-        warnings.extend(self.cut_over_warnings(&plans, &sources, &overrides, now));
+        warnings.extend(self.cut_over_warnings(&plans, sources, &overrides, now));
 
-        Ok(Checked {
+        let checked = Checked {
             members: plans
                 .restored
                 .iter()
@@ -104,28 +160,29 @@ impl Restoration<'_> {
             retirement: plans
                 .still_to_retire()
                 .find_map(|old| self.retirement_to_ask(old, now)),
-        })
+        };
+        Ok((checked, plans.emptied))
     }
 
     /// The new volumes of a recovery that has chosen these members, whatever has become of it
     /// since. A member whose snapshot is gone gets none, or one from another snapshot of the point.
+    /// The volumes list `all_members`.
     pub(super) fn blueprints(
         &self,
         members: &[RestoredMember],
+        all_members: BTreeSet<Member>,
         overrides: &Overrides,
     ) -> Result<Vec<Blueprint>, Refusal> {
         let points = RecoveryPoints::new(self.etcd_cluster, self.snapshots);
         let point = points.at(self.slot)?;
         let mut chosen = Vec::new();
         for (name, best) in point.chosen() {
-            let recorded = members.iter().find(|member| member.member == *name);
-            chosen.push(decided_or_best(
-                point,
-                recorded.map(|member| &member.snapshot),
-                best,
-            ));
+            if let Some(recorded) = members.iter().find(|member| member.member == *name) {
+                chosen.push(decided_or_best(point, Some(&recorded.snapshot), best));
+            }
         }
         let mut sources = points.sources(point, &chosen);
+        sources.expected = all_members;
         // `check` has shown the warnings about this.
         sources.align_member_lists();
 
@@ -198,16 +255,16 @@ impl Restoration<'_> {
         Ok(plans)
     }
 
-    /// Plans the members that the restored etcd does not know, which only lose their volumes. Adds
-    /// what is in their way to `refusals`.
-    fn plan_unknown_members(
+    /// Plans the members that only lose their volumes. Adds what is in their way to `refusals`.
+    fn plan_emptied_members(
         &self,
         sources: &Sources<'_>,
+        members: BTreeSet<Member>,
         now: Timestamp,
         refusals: &mut Vec<Refusal>,
     ) -> Vec<EmptiedPlan> {
         let mut plans = Vec::new();
-        for member in membership::unknown_members(self.volumes, self.id, sources) {
+        for member in members {
             let lineage = sources.lineage(&member);
             let old = OldVolumes::at_the_start(self.volumes, self.id, &lineage);
             refusals.extend(self.cannot_be_taken_over(&lineage, &old));
@@ -240,9 +297,6 @@ impl Restoration<'_> {
     ) -> Vec<Warning> {
         let MemberPlans { restored, emptied } = plans;
         let mut all = warnings::labels_left_out(self.etcd_cluster, restored);
-        if let Some(changed) = ChangedMembers::find(self.volumes, self.id, sources) {
-            all.push(changed.warning());
-        }
         all.extend(warnings::changed_encryption(restored, sources, overrides));
         all.extend(warnings::differences_from_the_backup(sources, overrides));
         all.extend(warnings::changes_since_the_backup(

@@ -164,6 +164,9 @@ impl ExaminedDirectory {
             full: false,
             database_full: store.is_some_and(Store::is_out_of_space),
             unstartable: false,
+            quarantined: false,
+            has_alarm: store.is_some_and(|store| !store.alarms.is_empty()),
+            snapshot_index: replay.map_or(0, |replay| replay.start.index),
             voters: voters.map(|ids| ids.into_iter().map(EtcdId).collect()),
         };
         let members = store.map(|store| store.members.clone()).unwrap_or_default();

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use super::entries::{Entries, Entry};
 use super::refusal::NoReplay;
+use crate::blocks::Unreadable;
 use crate::fault::{Fault, broken};
 use crate::files::{File, Files, InMemory};
 use crate::log::wal_directory;
-use crate::wal::{self, Logged, Segment};
+use crate::wal::{self, Contents, Logged, Segment};
 
 /// The most bytes that are read of a log. Files can claim to be larger than their volume.
 const MOST_BYTES: u64 = 32 << 30;
@@ -100,7 +101,13 @@ impl PartialLog {
         after_index: u64,
         mut spool: Box<dyn Spool>,
     ) -> Result<Self, NoReplay> {
-        let entries = copy(files, data_dir, after_index, None, spool.as_mut())?;
+        let entries = copy(
+            files,
+            data_dir,
+            (after_index, None),
+            Contents::Requests,
+            spool.as_mut(),
+        )?;
         Ok(Self { spool, entries })
     }
 
@@ -117,8 +124,14 @@ impl PartialLog {
         else {
             return Ok(());
         };
-        let (after_index, up_to) = (first.start() - 1, Some(*last.end()));
-        let other = copy(files, data_dir, after_index, up_to, self.spool.as_mut())?;
+        let needed = (first.start() - 1, Some(*last.end()));
+        let other = copy(
+            files,
+            data_dir,
+            needed,
+            Contents::Requests,
+            self.spool.as_mut(),
+        )?;
         self.entries.fill_from(other)
     }
 
@@ -133,6 +146,70 @@ impl PartialLog {
             spool: spool.into(),
             entries: self.entries,
         })
+    }
+}
+
+/// A member's log, of which only a few entries are needed.
+pub struct MemberLog<'a> {
+    /// The member's files.
+    pub files: &'a dyn Files,
+    /// Its data directory among them.
+    pub data_dir: &'a str,
+    /// An empty spool for those entries.
+    pub spool: Box<dyn Spool>,
+}
+
+/// Some entries of a log. There may be holes between them.
+pub(super) struct Excerpt(PartialLog);
+
+/// An entry of an [`Excerpt`].
+#[derive(PartialEq, Eq)]
+pub(super) struct WholeEntry {
+    pub(super) term: u64,
+    pub(super) contents: Vec<u8>,
+}
+
+impl MemberLog<'_> {
+    /// The entries after an index, at least up to `up_to`. `None` if the log is damaged there.
+    pub(super) fn excerpt(
+        self,
+        after_index: u64,
+        up_to: Option<u64>,
+        contents: Contents,
+    ) -> Result<Option<Excerpt>, Unreadable> {
+        let Self {
+            files,
+            data_dir,
+            mut spool,
+        } = self;
+        match copy(
+            files,
+            data_dir,
+            (after_index, up_to),
+            contents,
+            spool.as_mut(),
+        ) {
+            Ok(entries) => Ok(Some(Excerpt(PartialLog { spool, entries }))),
+            Err(NoReplay::Fault(Fault::Unreadable(unreadable))) => Err(unreadable),
+            Err(_) => Ok(None),
+        }
+    }
+}
+
+impl Excerpt {
+    pub(super) fn entry(&self, index: u64) -> Result<Option<WholeEntry>, Unreadable> {
+        let Self(PartialLog { spool, entries }) = self;
+        let Some(entry) = entries.get(index) else {
+            return Ok(None);
+        };
+        let mut contents = vec![0; entry.length];
+        spool
+            .read_at(entry.offset, &mut contents)
+            .map_err(|fault| Unreadable::for_good(fault.to_string()))?;
+        Ok(Some(WholeEntry {
+            term: entry.position.term,
+            contents,
+        }))
     }
 }
 
@@ -153,8 +230,8 @@ impl<E: Into<NoReplay>> From<E> for Early {
 fn copy(
     files: &dyn Files,
     data_dir: &str,
-    after_index: u64,
-    up_to: Option<u64>,
+    (after_index, up_to): (u64, Option<u64>),
+    contents: Contents,
     spool: &mut dyn Spool,
 ) -> Result<Entries, NoReplay> {
     let directory = wal_directory(data_dir);
@@ -166,7 +243,7 @@ fn copy(
     let mut offset = spool.size();
     let mut unwritten = Vec::new();
     let mut bytes_read = 0;
-    let read = wal::each_logged(segments, open, |logged, length| {
+    let read = wal::each_logged(segments, contents, open, |logged, length| {
         bytes_read += length;
         if bytes_read > MOST_BYTES {
             return Err(NoReplay::TooLarge.into());
@@ -178,14 +255,14 @@ fn copy(
             Logged::Entry { position, .. } if position.index <= after_index => {
                 entries.remove_from(position.index);
             }
-            Logged::Entry { position, request } => {
+            Logged::Entry { position, contents } => {
                 entries.add(Entry {
                     position,
                     offset,
-                    length: request.len(),
+                    length: contents.len(),
                 })?;
-                offset += request.len() as u64;
-                unwritten.extend_from_slice(request);
+                offset += contents.len() as u64;
+                unwritten.extend_from_slice(contents);
             }
         }
         if unwritten.len() >= CHUNK {

@@ -6,8 +6,10 @@
 //!
 //! Keys are kept in memory during a replay. Values stay in the database and in a [`Spool`].
 
+mod ancestry;
 mod entries;
 mod keys;
+mod last_put;
 mod ledger;
 mod log;
 mod place;
@@ -22,10 +24,12 @@ mod values;
 
 use std::sync::Arc;
 
+pub use self::ancestry::ancestry;
 use self::keys::{Change, Keys, Newest};
+pub use self::last_put::find_last_put;
 use self::ledger::Ledger;
 pub use self::ledger::consistent_index;
-pub use self::log::{Log, PartialLog, Spool};
+pub use self::log::{Log, MemberLog, PartialLog, Spool};
 pub use self::place::Place;
 use self::proof::Proof;
 pub use self::refusal::{Difference, NoReplay};

@@ -1,5 +1,6 @@
 //! Why a log is not replayed, in words for an operator.
 
+use crate::blocks::Unreadable;
 use crate::fault::Fault;
 
 /// Why a log cannot be replayed. Its words fit after a colon, in a warning for an operator.
@@ -100,6 +101,12 @@ pub enum Difference {
     /// The alarms that are active at the end.
     #[error("the alarms differ")]
     Alarms,
+}
+
+impl From<Unreadable> for NoReplay {
+    fn from(unreadable: Unreadable) -> Self {
+        Self::Fault(unreadable.into())
+    }
 }
 
 impl From<Difference> for NoReplay {

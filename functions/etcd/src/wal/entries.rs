@@ -13,8 +13,7 @@ pub(crate) enum Logged<'a> {
     /// It replaces the entry with the same index, and all later ones.
     Entry {
         position: Position,
-        /// Empty unless it is a request to the v3 store.
-        request: &'a [u8],
+        contents: &'a [u8],
     },
     /// The entries up to this index are committed.
     Commit(u64),
@@ -22,9 +21,19 @@ pub(crate) enum Logged<'a> {
     Snapshot(Position),
 }
 
+/// Whose contents are passed on. The other entries seem to be empty.
+#[derive(Clone, Copy)]
+pub(crate) enum Contents {
+    /// Those of requests to the v3 store.
+    Requests,
+    /// Also those of changes of the members, and of requests to the v2 store.
+    All,
+}
+
 /// Reads these segments once, in order. `take` is also told the length of each record in bytes.
 pub(crate) fn each_logged<E: From<Fault>>(
     segments: &[Segment],
+    contents: Contents,
     open: impl Fn(&str) -> Result<Box<dyn File>, Fault>,
     mut take: impl FnMut(Logged<'_>, u64) -> Result<(), E>,
 ) -> Result<(), E> {
@@ -40,7 +49,7 @@ pub(crate) fn each_logged<E: From<Fault>>(
             .map(|after| open(&after.name))
             .transpose()?;
         let mut decoder = Decoder::new(file.as_ref(), crc, next.as_deref());
-        let read = decoder.each(|record| match logged(record)? {
+        let read = decoder.each(|record| match logged(record, contents)? {
             Some(logged) => take(logged, record.data.len() as u64).map_err(Stop::Caller),
             None => Ok(()),
         });
@@ -65,11 +74,11 @@ impl<E> From<Fault> for Stop<E> {
     }
 }
 
-fn logged(record: Record<'_>) -> Result<Option<Logged<'_>>, Fault> {
+fn logged(record: Record<'_>, contents: Contents) -> Result<Option<Logged<'_>>, Fault> {
     let Record { kind, data, .. } = record;
     let logged = match kind {
         METADATA => return Ok(None),
-        ENTRY => entry(data),
+        ENTRY => entry(data, contents),
         STATE => record::state(data).map(|state| Logged::Commit(state.commit)),
         SNAPSHOT => record::snapshot(data).map(Logged::Snapshot),
         _ => return Err(record::unknown(kind)),
@@ -77,12 +86,12 @@ fn logged(record: Record<'_>) -> Result<Option<Logged<'_>>, Fault> {
     logged.map(Some).map_err(|Malformed| record::invalid(kind))
 }
 
-fn entry(data: &[u8]) -> Result<Logged<'_>, Malformed> {
+fn entry(data: &[u8], contents: Contents) -> Result<Logged<'_>, Malformed> {
     let position = record::entry(data)?;
-    let request = if record::is_v2_request(data) {
-        &[]
-    } else {
-        record::request(data)?
+    let contents = match contents {
+        Contents::All => record::contents(data)?,
+        Contents::Requests if record::is_v2_request(data) => &[],
+        Contents::Requests => record::request(data)?,
     };
-    Ok(Logged::Entry { position, request })
+    Ok(Logged::Entry { position, contents })
 }

@@ -13,7 +13,7 @@ mod replay;
 #[cfg(test)]
 pub(crate) mod testing;
 
-pub(crate) use entries::{Logged, each_logged};
+pub(crate) use entries::{Contents, Logged, each_logged};
 pub(crate) use head::identity;
 pub(crate) use names::{Segment, from_entry, is_unknown, missing_between, segments};
 pub(crate) use position::Position;

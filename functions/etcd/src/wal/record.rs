@@ -91,6 +91,17 @@ pub(super) fn request(entry: &[u8]) -> Result<&[u8], Malformed> {
     Ok(request)
 }
 
+/// What is in an entry of any kind.
+pub(super) fn contents(entry: &[u8]) -> Result<&[u8], Malformed> {
+    let mut contents: &[u8] = &[];
+    for field in fields(entry) {
+        if let (4, Value::Bytes(data)) = field? {
+            contents = data;
+        }
+    }
+    Ok(contents)
+}
+
 /// Whether an entry contains a request to etcd's v2 store, directly or in an `InternalRaftRequest`.
 /// Both forms have a field 2: the method or the request. etcd up to 3.5 writes such requests when a
 /// member publishes its name, or the cluster its version.

@@ -85,6 +85,17 @@ impl<'k> Leases<'k> {
     }
 }
 
+/// If this write renews a Lease of the control plane: the time that it names. An encrypted Lease
+/// has none.
+#[must_use]
+pub fn renewed_at(key: &[u8], value: &[u8]) -> Option<Timestamp> {
+    let KeyParts { folder, name } = etcd_keys::split(key);
+    if !folder.ends_with(FOLDER) || !is_of_control_plane(name) {
+        return None;
+    }
+    renew_time(value)
+}
+
 /// The Leases of nodes and of add-ons would bring in the clocks of many more machines.
 fn is_of_control_plane(name: &[u8]) -> bool {
     name == b"kube-controller-manager"

@@ -33,6 +33,7 @@ pub use self::changes::{Change, What};
 use self::choice::Choice;
 pub use self::clock::{Clock, Tick};
 use self::leases::Leases;
+pub use self::leases::renewed_at;
 use self::lives::Lives;
 use self::removal::Removal;
 use self::reread::Rereader;

@@ -33,6 +33,12 @@ impl LocalFile {
         Self::of(tempfile::tempfile().map_err(|error| no_room(&error))?)
     }
 
+    /// A temporary file for the entries of a log.
+    pub(crate) fn spool() -> Result<Box<dyn Spool>, Unreadable> {
+        let file = Self::temporary().map_err(|error| Unreadable::for_good(error.to_string()))?;
+        Ok(Box::new(file))
+    }
+
     /// The file itself, to be read from its beginning.
     pub(crate) fn rewound(mut self) -> io::Result<OsFile> {
         self.file.rewind()?;

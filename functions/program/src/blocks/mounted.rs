@@ -6,6 +6,7 @@ use std::sync::Arc;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::raft::DbPosition;
 use etcd_backup_etcd::files::{Fault, File, Files, mount};
+use etcd_backup_etcd::history::MemberLog;
 use etcd_backup_etcd::{Database, Depth, Findings, Unreadable, db_position, mount_and_examine};
 
 use super::database::{blocking, download};
@@ -55,6 +56,14 @@ impl MountedSnapshot {
 
     pub(crate) fn db_position(&self) -> Result<DbPosition, Fault> {
         db_position(self.files.as_ref(), &self.data_dir)
+    }
+
+    pub(crate) fn log(&self) -> Result<MemberLog<'_>, Unreadable> {
+        Ok(MemberLog {
+            files: self.files.as_ref(),
+            data_dir: &self.data_dir,
+            spool: LocalFile::spool()?,
+        })
     }
 
     /// Judges etcd's data, as a plain read of its database does.

@@ -51,8 +51,8 @@ async fn demo() {
     println!("\n# Can etcd start from these snapshots? They are read without any volume.");
     run(&shell, "etcd-backup verify", 0).await;
 
-    println!("\n# Somebody deletes all three volumes.");
-    cluster.lose("main", &["a", "b", "c"]).await;
+    println!("\n# Somebody deletes two of the three volumes. etcd has lost its quorum.");
+    cluster.lose("main", &["a", "b"]).await;
     let lost = run(&shell, "etcd-backup status", 1).await;
     run(&shell, &format!("{} --yes", lost.next_command()), 0).await;
     run(&shell, "etcd-backup status", 0).await;

@@ -163,6 +163,19 @@ pub struct ListedBackup {
     pub made_by: Maker,
     /// The compressed db's size in bytes.
     pub bytes: u64,
+    /// For a day after a recovery has taken etcd back to a recovery point: which data it has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub data: Option<BackupData>,
+}
+
+names! {
+    /// Which data a backup has, seen from the last recovery.
+    pub enum BackupData {
+        /// The newest data that the recovery did not bring back.
+        Lost = "lost",
+        /// The data that the recovery has restored, and what was written to them since.
+        Restored = "restored",
+    }
 }
 
 names! {

@@ -74,7 +74,7 @@ names! {
         Refused = "refused",
         /// The command stopped before its end. `next_steps` says how to continue.
         Stopped = "stopped",
-        /// etcd runs with the data of the recovery point.
+        /// etcd runs with the data of the recovery point, or of its survivors.
         Recovered = "recovered",
         /// etcd runs on its old volumes again.
         Undone = "undone",
@@ -91,8 +91,18 @@ pub struct EtcdClusterReport {
     pub etcd_cluster: String,
     /// What the recovery does to this etcd cluster.
     pub change: Change,
-    /// The point that the recovery restores.
+    /// The point from which the recovery makes the new volumes.
     pub recovery_point: Option<Timestamp>,
+    /// The members that have survived, and whose data all members get. It is empty if the etcd
+    /// cluster gets the data of the recovery point. In a dry run, they are the members that the
+    /// real run would try.
+    pub continued_from: Vec<String>,
+    /// Where the data of those members end, by the clock of etcd's history. It is `null` if they
+    /// have not been read, or have no Lease of the control plane that tells the time.
+    pub as_of: Option<Timestamp>,
+    /// The name of a backup in etcd-manager's store that has newer lost data than the etcd cluster
+    /// gets.
+    pub newer_backup: Option<String>,
     /// How many members the etcd cluster has.
     pub members: usize,
     /// How many members had a volume with their data before the recovery.

@@ -48,7 +48,7 @@ fn contradicts_itself(position: &Position) -> Option<String> {
 /// Whether a member can start without the others. A follower's database can be ahead of its log,
 /// because etcd applies entries while it saves them (`raft.go`, `raftNode.start`). Without a leader
 /// that sends them again, etcd would skip the next entries with the same indexes.
-pub(super) fn can_start_alone(position: &Position) -> bool {
+pub(crate) fn can_start_alone(position: &Position) -> bool {
     position.committed() <= position.last.index && contradicts_itself(position).is_none()
 }
 

@@ -20,6 +20,7 @@ mod tests;
 pub mod verdict;
 
 pub use agree::Agreement;
+pub(crate) use contradict::can_start_alone;
 pub use furthest::DbPosition;
 pub(crate) use furthest::Rank;
 pub use judge::{Judgement, Order, judge, quorum};

@@ -58,6 +58,7 @@ impl Points {
     #[must_use]
     pub fn of(observed: &Observed, etcd_cluster: &EtcdClusterId) -> Self {
         let snapshots: OwnAndDoubtful = observed.snapshots.iter().collect();
+        let records = snapshots.recoveries.clone();
         let (ours, about_doubtful) = snapshots.within(|other| other == etcd_cluster);
         let mut all = group(ours).remove(etcd_cluster).unwrap_or_default();
         all.sort_by_cached_key(|point| (starts(point).into_iter().max(), point.slot));
@@ -66,7 +67,7 @@ impl Points {
         let mut volumes = Volumes::default();
         let mut restores = 0;
         for point in all {
-            if point.flaw().is_none() && volumes.show_a_restore(&point) {
+            if point.flaw().is_none() && volumes.show_a_restore(&point, &records) {
                 restores += 1;
             }
             let first_start = starts(&point).into_iter().min();

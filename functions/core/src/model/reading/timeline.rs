@@ -9,6 +9,7 @@ use super::members::{Members, PassedOver};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::{DbPosition, quorum};
+use crate::model::recovery::record::Record;
 use crate::model::snapshot::OurSnapshot;
 
 /// Follows the members' volumes from the oldest point to the newest one.
@@ -23,18 +24,25 @@ impl Volumes {
     ///
     /// A restore gives the members volumes that were made from snapshots, and its undo gives them
     /// their old ones back. A member that is replaced gets a blank volume, and the others keep
-    /// theirs.
-    pub(super) fn show_a_restore(&mut self, next: &RecoveryPoint) -> bool {
+    /// theirs. Only the `records` show that restored members have joined survivors.
+    pub(super) fn show_a_restore(&mut self, next: &RecoveryPoint, records: &[Record]) -> bool {
+        let has_joined_survivors = |snapshot: &OurSnapshot| {
+            records.iter().any(|record| {
+                record.is_new_volume(&snapshot.volume.id)
+                    && !record.takes_back(&snapshot.lineage.etcd_cluster.name)
+            })
+        };
         let mut volumes = BTreeMap::new();
         for snapshot in &next.snapshots {
-            volumes.insert(&snapshot.lineage.member, &snapshot.volume);
+            volumes.insert(&snapshot.lineage.member, snapshot);
         }
         let (mut kept, mut blank, mut restored) = (0, 0, 0);
-        for (member, volume) in &volumes {
+        for (member, snapshot) in &volumes {
             match self.last.get(*member) {
                 None => {}
-                Some(last) if *last == volume.id => kept += 1,
-                Some(_) if volume.made_blank => blank += 1,
+                Some(last) if *last == snapshot.volume.id => kept += 1,
+                Some(_) if snapshot.volume.made_blank => blank += 1,
+                Some(_) if has_joined_survivors(snapshot) => {}
                 Some(_) => restored += 1,
             }
         }
@@ -44,8 +52,8 @@ impl Volumes {
         if is_restore {
             self.last.clear();
         }
-        for (member, volume) in volumes {
-            self.last.insert(member.clone(), volume.id.clone());
+        for (member, snapshot) in volumes {
+            self.last.insert(member.clone(), snapshot.volume.id.clone());
         }
         is_restore
     }

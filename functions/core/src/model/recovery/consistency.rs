@@ -3,11 +3,11 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::record::{FIRST_STAGE, Milestone, Record, RecordedMember};
+use super::record::{FIRST_STAGE, Milestone, Record, RecordedMember, RestoredEtcdCluster};
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
-use crate::model::kops::discovery::claimants;
+use crate::model::kops::discovery::{claimants, claims};
 use crate::model::raft::quorum;
 
 /// How long EC2's listings may lag behind a change.
@@ -134,8 +134,8 @@ impl Record {
         }
         self.intent
             .etcd
-            .keys()
-            .find_map(|name| self.missing_new_volume(&self.members_of(name), volumes))
+            .iter()
+            .find_map(|(name, restored)| self.missing_volume(name, restored, volumes))
             .map(Contradiction::Gone)
     }
 
@@ -185,15 +185,31 @@ impl Record {
                 .all(|member| member.usable_new_volume(volumes).is_none())
     }
 
-    /// Names a new volume of these members that the recovery needs, and that has failed, is gone or
+    /// Names a volume of this etcd cluster that the recovery needs, and that has failed, is gone or
     /// was retired.
-    fn missing_new_volume(
+    fn missing_volume(
         &self,
-        members: &[RecordedMember<'_>],
+        name: &EtcdCluster,
+        restored: &RestoredEtcdCluster,
         volumes: &[Volume],
     ) -> Option<String> {
-        // None can be missing before the record names them.
+        let mut kept = 0;
+        for (member, survivor) in restored.kept() {
+            let lineage = self.lineage(name, member);
+            let volume = usable(volumes, &survivor.volume);
+            if volume.is_some_and(|volume| claims(&volume.tags, &lineage)) {
+                kept += 1;
+            } else if !self.has(Milestone::Quorum) {
+                // Until then, nobody else is known to have its data.
+                let id = &survivor.volume;
+                return Some(format!(
+                    "{lineage}: the surviving volume {id} has failed, is gone, or has lost its tags"
+                ));
+            }
+        }
+        // No new one can be missing before the record names them.
         self.made.as_ref()?;
+        let members = self.members_of(name);
         // From the cut-over until there is a quorum, only the first stage matters.
         let only_first_stage = self.has(Milestone::Cut) && !self.has(Milestone::Quorum);
         let (with_volume, without_volume): (Vec<_>, Vec<_>) = members
@@ -201,7 +217,8 @@ impl Record {
             .filter(|member| member.stage == FIRST_STAGE || !only_first_stage)
             .partition(|member| member.usable_new_volume(volumes).is_some());
         // Once the members run, some may be replaced by empty ones.
-        if self.has(Milestone::Started) && with_volume.len() >= quorum(members.len()) {
+        let has_quorum = kept + with_volume.len() >= quorum(restored.all_members().len());
+        if self.has(Milestone::Started) && has_quorum {
             return None;
         }
         let member = without_volume.first()?;

@@ -1,7 +1,7 @@
 //! The little that a recovery cannot observe: what the operator has confirmed, and how far it has
 //! come.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -63,10 +63,79 @@ pub(crate) struct RestoredEtcdCluster {
     /// The size of the new volumes in GiB, if they must be larger.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u32>,
+    /// The members that get new volumes.
     pub members: BTreeMap<Member, MemberIntent>,
+    /// `None` if all members go back to the point.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub continued: Option<Continued>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newer_backup: Option<NewerBackup>,
+}
+
+/// That an etcd cluster continues from its survivors.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(crate) struct Continued {
+    /// The members that keep their volumes. They are of the first stage.
+    pub from: BTreeMap<Member, Survivor>,
+    /// Where their data end, by the clock of etcd's history.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub as_of: Option<Timestamp>,
+    /// The lost members that get no volume, and have to join empty.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub left_out: BTreeSet<Member>,
+}
+
+/// A member that keeps its volume.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Survivor {
+    pub volume: VolumeId,
+    /// The probe by which it was judged.
+    pub probe: SnapshotId,
+}
+
+/// A backup of the lost data in etcd-manager's store, which is newer than what is restored.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct NewerBackup {
+    pub name: String,
+    pub at: Timestamp,
+}
+
+impl NewerBackup {
+    /// Rounded up, so that it is never 0.
+    pub(crate) fn minutes_after(&self, time: Timestamp) -> u64 {
+        let seconds = self.at.duration_since(time).as_secs();
+        seconds.unsigned_abs().div_ceil(60)
+    }
 }
 
 impl RestoredEtcdCluster {
+    /// The members that keep their volumes.
+    pub(crate) fn kept(&self) -> impl Iterator<Item = (&Member, &Survivor)> {
+        self.continued.iter().flat_map(|continued| &continued.from)
+    }
+
+    /// The members that get no volume.
+    pub(crate) fn left_out(&self) -> impl Iterator<Item = &Member> {
+        self.continued
+            .iter()
+            .flat_map(|continued| &continued.left_out)
+    }
+
+    /// All members, whatever becomes of them.
+    pub(crate) fn all_members(&self) -> BTreeSet<Member> {
+        let kept = self.kept().map(|(member, _)| member);
+        let all = self.members.keys().chain(kept).chain(self.left_out());
+        all.cloned().collect()
+    }
+
+    /// The time of the data on which etcd starts, if it is known.
+    pub(crate) fn data_end(&self) -> Option<Timestamp> {
+        match &self.continued {
+            Some(continued) => continued.as_of,
+            None => Some(self.point),
+        }
+    }
+
     /// Whether it had lost its quorum. If not, it is rolled back.
     pub(crate) fn was_lost(&self) -> bool {
         self.survivors.is_some()
@@ -184,21 +253,14 @@ pub(crate) struct RecordedMember<'a> {
 }
 
 impl Record {
-    /// The members of all restored etcd clusters.
+    /// The members that get new volumes, of all restored etcd clusters.
     pub(crate) fn members(&self) -> Vec<RecordedMember<'_>> {
         let mut new_volumes = self.made.iter().flatten();
         let mut members = Vec::new();
         for (name, restored) in &self.intent.etcd {
-            let etcd_cluster = EtcdClusterId {
-                cluster: self.cluster.clone(),
-                name: name.clone(),
-            };
             for (member, intent) in &restored.members {
                 members.push(RecordedMember {
-                    lineage: Lineage {
-                        etcd_cluster: etcd_cluster.clone(),
-                        member: member.clone(),
-                    },
+                    lineage: self.lineage(name, member),
                     snapshot: &intent.snapshot,
                     stage: intent.stage,
                     old: &intent.old,
@@ -219,6 +281,42 @@ impl Record {
     /// Whether this etcd cluster gets new volumes.
     pub(crate) fn restores(&self, name: &EtcdCluster) -> bool {
         self.intent.etcd.contains_key(name)
+    }
+
+    /// Whether any etcd cluster continues from its survivors.
+    pub(crate) fn continues(&self) -> bool {
+        self.kept_volumes().next().is_some()
+    }
+
+    /// The volumes from which etcd continues. They are neither old nor new.
+    pub(crate) fn kept_volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        let kept = self
+            .intent
+            .etcd
+            .values()
+            .flat_map(RestoredEtcdCluster::kept);
+        kept.map(|(_, survivor)| &survivor.volume)
+    }
+
+    pub(crate) fn is_kept_volume(&self, volume: &VolumeId) -> bool {
+        self.kept_volumes().any(|kept| kept == volume)
+    }
+
+    /// Whether this etcd cluster gets the data of a recovery point, and not those of survivors.
+    pub(crate) fn takes_back(&self, name: &EtcdCluster) -> bool {
+        let restored = self.intent.etcd.get(name);
+        restored.is_some_and(|restored| restored.continued.is_none())
+    }
+
+    /// The full name of a member.
+    pub(crate) fn lineage(&self, name: &EtcdCluster, member: &Member) -> Lineage {
+        Lineage {
+            etcd_cluster: EtcdClusterId {
+                cluster: self.cluster.clone(),
+                name: name.clone(),
+            },
+            member: member.clone(),
+        }
     }
 
     /// The old volumes and the new ones, member by member.
@@ -350,10 +448,10 @@ impl Record {
         Some(&reached.unproven)
     }
 
-    /// Whether both restore the same etcd clusters to the same points.
+    /// Whether both restore the same etcd clusters to the same points, beside the same survivors.
     #[must_use]
     pub fn restores_the_same(&self, other: &Self) -> bool {
-        self.snapshots().eq(other.snapshots())
+        self.snapshots().eq(other.snapshots()) && self.kept_volumes().eq(other.kept_volumes())
     }
 
     /// The snapshots from which it makes volumes.

@@ -9,6 +9,15 @@
 //! - `undo/1`, …: that it is taken back.
 //! - `recover-<milestone>` and `undo-<milestone>`: the time of each `Milestone`. After that of
 //!   `proven` stand the members that are not proven, each as `<etcd cluster>/<member>`.
+//!
+//! Versions 0.4 and 0.5 ignore fields that they do not know, and would retire the survivors from
+//! which etcd continues. If they could not read the record at all, they would prune its snapshots,
+//! and begin a roll-back. So such a record is stored in a way that they read, and refuse to go on
+//! with:
+//! - Each survivor also stands among the members, with its volume as both the old and the new one.
+//!   Their undo spares an old volume. Their recovery stops if a member has its new volume before
+//!   the milestone `recover-cut`.
+//! - That milestone is called `continue-cut`, so they never see it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +26,9 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
-use super::record::{Milestone, Reached, Record, Undo, UnprovenMember};
+use super::record::{
+    FIRST_STAGE, Intent, MemberIntent, Milestone, Reached, Record, Undo, UnprovenMember,
+};
 use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -29,6 +40,7 @@ const INTENT: &str = "intent/";
 const VOLUMES: &str = "volumes/";
 const UNDO: &str = "undo/";
 const SURVIVOR: &str = "survivor";
+const CUT_BESIDE_SURVIVORS: &str = "continue-cut";
 
 /// As long as the id of a real volume.
 const ANY_VOLUME: &str = "vol-00000000000000000";
@@ -79,29 +91,89 @@ impl Record {
         let id = RestoreId::parse(id).ok()?;
         let ours = snapshot.ours()?;
         let tags = &snapshot.tags;
-        let record = Self {
+        let mut record = Self {
             cluster: ours.lineage.etcd_cluster.cluster.clone(),
             anchor: snapshot.id.clone(),
             intent: read_json(tags, &key(&id, INTENT))?,
             made: read_json(tags, &key(&id, VOLUMES)),
             undo: read_json(tags, &key(&id, UNDO)),
-            milestones: read_milestones(tags, &id),
+            milestones: BTreeMap::new(),
             id,
         };
+        record.milestones = record.read_milestones(tags);
+        record.take_survivors_out_of_the_members();
         if !record.snapshots().any(|restored| *restored == snapshot.id) {
             return None;
         }
         Some(record)
     }
 
+    fn take_survivors_out_of_the_members(&mut self) {
+        for restored in self.intent.etcd.values_mut() {
+            for (member, survivor) in restored.continued.iter().flat_map(|one| &one.from) {
+                restored.members.remove(member);
+                if let Some(made) = &mut self.made {
+                    made.retain(|volume| *volume != survivor.volume);
+                }
+            }
+        }
+    }
+
+    fn intent_with_survivors_as_members(&self) -> Intent {
+        let mut intent = self.intent.clone();
+        for restored in intent.etcd.values_mut() {
+            for (member, survivor) in restored.continued.iter().flat_map(|one| &one.from) {
+                let stand_in = MemberIntent {
+                    snapshot: survivor.probe.clone(),
+                    stage: FIRST_STAGE,
+                    old: vec![survivor.volume.clone()],
+                };
+                restored.members.insert(member.clone(), stand_in);
+            }
+        }
+        intent
+    }
+
+    fn read_milestones(&self, tags: &Tags) -> BTreeMap<(Way, Milestone), Reached> {
+        let mut milestones = BTreeMap::new();
+        for &way in Way::ALL {
+            for milestone in Milestone::ALL {
+                if let Some(value) = tags.get(&self.milestone_key(way, milestone))
+                    && let Some(reached) = read_reached(value)
+                {
+                    milestones.insert((way, milestone), reached);
+                }
+            }
+        }
+        milestones
+    }
+
+    fn milestone_key(&self, way: Way, milestone: Milestone) -> String {
+        if way == Way::Forward && milestone == Milestone::Cut && self.continues() {
+            return key(&self.id, CUT_BESIDE_SURVIVORS);
+        }
+        key(&self.id, &format!("{way}-{}", milestone.name()))
+    }
+
     /// The tags with which the record begins to exist.
     pub(crate) fn intent_tags(&self) -> RecordTags {
-        self.json_tags(INTENT, &self.intent)
+        self.json_tags(INTENT, &self.intent_with_survivors_as_members())
     }
 
     /// The tags that name the new volumes. These must be in the order of [`Self::members`].
     pub(crate) fn volumes_tags(&self, made: &[&VolumeId]) -> RecordTags {
-        self.json_tags(VOLUMES, &made)
+        let mut made = made.iter().copied();
+        let intent = self.intent_with_survivors_as_members();
+        let mut volumes = Vec::new();
+        for restored in intent.etcd.values() {
+            for member in restored.members.keys() {
+                match restored.kept().find(|(kept, _)| *kept == member) {
+                    Some((_, survivor)) => volumes.push(&survivor.volume),
+                    None => volumes.extend(made.next()),
+                }
+            }
+        }
+        self.json_tags(VOLUMES, &volumes)
     }
 
     /// The tags that turn the recovery round.
@@ -133,7 +205,7 @@ impl Record {
 
     /// How many tags it can come to have, which is when it is undone.
     pub(crate) fn most_tags(&self) -> usize {
-        let made = vec![ANY_VOLUME; self.members().len()];
+        let made = vec![ANY_VOLUME; self.members().len() + self.kept_volumes().count()];
         let longest_undo = Undo {
             at: self.began(),
             etcd_returns: false,
@@ -153,7 +225,7 @@ impl Record {
     }
 
     fn milestone_with_value(&self, milestone: Milestone, value: String) -> RecordTags {
-        let key = milestone_key(&self.id, self.way(), milestone);
+        let key = self.milestone_key(self.way(), milestone);
         RecordTags {
             snapshot: self.anchor.clone(),
             tags: Tags::from([(key, value)]),
@@ -174,10 +246,6 @@ fn key(id: &RestoreId, part: &str) -> String {
     format!("{}{id}/{part}", tags::RECOVERY_PREFIX)
 }
 
-fn milestone_key(id: &RestoreId, way: Way, milestone: Milestone) -> String {
-    key(id, &format!("{way}-{}", milestone.name()))
-}
-
 /// The id in the key of a record's tag.
 fn id_in(key: &str) -> Option<&str> {
     key.strip_prefix(tags::RECOVERY_PREFIX)?.split('/').next()
@@ -191,20 +259,6 @@ fn read_json<T: DeserializeOwned>(tags: &Tags, prefix: &str) -> Option<T> {
         .into_iter()
         .next()?
         .ok()
-}
-
-fn read_milestones(tags: &Tags, id: &RestoreId) -> BTreeMap<(Way, Milestone), Reached> {
-    let mut milestones = BTreeMap::new();
-    for &way in Way::ALL {
-        for milestone in Milestone::ALL {
-            if let Some(value) = tags.get(&milestone_key(id, way, milestone))
-                && let Some(reached) = read_reached(value)
-            {
-                milestones.insert((way, milestone), reached);
-            }
-        }
-    }
-    milestones
 }
 
 fn read_reached(value: &str) -> Option<Reached> {

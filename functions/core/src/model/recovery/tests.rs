@@ -2,10 +2,10 @@
 
 use super::history;
 use crate::contract::recover::Way;
-use crate::model::ec2::ids::{EtcdCluster, Member};
+use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::fixtures::our_snapshot;
-use crate::model::recovery::record::{Milestone, Record, Size, UnprovenMember};
+use crate::model::recovery::record::{Continued, Milestone, Record, Size, Survivor, UnprovenMember};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const ID: &str = "20261123T021500.041Z-1a2b3c4d";
@@ -115,4 +115,39 @@ fn of_two_records_the_one_wins_that_has_come_to_the_nodes_and_else_the_earlier()
             .map(|record| record.map(|it| it.id.as_str()));
         assert_eq!(found, [open, last], "{earlier:?}, {later:?}");
     }
+}
+
+/// The real program of 0.5 meets such a record in the scenario
+/// `an_earlier_version_does_no_harm_at_any_milestone`.
+#[test]
+fn earlier_versions_see_a_survivor_as_its_own_old_and_new_volume_and_never_see_the_cut() {
+    let mut record = Record::on(&with(anchor(), ID, &[])).remove(0);
+    let survivor = Survivor {
+        volume: VolumeId::parse("vol-survivor").unwrap(),
+        probe: SnapshotId::parse("snap-probe").unwrap(),
+    };
+    for restored in record.intent.etcd.values_mut() {
+        restored.continued = Some(Continued {
+            from: [(Member::parse("b").unwrap(), survivor.clone())].into(),
+            ..Continued::default()
+        });
+    }
+    let new = VolumeId::parse("vol-new").unwrap();
+    let mut snapshot = anchor();
+    for part in [
+        record.intent_tags(),
+        record.volumes_tags(&[&new]),
+        record.milestone_tags(Milestone::Cut, TIME.parse().unwrap()),
+    ] {
+        snapshot.tags.extend(part.tags);
+    }
+
+    let stored: String = snapshot.tags.values().cloned().collect();
+    assert!(stored.contains(r#""b":["snap-probe",1,["vol-survivor"]]"#), "{stored}");
+    assert!(stored.contains(r#"["vol-new","vol-survivor"]"#), "{stored}");
+    assert!(!snapshot.tags.keys().any(|key| key.ends_with("/recover-cut")));
+
+    let read = Record::on(&snapshot).remove(0);
+    assert!(read.has(Milestone::Cut));
+    assert_eq!((read.intent, read.made), (record.intent, Some(vec![new])));
 }

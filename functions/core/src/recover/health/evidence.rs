@@ -26,6 +26,8 @@ pub(crate) struct EtcdHealth<'a> {
     pub(super) members: Vec<MemberHealth<'a>>,
     /// What the logs of a quorum have reached. `None` until the probes show a quorum.
     pub(super) quorum: Option<LogEnd>,
+    /// If it continues from survivors: where the logs ended in the first probes with a leader.
+    pub(super) must_exceed: Option<LogEnd>,
 }
 
 /// What the probes show of one member.
@@ -146,8 +148,12 @@ impl EtcdHealth<'_> {
             })
     }
 
-    /// Whether its log has reached what the first quorum had.
     fn has_joined(&self, member: &MemberHealth<'_>) -> bool {
+        self.has_reached_the_quorum(member) && self.log_end(member) > self.must_exceed
+    }
+
+    /// Whether its log has reached what the first quorum had.
+    pub(super) fn has_reached_the_quorum(&self, member: &MemberHealth<'_>) -> bool {
         match (self.log_end(member), self.quorum) {
             (Some(own), Some(of_quorum)) => own >= of_quorum,
             _ => false,

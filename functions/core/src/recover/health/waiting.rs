@@ -2,6 +2,7 @@
 
 use super::evidence::{EtcdHealth, MemberHealth, Probe};
 use super::watcher::Watcher;
+use crate::contract::advice::Text;
 use crate::contract::links;
 use crate::model::ec2::volume::Volume;
 use crate::model::snapshot::{Snapshot, not_ok};
@@ -69,6 +70,14 @@ impl Watcher<'_> {
                     action: Action::wait(format!("{} has no quorum yet", etcd.name)),
                 };
             }
+            if pending.is_none() && etcd.has_reached_the_quorum(member) {
+                let who = format!("member {} of {}", member.name, etcd.name);
+                let why = text!["{who} has had a leader, but its log has not grown since"];
+                return Wait {
+                    obstacle: Obstacle::OtherMembers,
+                    action: Action::wait_with_help(why, read_the_log()),
+                };
+            }
             // A probe that was taken too early is no reason to blame the member while a later one
             // is on its way.
             if pending.is_none() || member.had_time_for_a_leader() {
@@ -96,16 +105,11 @@ impl Watcher<'_> {
         last: &Probe<'_>,
     ) -> Action {
         let who = format!("member {} of {}", member.name, etcd.name);
-        let read_the_log = text![
-            "Read etcd's log on the member's node (",
-            links::IF_THE_MEMBERS_DO_NOT_BECOME_HEALTHY,
-            ")"
-        ];
         let Some(position) = &last.position else {
             let why = not_ok::shown_reason(self.why_no_etcd(last.snapshot));
             return Action::wait_with_help(
                 text!["the probe of {who} shows no etcd: ", why],
-                read_the_log,
+                read_the_log(),
             );
         };
         if etcd
@@ -115,7 +119,7 @@ impl Watcher<'_> {
         {
             return Action::wait_with_help(
                 text!["{who} has the data of another etcd on its volume"],
-                read_the_log,
+                read_the_log(),
             );
         }
         if !position.can_start {
@@ -128,9 +132,12 @@ impl Watcher<'_> {
             );
         }
         if etcd.quorum.is_some() {
-            return Action::wait_with_help(text!["{who} has not joined the others"], read_the_log);
+            return Action::wait_with_help(
+                text!["{who} has not joined the others"],
+                read_the_log(),
+            );
         }
-        Action::wait_with_help(text!["{who} has seen no leader"], read_the_log)
+        Action::wait_with_help(text!["{who} has seen no leader"], read_the_log())
     }
 
     /// What was found in the probe instead of an etcd, or else why EC2 could not take it.
@@ -144,6 +151,14 @@ impl Watcher<'_> {
             .or(probe.state_message.as_deref())
             .unwrap_or("it has failed")
     }
+}
+
+fn read_the_log() -> Text {
+    text![
+        "Read etcd's log on the member's node (",
+        links::IF_THE_MEMBERS_DO_NOT_BECOME_HEALTHY,
+        ")"
+    ]
 }
 
 fn wait_for_copy(probe: &Snapshot) -> Wait {

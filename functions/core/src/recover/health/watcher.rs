@@ -10,12 +10,15 @@ use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::raft::{LogEnd, Position};
-use crate::model::recovery::record::{Milestone, Record};
+use crate::model::recovery::record::{
+    FIRST_STAGE, Milestone, Record, RestoredEtcdCluster, Survivor,
+};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::recover::action::Due;
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::probes::{self, ProbeKind, Probes};
+use crate::recover::survivors::snapshots as survivors;
 
 /// Watches the etcd clusters of a recovery.
 #[derive(Clone, Copy)]
@@ -60,8 +63,8 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    /// The live volumes whose logs only a probe can show: all but those that come from the recovery
-    /// point.
+    /// The live volumes whose logs only a probe can show: all but those of an etcd cluster that
+    /// the recovery restores.
     pub(super) fn volumes_with_unknown_logs(self, name: &EtcdCluster) -> Vec<&'a Volume> {
         if self.starts_from_the_point(name) {
             return Vec::new();
@@ -94,7 +97,10 @@ impl<'a> Watcher<'a> {
 
         // A quorum of logs is enough for a baseline, so a probe that never completes holds nothing
         // up.
-        let baseline = Baseline::of(members.len(), &positions_before);
+        let knows_survivors = self
+            .survivors(&name)
+            .all(|survivor| positions_before.contains_key(&survivor.volume));
+        let baseline = Baseline::of(members.len(), &positions_before).filter(|_| knows_survivors);
         let awaited_for_baseline = match baseline {
             Some(_) => None,
             None => before_start
@@ -103,6 +109,9 @@ impl<'a> Watcher<'a> {
                 .find(|snapshot| snapshot.state == SnapshotState::Pending),
         };
         Ok(EtcdHealth {
+            must_exceed: baseline
+                .as_ref()
+                .and_then(|baseline| self.end_to_exceed(&name, baseline, &members)),
             is_restored: self.record.restores(&name),
             quorum: baseline
                 .as_ref()
@@ -112,6 +121,45 @@ impl<'a> Watcher<'a> {
             awaited_for_baseline,
             members,
         })
+    }
+
+    fn survivors(self, name: &EtcdCluster) -> impl Iterator<Item = &'a Survivor> + use<'a> {
+        let restored = self.record.intent.etcd.get(name);
+        let restored = restored.filter(|_| self.starts_from_the_point(name));
+        let kept = restored.into_iter().flat_map(RestoredEtcdCluster::kept);
+        kept.map(|(_, survivor)| survivor)
+    }
+
+    /// A restored member can vote for a survivor, take its first entry, and then die of what it
+    /// gets. So the logs must go on after the first stage's first probes. They do even if nobody
+    /// uses etcd, because each member of the second stage publishes its name when it starts.
+    fn end_to_exceed(
+        self,
+        name: &EtcdCluster,
+        baseline: &Baseline,
+        members: &[MemberHealth<'_>],
+    ) -> Option<LogEnd> {
+        let restored = self.record.intent.etcd.get(name)?;
+        if self.survivors(name).next().is_none() || !self.record.has(Milestone::Quorum) {
+            return None;
+        }
+        let is_of_second_stage = |member: &&MemberHealth<'_>| {
+            let intent = restored.members.get(&member.name);
+            intent.is_some_and(|intent| intent.stage > FIRST_STAGE)
+        };
+        let (second_stage, others): (Vec<_>, Vec<_>) = members.iter().partition(is_of_second_stage);
+        if second_stage.iter().all(|member| member.volume.is_none()) {
+            return None;
+        }
+        let first_end = |member: &MemberHealth<'_>| {
+            let mut probes = member.probes.iter();
+            probes.find_map(|probe| probe.advanced(baseline))
+        };
+        others
+            .into_iter()
+            .filter(|member| !restored.left_out().any(|left_out| *left_out == member.name))
+            .filter_map(first_end)
+            .max()
     }
 
     /// The volumes, each with the snapshot that shows its log from before the start: the one that
@@ -127,6 +175,19 @@ impl<'a> Watcher<'a> {
                 }
             }
         }
+        for Survivor { volume, probe } in self.survivors(name) {
+            // Another operator deletes that probe if she declines a recovery.
+            let kept = || {
+                let taken = survivors::taken(self.observed, self.record);
+                let kept = taken
+                    .iter()
+                    .find(|snapshot| snapshot.volume.id == *volume)?;
+                self.observed.snapshot(&kept.id)
+            };
+            if let Some(snapshot) = self.observed.snapshot(probe).or_else(kept) {
+                snapshots.push((volume, snapshot));
+            }
+        }
         for volume in self.volumes_with_unknown_logs(name) {
             if let Some(newest) = self.probes(ProbeKind::BeforeStart).of(&volume.id).pop() {
                 snapshots.push((&volume.id, newest));
@@ -139,7 +200,7 @@ impl<'a> Watcher<'a> {
     /// another.
     fn member_names(self, name: &EtcdCluster) -> BTreeSet<Member> {
         match self.record.intent.etcd.get(name) {
-            Some(restored) => restored.members.keys().cloned().collect(),
+            Some(restored) => restored.all_members(),
             None => self.observed.members(name),
         }
     }

@@ -5,9 +5,12 @@ pub(super) mod stores;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+
 use self::instances::Instance;
 use self::stores::Store;
 use crate::contract::findings::Findings;
+use crate::model::continuation::{Ancestry, Comparison};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, SnapshotId, VolumeId};
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::tags;
@@ -19,6 +22,7 @@ use crate::model::recovery::record::Record;
 use crate::model::restoration::encryption::DefaultEncryption;
 use crate::model::settings::{BackupSettings, RestoreSettings};
 use crate::model::snapshot::{Snapshot, SnapshotState};
+use crate::model::store::contents;
 
 /// The settings of the functions whose work a recovery does.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,8 +59,16 @@ pub struct Observed {
     /// The store of each etcd cluster, or why it cannot be read. Empty if the stores are not
     /// checked.
     pub stores: BTreeMap<EtcdCluster, Result<Store, String>>,
+    /// The backups in each store, or why they cannot be listed. Empty unless they may matter.
+    pub backups: BTreeMap<EtcdCluster, Result<contents::Store, String>>,
     /// What was read in snapshots.
     pub found: BTreeMap<SnapshotId, Findings>,
+    /// The probes of survivors that were read in depth, each with the time of its last write.
+    pub last_writes: BTreeMap<SnapshotId, Option<Timestamp>>,
+    /// The logs that were compared.
+    pub ancestries: BTreeMap<Comparison, Ancestry>,
+    /// Whether this run has waited for the probes of survivors. One without a probe has failed.
+    pub has_waited_for_survivors: bool,
     /// The volumes that EC2 has named in its responses to this run, by their snapshots. Tags could
     /// be forged.
     pub created: BTreeMap<SnapshotId, VolumeId>,
@@ -97,10 +109,27 @@ impl Observed {
             status_checks: StatusChecks::default(),
             launches: BTreeMap::new(),
             stores: BTreeMap::new(),
+            backups: BTreeMap::new(),
             found: BTreeMap::new(),
+            last_writes: BTreeMap::new(),
+            ancestries: BTreeMap::new(),
+            has_waited_for_survivors: false,
             created: BTreeMap::new(),
             not_snapshotted: BTreeSet::new(),
             settled_probes: BTreeSet::new(),
+        }
+    }
+
+    /// Only what a run has read and tried. A new listing adds the rest.
+    #[must_use]
+    pub fn without_listings(&self) -> Self {
+        Self {
+            found: self.found.clone(),
+            last_writes: self.last_writes.clone(),
+            ancestries: self.ancestries.clone(),
+            has_waited_for_survivors: self.has_waited_for_survivors,
+            not_snapshotted: self.not_snapshotted.clone(),
+            ..Self::of(self.cluster.clone())
         }
     }
 

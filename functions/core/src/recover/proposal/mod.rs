@@ -13,9 +13,13 @@ mod undo;
 
 // For a new recovery: what it restores, and from which points.
 mod anchor;
+mod candidates;
 mod choice;
+mod continuing;
 mod loss;
+mod newer_backup;
 mod other_data;
+mod planning;
 mod targets;
 
 // The checks that all of them end with.

@@ -3,38 +3,21 @@
 use std::collections::BTreeMap;
 
 use super::anchor::anchored;
-use super::by_hand::restore_by_hand;
-use super::other_data::{refuse_if_data_were_discarded, refuse_if_data_were_replaced};
+use super::planning::{Planned, plan};
 use super::proposed::{NoProposal, Proposed};
 use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
 use super::targets::{Target, Targets, targets};
-use crate::contract::advice::join;
-use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
-use crate::model::ec2::slot::Slot;
-use crate::model::ec2::tags;
-use crate::model::ec2::volume::Volume;
-use crate::model::point::recovery_point::RecoveryPoint;
+use crate::contract::recover::Recover;
+use crate::contract::warning::WarningType;
+use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::history;
-use crate::model::recovery::record::{
-    Intent, MemberIntent, Milestone, Record, RestoredEtcdCluster,
-};
-use crate::model::restore_marks::parking::TagChange;
-use crate::model::snapshot::OurSnapshot;
+use crate::model::recovery::record::{Intent, Milestone};
 use crate::recover::action::Call;
 use crate::recover::nodes::sizes_to_record;
-use crate::recover::restoration::{Checked, Restoration};
+use crate::recover::survivors::probing::{self, Unjudged};
+use crate::recover::timeline::time_to_go_back_to;
 use crate::text;
-
-/// What a new recovery would do with one etcd cluster.
-struct Planned {
-    restored: RestoredEtcdCluster,
-    warnings: Vec<Warning>,
-    /// The retirement of one old volume, to ask EC2 about.
-    retirement: Option<TagChange>,
-}
 
 /// Proposes a recovery that has no record yet.
 pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
@@ -42,6 +25,7 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
         observed,
         request,
         records,
+        settings,
         now,
         ..
     } = proposer;
@@ -50,12 +34,21 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
         left_lost,
     } = targets(proposer)?;
 
+    let mut all_planned = BTreeMap::new();
+    for target in &restored {
+        all_planned.insert(target.points.name().clone(), plan(proposer, target)?);
+    }
+    let unjudged = unjudged(proposer, &all_planned);
+
     let mut etcd = BTreeMap::new();
     let mut warnings = Vec::new();
     let mut asked = Vec::new();
-    for target in &restored {
-        let planned = plan(proposer, target)?;
-        etcd.insert(target.points.name().clone(), planned.restored);
+    for (name, planned) in all_planned {
+        for volume in &planned.unjudged {
+            let probe = probing::new_probe(observed, volume, settings);
+            asked.push(Call::Snapshot(probe));
+        }
+        etcd.insert(name, planned.restored);
         warnings.extend(planned.warnings);
         asked.extend(planned.retirement.map(Call::Retag));
     }
@@ -90,131 +83,34 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
             asked,
             begin,
             warnings,
+            unjudged,
         },
     )
 }
 
-/// Chooses the point of one etcd cluster, and checks that it can be restored.
-fn plan(proposer: &Proposer<'_>, target: &Target<'_>) -> Result<Planned, NoProposal> {
-    let request = proposer.request;
-    let Target { points, loss } = target;
-    let point = points.choose(request)?;
-    if request.at.is_none() {
-        refuse_if_data_were_replaced(points, point)?;
-        refuse_if_data_were_discarded(proposer, points, point)?;
-    }
-    let checked = check_restoration(proposer, &points.etcd_cluster, point.slot)?;
-
-    let mut warnings = Vec::new();
-    warnings.extend(points.warning_of_newer_points(point, request.at)?);
-    warnings.extend(points.warnings_of_findings(point, proposer.now));
-    warnings.extend(checked.warnings);
-
-    let mut members = BTreeMap::new();
-    for member in checked.members {
-        members.insert(
-            member.member,
-            MemberIntent {
-                snapshot: member.snapshot,
-                stage: member.stage,
-                old: member.old,
-            },
-        );
-    }
-    let survivors = if loss.has_lost_quorum() {
-        Some(loss.with_data.clone())
-    } else {
-        None
-    };
-    if let Some(survivors) = &survivors
-        && !survivors.is_empty()
-    {
-        warnings.push(warning_of_survivors(&points.etcd_cluster, point, survivors));
-    }
-    let restored = RestoredEtcdCluster {
-        point: point.slot.time(),
-        survivors,
-        size: checked.size,
-        members,
-    };
-    Ok(Planned {
-        restored,
-        warnings,
-        retirement: checked.retirement,
-    })
-}
-
-/// Only a new snapshot can show what a survivor has now, and none is taken before the operator has
-/// confirmed. The point shows how far each survivor had come then.
-fn warning_of_survivors(
-    etcd_cluster: &EtcdClusterId,
-    point: &RecoveryPoint,
-    survivors: &[VolumeId],
-) -> Warning {
-    let mut message = format!(
-        "{} may still have newer data than the recovery point, on {}. The recovery saves those \
-         data in a snapshot, but does not restore them",
-        etcd_cluster.name,
-        join(survivors)
-    );
-    let revision = |snapshot: &OurSnapshot| snapshot.position()?.revision;
-    let highest = point.chosen().into_values().filter_map(revision).max();
-    for (member, snapshot) in point.chosen() {
-        if survivors.contains(&snapshot.volume.id)
-            && let (Some(own), Some(highest)) = (revision(snapshot), highest)
-            && own < highest
-        {
-            message = format!(
-                "{message}. In the point, member {member} was at revision {own} of {highest}, so \
-                 it has newer data only if it has caught up since"
-            );
+/// The survivors that need a probe, and the way back to a point for an operator who cannot wait.
+fn unjudged(proposer: &Proposer<'_>, planned: &BTreeMap<EtcdCluster, Planned>) -> Option<Unjudged> {
+    let mut volumes = BTreeMap::new();
+    for (name, planned) in planned {
+        if !planned.unjudged.is_empty() {
+            volumes.insert(name.clone(), planned.unjudged.clone());
         }
     }
-    etcd_cluster.warning(WarningType::WritesLost, message)
-}
-
-/// Refuses what a restore by hand would be refused for too.
-fn check_restoration(
-    proposer: &Proposer<'_>,
-    etcd_cluster: &EtcdClusterId,
-    slot: Slot,
-) -> Result<Checked, Refusal> {
-    let observed = proposer.observed;
-    let mut volumes = observed.volumes.clone();
-    volumes.retain(|volume| !is_left_by_a_recovery(volume, &proposer.records));
-    let restoration = Restoration {
-        id: proposer.id,
-        etcd_cluster,
-        slot,
-        volumes: &volumes,
-        snapshots: &proposer.snapshots,
-        encryption: observed.encryption.as_ref(),
-        settings: &proposer.settings.restore,
-    };
-    let checked = restoration.check(proposer.now)?;
-    let Some(refusal) = Refusal::all(&checked.refusals) else {
-        return Ok(checked);
-    };
-    // That refusal already says how to finish or undo the other restore.
-    if refusal.kind == RefusalKind::RestoreInProgress {
-        return Err(refusal);
+    if volumes.is_empty() {
+        return None;
     }
-    let instead = text![
-        "`recover` has no such flags, only `plan` has. ",
-        restore_by_hand(etcd_cluster, Some(slot))
-    ];
-    Err(refusal.and(Some(instead)))
-}
-
-/// Whether an earlier recovery has made the volume, and no member finds it. It is no obstacle,
-/// because the new recovery withdraws it.
-fn is_left_by_a_recovery(volume: &Volume, records: &[Record]) -> bool {
-    let Some((_, made)) = volume.waits_for() else {
-        return false;
-    };
-    let has_etcd_tag = tags::etcd_tags(&volume.tags).next().is_some();
-    !has_etcd_tag
-        && records
-            .iter()
-            .any(|record| record.id.as_str() == made.restore)
+    let way_back = time_to_go_back_to(proposer.observed, planned.keys()).map(|at| {
+        let names: Vec<&str> = planned.keys().map(EtcdCluster::as_str).collect();
+        let command = Recover {
+            etcd_cluster: Some(names.join(",")),
+            at: Some(at),
+            initialization_rate: proposer.request.initialization_rate,
+            ..Recover::of(&proposer.observed.cluster)
+        };
+        text![
+            "To go back to the last recovery point instead, which loses all writes since, ",
+            command
+        ]
+    });
+    Some(Unjudged { volumes, way_back })
 }

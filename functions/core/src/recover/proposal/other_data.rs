@@ -86,7 +86,7 @@ pub(super) fn refuse_if_data_were_discarded(
     let last = proposer
         .records
         .iter()
-        .filter(|record| record.has(Milestone::Started) && record.restores(name))
+        .filter(|record| record.has(Milestone::Started) && record.takes_back(name))
         .max_by_key(|record| &record.id);
     let Some(kept) = last.and_then(|record| kept_instead_of(point, record, name)) else {
         return Ok(());

@@ -110,6 +110,9 @@ fn fits(proposer: &Proposer<'_>, record: &Record) -> bool {
     if !request.etcd_clusters.is_empty() && !request.etcd_clusters.iter().eq(intent.etcd.keys()) {
         return false;
     }
+    if record.continues() {
+        return request.wants_the_newest_data();
+    }
     if request.at.is_none() || request.at == intent.at {
         return true;
     }
@@ -148,7 +151,10 @@ fn another_is_under_way(observed: &Observed, record: &Record) -> Refusal {
         .intent
         .etcd
         .iter()
-        .map(|(name, restored)| format!("{name} to {}", restored.point))
+        .map(|(name, restored)| match &restored.continued {
+            Some(continued) => format!("{name} from {}", join(continued.from.keys())),
+            None => format!("{name} to {}", restored.point),
+        })
         .collect();
     let points = join(&points);
     let mut message = text!["this cluster already has a recovery of {points}. "];

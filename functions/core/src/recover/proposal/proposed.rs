@@ -2,21 +2,34 @@
 
 use crate::contract::error::Refusal;
 use crate::contract::recover::Answer;
+use crate::model::continuation::Comparison;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::recovery::record::Record;
 use crate::recover::action::Call;
+use crate::recover::survivors::probing::Unjudged;
 
 /// What can be said about a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proposed {
-    /// Nothing yet. These snapshots must be read first.
-    Read(Vec<SnapshotId>),
+    /// Nothing yet. This must be read first.
+    Read(Vec<Reading>),
     /// It is refused.
     Refused(Vec<Refusal>),
     /// It was done a moment ago.
     Ended(Box<Record>),
     /// It can begin, or go on.
     Ready(Box<Proposal>),
+}
+
+/// What a proposal has to know of snapshots.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Reading {
+    /// Whether etcd would start from this one.
+    Snapshot(SnapshotId),
+    /// The same in depth, and the time of its last write.
+    Survivor(SnapshotId),
+    /// Whether the one is an ancestor of the other.
+    Ancestry(Comparison),
 }
 
 /// What would happen.
@@ -30,12 +43,14 @@ pub struct Proposal {
     pub asked: Vec<Call>,
     /// The calls that begin it, one after the other.
     pub begin: Vec<Call>,
+    /// The survivors that need a probe before it can be confirmed.
+    pub unjudged: Option<Unjudged>,
 }
 
 /// Why there is no proposal, or none yet.
 pub(super) enum NoProposal {
-    /// These snapshots must be read first. Then the request is decided again, from its beginning.
-    Unread(Vec<SnapshotId>),
+    /// This must be read first. Then the request is decided again, from its beginning.
+    Unread(Vec<Reading>),
     Refused(Vec<Refusal>),
 }
 
@@ -48,7 +63,7 @@ impl From<Refusal> for NoProposal {
 impl From<NoProposal> for Proposed {
     fn from(none: NoProposal) -> Self {
         match none {
-            NoProposal::Unread(snapshots) => Self::Read(snapshots),
+            NoProposal::Unread(readings) => Self::Read(readings),
             NoProposal::Refused(refusals) => Self::Refused(refusals),
         }
     }
@@ -67,5 +82,6 @@ pub(super) fn read_if_any(unread: Vec<SnapshotId>) -> Result<(), NoProposal> {
     if unread.is_empty() {
         return Ok(());
     }
-    Err(NoProposal::Unread(unread))
+    let readings = unread.into_iter().map(Reading::Snapshot);
+    Err(NoProposal::Unread(readings.collect()))
 }

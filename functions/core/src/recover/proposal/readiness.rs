@@ -4,17 +4,19 @@
 use super::by_hand::by_hand;
 use super::proposed::{NoProposal, Proposal, Proposed, read_if_any, refuse_if_any};
 use super::proposer::Proposer;
+use crate::contract::advice::join;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::recover::{Recover, Way};
 use crate::contract::warning::Warning;
 use crate::model::ec2::ids::Zone;
-use crate::model::recovery::record::{Milestone, Record};
+use crate::model::recovery::record::{Milestone, Record, RestoredEtcdCluster};
 use crate::recover::action::Call;
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
 use crate::recover::probes::{ProbeKind, Probes};
 use crate::recover::report::planned::{self, NodeEffect};
 use crate::recover::stores::{self, Versions};
+use crate::recover::survivors::probing::Unjudged;
 use crate::recover::volumes::Volumes;
 use crate::text;
 
@@ -27,6 +29,7 @@ pub(super) struct Draft {
     /// The calls that begin it.
     pub begin: Vec<Call>,
     pub warnings: Vec<Warning>,
+    pub unjudged: Option<Unjudged>,
 }
 
 impl Draft {
@@ -37,6 +40,7 @@ impl Draft {
             asked: Vec::new(),
             begin: Vec::new(),
             warnings: Vec::new(),
+            unjudged: None,
         }
     }
 }
@@ -57,6 +61,7 @@ pub(super) fn check_readiness(
         mut asked,
         begin,
         mut warnings,
+        unjudged,
     } = draft;
     let volumes = Volumes {
         observed,
@@ -116,12 +121,18 @@ pub(super) fn check_readiness(
     // Any milestone would do: it only shows that the record may be written.
     asked.push(Call::Record(record.milestone_tags(Milestone::Ended, now)));
 
-    let answer = planned::answer(observed, &record, effect, warnings);
+    let mut answer = planned::answer(observed, &record, effect, warnings);
+    if let Some(unjudged) = &unjudged {
+        let volumes = join(unjudged.volumes.values().flatten());
+        let unchecked = format!("whether etcd can continue from {volumes}");
+        answer.unchecked.insert(0, unchecked);
+    }
     Ok(Proposed::Ready(Box::new(Proposal {
         record,
         answer,
         asked,
         begin,
+        unjudged,
     })))
 }
 
@@ -188,18 +199,22 @@ fn with_node_refusals(mut refusals: Vec<Refusal>, control_plane: ControlPlane<'_
 /// The zone of each member of the largest restored etcd cluster. A node runs one member of each
 /// etcd cluster, so the others need no more nodes.
 fn member_zones(observed: &Observed, record: &Record) -> Vec<Zone> {
-    let zones_of = |name| -> Vec<Zone> {
-        record
-            .members_of(name)
-            .iter()
-            .filter_map(|member| observed.snapshot(member.snapshot)?.ours())
-            .map(|snapshot| snapshot.volume.zone.clone())
-            .collect()
+    let zones_of = |restored: &RestoredEtcdCluster| -> Vec<Zone> {
+        let of_new_volumes = restored
+            .members
+            .values()
+            .filter_map(|member| observed.snapshot(&member.snapshot)?.ours())
+            .map(|snapshot| snapshot.volume.zone.clone());
+        let of_survivors = restored
+            .kept()
+            .filter_map(|(_, survivor)| observed.volume(&survivor.volume))
+            .map(|volume| volume.zone.clone());
+        of_new_volumes.chain(of_survivors).collect()
     };
     record
         .intent
         .etcd
-        .keys()
+        .values()
         .map(zones_of)
         .max_by_key(Vec::len)
         .unwrap_or_default()

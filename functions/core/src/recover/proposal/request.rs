@@ -31,6 +31,12 @@ pub struct Request {
 }
 
 impl Request {
+    /// Whether it asks for the newest data of what is lost, wherever they are.
+    #[must_use]
+    pub fn wants_the_newest_data(&self) -> bool {
+        self.at.is_none() && !self.replace && !self.undo
+    }
+
     /// Whether it may restore this etcd cluster. If it names none, that is `main` for a roll-back,
     /// and otherwise each one that turns out to be lost.
     pub(super) fn is_about(&self, name: &EtcdCluster) -> bool {

@@ -80,6 +80,17 @@ fn new_undo(proposer: &Proposer<'_>, record: &Record) -> Result<Proposed, NoProp
 }
 
 fn too_few_old_volumes(observed: &Observed, record: &Record) -> NoProposal {
+    if record.continues() {
+        return nothing_to_undo(text![
+            "etcd has continued from its survivors, and has a quorum again. An undo could only \
+             lose that quorum. If etcd must go back in time, ",
+            Recover {
+                replace: true,
+                again: true,
+                ..Recover::of(&record.cluster)
+            }
+        ]);
+    }
     let names = join(record.without_old_quorum(&observed.volumes));
     let mut message = text![
         "too few of the old volumes of {names} still exist with their data, so etcd could not run \

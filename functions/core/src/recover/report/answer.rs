@@ -50,10 +50,18 @@ pub(super) fn of_record(outcome: Outcome, observed: &Observed, record: &Record) 
     // Among those with the same change, `main` comes first.
     etcd_clusters.sort_by_key(|report| (report.change, report.etcd_cluster != MAIN));
 
-    // An undo loses what the restored etcd has written since it started.
+    // An undo loses what the restored etcd has written since it started. A survivor keeps that.
     let loses_since = match record.way() {
-        Way::Forward => None,
-        Way::Back => record.when(Way::Forward, Milestone::Started),
+        Way::Back
+            if record
+                .intent
+                .etcd
+                .keys()
+                .any(|name| record.takes_back(name)) =>
+        {
+            record.when(Way::Forward, Milestone::Started)
+        }
+        Way::Forward | Way::Back => None,
     };
     Answer {
         id: Some(record.id.to_string()),
@@ -91,6 +99,9 @@ fn etcd_cluster_report(
         etcd_cluster: name.to_string(),
         change: Change::Restart,
         recovery_point: None,
+        continued_from: Vec::new(),
+        as_of: None,
+        newer_backup: None,
         members: observed.members(name).len(),
         volumes: observed.live(name).len(),
         has_old_quorum: true,
@@ -114,7 +125,19 @@ fn etcd_cluster_report(
     EtcdClusterReport {
         change,
         recovery_point: Some(restored.point),
-        members: members.len(),
+        continued_from: restored
+            .kept()
+            .map(|(member, _)| member.to_string())
+            .collect(),
+        as_of: restored
+            .continued
+            .as_ref()
+            .and_then(|continued| continued.as_of),
+        newer_backup: restored
+            .newer_backup
+            .as_ref()
+            .map(|backup| backup.name.clone()),
+        members: restored.all_members().len(),
         volumes,
         has_old_quorum: !record.without_old_quorum(&observed.volumes).contains(&name),
         new_volumes: members

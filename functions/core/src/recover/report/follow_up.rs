@@ -1,26 +1,22 @@
 //! What is left for the operator to do after a recovery or an undo.
 
-use jiff::Timestamp;
+use std::collections::BTreeSet;
 
+use super::workers::replace_workers;
 use crate::contract::advice::{Remedy, Shell, Step, Text, join};
-use crate::contract::objects;
 use crate::contract::recover::Way;
-use crate::model::ec2::ids::{InstanceId, VolumeId};
-use crate::model::ec2::tags;
+use crate::contract::{export, objects};
+use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
 use crate::model::kops::spec::larger_in_spec;
 use crate::model::kops::terraform;
 use crate::model::point::lost::{Leftovers, join_empty};
-use crate::model::recovery::record::{Milestone, Record, RecordedMember};
+use crate::model::recovery::record::{Record, RecordedMember};
 use crate::recover::nodes::ControlPlane;
 use crate::recover::observed::Observed;
-use crate::recover::observed::instances::{Instance, InstanceState};
-use crate::recover::survivors::{self, Revisions};
+use crate::recover::survivors::snapshots::{self as survivors, Revisions};
 use crate::text;
-
-/// The etcd cluster that only the API servers watch.
-const EVENTS: &str = "events";
 
 /// The steps after etcd has started on other volumes. The most important one comes last, and ends
 /// the screen.
@@ -35,6 +31,8 @@ pub(super) fn after_restart(observed: &Observed, record: &Record) -> Vec<Step> {
     steps.push(update_terraform(observed, record));
     if is_recovery {
         steps.extend(replace_unstartable_members(observed, record));
+        steps.extend(replace_left_out_members(observed, record));
+        steps.extend(restore_newer_backups(observed, record));
     }
     steps.extend(replace_workers(observed, record));
     steps
@@ -97,7 +95,7 @@ fn delete_retired_volumes(observed: &Observed, record: &Record) -> Option<Step> 
 /// One step for each snapshot that the recovery took of a surviving member.
 fn look_into_survivors(observed: &Observed, record: &Record) -> Vec<Step> {
     let mut steps = Vec::new();
-    for snapshot in survivors::taken(observed, record) {
+    for snapshot in survivors::not_continued(observed, record) {
         let list = objects::Event {
             mode: Some(objects::Mode::List),
             snapshot: Some(snapshot.id.to_string()),
@@ -198,76 +196,60 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
     steps
 }
 
-/// etcd's revisions go back, so a client that watches from a later one misses changes
-/// (kubernetes#107457).
-fn replace_workers(observed: &Observed, record: &Record) -> Vec<Step> {
-    let Some(known_until) = workers_known_until(record) else {
-        return Vec::new();
-    };
+/// One step for each etcd cluster in which lost members have got no volume.
+fn replace_left_out_members(observed: &Observed, record: &Record) -> Vec<Step> {
     let mut steps = Vec::new();
-    let unknown = unknown_workers(observed, record, known_until);
-    if !unknown.is_empty() {
+    for (name, restored) in &record.intent.etcd {
+        let members: BTreeSet<Member> = restored.left_out().cloned().collect();
+        if members.is_empty() {
+            continue;
+        }
+        let names = join(&members);
+        let leftovers = Leftovers::of(&observed.volumes, &observed.id_of(name), &members, |_| {
+            false
+        });
+        let how = join_empty(members.len(), &leftovers, Some(&record.cluster));
         steps.push(Step::new(text![
-            "Terminate the nodes that were launched after the time of the restored data. \
-             Kubernetes does not know them, and their Auto Scaling groups replace them: ",
-            Shell::terminate(unknown)
+            "Replace {names} of {name}, which got no volume. ",
+            Text::join(how, ". ")
         ]));
     }
-    let roll = Shell::kops(
-        "rolling-update",
-        &record.cluster,
-        &["--instance-group-roles", "node", "--force", "--yes"],
-    );
-    steps.push(Step::new(text![
-        "Replace the worker nodes. They remember etcd revisions that no longer apply, and would \
-         miss changes: ",
-        roll
-    ]));
     steps
 }
 
-/// The time of the data on which etcd runs now. `None` if no etcd cluster that the workers watch
-/// has gone back.
-fn workers_known_until(record: &Record) -> Option<Timestamp> {
-    let watched = record
-        .intent
-        .etcd
-        .iter()
-        .filter(|(name, _)| name.as_str() != EVENTS);
-    let point = watched.map(|(_, restored)| restored.point).min()?;
-    match record.way() {
-        Way::Forward => Some(point),
-        // The old volumes have all that was written until the recovery stopped the nodes.
-        Way::Back => record.when(Way::Forward, Milestone::Down).or(Some(point)),
+/// One step for each backup that has newer data than etcd has now.
+fn restore_newer_backups(observed: &Observed, record: &Record) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for (name, restored) in &record.intent.etcd {
+        let (Some(backup), Some(data_end)) = (&restored.newer_backup, restored.data_end()) else {
+            continue;
+        };
+        let plan = export::Event {
+            mode: Some(export::Mode::Restore),
+            cluster: Some(record.cluster.to_string()),
+            etcd_cluster: Some(name.to_string()),
+            backup: Some(backup.name.clone()),
+            ..export::Event::default()
+        };
+        let minutes = backup.minutes_after(data_end);
+        let mut step = text![
+            "Decide now whether etcd-manager shall restore its backup of {name}, which has \
+             {minutes} min more of writes. That drops etcd's leases and all that is written \
+             meanwhile, and cannot be undone. For the plan, ",
+            Remedy::send(plan)
+        ];
+        // etcd-manager's leader reads the command when it starts. The peer with the lowest name
+        // leads (`pkg/controller/controller.go`, and `privateapi/leadership.go`).
+        let live = observed.live(name);
+        if let Some(first) = live.iter().min_by_key(|live| live.member)
+            && !first.volume.attached_to.is_empty()
+        {
+            step.push(text![
+                ". When you have applied that plan, terminate the node of etcd-manager's leader: ",
+                Shell::terminate(&first.volume.attached_to)
+            ]);
+        }
+        steps.push(Step::new(step));
     }
-}
-
-/// The workers that have registered after that time, and before the API went down. A kubelet
-/// registers only when it starts, so a node that the data do not know stays unknown, and stops a
-/// rolling update.
-fn unknown_workers<'o>(
-    observed: &'o Observed,
-    record: &Record,
-    known_until: Timestamp,
-) -> Vec<&'o InstanceId> {
-    let Some(down) = record.when(record.way(), Milestone::Down) else {
-        return Vec::new();
-    };
-    let is_worker = |instance: &Instance| {
-        observed
-            .groups
-            .iter()
-            .any(|group| instance.is_in(group) && group.tags.contains_key(tags::ROLE_NODE))
-    };
-    let is_unknown = |instance: &Instance| {
-        instance.launched >= known_until && instance.launched.as_second() <= down.as_second()
-    };
-    observed
-        .instances
-        .iter()
-        .filter(|instance| {
-            instance.state == InstanceState::Alive && is_worker(instance) && is_unknown(instance)
-        })
-        .map(|instance| &instance.id)
-        .collect()
+    steps
 }

@@ -6,3 +6,4 @@ mod follow_up;
 pub(super) mod planned;
 pub(super) mod stopped;
 mod undo_limits;
+mod workers;

@@ -13,6 +13,7 @@ use crate::recover::points::Points;
 use crate::recover::run::context::Run;
 use crate::recover::run::job::Job;
 use crate::recover::stores;
+use crate::recover::timeline::time_to_go_back_to;
 use crate::text;
 
 /// Why a run has stopped.
@@ -169,10 +170,12 @@ fn commands_that_can_follow(run: Run<'_>) -> Vec<Step> {
 
     let mut commands = Vec::new();
     if let Some(another) = recovery_of_other_data(run) {
-        commands.push(text![
-            "To restore other data, if etcd cannot start on these volumes, ",
-            another
-        ]);
+        let purpose = if record.continues() {
+            "To go back to the last recovery point, if etcd cannot continue from its survivors, "
+        } else {
+            "To restore other data, if etcd cannot start on these volumes, "
+        };
+        commands.push(text![purpose, another]);
     }
     if is_open && !is_undo && !record.has(Milestone::Proven) && record.can_be_undone(volumes) {
         commands.push(text![
@@ -221,6 +224,10 @@ fn recovery_of_other_data(run: Run<'_>) -> Option<Recover> {
     }
     if record.way() == Way::Back {
         return Some(record.command_for_another(None));
+    }
+    if record.continues() {
+        let at = time_to_go_back_to(observed, record.intent.etcd.keys())?;
+        return Some(record.command_for_another(Some(at)));
     }
     let just_before = record
         .oldest_point()?

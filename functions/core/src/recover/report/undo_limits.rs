@@ -47,7 +47,10 @@ pub(super) fn earlier_recovery(observed: &Observed, record: &Record) -> Option<W
 /// Whether a recovery replaces the volumes that an earlier one made, or passes over those that a
 /// stuck one has retired.
 fn follows(record: &Record, earlier: &Record, volumes: &[Volume]) -> bool {
-    if earlier.new_volumes().any(|new| record.is_old_volume(new)) {
+    if earlier
+        .new_volumes()
+        .any(|new| record.is_old_volume(new) || record.is_kept_volume(new))
+    {
         return true;
     }
     earlier.id != record.id && earlier.is_stuck(volumes) && earlier.has_retired(volumes)

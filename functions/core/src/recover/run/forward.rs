@@ -22,10 +22,12 @@ pub(super) fn forward(run: Run<'_>) -> Due {
         record.has(Milestone::Started) || (record.has(Milestone::Cut) && volumes.is_cut_over());
     if !nodes_may_run {
         run.keep_nodes_stopped()?;
+        volumes.snapshot_kept_survivors()?;
         volumes.retire_all_but_the_new()?;
     }
 
-    // No old volume has kops' tags from here on, so a restored member cannot meet an old one.
+    // No old volume has kops' tags from here on, so a restored member cannot meet an old one. The
+    // survivors from which etcd continues are no old volumes: they are part of the first stage.
     volumes.keep_old_volumes_retired()?;
     volumes.tag_stage(FIRST_STAGE)?;
     if !record.has(Milestone::Quorum) {
@@ -43,7 +45,7 @@ fn prepare(run: Run<'_>) -> Due {
     if let Some(outage) = Outage::find(run.observed) {
         return Err(Action::stop(outage.message()));
     }
-    volumes.snapshot_survivors()?;
+    volumes.snapshot_retired_survivors()?;
     // The check of the stores needs the versions, and comes before any volume is made.
     run.versions().probe_unknown_versions(run.settings)?;
     run.check_stores()?;

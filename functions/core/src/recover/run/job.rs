@@ -42,7 +42,7 @@ impl Job {
     }
 
     /// Whether the run has been in this phase for too long.
-    pub(super) fn is_overdue(&self, phase: Phase, now: Timestamp) -> bool {
+    pub(crate) fn is_overdue(&self, phase: Phase, now: Timestamp) -> bool {
         self.current.is_some_and(|current| {
             current.phase == phase && now.duration_since(current.since) > PATIENCE
         })

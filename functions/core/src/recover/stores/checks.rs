@@ -93,7 +93,7 @@ fn other_members(
     name: &EtcdCluster,
     store: &Store,
 ) -> Option<Text> {
-    let in_data = record.intent.etcd.get(name)?.members.len();
+    let in_data = record.intent.etcd.get(name)?.all_members().len();
     // An undo without a quorum of old volumes brings no etcd back, so the spec need not fit.
     if record.is_only_withdrawn() {
         return None;

@@ -68,12 +68,12 @@ fn an_undo_retires_the_new_volumes_before_the_old_ones_get_their_tags() {
 }
 
 #[test]
-fn a_survivor_gets_its_snapshot_before_anything_else_changes() {
+fn a_survivor_that_is_retired_gets_its_snapshot_before_anything_else_changes() {
     let mut world = World::of_three();
-    world.lose("main", &["a", "b"]);
+    world.lose("main", &["b", "c"]);
     assert_eq!(
         changes(&mut world, &Request::default())[0],
-        "snapshot vol-old-main-c"
+        "snapshot vol-old-main-a"
     );
 }
 

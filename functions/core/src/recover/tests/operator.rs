@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::world::{World, member_in};
+use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
 use crate::model::recovery::stored::RecordTags;
@@ -16,7 +17,7 @@ use crate::recover::{
 /// No run needs so many actions. A loop that gets there would never end.
 const MOST_ACTIONS: usize = 2000;
 
-type Decide = fn(&Observed, &Job, &Settings, Timestamp) -> Next;
+type Decide<'a> = &'a dyn Fn(&Observed, &Job, &Settings, Timestamp) -> Next;
 
 fn settings() -> Settings {
     let restore = RestoreSettings {
@@ -58,8 +59,34 @@ pub(super) struct Run {
 impl World {
     /// What a new run proposes, after it has read what it needs.
     pub(super) fn propose(&mut self, request: &Request) -> Proposed {
+        let proposed = self.dry_run(request);
+        let Proposed::Ready(proposal) = &proposed else {
+            return proposed;
+        };
+        let Some(unjudged) = &proposal.unjudged else {
+            return proposed;
+        };
+        let wait = |observed: &Observed, job: &Job, settings: &Settings, now| {
+            recover::await_probes(unjudged, observed, job, settings, now)
+        };
+        if let Action::Stop { why, .. } = Run::of(proposal, self.now).drive(self, &wait) {
+            return Proposed::Refused(vec![Refusal::new(RefusalKind::SnapshotNotCompleted, why)]);
+        }
+        self.aws.has_waited_for_survivors = true;
+        self.read_and_propose(request)
+    }
+
+    /// The same without a probe of any survivor.
+    pub(super) fn dry_run(&mut self, request: &Request) -> Proposed {
         self.aws.found.clear();
         self.aws.created.clear();
+        self.aws.last_writes.clear();
+        self.aws.ancestries.clear();
+        self.aws.has_waited_for_survivors = false;
+        self.read_and_propose(request)
+    }
+
+    fn read_and_propose(&mut self, request: &Request) -> Proposed {
         loop {
             match recover::propose(
                 &self.aws,
@@ -67,7 +94,7 @@ impl World {
                 &settings(),
                 &RestoreId::new(self.now, 0),
             ) {
-                Proposed::Read(snapshots) => self.read(&snapshots),
+                Proposed::Read(readings) => self.read_for_proposal(readings),
                 proposed => return proposed,
             }
         }
@@ -82,24 +109,11 @@ impl World {
     }
 
     pub(super) fn begin(&mut self, request: &Request) -> Run {
-        let Proposal {
-            record,
-            answer,
-            begin,
-            ..
-        } = self.proposal(request);
-        for call in &begin {
+        let proposal = self.proposal(request);
+        for call in &proposal.begin {
             self.make(call);
         }
-        Run {
-            job: Job {
-                id: record.id,
-                way: answer.way,
-                since: self.now,
-                current: None,
-            },
-            log: Vec::new(),
-        }
+        Run::of(&proposal, self.now)
     }
 
     /// Runs the whole command, and returns its result.
@@ -135,12 +149,24 @@ impl World {
 }
 
 impl Run {
-    /// The next action. It is not carried out.
-    pub(super) fn next(&mut self, world: &World) -> Action {
-        self.decide(world, recover::next)
+    fn of(proposal: &Proposal, now: Timestamp) -> Self {
+        Self {
+            job: Job {
+                id: proposal.record.id.clone(),
+                way: proposal.answer.way,
+                since: now,
+                current: None,
+            },
+            log: Vec::new(),
+        }
     }
 
-    fn decide(&mut self, world: &World, decide: Decide) -> Action {
+    /// The next action. It is not carried out.
+    pub(super) fn next(&mut self, world: &World) -> Action {
+        self.decide(world, &recover::next)
+    }
+
+    fn decide(&mut self, world: &World, decide: Decide<'_>) -> Action {
         let next = decide(&world.aws, &self.job, &settings(), world.now);
         if self.job.phase() != Some(next.phase) {
             self.job.current = Some(recover::CurrentPhase {
@@ -199,12 +225,12 @@ impl Run {
 
     /// Goes on until it has ended or has to stop.
     pub(super) fn finish(&mut self, world: &mut World) -> Answer {
-        match self.drive(world, recover::next) {
+        match self.drive(world, &recover::next) {
             Action::Refuse { refusals, .. } => {
                 recover::refused(&world.aws.cluster, self.job.way, refusals)
             }
             Action::Stop { why, .. } => {
-                let nodes_stay_down = match self.drive(world, recover::after_giving_up) {
+                let nodes_stay_down = match self.drive(world, &recover::after_giving_up) {
                     Action::Stop { why, .. } => Some(why),
                     Action::Refuse { refusals, .. } => Some(refusals[0].message.clone()),
                     _ => None,
@@ -233,7 +259,7 @@ impl Run {
     }
 
     /// Returns the last action.
-    fn drive(&mut self, world: &mut World, decide: Decide) -> Action {
+    fn drive(&mut self, world: &mut World, decide: Decide<'_>) -> Action {
         for _ in 0..MOST_ACTIONS {
             let action = self.decide(world, decide);
             self.act(world, &action);

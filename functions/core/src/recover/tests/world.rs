@@ -12,10 +12,11 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::super::{
     Call, FailedLaunch, Group, GroupMember, Instance, InstanceState, Launch, Lifecycle,
-    NewSnapshot, Observed, Store,
+    NewSnapshot, Observed, Reading, Store,
 };
 use crate::contract::findings::{EtcdId, Findings};
 use crate::contract::point::Verdict;
+use crate::model::continuation::Ancestry;
 use crate::model::ec2::ids::{
     Cluster, EtcdCluster, InstanceId, Member, SnapshotId, VolumeId, Zone,
 };
@@ -25,7 +26,7 @@ use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::fixtures::{etcd_cluster, our_snapshot};
 use crate::model::raft::quorum;
-use crate::model::recovery::record::Size;
+use crate::model::recovery::record::{Record, Size};
 use crate::model::recovery::stored::RecordTags;
 use crate::model::restoration::new_volume::NewVolume;
 use crate::model::restore_marks::parking::TagChange;
@@ -72,6 +73,10 @@ pub(super) struct World {
     /// The etcd on each volume, and in each snapshot.
     pub disks: BTreeMap<VolumeId, Findings>,
     pub contents: BTreeMap<SnapshotId, Findings>,
+    /// What these snapshots are to a survivor. All others are its ancestors.
+    pub ancestries: BTreeMap<&'static str, Ancestry>,
+    /// The time of the last write in a survivor's log.
+    pub last_write: Option<Timestamp>,
     /// How many probes were taken.
     pub probes: usize,
     members: Vec<&'static str>,
@@ -122,6 +127,8 @@ impl World {
             aws: Observed::of(Cluster::parse(CLUSTER).unwrap()),
             disks: BTreeMap::new(),
             contents: BTreeMap::new(),
+            ancestries: BTreeMap::new(),
+            last_write: None,
             probes: 0,
             members: members.to_vec(),
             ends: BTreeMap::new(),
@@ -383,6 +390,23 @@ impl World {
     pub(super) fn read(&mut self, snapshots: &[SnapshotId]) {
         for id in snapshots {
             self.aws.found.insert(id.clone(), self.contents[id].clone());
+        }
+    }
+
+    pub(super) fn read_for_proposal(&mut self, readings: Vec<Reading>) {
+        for reading in readings {
+            match reading {
+                Reading::Snapshot(snapshot) => self.read(&[snapshot]),
+                Reading::Survivor(probe) => {
+                    self.read(std::slice::from_ref(&probe));
+                    self.aws.last_writes.insert(probe, self.last_write);
+                }
+                Reading::Ancestry(comparison) => {
+                    let known = self.ancestries.get(comparison.earlier.as_str());
+                    let ancestry = known.copied().unwrap_or(Ancestry::Ancestor);
+                    self.aws.ancestries.insert(comparison, ancestry);
+                }
+            }
         }
     }
 
@@ -656,8 +680,8 @@ impl World {
         }
     }
 
-    /// Panics if members of two generations could meet. An etcd may run until its node is
-    /// terminated.
+    /// Panics if members of two generations could meet, other than survivors from which etcd
+    /// continues. An etcd may run until its node is terminated.
     fn run_members(&mut self) {
         let mut running = BTreeSet::new();
         for etcd in self
@@ -679,9 +703,15 @@ impl World {
                 };
                 self.aws.nodes.iter().any(holds)
             };
+            let records = self.aws.records();
+            let is_survivor = |volume: &Volume| {
+                let is_kept = |record: &Record| record.is_kept_volume(&volume.id);
+                records.iter().any(is_kept) && !volume.is_retired()
+            };
             let generations: BTreeSet<usize> = volumes
                 .iter()
                 .filter(may_run)
+                .filter(|volume| !is_survivor(volume))
                 .map(|one| generation(one))
                 .collect();
             assert!(

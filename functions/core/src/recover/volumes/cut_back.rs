@@ -49,7 +49,7 @@ impl<'a> Volumes<'a> {
     }
 
     /// What an undo retires: the new volumes, and after the cut-over all others that a member would
-    /// find except its old one. A member that has joined on a blank volume has the restored etcd's
+    /// find except its old one, or the one that it has kept. A member that has joined on a blank volume has the restored etcd's
     /// data too.
     fn with_restored_data(self) -> Vec<&'a Volume> {
         let Self {
@@ -70,7 +70,9 @@ impl<'a> Volumes<'a> {
             .collect();
         each_once
             .into_values()
-            .filter(|volume| !record.is_old_volume(&volume.id))
+            .filter(|volume| {
+                !record.is_old_volume(&volume.id) && !record.is_kept_volume(&volume.id)
+            })
             .collect()
     }
 

@@ -44,8 +44,8 @@ impl Volumes<'_> {
                 .all(|old| discovery(&old.volume.tags).is_empty())
     }
 
-    /// Retires all that a restored member would find except its new volume: the old volumes, and
-    /// blank ones that kops has made since.
+    /// Retires all that the members would find except the new volumes and the survivors from which
+    /// etcd continues: the old volumes, and blank ones that kops has made since.
     pub(crate) fn retire_all_but_the_new(self) -> Due {
         let Self {
             observed, record, ..
@@ -74,7 +74,7 @@ impl Volumes<'_> {
         for old in self.old_volumes() {
             retirees.insert(&old.volume.id, replaced(&old));
         }
-        retirees.retain(|id, _| !record.is_new_volume(id));
+        retirees.retain(|id, _| !record.is_new_volume(id) && !record.is_kept_volume(id));
         self.retire_all(retirees.into_values())
     }
 

@@ -14,13 +14,25 @@ use crate::model::restoration::overrides::Overrides;
 use crate::model::snapshot::Snapshot;
 use crate::recover::action::{Action, Call, Due, NewSnapshot, call_all, try_all};
 use crate::recover::restoration::{Restoration, RestoredMember};
-use crate::recover::survivors;
+use crate::recover::survivors::snapshots as survivors;
 use crate::text;
 
 impl Volumes<'_> {
-    /// Snapshots the members that have survived a loss. Their data may be newer than the recovery
-    /// point.
-    pub(crate) fn snapshot_survivors(self) -> Due {
+    /// Snapshots the volumes that have survived a loss, and that the recovery will retire. Their
+    /// data may be newer than those on which etcd will run.
+    pub(crate) fn snapshot_retired_survivors(self) -> Due {
+        let record = self.record;
+        let survivors = record.intent.etcd.values().flat_map(|one| &one.survivors);
+        self.snapshot_survivors(survivors.flatten().filter(|id| !record.is_kept_volume(id)))
+    }
+
+    /// Snapshots the volumes from which etcd continues, as they are before a restored member can
+    /// connect to them.
+    pub(crate) fn snapshot_kept_survivors(self) -> Due {
+        self.snapshot_survivors(self.record.kept_volumes())
+    }
+
+    fn snapshot_survivors<'v>(self, volumes: impl Iterator<Item = &'v VolumeId>) -> Due {
         let Self {
             observed,
             record,
@@ -28,11 +40,9 @@ impl Volumes<'_> {
             now,
         } = self;
         let mut due: Vec<Volume> = Vec::new();
-        for restored in record.intent.etcd.values() {
-            for id in restored.survivors.iter().flatten() {
-                if !self.has_survivor_snapshot(id) && !observed.not_snapshotted.contains(id) {
-                    due.extend(observed.volume(id).cloned());
-                }
+        for id in volumes {
+            if !self.has_survivor_snapshot(id) && !observed.not_snapshotted.contains(id) {
+                due.extend(observed.volume(id).cloned());
             }
         }
 
@@ -154,7 +164,7 @@ impl Volumes<'_> {
             ..Overrides::default()
         };
         restoration
-            .blueprints(&members, &overrides)
+            .blueprints(&members, restored.all_members(), &overrides)
             .map_err(|refusal| refusal.message)
     }
 }

@@ -177,9 +177,7 @@ impl Found for Findings {
             commit_term: Some(3),
             voters: Some(ids.into()),
             db_bytes: Some(847_000_000),
-            full: false,
-            database_full: false,
-            unstartable: false,
+            ..Self::default()
         }
     }
 

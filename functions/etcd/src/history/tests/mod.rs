@@ -1,5 +1,6 @@
 //! Histories of small databases and logs. `tests/etcds` checks the same rules against real etcds.
 
+mod ancestry;
 mod building;
 mod databases;
 mod hostile;
@@ -7,3 +8,4 @@ mod logs;
 mod proofs;
 mod requests;
 mod rules;
+mod survivors;

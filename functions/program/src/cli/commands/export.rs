@@ -6,7 +6,8 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use etcd_backup_core::contract::advice::Remedy;
 use etcd_backup_core::contract::export::{
-    Answer, Event, ExportResult, ListResult, Listed, ListedBackup, Mode, Outcome, RestoreAnswer,
+    Answer, BackupData, Event, ExportResult, ListResult, Listed, ListedBackup, Mode, Outcome,
+    RestoreAnswer,
 };
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId};
 use etcd_backup_core::text;
@@ -268,9 +269,7 @@ fn listed(result: &ListResult) -> Screen {
         screen.table(Some(title(&entries[0])), ["NAME", "AGE", "WHAT"], rows);
     }
     screen.warn(&result.warnings);
-    // The backups of each etcd cluster are listed newest first.
-    let newest_of_main = backups.iter().find(|backup| backup.etcd_cluster == "main");
-    if let Some(newest) = newest_of_main.or(backups.first()) {
+    if let Some(newest) = to_suggest(&backups) {
         let plan = Line::of(Event {
             mode: Some(Mode::Restore),
             cluster: Some(newest.cluster.clone()),
@@ -281,6 +280,19 @@ fn listed(result: &ListResult) -> Screen {
         screen.otherwise("To see what a restore by etcd-manager would do", plan);
     }
     screen
+}
+
+/// The newest backup of `main`, or else of the first etcd cluster. After a recovery it is that of the
+/// lost data, because etcd-manager at once backs up the older data that were restored.
+fn to_suggest<'b>(backups: &[&'b ListedBackup]) -> Option<&'b ListedBackup> {
+    // The backups of each etcd cluster are listed newest first.
+    let newest_of_main = backups.iter().find(|backup| backup.etcd_cluster == "main");
+    let newest = *newest_of_main.or(backups.first())?;
+    let of_lost_data = backups.iter().copied().find(|backup| {
+        backup.data == Some(BackupData::Lost)
+            && (&backup.cluster, &backup.etcd_cluster) == (&newest.cluster, &newest.etcd_cluster)
+    });
+    of_lost_data.or(Some(newest).filter(|newest| newest.data.is_none()))
 }
 
 /// The title of the table to which an entry belongs.
@@ -296,7 +308,10 @@ fn row(entry: &Listed, now: Timestamp) -> [String; 3] {
         Listed::Backup(backup) => [
             backup.backup.clone(),
             backup.at.map(|at| age(at, now)).unwrap_or_default(),
-            format!("backup, {}", HumanBytes(backup.bytes)),
+            match backup.data {
+                Some(data) => format!("backup of the {data} data, {}", HumanBytes(backup.bytes)),
+                None => format!("backup, {}", HumanBytes(backup.bytes)),
+            },
         ],
         Listed::RecoveryPoint(point) => [
             point.recovery_point.to_string(),

@@ -1,10 +1,10 @@
-//! Lists a store, and translates its layout into the types that the core uses.
+//! Finds the stores of etcd clusters, and reads and writes their files.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
-use etcd_backup_core::model::store::contents::{Backup, Control, Store};
-use etcd_backup_etcd::etcd_manager::{BackupFolder, Listing, MOST_BYTES, Place};
+use etcd_backup_core::model::store::contents::Store;
+use etcd_backup_etcd::etcd_manager::{MOST_BYTES, Place};
 use futures::future::join_all;
 use tokio::time::timeout_at;
 
@@ -24,26 +24,7 @@ impl Export {
 
     /// The contents of an etcd cluster's store.
     pub(crate) async fn list_store(&self, etcd_cluster: &EtcdClusterId) -> Result<Store, Failure> {
-        let place = self.place(etcd_cluster);
-        let objects = self.s3.list(&place.bucket, &place.keys()).await?;
-        let listing = Listing::of(
-            &place,
-            objects
-                .iter()
-                .map(|object| (object.key.as_str(), object.bytes)),
-        );
-        let Listing {
-            backups,
-            has_created,
-            commands,
-        } = listing;
-        Ok(Store {
-            backups: backups.iter().map(backup).collect(),
-            control: Control {
-                has_created,
-                commands,
-            },
-        })
+        self.s3.list_store(&self.place(etcd_cluster)).await
     }
 
     /// The file with the etcd cluster's spec, as etcd-manager wrote it.
@@ -95,15 +76,5 @@ pub(crate) fn object(place: &Place, key: String) -> s3::Place {
     s3::Place {
         bucket: place.bucket.clone(),
         key,
-    }
-}
-
-fn backup(folder: &BackupFolder) -> Backup {
-    Backup {
-        name: folder.name.to_string(),
-        at: folder.name.time(),
-        maker: folder.name.maker(),
-        bytes: folder.bytes,
-        is_whole: folder.is_whole,
     }
 }

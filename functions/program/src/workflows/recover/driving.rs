@@ -8,7 +8,7 @@ use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::recovery::consistency::LAG;
 use etcd_backup_core::recover::{
     self, Action, Answer, Call, CurrentPhase, Job, Next, Observed, Phase, Proposal, Settings, Stop,
-    Way,
+    Unjudged, Way,
 };
 use etcd_backup_core::text;
 use jiff::{SignedDuration, Timestamp};
@@ -33,7 +33,7 @@ pub(crate) const RENEW_CREDENTIALS: &str =
     "your AWS credentials have expired. Renew them, and run the same command";
 
 /// A function of the core that makes the next action.
-type Decide = fn(&Observed, &Job, &Settings, Timestamp) -> Next;
+type Decide<'a> = &'a dyn Fn(&Observed, &Job, &Settings, Timestamp) -> Next;
 
 /// Shows the operator advice while a run waits.
 type Advise<'a> = &'a dyn Fn(Text);
@@ -70,14 +70,53 @@ impl Interruption {
 }
 
 impl Recovery<'_> {
-    /// Does what the operator has confirmed, until it has ended, has to stop, or gets Ctrl-C.
-    pub(crate) async fn run(&mut self, proposal: Proposal, advise: Advise<'_>) -> Answer {
-        let mut job = Job {
-            id: proposal.record.id,
+    /// Takes the probes by which the next proposal judges these survivors, and waits for them. The
+    /// error says why it has waited in vain.
+    pub(crate) async fn probe_survivors(
+        &mut self,
+        proposal: &Proposal,
+        unjudged: &Unjudged,
+        advise: Advise<'_>,
+    ) -> Result<(), Text> {
+        let mut job = self.job_for(proposal);
+        job.current = Some(CurrentPhase {
+            phase: Phase::Judge,
+            since: job.since,
+        });
+        self.sink
+            .progress(Progress::Doing(title(Phase::Judge, job.way)));
+        let decide = |observed: &Observed, job: &Job, settings: &Settings, now| {
+            recover::await_probes(unjudged, observed, job, settings, now)
+        };
+        let waited = self.drive(&decide, &mut job, advise).await;
+        waited.map_err(Interruption::into_text)?;
+        self.observed.has_waited_for_survivors = true;
+        Ok(())
+    }
+
+    /// Deletes the probes of survivors, because no recovery begins. It returns a warning for each
+    /// that stays.
+    pub(crate) async fn delete_probes_of_survivors(&mut self) -> Vec<Warning> {
+        let mut probes = recover::probes_of_survivors(&self.observed);
+        probes.extend(self.probes.clone());
+        probes.sort();
+        probes.dedup();
+        self.delete_probes(&probes).await;
+        self.given_up.iter().map(warning_of).collect()
+    }
+
+    fn job_for(&self, proposal: &Proposal) -> Job {
+        Job {
+            id: proposal.record.id.clone(),
             way: proposal.answer.way,
             since: self.ec2.now(),
             current: None,
-        };
+        }
+    }
+
+    /// Does what the operator has confirmed, until it has ended, has to stop, or gets Ctrl-C.
+    pub(crate) async fn run(&mut self, proposal: Proposal, advise: Advise<'_>) -> Answer {
+        let mut job = self.job_for(&proposal);
         let work = Box::pin(self.carry_out(&proposal.begin, &mut job, advise));
         let ended = unless_stopped(work).await;
         let mut answer = ended.unwrap_or_else(|| {
@@ -119,7 +158,7 @@ impl Recovery<'_> {
         for call in begin {
             self.make_needed(std::slice::from_ref(call)).await?;
         }
-        self.drive(recover::next, job, advise).await?;
+        self.drive(&recover::next, job, advise).await?;
         // The core has had all probes deleted that EC2 lists. An old listing may lack some.
         let taken = self.probes.clone();
         self.delete_probes(&taken).await;
@@ -145,7 +184,7 @@ impl Recovery<'_> {
             ..job.clone()
         };
         let given_back = self
-            .drive(recover::after_giving_up, &mut giving_up, advise)
+            .drive(&recover::after_giving_up, &mut giving_up, advise)
             .await;
         let nodes_stay_down = given_back.err().map(Interruption::into_text);
         self.stopped(
@@ -179,7 +218,7 @@ impl Recovery<'_> {
     /// repeated, whether it fails or has no effect.
     async fn drive(
         &mut self,
-        decide: Decide,
+        decide: Decide<'_>,
         job: &mut Job,
         advise: Advise<'_>,
     ) -> Result<(), Interruption> {
@@ -252,7 +291,7 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    async fn look_and_decide(&mut self, decide: Decide, job: &Job) -> Result<Next, Failure> {
+    async fn look_and_decide(&mut self, decide: Decide<'_>, job: &Job) -> Result<Next, Failure> {
         let phase = job.phase().unwrap_or(Phase::Prepare);
         self.look(phase).await?;
 
@@ -320,13 +359,14 @@ impl Recovery<'_> {
 /// A run looks more often while the API is down only because it has not acted yet.
 fn pause_in(phase: Phase) -> Duration {
     match phase {
-        Phase::Stop | Phase::GiveBack | Phase::CutOver => SHORT_PAUSE,
+        Phase::Judge | Phase::Stop | Phase::GiveBack | Phase::CutOver => SHORT_PAUSE,
         Phase::Prepare | Phase::Start | Phase::Join | Phase::CleanUp => LONG_PAUSE,
     }
 }
 
 fn title(phase: Phase, way: Way) -> &'static str {
     match (phase, way) {
+        (Phase::Judge, _) => "Take a probe of each survivor",
         (Phase::Prepare, Way::Forward) => "Make the new volumes",
         (Phase::Prepare, Way::Back) => "Check the old volumes",
         (Phase::Stop, _) => "Stop the control-plane nodes",

@@ -3,6 +3,7 @@
 mod calls;
 mod driving;
 mod observing;
+mod reading;
 mod recovery;
 mod stores;
 mod streak;

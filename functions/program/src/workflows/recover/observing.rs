@@ -1,8 +1,5 @@
 //! Observes a cluster: everything once, and from then on what a recovery changes.
 
-use std::time::Duration;
-
-use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::ec2::status_checks::StatusChecks;
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::restore_marks::id::RestoreId;
@@ -10,22 +7,14 @@ use etcd_backup_core::model::snapshot::Snapshot;
 use etcd_backup_core::recover::{
     self, Group, Launch, Lifecycle, Observed, Phase, Proposed, Request,
 };
-use etcd_backup_etcd::{Depth, Unreadable};
 use futures::future::{join_all, try_join_all};
-use futures::{StreamExt, stream};
-use tokio::time::Instant;
 
 use super::recovery::Recovery;
 use super::stores::ReadStores;
 use crate::aws::autoscaling::LaunchSource;
-use crate::aws::failure::{Failure, Meaning};
-use crate::blocks::examined;
+use crate::aws::failure::Failure;
 use crate::operations::sink::Progress;
 
-/// The snapshots that are read at once. Each keeps up to 96 MiB of blocks.
-const READ_AT_ONCE: usize = 3;
-/// How long the reading of one may take. A log of 500 MB takes ten minutes at 7 Mbit/s.
-const READ_WITHIN: Duration = Duration::from_mins(15);
 /// How often the snapshots that a proposal could not read are read again. One block that fails ends
 /// a reading.
 const READ_AGAIN: u32 = 5;
@@ -36,16 +25,20 @@ impl Recovery<'_> {
     pub(crate) async fn propose(&mut self, request: &Request) -> Result<Proposed, Failure> {
         self.sink.progress(Progress::LISTING);
         self.observe_everything().await?;
+        if request.wants_the_newest_data()
+            && let Some(stores) = &self.stores
+        {
+            let names = self.observed.etcd_clusters();
+            self.observed.backups = stores.list_all(&self.observed.cluster, names).await;
+        }
         let mut failed_readings = 0;
         loop {
             let id = RestoreId::new(self.ec2.now(), fastrand::u32(..));
             let proposed = recover::propose(&self.observed, request, &self.settings, &id);
-            let Proposed::Read(snapshots) = proposed else {
+            let Proposed::Read(readings) = proposed else {
                 return Ok(proposed);
             };
-            self.sink
-                .progress(Progress::Doing("Reading a recovery point"));
-            if let Err(failure) = self.read(&snapshots).await {
+            if let Err(failure) = Box::pin(self.read_for_proposal(readings)).await {
                 if !failure.is_passing() || failed_readings == READ_AGAIN {
                     return Err(failure);
                 }
@@ -72,7 +65,6 @@ impl Recovery<'_> {
             Box::pin(status_checks),
         )?;
         let (groups, launch_sources): (Vec<Group>, Vec<_>) = groups.into_iter().unzip();
-        let found = std::mem::take(&mut self.observed.found);
         self.observed = Observed {
             volumes,
             snapshots,
@@ -81,8 +73,7 @@ impl Recovery<'_> {
             nodes,
             instances,
             status_checks,
-            found,
-            ..Observed::of(cluster.clone())
+            ..self.observed.without_listings()
         };
         self.observe_what_those_name(&launch_sources).await
     }
@@ -146,9 +137,9 @@ impl Recovery<'_> {
         Ok(())
     }
 
-    /// The stores matter until the nodes start.
+    /// The stores matter from the confirmation until the nodes start.
     async fn stores_if_they_matter(&self, phase: Phase) -> Result<ReadStores, Failure> {
-        if phase > Phase::CutOver {
+        if phase == Phase::Judge || phase > Phase::CutOver {
             return Ok(ReadStores::new());
         }
         self.read_stores().await
@@ -229,45 +220,5 @@ impl Recovery<'_> {
             }
             None => Ok(Launch::TemplateGone),
         }
-    }
-
-    /// Reads the etcd in each of these snapshots. If one fails, what was read in the others is
-    /// kept.
-    pub(super) async fn read(&mut self, snapshots: &[SnapshotId]) -> Result<(), Failure> {
-        let ebs = &self.ebs;
-        let concurrency = self.ec2.concurrency();
-        let read = |id: SnapshotId| async move {
-            let deadline = Instant::now() + READ_WITHIN;
-            let examined = examined(ebs, &id, Depth::Shallow, (concurrency, deadline)).await;
-            (id, examined)
-        };
-        let readings: Vec<_> = stream::iter(snapshots.iter().cloned())
-            .map(read)
-            .buffer_unordered(READ_AT_ONCE)
-            .collect()
-            .await;
-
-        let mut result = Ok(());
-        for (id, examined) in readings {
-            match examined {
-                Ok((findings, _)) => {
-                    self.observed.found.insert(id, findings);
-                }
-                Err(Unreadable {
-                    is_passing, why, ..
-                }) => {
-                    let meaning = if is_passing {
-                        Meaning::Unknown
-                    } else {
-                        Meaning::Refused
-                    };
-                    result = Err(Failure {
-                        meaning,
-                        message: format!("{id} cannot be read: {why}").into(),
-                    });
-                }
-            }
-        }
-        result
     }
 }

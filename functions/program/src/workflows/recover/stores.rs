@@ -1,12 +1,12 @@
-//! Reads the files that control etcd-manager.
+//! Reads the files that control etcd-manager, and lists its backups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster};
-use etcd_backup_core::model::store::contents::Control;
+use etcd_backup_core::model::store::contents::{self, Control};
 use etcd_backup_core::recover::{Store, StoreSpec};
 use etcd_backup_etcd::etcd_manager::{ClusterSpec, Listing, MOST_BYTES, Template};
-use futures::future::try_join_all;
+use futures::future::{join_all, try_join_all};
 
 use crate::aws::clients::SdkConfig;
 use crate::aws::failure::Failure;
@@ -41,6 +41,22 @@ impl Stores {
         };
         let stores = try_join_all(names.into_iter().map(read)).await?;
         Ok(stores.into_iter().collect())
+    }
+
+    /// The backups of these etcd clusters, or why they cannot be listed. A recovery can do without
+    /// them.
+    pub(super) async fn list_all(
+        &self,
+        cluster: &Cluster,
+        names: BTreeSet<EtcdCluster>,
+    ) -> BTreeMap<EtcdCluster, Result<contents::Store, String>> {
+        let list = async |name: EtcdCluster| {
+            let place = self.template.of(cluster.as_str(), name.as_str());
+            let listed = self.s3.list_store(&place).await;
+            (name, listed.map_err(|failure| failure.to_string()))
+        };
+        let listings = join_all(names.into_iter().map(list)).await;
+        listings.into_iter().collect()
     }
 
     async fn read(&self, cluster: &Cluster, name: &EtcdCluster) -> Result<Store, Failure> {

@@ -20,6 +20,7 @@ mod many;
 mod measured;
 mod objects;
 mod recover;
+mod survivor;
 mod undelete;
 mod verify;
 
@@ -49,6 +50,7 @@ async fn main() -> ExitCode {
         ["recover", binary, ref before @ ..] if before.len() <= 1 => {
             Box::pin(recover::bench(binary, before.first().copied())).await
         }
+        ["survivor", binary] => Box::pin(survivor::bench(binary)).await,
         ["undelete", binary] => undelete::bench(binary)
             .await
             .map_err(|error| error.to_string()),
@@ -56,9 +58,9 @@ async fn main() -> ExitCode {
         ["export", binary] => export::bench(binary, None).await,
         ["export", binary, disk] => export::bench(binary, Some(disk)).await,
         _ => Err(
-            "usage: bench backup|console|objects|undelete|verify|export PROGRAM, bench fleet \
-             PROGRAM CLUSTERS, bench history PROGRAM [NODES], bench many|recover PROGRAM [OTHER], \
-             or bench export PROGRAM DISK, with a larger disk"
+            "usage: bench backup|console|objects|survivor|undelete|verify|export PROGRAM, bench \
+             fleet PROGRAM CLUSTERS, bench history PROGRAM [NODES], bench many|recover PROGRAM \
+             [OTHER], or bench export PROGRAM DISK, with a larger disk"
                 .to_owned(),
         ),
     };

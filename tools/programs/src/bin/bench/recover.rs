@@ -10,8 +10,8 @@ use crate::backup::LATENCY;
 use crate::measured::print_targets;
 
 /// How long a node takes to shut down, and to boot, in seconds.
-const SHUTDOWN: f64 = 20.0;
-const BOOT: f64 = 20.0;
+pub(crate) const SHUTDOWN: f64 = 20.0;
+pub(crate) const BOOT: f64 = 20.0;
 
 /// Steps 2 to 7 of docs/restore.md, by somebody who needs no time to read or type.
 const RUNBOOK: &str = r#"set -e

@@ -4,8 +4,11 @@ use std::io::{self, IsTerminal, Write};
 
 use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
+use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::contract::{links, restore};
-use etcd_backup_core::recover::{self, Answer, Call, Outcome, Proposal, Proposed, Request, Way};
+use etcd_backup_core::recover::{
+    self, Answer, Call, Outcome, Proposal, Proposed, Request, Unjudged, Way,
+};
 use etcd_backup_core::text;
 
 use super::screen;
@@ -34,7 +37,19 @@ pub(super) struct Dialogue<'a> {
     pub(super) recovery: Recovery<'a>,
     pub(super) request: Request,
     pub(super) session: &'a Session,
+    pub(super) probes: Probes,
 }
+
+/// How far this run has come with the probes of survivors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Probes {
+    NotTaken,
+    Awaited,
+    Judged,
+}
+
+const PROBES_STAY: &str = "Only probes were taken, which the next recovery uses or deletes. To go \
+                           on waiting for them";
 
 /// Why a recovery does not begin.
 enum NotBegun {
@@ -52,27 +67,47 @@ impl From<Answer> for NotBegun {
 impl Dialogue<'_> {
     pub(super) async fn hold(mut self, consent: Consent) -> Result<Answer, Stopped> {
         let confirmation = unless_stopped(Box::pin(self.get_confirmation(consent))).await;
-        let confirmed = match confirmation.ok_or_else(interrupted_while_reading)? {
-            Ok(proposal) => proposal,
-            Err(NotBegun::Answered(answer)) => return Ok(*answer),
-            Err(NotBegun::Failed(stopped)) => return Err(stopped),
+        let confirmed = match confirmation {
+            Some(Ok(proposal)) => proposal,
+            Some(Err(NotBegun::Answered(mut answer))) => {
+                answer.warnings.extend(self.clean_up().await);
+                return Ok(*answer);
+            }
+            Some(Err(NotBegun::Failed(stopped))) => return Err(stopped),
+            None => return Err(self.interrupted().await),
         };
         let session = self.session;
-        let advise = |advice: Text| {
-            session.spinner.clear();
-            // The recovery goes on if nobody reads this.
-            drop(print(
-                &mut io::stderr(),
-                &Screen::new(Tone::Attention, advice),
-                session,
-            ));
-        };
+        let advise = |advice| advise(session, advice);
         Ok(Box::pin(self.recovery.run(confirmed, &advise)).await)
+    }
+
+    /// Deletes the probes of survivors, unless the next run can go on waiting for them.
+    async fn clean_up(&mut self) -> Vec<Warning> {
+        if self.probes != Probes::Judged {
+            return Vec::new();
+        }
+        let deleted = unless_stopped(Box::pin(self.recovery.delete_probes_of_survivors())).await;
+        deleted.unwrap_or_default()
+    }
+
+    async fn interrupted(&mut self) -> Stopped {
+        for warning in self.clean_up().await {
+            advise(self.session, warning.message);
+        }
+        if self.probes != Probes::Awaited {
+            return interrupted_while_reading();
+        }
+        Stopped::outside(text![
+            "you stopped it. ",
+            PROBES_STAY,
+            ", ",
+            Remedy::again()
+        ])
     }
 
     /// The proposal that may be carried out now.
     async fn get_confirmation(&mut self, consent: Consent) -> Result<Proposal, NotBegun> {
-        let shown = self.propose().await?;
+        let mut shown = self.propose().await?;
         if consent == Consent::OnlyShow {
             return Err(shown.answer.into());
         }
@@ -87,6 +122,12 @@ impl Dialogue<'_> {
                 ..shown.answer
             }
             .into());
+        }
+        if let Some(unjudged) = &shown.unjudged {
+            self.probe_survivors(&shown, unjudged).await?;
+            shown = self.propose().await?;
+        } else if !self.recovery.observed.last_writes.is_empty() {
+            self.probes = Probes::Judged;
         }
         // The recovery goes on if nobody reads this.
         drop(self.show(&shown));
@@ -104,6 +145,24 @@ impl Dialogue<'_> {
             return Err(self.not_permitted(failure, Some(&confirmed)));
         }
         Ok(confirmed)
+    }
+
+    async fn probe_survivors(
+        &mut self,
+        assumed: &Proposal,
+        unjudged: &Unjudged,
+    ) -> Result<(), NotBegun> {
+        let session = self.session;
+        let advise = |advice| advise(session, advice);
+        advise(unjudged.notice());
+        self.probes = Probes::Awaited;
+        let probing = self.recovery.probe_survivors(assumed, unjudged, &advise);
+        if let Err(why) = Box::pin(probing).await {
+            let why = text![why, ". ", PROBES_STAY, ", ", Remedy::again()];
+            return Err(self.refused(Refusal::new(RefusalKind::SnapshotNotCompleted, why)));
+        }
+        self.probes = Probes::Judged;
+        Ok(())
     }
 
     fn show(&self, proposal: &Proposal) -> io::Result<()> {
@@ -126,7 +185,7 @@ impl Dialogue<'_> {
         }
         // She may have thought for an hour, and somebody else may have begun.
         let present = self.propose().await?;
-        if !present.record.restores_the_same(&shown.record) {
+        if present.unjudged.is_some() || !present.record.restores_the_same(&shown.record) {
             let why = text![
                 "the recovery point has changed since you were asked. To see the new one, ",
                 Remedy::again()
@@ -222,6 +281,17 @@ impl Dialogue<'_> {
             Way::Forward
         }
     }
+}
+
+/// Shows advice while the command works.
+fn advise(session: &Session, advice: Text) {
+    session.spinner.clear();
+    // The recovery goes on if nobody reads this.
+    drop(print(
+        &mut io::stderr(),
+        &Screen::new(Tone::Attention, advice),
+        session,
+    ));
 }
 
 /// Auto Scaling has no dry runs. It can only be asked by a real update that changes nothing, and

@@ -15,7 +15,7 @@ use etcd_backup_etcd::etcd_manager::Template;
 use jiff::Timestamp;
 use serde_json::json;
 
-use self::confirmation::{Consent, Dialogue};
+use self::confirmation::{Consent, Dialogue, Probes};
 use crate::aws::config::{BackupConfig, RestoreConfig, StoreConfig};
 use crate::aws::time;
 use crate::cli::choose::read_time_of;
@@ -34,6 +34,9 @@ use crate::workflows::recover::{Recovery, Setup};
 /// Brings a lost etcd back, or takes it back in time, and replaces the control-plane nodes
 #[derive(Debug, Args)]
 #[command(after_help = "\
+If a member has survived, etcd continues from its data. Otherwise etcd gets the
+data of a recovery point.
+
 This command shows what it would do, and asks for confirmation. If it is
 interrupted, run it again, on any machine, and it continues where it stopped.
 It also checks etcd-manager's backup store, whose location it takes from
@@ -53,7 +56,8 @@ pub(crate) struct Recover {
     #[arg(long, value_name = "NAME,…", value_delimiter = ',', value_parser = trimmed(EtcdCluster::parse))]
     etcd_cluster: Vec<EtcdCluster>,
     /// Uses the last recovery point at or before this time: 19:00, '2h ago', 'yesterday 14:00',
-    /// '2026-12-25 19:00'. A time without a UTC offset is local time [default: the newest point]
+    /// '2026-12-25 19:00'. A time without a UTC offset is local time [default: the data of a surviving
+    /// member, or else the newest point]
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
     /// Replaces existing volumes, to roll etcd back
@@ -153,6 +157,7 @@ impl Recover {
             recovery,
             request,
             session,
+            probes: Probes::NotTaken,
         })
     }
 

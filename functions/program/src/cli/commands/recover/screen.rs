@@ -68,10 +68,31 @@ fn headline_of_proposal(answer: &Answer, now: Timestamp) -> Text {
     }
     let rolled_back = names_with(Change::RollBack, answer);
     if rolled_back.is_empty() {
-        let lost = names_with(Change::Restore, answer);
-        return text!["{cluster} has lost etcd. This restores {lost}."];
+        return headline_of_loss(answer);
     }
     text!["This takes {rolled_back} of {cluster} back in time."]
+}
+
+fn headline_of_loss(answer: &Answer) -> Text {
+    let cluster = &answer.cluster;
+    let continued = names(answer, continues);
+    let restored = names(answer, |etcd| {
+        etcd.change == Change::Restore && !continues(etcd)
+    });
+    if continued.is_empty() {
+        return text!["{cluster} has lost etcd. This restores {restored}."];
+    }
+    let mut headline = text![
+        "{cluster} has lost etcd's quorum. This lets {continued} continue from what has survived"
+    ];
+    if !restored.is_empty() {
+        headline.push(text![", and restores {restored}"]);
+    }
+    text![headline, "."]
+}
+
+fn continues(etcd: &EtcdClusterReport) -> bool {
+    !etcd.continued_from.is_empty()
 }
 
 /// Adds which data each etcd cluster gets, what is lost, and what happens to the nodes.
@@ -133,6 +154,9 @@ fn what_is_lost(answer: &Answer, now: Timestamp) -> Option<Text> {
              deleted."
         ]);
     }
+    if answer.etcd_clusters.iter().any(continues) {
+        return Some(what_is_lost_beside_survivors(answer));
+    }
     let can_be_undone = answer.etcd_clusters.iter().all(|etcd| etcd.has_old_quorum);
     if can_be_undone {
         return Some(text![
@@ -141,6 +165,23 @@ fn what_is_lost(answer: &Answer, now: Timestamp) -> Option<Text> {
         ]);
     }
     Some(text!["Anything written after that time is lost."])
+}
+
+/// Nothing shows that a survivor was alive until the loss.
+fn what_is_lost_beside_survivors(answer: &Answer) -> Text {
+    let mut lost = text![
+        "Every write that has reached a survivor stays. If etcd took writes without it, those are \
+         lost, and you must replace the workers afterwards."
+    ];
+    let restored = names(answer, |etcd| {
+        etcd.change == Change::Restore && !continues(etcd)
+    });
+    if !restored.is_empty() {
+        lost.push(text![
+            " Anything written to {restored} after its time is lost."
+        ]);
+    }
+    lost
 }
 
 fn what_happens_to_the_nodes(answer: &Answer) -> Option<Text> {
@@ -179,10 +220,23 @@ fn nodes_of(groups: &[&GroupReport]) -> usize {
 fn new_data(etcd: &EtcdClusterReport, way: Way, now: Timestamp) -> Option<String> {
     let point = etcd.recovery_point?;
     Some(match way {
+        Way::Forward if continues(etcd) => data_of_survivors(etcd, now),
         Way::Forward => moment(point, now),
         Way::Back if etcd.has_old_quorum => "its old volumes".to_owned(),
         Way::Back => "nothing: it is lost".to_owned(),
     })
+}
+
+/// `member a, up to 2026-11-23 14:02:11 UTC (4m ago)`.
+fn data_of_survivors(etcd: &EtcdClusterReport, now: Timestamp) -> String {
+    let members = match &etcd.continued_from[..] {
+        [only] => format!("member {only}"),
+        several => format!("members {}", several.join(" and ")),
+    };
+    match etcd.as_of {
+        Some(end) => format!("{members}, up to {}", moment(end, now)),
+        None => members,
+    }
 }
 
 /// The names of some etcd clusters: `main and events`.
@@ -221,6 +275,7 @@ fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
         );
         return screen;
     }
+    screen.warn(&answer.warnings);
     match answer.refusals.last().map(|refusal| refusal.kind) {
         Some(
             RefusalKind::NothingLost | RefusalKind::NothingToUndo | RefusalKind::MemberRollback,

@@ -6,7 +6,8 @@ use etcd_backup_core::text;
 use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
 
-use super::period::{Period, Start, own_history, spool};
+use super::period::{Period, Start, own_history};
+use crate::blocks::LocalFile;
 use crate::operations::objects::failed::Failed;
 use crate::operations::objects::input::{DataDir, Opened};
 
@@ -68,6 +69,6 @@ fn replayed_or_own(later: &Opened, earlier: Option<&Opened>) -> Result<Period, F
 
 fn replay(earlier: &Opened, later: &Opened, data_dir: &DataDir) -> Result<History, NoReplay> {
     let index = consistent_index(earlier.file.as_ref())?;
-    let log = Log::read(data_dir, DataDir::PATH, index, spool()?)?;
+    let log = Log::read(data_dir, DataDir::PATH, index, LocalFile::spool()?)?;
     History::replayed(earlier.file.clone(), later.file.clone(), &log)
 }

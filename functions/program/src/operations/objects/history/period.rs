@@ -5,9 +5,8 @@ use std::sync::Arc;
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::objects::{Gap, Moment, Source};
 use etcd_backup_core::contract::warning::Warning;
-use etcd_backup_etcd::Unreadable;
 use etcd_backup_etcd::files::{Fault, Files};
-use etcd_backup_etcd::history::{History, Log, NoReplay, Spool, consistent_index};
+use etcd_backup_etcd::history::{History, Log, NoReplay, consistent_index};
 use etcd_backup_kubernetes::timeline::{Clock, Timeline};
 use etcd_backup_kubernetes::{Index, Wanted};
 use jiff::Timestamp;
@@ -136,12 +135,6 @@ pub(crate) fn warning_of_gap(gap: &Gap) -> Warning {
     incomplete(gap.to_string().into())
 }
 
-/// A file on this machine for the entries of a log.
-pub(super) fn spool() -> Result<Box<dyn Spool>, Fault> {
-    let file = LocalFile::temporary().map_err(|error| Unreadable::for_good(error.to_string()))?;
-    Ok(Box::new(file))
-}
-
 /// What a member knows without an earlier database: its own versions, and the tail of its log. If
 /// that cannot be used, it also returns why. It blocks.
 pub(super) fn own_history(
@@ -150,7 +143,7 @@ pub(super) fn own_history(
     data_dir: &str,
 ) -> Result<(History, Option<Text>), Fault> {
     let index = consistent_index(db.as_ref())?;
-    let with_tail = Log::read(files, data_dir, index, spool()?)
+    let with_tail = Log::read(files, data_dir, index, LocalFile::spool()?)
         .and_then(|log| History::with_tail(db.clone(), &log));
     match with_tail {
         Ok(history) => Ok((history, None)),

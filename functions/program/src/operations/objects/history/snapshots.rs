@@ -13,7 +13,7 @@ use etcd_backup_etcd::history::{History, Log, NoReplay, PartialLog, consistent_i
 use indicatif::HumanBytes;
 use tokio::time::sleep;
 
-use super::period::{Period, Start, own_history, spool};
+use super::period::{Period, Start, own_history};
 use crate::blocks::{LocalFile, MountedSnapshot, blocking, bytes_fetched};
 use crate::operations::objects::failed::Failed;
 use crate::operations::objects::reader::{Downloaded, SnapshotAccess, incomplete, source_of};
@@ -210,7 +210,14 @@ impl<'a> Snapshots<'a> {
         others: &[&Candidate],
         index: u64,
     ) -> Result<Log, NoReplay> {
-        let read = move || PartialLog::read(own.files.as_ref(), &own.data_dir, index, spool()?);
+        let read = move || {
+            PartialLog::read(
+                own.files.as_ref(),
+                &own.data_dir,
+                index,
+                LocalFile::spool()?,
+            )
+        };
         let mut log = blocking(read).await.map_err(Fault::from)??;
         for other in others {
             if !log.has_hole() {

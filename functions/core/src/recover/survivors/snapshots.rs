@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::observed::Observed;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
@@ -16,11 +15,12 @@ use crate::model::recovery::record::Record;
 use crate::model::restore_marks::id::RestoreId;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
+use crate::recover::observed::Observed;
 
 /// The snapshots to take of these volumes. They are like those of a backup by hand, so that they
 /// count, and their descriptions name the recovery. A volume that a backup could not snapshot gets
 /// none.
-pub(super) fn snapshots(
+pub(crate) fn snapshots(
     volumes: &[Volume],
     recovery: &RestoreId,
     clusters: &ClusterSet,
@@ -50,10 +50,17 @@ pub(super) fn snapshots(
 }
 
 /// The snapshots that a recovery has taken of survivors.
-pub(super) fn taken(observed: &Observed, record: &Record) -> Vec<OurSnapshot> {
+pub(crate) fn taken(observed: &Observed, record: &Record) -> Vec<OurSnapshot> {
     let ours = observed.snapshots.iter().filter_map(Snapshot::ours);
     ours.filter(|snapshot| snapshot.request == record.id.as_str())
         .collect()
+}
+
+/// Those of the etcd clusters that have gone back to a point all the same.
+pub(crate) fn not_continued(observed: &Observed, record: &Record) -> Vec<OurSnapshot> {
+    let mut snapshots = taken(observed, record);
+    snapshots.retain(|snapshot| record.takes_back(&snapshot.lineage.etcd_cluster.name));
+    snapshots
 }
 
 /// The snapshots that this run must still read to say whether a survivor had newer data than the
@@ -61,7 +68,7 @@ pub(super) fn taken(observed: &Observed, record: &Record) -> Vec<OurSnapshot> {
 #[must_use]
 pub fn to_compare(observed: &Observed, record: &Record) -> Vec<SnapshotId> {
     let mut snapshots = BTreeSet::new();
-    for survivor in taken(observed, record) {
+    for survivor in not_continued(observed, record) {
         snapshots.extend(of_point(record, &survivor).cloned());
         snapshots.insert(survivor.id);
     }
@@ -69,13 +76,13 @@ pub fn to_compare(observed: &Observed, record: &Record) -> Vec<SnapshotId> {
 }
 
 /// The revisions of a survivor's snapshot and of the recovery point that was restored.
-pub(super) struct Revisions {
+pub(crate) struct Revisions {
     pub survivor: i64,
     pub point: i64,
 }
 
 /// `None` unless both were read, and are of one timeline.
-pub(super) fn revisions(
+pub(crate) fn revisions(
     observed: &Observed,
     record: &Record,
     survivor: &OurSnapshot,

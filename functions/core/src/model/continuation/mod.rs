@@ -1,0 +1,402 @@
+//! The conditions under which an etcd cluster can continue from members that have survived the loss
+//! of its quorum.
+//!
+//! The survivors are too few to elect a leader. So just enough lost members get their volumes of an
+//! earlier recovery point to make a bare quorum with them. In a bare quorum every member must vote,
+//! so only the longest log can win, and that is a survivor's. The survivor then sends the others
+//! what they lack. With a wrong point, etcd starts all the same and its members differ in silence.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::contract::findings::{EtcdId, Findings};
+use crate::model::ec2::ids::{Member, SnapshotId};
+use crate::model::raft::findings::position;
+use crate::model::raft::verdict::Verdict;
+use crate::model::raft::{LogEnd, Position, can_start_alone, quorum};
+use crate::model::store::version::Version;
+
+/// What a member's earlier copy is to a member that has gone on since. The crate `etcd` finds that
+/// out from their logs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ancestry {
+    /// The later member has had all that the copy knows to be committed.
+    Ancestor,
+    /// The copy is so far behind that it gets the later member's whole database.
+    Overwritten,
+    /// They are of two timelines.
+    Differs {
+        /// An entry in which they differ.
+        index: u64,
+    },
+    /// The logs have no entry in common that would show either.
+    Unproven,
+}
+
+/// Two snapshots whose [`Ancestry`] matters.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Comparison {
+    /// That of the member that is to join.
+    pub earlier: SnapshotId,
+    /// That of the survivor that is to lead.
+    pub later: SnapshotId,
+}
+
+/// A snapshot that was read.
+#[derive(Debug, Clone, Copy)]
+pub struct Examined<'a> {
+    /// Its id.
+    pub snapshot: &'a SnapshotId,
+    /// What is in it.
+    pub found: &'a Findings,
+}
+
+/// All that the conditions depend on.
+#[derive(Debug, Clone)]
+pub struct Evidence<'a> {
+    /// How many members the etcd cluster has by kops' tags.
+    pub members: usize,
+    /// The version of etcd in the store's spec, unless the store is not checked.
+    pub spec_version: Option<&'a str>,
+    /// New snapshots of the members that may have survived. All their pages were read.
+    pub survivors: BTreeMap<&'a Member, Examined<'a>>,
+    /// Each member's newest snapshot in a recovery point that no roll-back has abandoned.
+    pub newest: BTreeMap<&'a Member, Examined<'a>>,
+    /// The point from which the lost members would get their volumes.
+    pub point: BTreeMap<&'a Member, Examined<'a>>,
+    /// The logs that have been compared.
+    pub ancestries: &'a BTreeMap<Comparison, Ancestry>,
+}
+
+/// How an etcd cluster continues.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Continuation {
+    /// The members that keep their volumes. The first has the longest log.
+    pub survivors: Vec<Member>,
+    /// The members from the point that make a bare quorum with them.
+    pub first_stage: Vec<Member>,
+    /// The members from the point that join when there is a leader.
+    pub second_stage: Vec<Member>,
+    /// The members that have failed as survivors, and count as lost.
+    pub failed: Reasons,
+    /// The lost members whose snapshots in the point must not be used.
+    pub left_out: Reasons,
+}
+
+impl Continuation {
+    /// Whether the member gets a volume, or keeps its own.
+    #[must_use]
+    pub fn uses(&self, member: &Member) -> bool {
+        [&self.survivors, &self.first_stage, &self.second_stage]
+            .iter()
+            .any(|members| members.contains(member))
+    }
+}
+
+/// Why each of some members does not take part.
+pub type Reasons = BTreeMap<Member, Unfit>;
+
+/// Why an etcd cluster does not continue, or not yet.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NoContinuation {
+    /// These logs must be compared first.
+    Compare(Vec<Comparison>),
+    /// No member passes as a survivor. No other point would help.
+    NoSurvivor(Reasons),
+    /// These survivors are a quorum. Their leader would take a restored member for one that has
+    /// lost entries.
+    QuorumRemains(Vec<Member>),
+    /// Too few members of this point may join. Those of an older one may.
+    PointIsUnfit(Reasons),
+}
+
+/// The condition that a member fails. The text follows the member's name.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[expect(missing_docs, reason = "the text of each says it")]
+pub enum Unfit {
+    #[error("has the verdict {0}")]
+    Damaged(Verdict),
+    #[error("has a database that is ahead of its log")]
+    AheadOfItsLog,
+    #[error("cannot start, because etcd-manager's files are empty or damaged")]
+    Unstartable,
+    #[error("cannot start, because its volume is full")]
+    VolumeFull,
+    #[error("has an alarm of etcd set, such as NOSPACE")]
+    Alarm,
+    #[error("was in etcd-manager's quarantine, which would spread to all members")]
+    Quarantined,
+    #[error("has data of etcd {own}, and the store's spec names {spec}")]
+    OtherVersionThanSpec { own: String, spec: String },
+    #[error("has data of another version of etcd than the survivor")]
+    OtherVersion,
+    #[error("has an etcd with {voters} voting members, and kops' tags list {members}")]
+    OtherQuorum { voters: usize, members: usize },
+    #[error("has less data than member {0} has in a recovery point")]
+    Behind(Member),
+    #[error("belongs to another etcd than member {0}")]
+    OtherEtcd(Member),
+    #[error("has been removed from etcd, or has joined with a new id since")]
+    NoVoter,
+    #[error("has the same id as another member")]
+    SameId,
+    #[error("has a longer log than the survivor, and could overwrite it")]
+    CouldLead,
+    #[error("is of another timeline than the survivor: their logs differ in entry {0}")]
+    OtherTimeline(u64),
+    #[error("cannot be proven to be of the survivor's timeline")]
+    TimelineUnproven,
+}
+
+/// A member whose etcd could start.
+struct Sound<'a> {
+    member: &'a Member,
+    snapshot: &'a SnapshotId,
+    found: &'a Findings,
+    position: Position,
+}
+
+/// Decides whether the etcd cluster can continue from its survivors with this point.
+pub fn continuation(evidence: &Evidence<'_>) -> Result<Continuation, NoContinuation> {
+    let mut failed = Reasons::new();
+    let check = |sound: &Sound<'_>| check_survivor(sound, evidence);
+    let mut survivors = longest_first(&evidence.survivors, check, &mut failed).into_iter();
+    let Some(leader) = survivors.next() else {
+        return Err(NoContinuation::NoSurvivor(failed));
+    };
+    let no_survivor = |why| {
+        let mut reasons = failed.clone();
+        reasons.insert(leader.member.clone(), why);
+        NoContinuation::NoSurvivor(reasons)
+    };
+    // The other survivors have shorter logs, so they would fail this too.
+    check_has_the_newest_data(&leader, evidence).map_err(no_survivor)?;
+
+    let mut joined = Joined::to(&leader, evidence);
+    let mut failed_to_join = Reasons::new();
+    let mut kept = vec![leader.member.clone()];
+    kept.extend(joined.admit(survivors, &mut failed_to_join)?);
+
+    let voters = leader.found.voters.as_ref().map_or(0, Vec::len);
+    if voters > 0 && kept.len() >= quorum(voters) {
+        return Err(NoContinuation::QuorumRemains(kept));
+    }
+    // The probes count a quorum by kops' tags.
+    let members = evidence.members;
+    if quorum(voters) != quorum(members) {
+        return Err(no_survivor(Unfit::OtherQuorum { voters, members }));
+    }
+
+    let mut lost = evidence.point.clone();
+    lost.retain(|member, _| !kept.contains(member));
+    let mut left_out = Reasons::new();
+    let check = |sound: &Sound<'_>| check_restored(sound.found, evidence.spec_version);
+    let restorable = longest_first(&lost, check, &mut left_out);
+    let mut first_stage = joined.admit(restorable, &mut left_out)?;
+
+    let missing_votes = quorum(voters) - kept.len();
+    if first_stage.len() < missing_votes {
+        return Err(NoContinuation::PointIsUnfit(left_out));
+    }
+    let second_stage = first_stage.split_off(missing_votes);
+    failed.append(&mut failed_to_join);
+    Ok(Continuation {
+        survivors: kept,
+        first_stage,
+        second_stage,
+        failed,
+        left_out,
+    })
+}
+
+/// Whether a point's snapshot meets those conditions that need no survivor.
+pub(crate) fn may_be_restored(found: &Findings, spec_version: Option<&str>) -> Result<(), Unfit> {
+    check_starts(found)?;
+    check_restored(found, spec_version)
+}
+
+/// The members that could start and pass the check. The others are added to `unfit`.
+fn longest_first<'a>(
+    members: &BTreeMap<&'a Member, Examined<'a>>,
+    check: impl Fn(&Sound<'_>) -> Result<(), Unfit>,
+    unfit: &mut Reasons,
+) -> Vec<Sound<'a>> {
+    let mut passed = Vec::new();
+    for (&member, &Examined { snapshot, found }) in members {
+        let checked = check_starts(found).and_then(|position| {
+            let sound = Sound {
+                member,
+                snapshot,
+                found,
+                position,
+            };
+            check(&sound).map(|()| sound)
+        });
+        match checked {
+            Ok(sound) => passed.push(sound),
+            Err(why) => {
+                unfit.insert(member.clone(), why);
+            }
+        }
+    }
+    passed.sort_by_key(|sound| Reverse(sound.position.last));
+    passed
+}
+
+fn check_starts(found: &Findings) -> Result<Position, Unfit> {
+    let position = position(found).map_err(|_| Unfit::Damaged(found.verdict))?;
+    if !position.can_start {
+        return Err(Unfit::Unstartable);
+    }
+    // Nobody has the entries in between any more, or nothing proves that they are the same.
+    if !can_start_alone(&position) {
+        return Err(Unfit::AheadOfItsLog);
+    }
+    Ok(position)
+}
+
+/// A survivor keeps its volume, and all members take over its alarms.
+fn check_survivor(survivor: &Sound<'_>, evidence: &Evidence<'_>) -> Result<(), Unfit> {
+    if survivor.found.full {
+        return Err(Unfit::VolumeFull);
+    }
+    if survivor.found.has_alarm {
+        return Err(Unfit::Alarm);
+    }
+    check_version(survivor.found, evidence.spec_version)
+}
+
+fn check_restored(found: &Findings, spec_version: Option<&str>) -> Result<(), Unfit> {
+    if found.quarantined {
+        return Err(Unfit::Quarantined);
+    }
+    check_version(found, spec_version)
+}
+
+/// etcd-manager starts each member with the version in its `state`, and changes it to that of the
+/// spec as soon as there is a quorum.
+fn check_version(found: &Findings, spec_version: Option<&str>) -> Result<(), Unfit> {
+    let Some(spec) = spec_version else {
+        return Ok(());
+    };
+    let own = found.etcd_version.as_deref();
+    if is_same_minor(own, Some(spec)) {
+        return Ok(());
+    }
+    let shown = |version: Option<&str>| match version.and_then(Version::parse) {
+        Some(version) => version.to_string(),
+        None => "an unknown version".to_owned(),
+    };
+    Err(Unfit::OtherVersionThanSpec {
+        own: shown(own),
+        spec: shown(Some(spec)),
+    })
+}
+
+fn is_same_minor(first: Option<&str>, second: Option<&str>) -> bool {
+    let minor = |version: Option<&str>| Version::parse(version?).map(Version::minor);
+    minor(first).is_some() && minor(first) == minor(second)
+}
+
+/// A survivor's etcd may have stopped long before the loss.
+fn check_has_the_newest_data(leader: &Sound<'_>, evidence: &Evidence<'_>) -> Result<(), Unfit> {
+    for (&member, newest) in &evidence.newest {
+        let Ok(newest) = position(newest.found) else {
+            continue;
+        };
+        if newest.cluster != leader.position.cluster {
+            return Err(Unfit::OtherEtcd(member.clone()));
+        }
+        if newest.last > leader.position.last {
+            return Err(Unfit::Behind(member.clone()));
+        }
+    }
+    Ok(())
+}
+
+/// The members that may join the survivor with the longest log.
+struct Joined<'a> {
+    leader: &'a Sound<'a>,
+    ancestries: &'a BTreeMap<Comparison, Ancestry>,
+    /// Theirs, and the leader's own.
+    ids: BTreeSet<Option<EtcdId>>,
+}
+
+impl<'a> Joined<'a> {
+    fn to(leader: &'a Sound<'a>, evidence: &Evidence<'a>) -> Self {
+        Self {
+            leader,
+            ancestries: evidence.ancestries,
+            ids: BTreeSet::from([leader.found.member_id]),
+        }
+    }
+
+    /// Those of these members that may join too. The others are added to `unfit`.
+    fn admit<'m>(
+        &mut self,
+        members: impl IntoIterator<Item = Sound<'m>>,
+        unfit: &mut Reasons,
+    ) -> Result<Vec<Member>, NoContinuation> {
+        let mut admitted = Vec::new();
+        let mut to_compare = Vec::new();
+        for sound in members {
+            let comparison = Comparison {
+                earlier: sound.snapshot.clone(),
+                later: self.leader.snapshot.clone(),
+            };
+            let checked = self.check_fits(sound.found, sound.position.last);
+            let why = match (checked, self.ancestries.get(&comparison)) {
+                (Err(why), _) => why,
+                (Ok(()), Some(&Ancestry::Differs { index })) => Unfit::OtherTimeline(index),
+                (Ok(()), Some(Ancestry::Unproven)) => Unfit::TimelineUnproven,
+                (Ok(()), Some(Ancestry::Ancestor | Ancestry::Overwritten)) => {
+                    self.ids.insert(sound.found.member_id);
+                    admitted.push(sound.member.clone());
+                    continue;
+                }
+                (Ok(()), None) => {
+                    to_compare.push(comparison);
+                    continue;
+                }
+            };
+            unfit.insert(sound.member.clone(), why);
+        }
+        if !to_compare.is_empty() {
+            return Err(NoContinuation::Compare(to_compare));
+        }
+        Ok(admitted)
+    }
+
+    /// The conditions that need no comparison of the logs.
+    fn check_fits(&self, found: &Findings, last: LogEnd) -> Result<(), Unfit> {
+        let leader = self.leader.found;
+        if found.cluster_id != leader.cluster_id {
+            return Err(Unfit::OtherEtcd(self.leader.member.clone()));
+        }
+        if !leader
+            .voters
+            .iter()
+            .flatten()
+            .any(|id| Some(*id) == found.member_id)
+        {
+            return Err(Unfit::NoVoter);
+        }
+        if self.ids.contains(&found.member_id) {
+            return Err(Unfit::SameId);
+        }
+        // The older etcd ends with "invalid downgrade", after it has voted.
+        if !is_same_minor(
+            found.etcd_version.as_deref(),
+            leader.etcd_version.as_deref(),
+        ) {
+            return Err(Unfit::OtherVersion);
+        }
+        if last > self.leader.position.last {
+            return Err(Unfit::CouldLead);
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests;

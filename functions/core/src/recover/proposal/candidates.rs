@@ -1,0 +1,110 @@
+//! Finds the volumes that are worth a probe, because etcd may be able to continue from them.
+
+use std::collections::BTreeMap;
+
+use jiff::SignedDuration;
+
+use super::targets::Target;
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::Member;
+use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::raft::quorum;
+use crate::model::recovery::record::{Milestone, Record};
+use crate::recover::timeline::Timeline;
+
+/// One run of kops makes all of its blank volumes within this time.
+const MADE_TOGETHER: SignedDuration = SignedDuration::from_mins(1);
+
+/// The members of an etcd cluster that may have survived.
+pub(super) struct Candidates<'a> {
+    pub volumes: BTreeMap<Member, &'a Volume>,
+    /// A sentence for each volume that has data, and is no candidate.
+    pub passed_over: Vec<String>,
+}
+
+impl<'a> Candidates<'a> {
+    pub(super) fn of(target: &Target<'a>, timeline: &Timeline<'_>, records: &[Record]) -> Self {
+        let observed = target.points.observed;
+        let mut by_member: BTreeMap<Member, Vec<&Volume>> = BTreeMap::new();
+        let mut passed_over = Vec::new();
+        for live in observed.live(target.points.name()) {
+            let (Ok(member), volume) = (Member::parse(live.member), live.volume) else {
+                continue;
+            };
+            if !target.loss.with_data.contains(&volume.id) && !may_have_joined(volume, target) {
+                continue;
+            }
+            if is_discarded(volume, records) || is_superseded(volume, &member, timeline, records) {
+                let id = &volume.id;
+                passed_over.push(format!(
+                    "{id} of member {member} has data that a restore has discarded"
+                ));
+                continue;
+            }
+            by_member.entry(member).or_default().push(volume);
+        }
+
+        let mut volumes = BTreeMap::new();
+        for (member, own) in by_member {
+            if let [only] = own[..] {
+                volumes.insert(member, only);
+            } else {
+                passed_over.push(format!("member {member} has several volumes"));
+            }
+        }
+        Self {
+            volumes,
+            passed_over,
+        }
+    }
+}
+
+/// Whether a member may have joined on this blank volume since the last recovery point. That takes
+/// a quorum of members whose volumes kops did not replace at the same time.
+fn may_have_joined(volume: &Volume, target: &Target<'_>) -> bool {
+    let Target { points, loss } = target;
+    let is_blank = |volume: &Volume| {
+        volume.state != VolumeState::Error && !loss.with_data.contains(&volume.id)
+    };
+    let made_together = points
+        .observed
+        .live_volumes(points.name())
+        .into_iter()
+        .filter(|other| is_blank(other))
+        .filter(|other| other.created.duration_since(volume.created).abs() < MADE_TOGETHER)
+        .count();
+    let members = points.observed.members(points.name()).len();
+    is_blank(volume) && members.saturating_sub(made_together) >= quorum(members)
+}
+
+/// Whether the last recovery that had to do with the volume has left it retired. Terraform gives
+/// such a volume its tags back.
+fn is_discarded(volume: &Volume, records: &[Record]) -> bool {
+    let last = records
+        .iter()
+        .filter(|record| record.had_going_forward(Milestone::Started))
+        .filter(|record| record.volumes().any(|id| *id == volume.id))
+        .max_by_key(|record| &record.id);
+    last.is_some_and(|record| match record.way() {
+        Way::Forward => record.is_old_volume(&volume.id),
+        Way::Back => record.is_new_volume(&volume.id),
+    })
+}
+
+/// The same for a restore by hand: the member has had another volume since it got this one.
+fn is_superseded(
+    volume: &Volume,
+    member: &Member,
+    timeline: &Timeline<'_>,
+    records: &[Record],
+) -> bool {
+    let mut snapshots = timeline.points().flat_map(|point| &point.snapshots);
+    let Some(newest) = snapshots.find(|snapshot| snapshot.lineage.member == *member) else {
+        return false;
+    };
+    // A recovery makes its volumes some time before the members get them.
+    let has_replaced_that_one = records
+        .iter()
+        .any(|record| record.is_new_volume(&volume.id) && record.is_old_volume(&newest.volume.id));
+    newest.volume.id != volume.id && newest.started > volume.created && !has_replaced_that_one
+}

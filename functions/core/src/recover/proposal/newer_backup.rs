@@ -1,0 +1,103 @@
+//! Looks in etcd-manager's store for lost data that are newer than those on which etcd will run.
+//! etcd-manager backs up every 15 minutes, and a recovery point is taken every hour.
+
+use jiff::{SignedDuration, Timestamp};
+
+use crate::contract::export::Maker;
+use crate::contract::links;
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::printable;
+use crate::model::ec2::slot::Slot;
+use crate::model::point::lost::is_blank;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::{NewerBackup, RestoredEtcdCluster};
+use crate::model::restore_marks::role::Role;
+use crate::recover::points::Points;
+use crate::recover::timeline::Timeline;
+use crate::text;
+
+/// The clock of etcd's history ticks every few seconds, and is that of another node. A backup that
+/// is only so much later may have nothing more.
+const CLOCKS_DIFFER_BY: SignedDuration = SignedDuration::from_secs(30);
+
+/// Notes the newer backup in what the recovery restores, and returns the warning about it. If the
+/// store cannot be listed, the warning says that.
+pub(super) fn note(
+    restored: &mut RestoredEtcdCluster,
+    points: &Points<'_>,
+    timeline: &Timeline<'_>,
+) -> Option<Warning> {
+    let Points {
+        observed,
+        etcd_cluster,
+        ..
+    } = points;
+    let name = points.name();
+    let known_until = if let Some(continued) = &restored.continued {
+        continued.as_of?.checked_add(CLOCKS_DIFFER_BY).ok()?
+    } else {
+        let is_restored = |point: &&RecoveryPoint| point.slot.time() == restored.point;
+        end_of_point(points.all.iter().find(is_restored)?, points)?
+    };
+    let store = match observed.backups.get(name)? {
+        Ok(store) => store,
+        Err(why) => {
+            let message = text![
+                "etcd-manager may have a backup of {name} with newer data, but its store cannot \
+                 be listed: {why} (",
+                links::PERMISSIONS_OF_RECOVER,
+                ")"
+            ];
+            return Some(etcd_cluster.warning(WarningType::AnswerIncomplete, message));
+        }
+    };
+
+    // etcd-manager also backs up the empty etcd that it may make on blank volumes.
+    let live = observed.live_volumes(name);
+    let blank = live.iter().filter(|volume| is_blank(volume, known_until));
+    let first_blank = blank.map(|volume| volume.created).min();
+    let is_of_lost_data = |at: &Timestamp| {
+        *at > known_until && first_blank.is_none_or(|made| *at < made) && timeline.has_time(*at)
+    };
+    let mut backups = store.newest_first();
+    backups.retain(|backup| backup.maker == Maker::EtcdManager);
+    let newer = backups.into_iter().find_map(|backup| {
+        Some(NewerBackup {
+            name: printable::value(&backup.name).to_string(),
+            at: backup.at.filter(is_of_lost_data)?,
+        })
+    })?;
+
+    let backup = &newer.name;
+    let minutes = newer.minutes_after(restored.data_end()?);
+    let message = if restored.continued.is_some() {
+        format!(
+            "the survivors of {name} had probably fallen behind: etcd-manager's backup {backup} \
+             is {minutes} min newer than their data. At its end, the recovery says how to restore \
+             that backup"
+        )
+    } else {
+        format!(
+            "etcd-manager's backup {backup} of {name} is newer than the recovery point, and would \
+             save {minutes} min of writes. At its end, the recovery says how to restore that \
+             backup"
+        )
+    };
+    restored.newer_backup = Some(newer);
+    Some(etcd_cluster.warning(WarningType::NewerBackup, message))
+}
+
+/// The last moment from which a backup is of no use: it has no more than the point, or has data
+/// that a restore by hand has discarded when it retired the point's volumes.
+fn end_of_point(point: &RecoveryPoint, points: &Points<'_>) -> Option<Timestamp> {
+    let mut moments = Vec::new();
+    for snapshot in point.chosen().into_values() {
+        moments.push(snapshot.started);
+        if let Some(volume) = points.observed.volume(&snapshot.volume.id)
+            && let Role::Replaced(replaced) = volume.role()
+        {
+            moments.extend(replaced.at.map(Slot::time));
+        }
+    }
+    moments.into_iter().max()
+}

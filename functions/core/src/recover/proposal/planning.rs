@@ -1,0 +1,282 @@
+//! Plans one etcd cluster of a new recovery: it continues from its survivors, or goes back to a
+//! recovery point.
+
+use std::collections::BTreeMap;
+
+use super::by_hand::restore_by_hand;
+use super::continuing::{Attempt, Continuing, attempt};
+use super::newer_backup;
+use super::other_data::{refuse_if_data_were_discarded, refuse_if_data_were_replaced};
+use super::proposed::NoProposal;
+use super::proposer::Proposer;
+use super::targets::Target;
+use crate::contract::advice::{Text, join};
+use crate::contract::error::{Refusal, RefusalKind};
+use crate::contract::warning::{Warning, WarningType};
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::{MemberIntent, Record, RestoredEtcdCluster};
+use crate::model::restore_marks::parking::TagChange;
+use crate::model::snapshot::OurSnapshot;
+use crate::recover::restoration::{BesideSurvivors, Checked, Restoration, RestoredMember};
+use crate::recover::timeline::Timeline;
+use crate::text;
+
+/// What a new recovery would do with one etcd cluster.
+pub(super) struct Planned {
+    pub restored: RestoredEtcdCluster,
+    pub warnings: Vec<Warning>,
+    /// The retirement of one old volume, to ask EC2 about.
+    pub retirement: Option<TagChange>,
+    /// The volumes of survivors that need a probe. Unless this is empty, the plan is only assumed.
+    pub unjudged: Vec<VolumeId>,
+}
+
+pub(super) fn plan(proposer: &Proposer<'_>, target: &Target<'_>) -> Result<Planned, NoProposal> {
+    if !proposer.request.wants_the_newest_data() {
+        return go_back(proposer, target, None);
+    }
+    let points = &target.points;
+    if let Some(newest) = points.newest_restorable(None)? {
+        refuse_if_data_were_replaced(points, newest)?;
+    }
+    let timeline = Timeline::of(points, &proposer.records);
+    let mut planned = match attempt(proposer, target, &timeline)? {
+        Attempt::Continues(continuing) => continue_from_survivors(proposer, target, continuing)?,
+        Attempt::NoSurvivor => go_back(proposer, target, None)?,
+        Attempt::Fails(why) => {
+            let why = format!("{} cannot continue from a survivor: {why}", points.name());
+            go_back(proposer, target, Some(&why)).map_err(|none| with_reason(none, &why))?
+        }
+    };
+    let warning = newer_backup::note(&mut planned.restored, points, &timeline);
+    planned.warnings.extend(warning);
+    Ok(planned)
+}
+
+/// Lets a refusal of the way back begin with why that way is needed.
+fn with_reason(mut none: NoProposal, why: &str) -> NoProposal {
+    if let NoProposal::Refused(refusals) = &mut none
+        && let Some(first) = refusals.first_mut()
+    {
+        first.message = text!["{why}. Also, ", first.message.clone()];
+    }
+    none
+}
+
+fn continue_from_survivors(
+    proposer: &Proposer<'_>,
+    target: &Target<'_>,
+    continuing: Continuing<'_>,
+) -> Result<Planned, NoProposal> {
+    let Continuing {
+        point,
+        stages,
+        continued,
+        passed_over,
+        unjudged,
+    } = continuing;
+    let etcd_cluster = &target.points.etcd_cluster;
+    let beside = BesideSurvivors {
+        stages: &stages,
+        continued: &continued,
+    };
+    let checked = check_restoration(proposer, etcd_cluster, point.slot, Some(&beside))?;
+
+    let mut warnings = checked.warnings;
+    for sentence in passed_over {
+        let message = format!("{}: {sentence}", etcd_cluster.name);
+        warnings.push(etcd_cluster.warning(WarningType::MemberPassedOver, message));
+    }
+    if !unjudged.is_empty() {
+        warnings.push(what_happens_otherwise(proposer, target)?);
+    }
+    let mut survivors = target.loss.with_data.clone();
+    survivors.extend(continued.from.values().map(|kept| kept.volume.clone()));
+    survivors.sort();
+    survivors.dedup();
+    let restored = RestoredEtcdCluster {
+        point: point.slot.time(),
+        survivors: Some(survivors),
+        size: checked.size,
+        members: intents(checked.members),
+        continued: Some(continued),
+        newer_backup: None,
+    };
+    Ok(Planned {
+        restored,
+        warnings,
+        retirement: checked.retirement,
+        unjudged,
+    })
+}
+
+/// For a dry run, which takes no probe.
+fn what_happens_otherwise(
+    proposer: &Proposer<'_>,
+    target: &Target<'_>,
+) -> Result<Warning, NoProposal> {
+    let etcd_cluster = &target.points.etcd_cluster;
+    let name = &etcd_cluster.name;
+    let otherwise = match go_back(proposer, target, None) {
+        Ok(planned) => {
+            let point = Slot::at(planned.restored.point);
+            text!["it goes back to the recovery point of {point}, and all writes since are lost"]
+        }
+        Err(NoProposal::Refused(refusals)) => {
+            let messages = refusals.into_iter().map(|refusal| refusal.message);
+            text![
+                "the recovery is refused: ",
+                Text::join(messages, ". Also, ")
+            ]
+        }
+        Err(unread) => return Err(unread),
+    };
+    let message = text![
+        "only a new snapshot can show whether {name} can continue from a survivor. If it cannot, ",
+        otherwise
+    ];
+    Ok(etcd_cluster.warning(WarningType::WritesLost, message))
+}
+
+/// Chooses the point to which all members go back, and checks that it can be restored. `why` is the
+/// reason why the etcd cluster does not continue from its survivors, if that was tried.
+fn go_back(
+    proposer: &Proposer<'_>,
+    target: &Target<'_>,
+    why: Option<&str>,
+) -> Result<Planned, NoProposal> {
+    let request = proposer.request;
+    let Target { points, loss } = target;
+    let etcd_cluster = &points.etcd_cluster;
+    let point = points.choose(request)?;
+    if request.at.is_none() {
+        refuse_if_data_were_replaced(points, point)?;
+        refuse_if_data_were_discarded(proposer, points, point)?;
+    }
+    let checked = check_restoration(proposer, etcd_cluster, point.slot, None)?;
+
+    let mut warnings = Vec::new();
+    warnings.extend(points.warning_of_newer_points(point, request.at)?);
+    warnings.extend(points.warnings_of_findings(point, proposer.now));
+    warnings.extend(checked.warnings);
+    if let Some(why) = why {
+        let message = format!(
+            "{why}. So all members go back to the recovery point, and each survivor's data are \
+             only saved in a snapshot"
+        );
+        warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
+    } else if loss.has_lost_quorum() && !loss.with_data.is_empty() {
+        warnings.push(warning_of_survivors(etcd_cluster, point, &loss.with_data));
+    }
+
+    let restored = RestoredEtcdCluster {
+        point: point.slot.time(),
+        survivors: loss.has_lost_quorum().then(|| loss.with_data.clone()),
+        size: checked.size,
+        members: intents(checked.members),
+        continued: None,
+        newer_backup: None,
+    };
+    Ok(Planned {
+        restored,
+        warnings,
+        retirement: checked.retirement,
+        unjudged: Vec::new(),
+    })
+}
+
+fn intents(members: Vec<RestoredMember>) -> BTreeMap<Member, MemberIntent> {
+    let mut intents = BTreeMap::new();
+    for member in members {
+        let intent = MemberIntent {
+            snapshot: member.snapshot,
+            stage: member.stage,
+            old: member.old,
+        };
+        intents.insert(member.member, intent);
+    }
+    intents
+}
+
+/// For an operator who has asked for a point. No survivor is read then, but the point shows how far
+/// each had come.
+fn warning_of_survivors(
+    etcd_cluster: &EtcdClusterId,
+    point: &RecoveryPoint,
+    survivors: &[VolumeId],
+) -> Warning {
+    let mut message = format!(
+        "{} may still have newer data than the recovery point, on {}. The recovery saves those \
+         data in a snapshot, but does not restore them",
+        etcd_cluster.name,
+        join(survivors)
+    );
+    let revision = |snapshot: &OurSnapshot| snapshot.position()?.revision;
+    let highest = point.chosen().into_values().filter_map(revision).max();
+    for (member, snapshot) in point.chosen() {
+        if survivors.contains(&snapshot.volume.id)
+            && let (Some(own), Some(highest)) = (revision(snapshot), highest)
+            && own < highest
+        {
+            message = format!(
+                "{message}. In the point, member {member} was at revision {own} of {highest}, so \
+                 it has newer data only if it has caught up since"
+            );
+        }
+    }
+    etcd_cluster.warning(WarningType::WritesLost, message)
+}
+
+/// Refuses what a restore by hand would be refused for too.
+fn check_restoration(
+    proposer: &Proposer<'_>,
+    etcd_cluster: &EtcdClusterId,
+    slot: Slot,
+    beside: Option<&BesideSurvivors<'_>>,
+) -> Result<Checked, Refusal> {
+    let observed = proposer.observed;
+    let mut volumes = observed.volumes.clone();
+    volumes.retain(|volume| !is_left_by_a_recovery(volume, &proposer.records));
+    let restoration = Restoration {
+        id: proposer.id,
+        etcd_cluster,
+        slot,
+        volumes: &volumes,
+        snapshots: &proposer.snapshots,
+        encryption: observed.encryption.as_ref(),
+        settings: &proposer.settings.restore,
+    };
+    let checked = match beside {
+        Some(beside) => restoration.check_beside(beside, proposer.now)?,
+        None => restoration.check(proposer.now)?,
+    };
+    let Some(refusal) = Refusal::all(&checked.refusals) else {
+        return Ok(checked);
+    };
+    // That refusal already says how to finish or undo the other restore.
+    if refusal.kind == RefusalKind::RestoreInProgress {
+        return Err(refusal);
+    }
+    let instead = text![
+        "`recover` has no such flags, only `plan` has. ",
+        restore_by_hand(etcd_cluster, Some(slot))
+    ];
+    Err(refusal.and(Some(instead)))
+}
+
+/// Whether an earlier recovery has made the volume, and no member finds it. It is no obstacle,
+/// because the new recovery withdraws it.
+fn is_left_by_a_recovery(volume: &Volume, records: &[Record]) -> bool {
+    let Some((_, made)) = volume.waits_for() else {
+        return false;
+    };
+    let has_etcd_tag = tags::etcd_tags(&volume.tags).next().is_some();
+    !has_etcd_tag
+        && records
+            .iter()
+            .any(|record| record.id.as_str() == made.restore)
+}

@@ -1,0 +1,110 @@
+//! Whether the worker nodes must be replaced after a recovery or an undo.
+
+use jiff::Timestamp;
+
+use crate::contract::advice::{Shell, Step};
+use crate::contract::recover::Way;
+use crate::model::ec2::ids::InstanceId;
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::tags;
+use crate::model::recovery::record::{Milestone, Record, RestoredEtcdCluster};
+use crate::recover::observed::Observed;
+use crate::recover::observed::instances::{Instance, InstanceState};
+use crate::text;
+
+/// The etcd cluster that only the API servers watch.
+const EVENTS: &str = "events";
+
+/// etcd's revisions go back, so a client that watches from a later one misses changes
+/// (kubernetes#107457).
+pub(super) fn replace_workers(observed: &Observed, record: &Record) -> Vec<Step> {
+    let roll = Shell::kops(
+        "rolling-update",
+        &record.cluster,
+        &["--instance-group-roles", "node", "--force", "--yes"],
+    );
+    let Some(known_until) = workers_known_until(record) else {
+        return Vec::from_iter(if_survivors_were_behind(record, roll));
+    };
+    let mut steps = Vec::new();
+    let unknown = unknown_workers(observed, record, known_until);
+    if !unknown.is_empty() {
+        steps.push(Step::new(text![
+            "Terminate the nodes that were launched after the time of the restored data. \
+             Kubernetes does not know them, and their Auto Scaling groups replace them: ",
+            Shell::terminate(unknown)
+        ]));
+    }
+    steps.push(Step::new(text![
+        "Replace the worker nodes. They remember etcd revisions that no longer apply, and would \
+         miss changes: ",
+        roll
+    ]));
+    steps
+}
+
+/// No revision goes back if a survivor was alive until the loss. Only the operator can know that.
+fn if_survivors_were_behind(record: &Record, roll: Shell) -> Option<Step> {
+    let ends: Vec<Option<Timestamp>> = watched(record).map(RestoredEtcdCluster::data_end).collect();
+    let when = match ends.into_iter().min()? {
+        Some(end) => format!("after {}", Slot::at(end)),
+        None => "while the survivors were down".to_owned(),
+    };
+    Some(Step::new(text![
+        "The worker nodes can stay, unless the Kubernetes API still took writes {when}. In that \
+         case they would miss changes, so replace them: ",
+        roll
+    ]))
+}
+
+/// The restored etcd clusters that the workers watch.
+fn watched(record: &Record) -> impl Iterator<Item = &RestoredEtcdCluster> {
+    let all = record.intent.etcd.iter();
+    all.filter(|(name, _)| name.as_str() != EVENTS)
+        .map(|(_, restored)| restored)
+}
+
+/// The time of the data on which etcd runs now. `None` if no etcd cluster that the workers watch is
+/// known to have gone back.
+fn workers_known_until(record: &Record) -> Option<Timestamp> {
+    let has_gone_back = |restored: &&RestoredEtcdCluster| {
+        restored.continued.is_none() || restored.newer_backup.is_some()
+    };
+    let gone_back = watched(record).filter(has_gone_back);
+    let end = gone_back.filter_map(RestoredEtcdCluster::data_end).min()?;
+    match record.way() {
+        Way::Forward => Some(end),
+        // The old volumes have all that was written until the recovery stopped the nodes.
+        Way::Back => record.when(Way::Forward, Milestone::Down).or(Some(end)),
+    }
+}
+
+/// The workers that have registered after that time, and before the API went down. A kubelet
+/// registers only when it starts, so a node that the data do not know stays unknown, and stops a
+/// rolling update.
+fn unknown_workers<'o>(
+    observed: &'o Observed,
+    record: &Record,
+    known_until: Timestamp,
+) -> Vec<&'o InstanceId> {
+    let Some(down) = record.when(record.way(), Milestone::Down) else {
+        return Vec::new();
+    };
+    let is_worker = |instance: &Instance| {
+        observed
+            .groups
+            .iter()
+            .any(|group| instance.is_in(group) && group.tags.contains_key(tags::ROLE_NODE))
+    };
+    let is_unknown = |instance: &Instance| {
+        instance.launched >= known_until && instance.launched.as_second() <= down.as_second()
+    };
+    observed
+        .instances
+        .iter()
+        .filter(|instance| {
+            instance.state == InstanceState::Alive && is_worker(instance) && is_unknown(instance)
+        })
+        .map(|instance| &instance.id)
+        .collect()
+}

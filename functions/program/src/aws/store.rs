@@ -1,0 +1,39 @@
+//! Lists etcd-manager's store, and translates its layout into the types that the core uses.
+
+use etcd_backup_core::model::store::contents::{Backup, Control, Store};
+use etcd_backup_etcd::etcd_manager::{BackupFolder, Listing, Place};
+
+use super::failure::Failure;
+use super::s3::S3;
+
+impl S3 {
+    /// The contents of the store at this place.
+    pub(crate) async fn list_store(&self, place: &Place) -> Result<Store, Failure> {
+        let objects = self.list(&place.bucket, &place.keys()).await?;
+        let keys_and_sizes = objects
+            .iter()
+            .map(|object| (object.key.as_str(), object.bytes));
+        let Listing {
+            backups,
+            has_created,
+            commands,
+        } = Listing::of(place, keys_and_sizes);
+        Ok(Store {
+            backups: backups.iter().map(backup).collect(),
+            control: Control {
+                has_created,
+                commands,
+            },
+        })
+    }
+}
+
+fn backup(folder: &BackupFolder) -> Backup {
+    Backup {
+        name: folder.name.to_string(),
+        at: folder.name.time(),
+        maker: folder.name.maker(),
+        bytes: folder.bytes,
+        is_whole: folder.is_whole,
+    }
+}
