@@ -147,8 +147,7 @@ async fn the_screen_has_the_time_of_the_last_write_and_the_history_goes_on_witho
     };
     let began = renew_lease().await;
     shell.answer("verify").await;
-    let settings =
-        json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}});
+    let settings = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings", "namespace": "shop"}});
     plane
         .put("main", "/registry/configmaps/shop/settings", &settings)
         .await;

@@ -145,7 +145,7 @@ async fn after_a_total_loss_the_newer_backup_is_named_and_a_denial_only_warns() 
     plane.lose("main", &ALL).await;
     later(&account, 20).await;
 
-    let listing = account.fail_next("ListObjectsV2").on("prefix", &folder);
+    let listing = account.fail_next("ListObjectsV2").on("Prefix", &folder);
     listing.with("AccessDenied", 403).await;
     let ran = shell.run("recover --dry-run").await;
     assert!(

@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 
 use super::observed::Observed;
-use super::points::Points;
-use crate::contract::recover::Way;
+use super::points::{MAIN, Points};
+use crate::contract::recover::{Recover, Way};
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -68,21 +68,50 @@ impl<'a> Timeline<'a> {
     }
 }
 
-/// The time for `--at` that takes these etcd clusters to the newest points of their timelines.
-/// `None` if one has no point that counts.
-pub(super) fn time_to_go_back_to<'n>(
+/// The command that takes these etcd clusters to the newest points of their timelines. If no single
+/// time does that, it names only `main`, or else the first one. `None` if one has no such point.
+pub(super) fn command_to_go_back<'n>(
     observed: &Observed,
     names: impl IntoIterator<Item = &'n EtcdCluster>,
-) -> Option<Timestamp> {
+) -> Option<Recover> {
     let records = observed.records();
-    let mut times = Vec::new();
+    let can_start = |point: &RecoveryPoint| {
+        let mut read = point
+            .snapshots
+            .iter()
+            .filter_map(|one| observed.found.get(&one.id));
+        point.unstartable().is_empty() && !read.any(|found| found.unstartable)
+    };
+    let mut wanted = Vec::new();
     for name in names {
         let points = Points::of(observed, &observed.snapshots, name);
         let timeline = Timeline::of(&points, &records);
-        let newest = timeline.points().find(|point| point.counts())?;
-        times.push(newest.slot.time());
+        let newest = timeline
+            .points()
+            .find(|point| point.counts() && can_start(point))?;
+        let time = newest.slot.time();
+        wanted.push((points, time));
     }
-    times.into_iter().max()
+    wanted.sort_by_key(|(points, _)| (points.name().as_str() != MAIN, points.name().clone()));
+
+    let latest = wanted.iter().map(|(_, time)| *time).max();
+    let is_reached = |(points, time): &(Points<'_>, Timestamp)| {
+        points
+            .newest_up_to(latest)
+            .is_some_and(|point| point.slot.time() == *time)
+    };
+    if !wanted.iter().all(is_reached) {
+        wanted.truncate(1);
+    }
+    let names: Vec<&str> = wanted
+        .iter()
+        .map(|(points, _)| points.name().as_str())
+        .collect();
+    Some(Recover {
+        etcd_cluster: Some(names.join(",")),
+        at: wanted.iter().map(|(_, time)| *time).max(),
+        ..Recover::of(&observed.cluster)
+    })
 }
 
 fn abandoned_by_recovery(record: &Record, name: &EtcdCluster) -> Option<Abandoned> {

@@ -176,6 +176,11 @@ pub fn continuation(evidence: &Evidence<'_>) -> Result<Continuation, NoContinuat
     let mut failed_to_join = Reasons::new();
     let mut kept = vec![leader.member.clone()];
     kept.extend(joined.admit(survivors, &mut failed_to_join)?);
+    for member in &kept[1..] {
+        joined
+            .other_survivors
+            .push(evidence.survivors[member].snapshot);
+    }
 
     let voters = leader.found.voters.as_ref().map_or(0, Vec::len);
     if voters > 0 && kept.len() >= quorum(voters) {
@@ -320,6 +325,8 @@ struct Joined<'a> {
     ancestries: &'a BTreeMap<Comparison, Ancestry>,
     /// Theirs, and the leader's own.
     ids: BTreeSet<Option<EtcdId>>,
+    /// The snapshots of the other survivors, once these are admitted.
+    other_survivors: Vec<&'a SnapshotId>,
 }
 
 impl<'a> Joined<'a> {
@@ -328,6 +335,7 @@ impl<'a> Joined<'a> {
             leader,
             ancestries: evidence.ancestries,
             ids: BTreeSet::from([leader.found.member_id]),
+            other_survivors: Vec::new(),
         }
     }
 
@@ -340,21 +348,17 @@ impl<'a> Joined<'a> {
         let mut admitted = Vec::new();
         let mut to_compare = Vec::new();
         for sound in members {
-            let comparison = Comparison {
-                earlier: sound.snapshot.clone(),
-                later: self.leader.snapshot.clone(),
-            };
             let checked = self.check_fits(sound.found, sound.position.last);
-            let why = match (checked, self.ancestries.get(&comparison)) {
+            let why = match (checked, self.ancestry_of(sound.snapshot)) {
                 (Err(why), _) => why,
-                (Ok(()), Some(&Ancestry::Differs { index })) => Unfit::OtherTimeline(index),
-                (Ok(()), Some(Ancestry::Unproven)) => Unfit::TimelineUnproven,
-                (Ok(()), Some(Ancestry::Ancestor | Ancestry::Overwritten)) => {
+                (Ok(()), Ok(Ancestry::Differs { index })) => Unfit::OtherTimeline(index),
+                (Ok(()), Ok(Ancestry::Unproven)) => Unfit::TimelineUnproven,
+                (Ok(()), Ok(Ancestry::Ancestor | Ancestry::Overwritten)) => {
                     self.ids.insert(sound.found.member_id);
                     admitted.push(sound.member.clone());
                     continue;
                 }
-                (Ok(()), None) => {
+                (Ok(()), Err(comparison)) => {
                     to_compare.push(comparison);
                     continue;
                 }
@@ -365,6 +369,29 @@ impl<'a> Joined<'a> {
             return Err(NoContinuation::Compare(to_compare));
         }
         Ok(admitted)
+    }
+
+    /// The error is the comparison that is needed first.
+    fn ancestry_of(&self, earlier: &SnapshotId) -> Result<Ancestry, Comparison> {
+        let compared_with = |later: &SnapshotId| {
+            let comparison = Comparison {
+                earlier: earlier.clone(),
+                later: later.clone(),
+            };
+            self.ancestries.get(&comparison).copied().ok_or(comparison)
+        };
+        let ancestry = compared_with(self.leader.snapshot)?;
+        if ancestry != Ancestry::Overwritten {
+            return Ok(ancestry);
+        }
+        // Another survivor may lead too, and may still have the entries that would follow.
+        for other in &self.other_survivors {
+            let ancestry = compared_with(other)?;
+            if ancestry != Ancestry::Overwritten {
+                return Ok(ancestry);
+            }
+        }
+        Ok(ancestry)
     }
 
     /// The conditions that need no comparison of the logs.

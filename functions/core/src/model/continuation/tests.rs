@@ -10,8 +10,7 @@ struct Case {
     members: usize,
     spec_version: Option<&'static str>,
     found: BTreeMap<SnapshotId, Findings>,
-    /// That of every snapshot.
-    ancestry: Ancestry,
+    ancestry: fn(&Comparison) -> Ancestry,
 }
 
 const NAMES: [&str; 5] = ["a", "b", "c", "d", "e"];
@@ -48,7 +47,7 @@ impl Case {
             members,
             spec_version: Some("3.6.12"),
             found,
-            ancestry: Ancestry::Ancestor,
+            ancestry: |_| Ancestry::Ancestor,
         }
     }
 
@@ -79,7 +78,9 @@ impl Case {
             };
             match continuation(&evidence) {
                 Err(NoContinuation::Compare(asked)) => {
-                    ancestries.extend(asked.into_iter().map(|pair| (pair, self.ancestry)));
+                    for pair in asked {
+                        ancestries.insert(pair.clone(), (self.ancestry)(&pair));
+                    }
                 }
                 decided => return decided,
             }
@@ -209,18 +210,31 @@ fn a_restored_member_is_an_ancestor_of_the_survivor_or_is_overwritten() {
         ancestry,
         ..Case::of(3, &["a"])
     };
-    assert_eq!(with(Ancestry::Overwritten).stages(), "a + c + b");
-    for (ancestry, why) in [
-        (Ancestry::Differs { index: 7 }, Unfit::OtherTimeline(7)),
-        (Ancestry::Unproven, Unfit::TimelineUnproven),
+    assert_eq!(with(|_| Ancestry::Overwritten).stages(), "a + c + b");
+    for (case, why) in [
+        (
+            with(|_| Ancestry::Differs { index: 7 }),
+            Unfit::OtherTimeline(7),
+        ),
+        (with(|_| Ancestry::Unproven), Unfit::TimelineUnproven),
     ] {
         let mut reasons = only("b", why.clone());
         reasons.append(&mut only("c", why));
-        assert_eq!(
-            with(ancestry).decide(),
-            Err(NoContinuation::PointIsUnfit(reasons))
-        );
+        assert_eq!(case.decide(), Err(NoContinuation::PointIsUnfit(reasons)));
     }
+}
+
+#[test]
+fn whichever_of_two_survivors_leads_must_overwrite_it() {
+    let case = Case {
+        ancestry: |Comparison { earlier, later }| match (earlier.as_str(), later.as_str()) {
+            ("snap-point-e", "snap-probe-b") => Ancestry::Overwritten,
+            ("snap-point-e", _) => Ancestry::Unproven,
+            _ => Ancestry::Ancestor,
+        },
+        ..Case::of(5, &["a", "b"])
+    };
+    assert_eq!(case.stages(), "ba + d + c");
 }
 
 #[test]

@@ -5,7 +5,9 @@ use crate::contract::recover::Way;
 use crate::model::ec2::ids::{EtcdCluster, Member, SnapshotId, VolumeId};
 use crate::model::ec2::tags;
 use crate::model::fixtures::our_snapshot;
-use crate::model::recovery::record::{Continued, Milestone, Record, Size, Survivor, UnprovenMember};
+use crate::model::recovery::record::{
+    Continued, Milestone, Record, Size, Survivor, UnprovenMember,
+};
 use crate::model::snapshot::{Snapshot, SnapshotState};
 
 const ID: &str = "20261123T021500.041Z-1a2b3c4d";
@@ -143,9 +145,17 @@ fn earlier_versions_see_a_survivor_as_its_own_old_and_new_volume_and_never_see_t
     }
 
     let stored: String = snapshot.tags.values().cloned().collect();
-    assert!(stored.contains(r#""b":["snap-probe",1,["vol-survivor"]]"#), "{stored}");
+    assert!(
+        stored.contains(r#""b":["snap-probe",1,["vol-survivor"]]"#),
+        "{stored}"
+    );
     assert!(stored.contains(r#"["vol-new","vol-survivor"]"#), "{stored}");
-    assert!(!snapshot.tags.keys().any(|key| key.ends_with("/recover-cut")));
+    assert!(
+        !snapshot
+            .tags
+            .keys()
+            .any(|key| key.ends_with("/recover-cut"))
+    );
 
     let read = Record::on(&snapshot).remove(0);
     assert!(read.has(Milestone::Cut));

@@ -41,15 +41,12 @@ impl<'a> Watcher<'a> {
             .collect()
     }
 
-    /// Whether probes show that a restored etcd cluster gets no leader, although its members have
-    /// had their volumes for long enough. Only then may other data help.
-    pub(crate) fn finds_no_leader(self) -> bool {
-        let Ok(etcd_clusters) = self.watch() else {
-            return false;
-        };
-        etcd_clusters
-            .iter()
-            .any(|etcd| etcd.is_restored && etcd.gets_no_leader())
+    /// The restored etcd clusters whose probes show that they get no leader, although their members
+    /// have had their volumes for long enough. Only then may other data help.
+    pub(crate) fn without_leader(self) -> Vec<EtcdCluster> {
+        let mut etcd_clusters = self.watch().unwrap_or_default();
+        etcd_clusters.retain(|etcd| etcd.is_restored && etcd.gets_no_leader());
+        etcd_clusters.into_iter().map(|etcd| etcd.name).collect()
     }
 
     pub(super) fn probes(self, kind: ProbeKind) -> Probes<'a> {

@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 
 use super::targets::Target;
 use crate::contract::recover::Way;
-use crate::model::ec2::ids::Member;
+use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::quorum;
 use crate::model::recovery::record::{Milestone, Record};
@@ -34,7 +34,9 @@ impl<'a> Candidates<'a> {
             if !target.loss.with_data.contains(&volume.id) && !may_have_joined(volume, target) {
                 continue;
             }
-            if is_discarded(volume, records) || is_superseded(volume, &member, timeline, records) {
+            if is_discarded(volume, target, records)
+                || is_superseded(volume, &member, timeline, records)
+            {
                 let id = &volume.id;
                 passed_over.push(format!(
                     "{id} of member {member} has data that a restore has discarded"
@@ -79,16 +81,30 @@ fn may_have_joined(volume: &Volume, target: &Target<'_>) -> bool {
 
 /// Whether the last recovery that had to do with the volume has left it retired. Terraform gives
 /// such a volume its tags back.
-fn is_discarded(volume: &Volume, records: &[Record]) -> bool {
+fn is_discarded(volume: &Volume, target: &Target<'_>, records: &[Record]) -> bool {
     let last = records
         .iter()
         .filter(|record| record.had_going_forward(Milestone::Started))
         .filter(|record| record.volumes().any(|id| *id == volume.id))
         .max_by_key(|record| &record.id);
-    last.is_some_and(|record| match record.way() {
-        Way::Forward => record.is_old_volume(&volume.id),
-        Way::Back => record.is_new_volume(&volume.id),
-    })
+    let Some(record) = last else {
+        return false;
+    };
+    let is_retired_by_it = |id: &VolumeId| match record.way() {
+        Way::Forward => record.is_old_volume(id),
+        Way::Back => record.is_new_volume(id),
+    };
+    // The record does not notice an undo by hand, but a later recovery point shows it.
+    let started = record.when(record.way(), Milestone::Started);
+    let is_back_in_use = target.points.up_to(None).any(|point| {
+        let chosen = point.chosen();
+        let retired = chosen
+            .values()
+            .filter(|one| is_retired_by_it(&one.volume.id));
+        started.is_some_and(|started| point.slot.time() > started)
+            && retired.count() >= quorum(chosen.len())
+    });
+    is_retired_by_it(&volume.id) && !is_back_in_use
 }
 
 /// The same for a restore by hand: the member has had another volume since it got this one.

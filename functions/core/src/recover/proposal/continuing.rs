@@ -7,16 +7,17 @@ use super::candidates::Candidates;
 use super::proposed::{NoProposal, Reading, read_if_any};
 use super::proposer::Proposer;
 use super::targets::Target;
-use crate::contract::advice::join;
+use crate::contract::advice::{Remedy, join};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::continuation::{
     Continuation, Evidence, Examined, NoContinuation, Reasons, Unfit, continuation, may_be_restored,
 };
 use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::volume::Volume;
 use crate::model::point::lost::Lost;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::raft::quorum;
 use crate::model::raft::verdict::Verdict;
-use crate::model::raft::{LogEnd, quorum};
 use crate::model::recovery::record::{Continued, Survivor};
 use crate::model::restoration::stages::Stages;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
@@ -25,8 +26,9 @@ use crate::recover::survivors::probing;
 use crate::recover::timeline::Timeline;
 use crate::text;
 
-/// If a point will do, but not for every lost member, so many older ones are tried. The operator
-/// waits meanwhile.
+/// How many points are tried. The operator waits meanwhile.
+const MOST_TRIED: usize = 8;
+/// If a point will do, but not for every lost member, so many older ones are tried.
 const MOST_TRIED_FOR_ALL_MEMBERS: usize = 2;
 
 /// What comes of the attempt.
@@ -86,15 +88,21 @@ pub(super) fn attempt<'a>(
     if has_all_probes || observed.has_waited_for_survivors {
         search.judge()
     } else {
-        search.assume()
+        search.assume(&target.loss.with_data)
     }
 }
 
 impl<'a> Search<'a> {
     /// What would happen if the survivors passed. That is enough for all other checks.
-    fn assume(self) -> Result<Attempt<'a>, NoProposal> {
+    fn assume(self, with_data: &[VolumeId]) -> Result<Attempt<'a>, NoProposal> {
         let quorum = quorum(self.members.len());
-        let kept: Vec<&Member> = self.candidates.volumes.keys().take(quorum - 1).collect();
+        let mut kept: Vec<&Member> = self.candidates.volumes.keys().collect();
+        let has_data = |member: &&Member| with_data.contains(&self.candidates.volumes[*member].id);
+        // A member may have joined on a blank volume, but most blank volumes are empty.
+        if kept.iter().any(has_data) {
+            kept.retain(has_data);
+        }
+        kept.truncate(quorum - 1);
         let mut reasons = Reasons::new();
         for point in self.usable_points() {
             let mut restored = Vec::new();
@@ -146,6 +154,7 @@ impl<'a> Search<'a> {
         };
         // Without any point, this judges the survivors alone.
         if let Err(NoContinuation::NoSurvivor(reasons)) = self.decide(&evidence)? {
+            self.refuse_if_a_probe_is_missing()?;
             passed_over.extend(sentences(&reasons));
             return Ok(Attempt::Fails(passed_over.join(", and ")));
         }
@@ -154,9 +163,6 @@ impl<'a> Search<'a> {
         let mut first_reasons = None;
         let mut tried_since_the_first_fit = 0;
         for point in self.usable_points() {
-            if first_reasons.is_some() && is_known_to_be_ahead(point, &evidence) {
-                continue;
-            }
             evidence.point = self.examined(point)?;
             match self.decide(&evidence)? {
                 Ok(found) => {
@@ -206,6 +212,24 @@ impl<'a> Search<'a> {
             Err(NoContinuation::QuorumRemains(members)) => Err(self.nothing_lost(&members).into()),
             decided => Ok(decided),
         }
+    }
+
+    /// Only the operator may give up a survivor that a probe could still show to be fit.
+    fn refuse_if_a_probe_is_missing(&self) -> Result<(), Refusal> {
+        let Proposer { observed, now, .. } = *self.proposer;
+        for Volume { id, .. } in self.candidates.volumes.values() {
+            let is_settled = match probing::of(observed, id, now) {
+                Some(probe) => probe.state != SnapshotState::Pending,
+                None => observed.not_snapshotted.contains(id),
+            };
+            if !is_settled {
+                let why = text!["{id} may have survived, but has no completed probe"];
+                let why = why.and(probing::way_back(observed, [self.points.name()], None));
+                let why = text![why, ". To wait for one, ", Remedy::again()];
+                return Err(Refusal::new(RefusalKind::SnapshotNotCompleted, why));
+            }
+        }
+        Ok(())
     }
 
     fn nothing_lost(&self, with_data: &[Member]) -> Refusal {
@@ -268,13 +292,18 @@ impl<'a> Search<'a> {
         self.read(newest)
     }
 
-    /// The points that have something for a lost member, the newest first. The conditions decide
-    /// about those of another timeline, because not every restore leaves a trace in AWS.
+    /// The points to try, the newest first. The newest one has the least to catch up with, so its
+    /// logs decide even if it seems to be of another timeline.
     fn usable_points(&self) -> impl Iterator<Item = &'a RecoveryPoint> {
-        self.points.all.iter().filter(|point| {
-            let is_lost = |member: &&Member| !self.candidates.volumes.contains_key(*member);
+        let is_lost = |member: &&Member| !self.candidates.volumes.contains_key(*member);
+        let has_a_lost_member = move |point: &&RecoveryPoint| {
             point.counts() || (point.flaw().is_none() && point.chosen().keys().any(is_lost))
-        })
+        };
+        let newest = self.points.all.iter().find(has_a_lost_member);
+        let older = self.timeline.points().filter(has_a_lost_member);
+        let older =
+            older.filter(move |point| newest.is_some_and(|newest| point.slot < newest.slot));
+        newest.into_iter().chain(older).take(MOST_TRIED)
     }
 
     fn examined(
@@ -361,20 +390,6 @@ impl<'a> Search<'a> {
             unjudged: Vec::new(),
         }
     }
-}
-
-/// Whether the tags of `verify` show that each log in the point is longer than the survivors'. A
-/// roll-back can leave many such points, which are not worth reading.
-fn is_known_to_be_ahead(point: &RecoveryPoint, evidence: &Evidence<'_>) -> bool {
-    let end = |probe: &Examined<'_>| {
-        Some(LogEnd {
-            term: probe.found.wal_last_term?,
-            index: probe.found.wal_last_index?,
-        })
-    };
-    let longest = evidence.survivors.values().filter_map(end).max();
-    let is_ahead = |snapshot: &OurSnapshot| snapshot.position().map(|own| own.last) > longest;
-    point.chosen().into_values().all(is_ahead)
 }
 
 fn sentences(reasons: &Reasons) -> Vec<String> {

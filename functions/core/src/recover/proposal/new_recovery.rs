@@ -8,7 +8,6 @@ use super::proposed::{NoProposal, Proposed};
 use super::proposer::Proposer;
 use super::readiness::{Draft, check_readiness};
 use super::targets::{Target, Targets, targets};
-use crate::contract::recover::Recover;
 use crate::contract::warning::WarningType;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::history;
@@ -16,8 +15,6 @@ use crate::model::recovery::record::{Intent, Milestone};
 use crate::recover::action::Call;
 use crate::recover::nodes::sizes_to_record;
 use crate::recover::survivors::probing::{self, Unjudged};
-use crate::recover::timeline::time_to_go_back_to;
-use crate::text;
 
 /// Proposes a recovery that has no record yet.
 pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoProposal> {
@@ -88,7 +85,7 @@ pub(super) fn new_recovery(proposer: &Proposer<'_>) -> Result<Proposed, NoPropos
     )
 }
 
-/// The survivors that need a probe, and the way back to a point for an operator who cannot wait.
+/// The survivors that need a probe, if there are any.
 fn unjudged(proposer: &Proposer<'_>, planned: &BTreeMap<EtcdCluster, Planned>) -> Option<Unjudged> {
     let mut volumes = BTreeMap::new();
     for (name, planned) in planned {
@@ -99,18 +96,11 @@ fn unjudged(proposer: &Proposer<'_>, planned: &BTreeMap<EtcdCluster, Planned>) -
     if volumes.is_empty() {
         return None;
     }
-    let way_back = time_to_go_back_to(proposer.observed, planned.keys()).map(|at| {
-        let names: Vec<&str> = planned.keys().map(EtcdCluster::as_str).collect();
-        let command = Recover {
-            etcd_cluster: Some(names.join(",")),
-            at: Some(at),
-            initialization_rate: proposer.request.initialization_rate,
-            ..Recover::of(&proposer.observed.cluster)
-        };
-        text![
-            "To go back to the last recovery point instead, which loses all writes since, ",
-            command
-        ]
-    });
-    Some(Unjudged { volumes, way_back })
+    let mut going_back: Vec<EtcdCluster> = planned.keys().cloned().collect();
+    going_back.retain(|name| planned[name].restored.continued.is_none());
+    Some(Unjudged {
+        volumes,
+        going_back,
+        initialization_rate: proposer.request.initialization_rate,
+    })
 }

@@ -165,8 +165,8 @@ fn go_back(
     warnings.extend(checked.warnings);
     if let Some(why) = why {
         let message = format!(
-            "{why}. So all members go back to the recovery point, and each survivor's data are \
-             only saved in a snapshot"
+            "{why}. So all members go back to the recovery point, and the survivors' volumes are \
+             retired with their data"
         );
         warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     } else if loss.has_lost_quorum() && !loss.with_data.is_empty() {

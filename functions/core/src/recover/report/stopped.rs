@@ -13,7 +13,7 @@ use crate::recover::points::Points;
 use crate::recover::run::context::Run;
 use crate::recover::run::job::Job;
 use crate::recover::stores;
-use crate::recover::timeline::time_to_go_back_to;
+use crate::recover::timeline::command_to_go_back;
 use crate::text;
 
 /// Why a run has stopped.
@@ -170,6 +170,12 @@ fn commands_that_can_follow(run: Run<'_>) -> Vec<Step> {
 
     let mut commands = Vec::new();
     if let Some(another) = recovery_of_other_data(run) {
+        if record.continues() && record.intent.etcd.len() > 1 {
+            commands.push(text![
+                "The next command leaves an etcd cluster that has its leader with only a bare \
+                 quorum. Afterwards, `etcd-backup status` says how to replace its other members"
+            ]);
+        }
         let purpose = if record.continues() {
             "To go back to the last recovery point, if etcd cannot continue from its survivors, "
         } else {
@@ -219,15 +225,21 @@ fn recovery_of_other_data(run: Run<'_>) -> Option<Recover> {
         && !record.has(Milestone::Quorum)
         && !record.has(Milestone::Ended);
     // Other data do not help against a launch that fails, or a probe that is slow.
-    if !waits_for_a_leader || !run.watcher().finds_no_leader() {
+    let without_leader = run.watcher().without_leader();
+    if !waits_for_a_leader || without_leader.is_empty() {
         return None;
     }
     if record.way() == Way::Back {
         return Some(record.command_for_another(None));
     }
     if record.continues() {
-        let at = time_to_go_back_to(observed, record.intent.etcd.keys())?;
-        return Some(record.command_for_another(Some(at)));
+        // An etcd cluster that has its leader keeps the writes of its survivors.
+        return Some(Recover {
+            initialization_rate: record.intent.rate,
+            replace: true,
+            again: true,
+            ..command_to_go_back(observed, &without_leader)?
+        });
     }
     let just_before = record
         .oldest_point()?

@@ -5,15 +5,18 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::contract::advice::Text;
-use crate::contract::recover::Way;
+use crate::contract::advice::{Text, join};
+use crate::contract::recover::{Recover, Way};
 use crate::model::ec2::ids::{EtcdCluster, SnapshotId, VolumeId};
+use crate::model::ec2::tags;
 use crate::model::recovery::record::Milestone;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::recover::action::{Action, Due, NewSnapshot, Next, Phase, try_all};
 use crate::recover::observed::{Observed, Settings};
+use crate::recover::points::Points;
 use crate::recover::probes::{self, RECORD_AHEAD_BY};
 use crate::recover::run::job::{Job, PATIENCE};
+use crate::recover::timeline::command_to_go_back;
 use crate::text;
 
 const DESCRIPTION: &str = "etcd-volume-backup probe=survivor";
@@ -26,22 +29,53 @@ const HOLDS_FOR: SignedDuration = SignedDuration::from_hours(1);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unjudged {
     pub(crate) volumes: BTreeMap<EtcdCluster, Vec<VolumeId>>,
-    /// How to do without the survivors. `None` if there is no point to go back to.
-    pub(crate) way_back: Option<Text>,
+    /// The etcd clusters that go back to a point in any case.
+    pub(crate) going_back: Vec<EtcdCluster>,
+    /// As the operator has asked for it.
+    pub(crate) initialization_rate: Option<u32>,
 }
 
 impl Unjudged {
     /// What the operator is told before the probes are taken.
     #[must_use]
-    pub fn notice(&self) -> Text {
-        let volumes = crate::contract::advice::join(self.volumes.values().flatten());
+    pub fn notice(&self, observed: &Observed) -> Text {
+        let volumes = join(self.volumes.values().flatten());
         let minutes = PATIENCE.as_mins();
         let notice = text![
             "etcd may be able to continue from {volumes}. To judge that, this command takes a \
              probe (a temporary snapshot) now, and waits up to {minutes} minutes for it"
         ];
-        notice.and(self.way_back.clone())
+        notice.and(self.way_back(observed, self.volumes.keys()))
     }
+
+    /// How to do without the survivors of these etcd clusters.
+    fn way_back<'n>(
+        &'n self,
+        observed: &Observed,
+        names: impl Iterator<Item = &'n EtcdCluster>,
+    ) -> Option<Text> {
+        way_back(
+            observed,
+            names.chain(&self.going_back),
+            self.initialization_rate,
+        )
+    }
+}
+
+/// The sentence that offers `--at`. `None` if there is no point to go back to.
+pub(crate) fn way_back<'n>(
+    observed: &Observed,
+    names: impl IntoIterator<Item = &'n EtcdCluster>,
+    initialization_rate: Option<u32>,
+) -> Option<Text> {
+    let command = Recover {
+        initialization_rate,
+        ..command_to_go_back(observed, names)?
+    };
+    Some(text![
+        "To go back to the last recovery point instead, which loses all writes since, ",
+        command
+    ])
 }
 
 /// Decides the next action while a run waits for the probes of its survivors.
@@ -83,27 +117,25 @@ fn take_probes(
 }
 
 fn wait_for_probes(unjudged: &Unjudged, observed: &Observed, job: &Job, now: Timestamp) -> Due {
-    for volumes in unjudged.volumes.values() {
-        let in_state = |state| {
-            let mut probes = volumes.iter().filter_map(|id| of(observed, id, now));
-            probes.find(|probe| probe.state == state)
-        };
-        let Some(Snapshot { id, volume, .. }) = in_state(SnapshotState::Pending) else {
-            continue;
-        };
-        let why = text!["EBS is copying the probe {id} of {volume}"];
-        if !job.is_overdue(Phase::Judge, now) {
-            let help = Text::from("AWS promises no time for that").and(unjudged.way_back.clone());
-            return Err(Action::wait_with_help(why, help));
-        }
-        // One survivor is enough to go on. Without any, only the operator may give its data up.
-        if in_state(SnapshotState::Completed).is_none() {
-            let minutes = PATIENCE.as_mins();
-            let why = text!["after {minutes} minutes, ", why];
-            return Err(Action::stop(why.and(unjudged.way_back.clone())));
+    // The next proposal goes on with the other survivors if it can, and refuses otherwise.
+    if job.is_overdue(Phase::Judge, now) {
+        return Ok(());
+    }
+    let mut pending = BTreeMap::new();
+    for (name, volumes) in &unjudged.volumes {
+        let mut probes = volumes.iter().filter_map(|id| of(observed, id, now));
+        if let Some(probe) = probes.find(|probe| probe.state == SnapshotState::Pending) {
+            pending.insert(name, probe);
         }
     }
-    Ok(())
+    let Some(Snapshot { id, volume, .. }) = pending.values().next() else {
+        return Ok(());
+    };
+    let way_back = unjudged.way_back(observed, pending.keys().copied());
+    Err(Action::wait_with_help(
+        text!["EBS is copying the probe {id} of {volume}"],
+        Text::from("AWS promises no time for that").and(way_back),
+    ))
 }
 
 /// The snapshot to take for a probe of this volume.
@@ -126,20 +158,10 @@ pub(crate) fn of<'a>(
     volume: &VolumeId,
     now: Timestamp,
 ) -> Option<&'a Snapshot> {
-    let last_start = observed
-        .records()
-        .iter()
-        .flat_map(|record| {
-            Way::ALL
-                .iter()
-                .map(|way| record.when(*way, Milestone::Started))
-        })
-        .max()
-        .flatten();
-    // etcd may have had a quorum since an earlier probe.
+    let last_quorum = last_sign_of_a_quorum(observed, volume);
     let is_current = |probe: &&Snapshot| {
         now.duration_since(probe.started) <= HOLDS_FOR
-            && last_start.is_none_or(|start| start.duration_since(probe.started) <= RECORD_AHEAD_BY)
+            && last_quorum.is_none_or(|time| time.duration_since(probe.started) <= RECORD_AHEAD_BY)
     };
     observed
         .snapshots
@@ -150,6 +172,27 @@ pub(crate) fn of<'a>(
             let is_completed = probe.state == SnapshotState::Completed;
             (is_completed, probe.state.is_good(), probe.started)
         })
+}
+
+/// When a recovery last started etcd, or the volume's etcd cluster got a complete recovery point.
+/// It may have had a quorum then, so an earlier probe is out of date.
+fn last_sign_of_a_quorum(observed: &Observed, volume: &VolumeId) -> Option<Timestamp> {
+    let mut times = Vec::new();
+    for record in observed.records() {
+        times.extend(
+            Way::ALL
+                .iter()
+                .filter_map(|way| record.when(*way, Milestone::Started)),
+        );
+    }
+    let volumes_tags = observed.volume(volume).map(|volume| &volume.tags);
+    for (name, _) in volumes_tags.into_iter().flat_map(tags::etcd_tags) {
+        if let Ok(name) = EtcdCluster::parse(name) {
+            let points = Points::of(observed, &observed.snapshots, &name);
+            times.extend(points.newest_up_to(None).map(|point| point.slot.time()));
+        }
+    }
+    times.into_iter().max()
 }
 
 /// All probes of the cluster's survivors, also those that earlier runs have left.

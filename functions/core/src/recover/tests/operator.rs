@@ -3,7 +3,6 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::world::{World, member_in};
-use crate::contract::error::{Refusal, RefusalKind};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::tags;
 use crate::model::recovery::stored::RecordTags;
@@ -69,9 +68,7 @@ impl World {
         let wait = |observed: &Observed, job: &Job, settings: &Settings, now| {
             recover::await_probes(unjudged, observed, job, settings, now)
         };
-        if let Action::Stop { why, .. } = Run::of(proposal, self.now).drive(self, &wait) {
-            return Proposed::Refused(vec![Refusal::new(RefusalKind::SnapshotNotCompleted, why)]);
-        }
+        Run::of(proposal, self.now).drive(self, &wait);
         self.aws.has_waited_for_survivors = true;
         self.read_and_propose(request)
     }

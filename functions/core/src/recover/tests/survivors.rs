@@ -15,6 +15,7 @@ use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::verdict::Verdict;
 use crate::model::store::contents::{Backup, Store};
+use crate::recover::timeline::command_to_go_back;
 
 const SURVIVOR: &str = "vol-old-main-c";
 
@@ -44,14 +45,19 @@ fn probes(world: &World) -> usize {
 fn way_back(answer: &Answer) -> Request {
     let refusals = answer.refusals.iter().map(|refusal| &refusal.message);
     let texts = refusals.chain(answer.next_steps.iter().map(|step| &step.what));
-    let suggested = texts
-        .flat_map(Text::parts)
-        .find_map(|part| match part {
-            Part::Do(Remedy::Recover(command)) if command.at.is_some() => Some(command),
-            _ => None,
-        });
+    let suggested = texts.flat_map(Text::parts).find_map(|part| match part {
+        Part::Do(Remedy::Recover(command)) if command.at.is_some() => Some(command),
+        _ => None,
+    });
     let command = suggested.unwrap_or_else(|| panic!("{}", words(answer)));
+    let names = command
+        .etcd_cluster
+        .iter()
+        .flat_map(|names| names.split(','));
     Request {
+        etcd_clusters: names
+            .map(|name| EtcdCluster::parse(name).unwrap())
+            .collect(),
         at: command.at,
         replace: command.replace,
         again: command.again,
@@ -134,6 +140,7 @@ fn the_survivor_keeps_its_volume_and_starts_with_one_other_member() {
 #[test]
 fn a_dry_run_takes_no_probe_and_says_what_happens_otherwise() {
     let mut world = only_c_survives();
+    world.make_blank("a");
     let Proposed::Ready(proposal) = world.dry_run(&Request::default()) else {
         panic!("it is refused")
     };
@@ -141,7 +148,7 @@ fn a_dry_run_takes_no_probe_and_says_what_happens_otherwise() {
     assert_eq!((continued_from(&answer).as_str(), probes(&world)), ("c", 0));
     assert_eq!(
         answer.unchecked[0],
-        format!("whether etcd can continue from {SURVIVOR}")
+        format!("whether etcd can continue from vol-blank-main-a, {SURVIVOR}")
     );
     let otherwise = format!("If it cannot, it goes back to the recovery point of {POINT}");
     assert!(words(&answer).contains(&otherwise), "{}", words(&answer));
@@ -177,7 +184,10 @@ fn if_the_survivor_fails_all_go_back_to_the_point_and_the_proposal_says_why() {
     let why = "main cannot continue from a survivor: member a has less data than member b";
     assert!(said.contains(why), "{said}");
     let mut run = world.begin(&Request::default());
-    assert_eq!(world.probes, 1, "the second run uses the probe of the first");
+    assert_eq!(
+        world.probes, 1,
+        "the second run uses the probe of the first"
+    );
     assert!(run.finish(&mut world).is_success());
     assert!(world.volume("vol-old-main-a").is_retired());
     assert_eq!(probes(&world), 0);
@@ -257,9 +267,11 @@ fn blank_volumes_that_kops_made_together_get_no_probe() {
 #[test]
 fn a_probe_that_never_completes_leaves_the_choice_to_the_operator() {
     let mut world = only_c_survives();
+    // The probe of this one completes, and shows no etcd.
+    world.make_blank("a");
     world.never(Never::ProbeCompletes, "c");
     let answer = world.recover(&Request::default());
-    assert!(words(&answer).starts_with("after 20 minutes, EBS is copying the probe"));
+    assert!(words(&answer).contains("may have survived, but has no completed probe"));
     assert_eq!(world.sizes(), [1, 1, 1]);
     let back = world.proposal(&way_back(&answer)).answer;
     assert_eq!(continued_from(&back), "");
@@ -276,6 +288,52 @@ fn if_the_first_stage_gets_no_leader_the_way_back_to_the_point_works() {
     assert!(answer.is_success(), "{}", words(&answer));
     assert_eq!((continued_from(&answer).as_str(), probes(&world)), ("", 0));
     assert!(world.volume(SURVIVOR).is_retired());
+}
+
+#[test]
+fn that_way_back_spares_an_etcd_cluster_that_has_its_leader() {
+    let mut world = World::new(&["a", "b", "c"], &["events", "main"]);
+    world.lose("main", &["a", "b"]);
+    world.lose("events", &["a", "b"]);
+    let mut run = world.run_until(&Request::default(), "record recover-started");
+    let of_events = VolumeId::parse("vol-old-events-c").unwrap();
+    world.disks.get_mut(&of_events).unwrap().unstartable = true;
+    let stopped = run.finish(&mut world);
+    world.recover(&way_back(&stopped));
+    assert!(world.has_quorum("events") && world.volume(of_events.as_str()).is_retired());
+    assert_eq!(world.served("main"), [SURVIVOR, "vol-new-main-b"]);
+}
+
+#[test]
+fn the_way_back_never_names_a_time_that_leads_to_discarded_data() {
+    let mut world = World::new(&["a", "b", "c"], &["events", "main"]);
+    world.back_up();
+    world.pass_minutes(5);
+    let back_to_the_first = Request {
+        at: Some(at("02:00")),
+        ..roll_back()
+    };
+    assert!(world.recover(&back_to_the_first).is_success());
+    let names = ["events", "main"].map(|name| EtcdCluster::parse(name).unwrap());
+    let command = command_to_go_back(&world.aws, &names).unwrap();
+    assert_eq!(
+        (command.etcd_cluster.as_deref(), command.at),
+        (Some("main"), Some(at("02:00")))
+    );
+}
+
+#[test]
+fn a_probe_from_before_the_last_complete_point_is_not_used_again() {
+    let mut world = World::of_three();
+    let volumes = world.aws.volumes.clone();
+    world.lose("main", &["a", "b"]);
+    world.proposal(&Request::default());
+    world.aws.volumes = volumes;
+    world.pass_minutes(10);
+    world.back_up();
+    world.lose("main", &["a", "b"]);
+    world.proposal(&Request::default());
+    assert_eq!(world.probes, 2);
 }
 
 /// An etcd of an older version votes, takes the first entry, and ends with "invalid downgrade".
@@ -388,6 +446,24 @@ fn a_volume_that_a_roll_back_has_discarded_is_no_survivor() {
     assert!(
         said.contains("so --at must say which data you want"),
         "{said}"
+    );
+}
+
+#[test]
+fn after_an_undo_by_hand_that_volume_is_a_survivor_again() {
+    let mut world = with_an_abandoned_point();
+    delete(
+        &mut world,
+        &["vol-new-main-a", "vol-new-main-b", "vol-new-main-c"],
+    );
+    for volume in World::of_three().aws.volumes {
+        world.volume(volume.id.as_str()).tags = volume.tags;
+    }
+    world.back_up();
+    world.lose("main", &["a", "b"]);
+    assert_eq!(
+        continued_from(&world.proposal(&Request::default()).answer),
+        "c"
     );
 }
 

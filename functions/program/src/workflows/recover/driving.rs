@@ -71,7 +71,7 @@ impl Interruption {
 
 impl Recovery<'_> {
     /// Takes the probes by which the next proposal judges these survivors, and waits for them. The
-    /// error says why it has waited in vain.
+    /// error says why it could not.
     pub(crate) async fn probe_survivors(
         &mut self,
         proposal: &Proposal,

@@ -30,7 +30,11 @@ pub(crate) async fn bench(binary: &str) -> Result<bool, String> {
     println!("from the survivor {continued:.1} s, back to the point {gone_back:.1} s");
     let peak_mib = peak_mib_with_a_large_survivor(binary).await?;
     Ok(print_targets(&[
-        ("per cent of the time back to the point", 110.0, continued / gone_back * 100.0),
+        (
+            "per cent of the time back to the point",
+            110.0,
+            continued / gone_back * 100.0,
+        ),
         ("peak memory with a db of 450 MB, MiB", 256.0, peak_mib),
     ]))
 }
@@ -91,7 +95,9 @@ async fn peak_mib_with_a_large_survivor(binary: &str) -> Result<f64, String> {
 
     let python = scenarios::local_aws::python();
     let measured = format!("'{}' -c '{WITH_PEAK_MEMORY}'", python.display());
-    let ran = shell.line(&format!("{measured} etcd-backup recover --yes")).await;
+    let ran = shell
+        .line(&format!("{measured} etcd-backup recover --yes"))
+        .await;
     let blocks_read = account.calls("GetSnapshotBlock").await.len();
     println!("with a large survivor: {blocks_read} blocks read");
     let peak_kib: f64 = ran.out.trim().parse().map_err(|_| format!("{ran:?}"))?;

@@ -70,7 +70,11 @@ impl Dialogue<'_> {
         let confirmed = match confirmation {
             Some(Ok(proposal)) => proposal,
             Some(Err(NotBegun::Answered(mut answer))) => {
-                answer.warnings.extend(self.clean_up().await);
+                // The next run goes on waiting for a probe that is not completed.
+                let mut kinds = answer.refusals.iter().map(|refusal| refusal.kind);
+                if !kinds.any(|kind| kind == RefusalKind::SnapshotNotCompleted) {
+                    answer.warnings.extend(self.clean_up().await);
+                }
                 return Ok(*answer);
             }
             Some(Err(NotBegun::Failed(stopped))) => return Err(stopped),
@@ -81,7 +85,7 @@ impl Dialogue<'_> {
         Ok(Box::pin(self.recovery.run(confirmed, &advise)).await)
     }
 
-    /// Deletes the probes of survivors, unless the next run can go on waiting for them.
+    /// Deletes the probes of survivors, if this run has waited for them to the end.
     async fn clean_up(&mut self) -> Vec<Warning> {
         if self.probes != Probes::Judged {
             return Vec::new();
@@ -154,7 +158,7 @@ impl Dialogue<'_> {
     ) -> Result<(), NotBegun> {
         let session = self.session;
         let advise = |advice| advise(session, advice);
-        advise(unjudged.notice());
+        advise(unjudged.notice(&self.recovery.observed));
         self.probes = Probes::Awaited;
         let probing = self.recovery.probe_survivors(assumed, unjudged, &advise);
         if let Err(why) = Box::pin(probing).await {
