@@ -708,7 +708,7 @@ impl World {
                 let is_kept = |record: &Record| record.is_kept_volume(&volume.id);
                 records.iter().any(is_kept) && !volume.is_retired()
             };
-            let generations: BTreeSet<usize> = volumes
+            let generations: BTreeSet<Option<Timestamp>> = volumes
                 .iter()
                 .filter(may_run)
                 .filter(|volume| !is_survivor(volume))
@@ -772,7 +772,7 @@ fn etcd_of(volume: &Volume) -> &str {
     volume.id.as_str().rsplit('-').nth(1).unwrap()
 }
 
-/// 0 for an old volume, 1 for one of the first recovery, and so on.
-fn generation(volume: &Volume) -> usize {
-    volume.id.as_str().matches("new-").count()
+/// `None` for an old volume. A recovery makes all of its volumes at one moment.
+fn generation(volume: &Volume) -> Option<Timestamp> {
+    volume.snapshot.as_ref().map(|_| volume.created)
 }
