@@ -156,10 +156,20 @@ async fn after_a_total_loss_the_newer_backup_is_named_and_a_denial_only_warns() 
     let answer = succeeds(&shell, "", "recovered").await;
     assert_eq!(answer["etcd_clusters"][0]["newer_backup"], newer);
     back_up_in(25).await;
-    let listed = shell.run("export --mode list").await;
-    let suggested = listed.next_command();
-    assert!(suggested.ends_with(&newer), "{listed:?}");
-    assert!(shell.run("recover").await.out.contains(suggested));
+    let store = "--store 's3://state-store/{cluster}/backups/etcd/{etcd_cluster}'";
+    let list = format!("etcd-backup export --mode list {store}");
+    let listed = shell.line(&list).await;
+    assert!(listed.next_command().contains(&newer), "{listed:?}");
+
+    // The plan finds that backup, and reads that it is only an `x`.
+    let ended = shell.run("recover").await;
+    let mut lines = ended.out.lines().map(str::trim);
+    let plan = lines.find(|line| line.starts_with("etcd-backup export"));
+    let planned = shell.line(plan.unwrap()).await;
+    assert!(
+        planned.code != 2 && planned.words().contains(&newer),
+        "{planned:?}"
+    );
 }
 
 /// `RELEASED_PROGRAM` is the program of version 0.4 or 0.5.

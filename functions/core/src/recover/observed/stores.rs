@@ -9,6 +9,8 @@ use crate::model::store::contents::Control;
 pub struct Store {
     /// Its place: `s3://…`.
     pub place: String,
+    /// The same with placeholders for the two names, as the setting `STORE` has it.
+    pub template: String,
     /// Its bucket.
     pub bucket: String,
     /// The marker and the commands.

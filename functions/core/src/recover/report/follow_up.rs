@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::workers::replace_workers;
-use crate::contract::advice::{Remedy, Shell, Step, Text, join};
+use crate::contract::advice::{Part, Remedy, Shell, Step, Text, join};
 use crate::contract::recover::Way;
-use crate::contract::{export, objects};
+use crate::contract::{export, objects, variable};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
@@ -235,9 +235,17 @@ fn restore_newer_backups(observed: &Observed, record: &Record) -> Vec<Step> {
         let mut step = text![
             "Decide now whether etcd-manager shall restore its backup of {name}, which has \
              {minutes} min more of writes. That drops etcd's leases and all that is written \
-             meanwhile, and cannot be undone. For the plan, ",
-            Remedy::send(plan)
+             meanwhile, and cannot be undone. For the plan, "
         ];
+        // `export` does not take the store from `KOPS_STATE_STORE`.
+        if let Some(Ok(store)) = observed.stores.get(name) {
+            let setting = Part::Setting {
+                name: variable::STORE.name.to_owned(),
+                value: store.template.clone(),
+            };
+            step.push(text![setting, " and "]);
+        }
+        step.push(Remedy::send(plan));
         // etcd-manager's leader reads the command when it starts. The peer with the lowest name
         // leads (`pkg/controller/controller.go`, and `privateapi/leadership.go`).
         let live = observed.live(name);

@@ -204,6 +204,7 @@ impl World {
         }
         let store = Store {
             place: format!("s3://state/{CLUSTER}/backups/etcd/{etcd}"),
+            template: "s3://state/{cluster}/backups/etcd/{etcd_cluster}".to_owned(),
             bucket: "state".to_owned(),
             control: Control {
                 has_created: true,

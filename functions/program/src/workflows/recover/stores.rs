@@ -82,6 +82,7 @@ impl Stores {
         };
         Ok(Store {
             place: place.to_string(),
+            template: self.template.of("{cluster}", "{etcd_cluster}").to_string(),
             control: Control {
                 has_created,
                 commands,
