@@ -102,7 +102,9 @@ async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_i
         plane.lose("main", &["b", "c"]).await;
         later(&account, 5).await;
         let before = live(&plane).await;
-        let has_died = account.dying(&shell, "recover --yes", nth).await;
+        // With a time, the first change is the record, and not the survivor's probe.
+        let command = format!("recover --at {} --yes", Timestamp::now());
+        let has_died = account.dying(&shell, &command, nth).await;
         let ran = shell.run("recover --undo --yes").await;
         let has_quorum = account
             .snapshots()
