@@ -103,7 +103,8 @@ async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_i
         later(&account, 5).await;
         let before = live(&plane).await;
         // With a time, the first change is the record, and not the survivor's probe.
-        let command = format!("recover --at {} --yes", Timestamp::now());
+        let at = format!("--at {}", Timestamp::now());
+        let command = format!("recover {at} --yes");
         let has_died = account.dying(&shell, &command, nth).await;
         let ran = shell.run("recover --undo --yes").await;
         let has_quorum = account
@@ -117,7 +118,7 @@ async fn the_recovery_of_a_loss_that_dies_at_any_change_can_be_withdrawn_until_i
                 ran.code == 1 && ran.out.starts_with("Refused"),
                 "{nth}: {ran:?}"
             );
-            succeeds(&shell, "", "recovered").await;
+            succeeds(&shell, &at, "recovered").await;
             assert!(is_restored(&account, &plane, "main").await, "{nth}");
         } else {
             assert_eq!(
