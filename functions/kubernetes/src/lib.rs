@@ -10,7 +10,7 @@
 //! - `manifest`: from a stored object to one that an API server takes.
 //! - `index`: where the selected objects stand in a history, at one revision.
 //! - `queries`: lists, gets and compares the objects of an index.
-//! - [`timeline`]: when objects were changed and deleted, and which deletions are one accident.
+//! - [`timeline`]: when objects were changed and deleted, and what of that is one accident.
 //! - [`undelete`]: brings objects back.
 //!
 //! Sources: `k8s.io/apimachinery/pkg/runtime/serializer/protobuf` (the form of a value),
@@ -35,7 +35,7 @@ pub use decoding::encryption::Keys;
 pub use decoding::head::Head;
 pub use index::{Index, NoIndex};
 pub use kinds::identity::{Identity, Kind};
-pub use queries::diff::{Contents, diff};
+pub use queries::diff::{Contents, Detail, diff};
 pub use queries::get::{Form, Object};
 pub use selection::exclusion::Exclusion;
 pub use selection::selector::Selector;

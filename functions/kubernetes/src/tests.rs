@@ -1,5 +1,6 @@
 //! Small databases with odd objects.
 
+mod differences;
 mod keys;
 mod manifests;
 mod reads;
@@ -52,7 +53,13 @@ fn got_of(values: &[&[u8]]) -> (Vec<Value>, String) {
 
 fn compared(old: &[u8], new: &[u8], wanted: &Wanted) -> Differences {
     let contents = |file| index(file, wanted).contents().expect("sound");
-    diff(contents(old), contents(new), Vec::new())
+    diff(
+        contents(old),
+        contents(new),
+        crate::Detail::Names,
+        Vec::new(),
+    )
+    .expect("sound")
 }
 
 fn in_words(objects: &[Named]) -> Vec<String> {
@@ -190,7 +197,13 @@ fn an_object_that_cannot_be_read_is_known_by_its_key_and_hides_its_older_version
             "{items:?} {warnings:?}"
         );
         assert_eq!(
-            in_words(&compared(&after(1), &after(2), &wanted).changed),
+            in_words(
+                &compared(&after(1), &after(2), &wanted)
+                    .changed
+                    .into_iter()
+                    .map(|one| one.object)
+                    .collect::<Vec<_>>()
+            ),
             ["ConfigMap a/x"]
         );
         assert_eq!(

@@ -70,7 +70,7 @@ async fn it_finds_the_moment_before_the_deletion_began_unless_that_is_a_day_old(
     account.forget_calls().await;
 
     // At first the history is read and shows the deletion, and later only the points are.
-    for (minutes, way_on) in [(25 * 60 - 10, "--revision "), (27 * 60, "--at ")] {
+    for (minutes, way_on) in [(25 * 60 - 10, "--since-revision "), (27 * 60, "--at ")] {
         account.clock(&after(minutes)).await;
         let late = shell.run("undelete -n payments --yes").await;
         assert!(

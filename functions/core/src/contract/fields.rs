@@ -68,12 +68,16 @@ pub mod flag {
     pub const OTHER_CLUSTER: FieldName = FieldName("other_cluster");
     /// `--overwrite`
     pub const OVERWRITE: FieldName = FieldName("overwrite");
+    /// `--since-revision`
+    pub const SINCE_REVISION: FieldName = FieldName("since_revision");
     /// `--skip-store-check`
     pub const SKIP_STORE_CHECK: FieldName = FieldName("skip_store_check");
     /// `--to-at`
     pub const TO_AT: FieldName = FieldName("to_at");
     /// `--to-db`
     pub const TO_DB: FieldName = FieldName("to_db");
+    /// `--until-revision`
+    pub const UNTIL_REVISION: FieldName = FieldName("until_revision");
     /// `--verbose`
     pub const VERBOSE: FieldName = FieldName("verbose");
     /// `--yes`

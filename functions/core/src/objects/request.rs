@@ -1,6 +1,7 @@
 //! Checks an event, and makes a request of it.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -57,6 +58,8 @@ pub struct Request {
     pub to_moment: Option<WhichMoment>,
     /// For `log`: what is older does not count.
     pub since: Option<Timestamp>,
+    /// For `log`: what is newer does not count.
+    pub until: Option<Timestamp>,
     /// For `find`: only older recovery points.
     pub before: Option<Timestamp>,
     /// The namespaces that are meant. If there is none, all are.
@@ -89,7 +92,7 @@ pub fn accepts(mode: Mode, field: &str) -> bool {
         true
     } else if is_among(&SOURCE) || is_among(&MOMENT) {
         mode != Mode::Find && mode != Mode::Log
-    } else if is_among(&[field!(objects.since)]) {
+    } else if is_among(&[field!(objects.since), field!(objects.until)]) {
         mode == Mode::Log
     } else if is_among(&ONLY_OF_GET) {
         mode == Mode::Get
@@ -144,16 +147,37 @@ impl Request {
             ));
         }
         let before = parse_time(field!(objects.before), event.before.as_deref())?;
+        let since = parse_time(field!(objects.since), event.since.as_deref())?;
+        let until = parse_time(field!(objects.until), event.until.as_deref())?;
+        check_order(
+            (since, field!(objects.since)),
+            (until, field!(objects.until)),
+        )?;
         Ok(Self {
             mode,
             from,
             moment,
             to,
             to_moment,
-            since: parse_time(field!(objects.since), event.since.as_deref())?,
+            since,
+            until,
             before,
             namespaces: namespaces(event)?,
         })
+    }
+}
+
+/// Refuses a period that ends before it begins.
+pub fn check_order<T: PartialOrd + Display>(
+    (since, since_field): (Option<T>, FieldName),
+    (until, until_field): (Option<T>, FieldName),
+) -> Result<(), Text> {
+    match (since, until) {
+        (Some(since), Some(until)) if until < since => {
+            let why = text!["{until} is before ", since_field, ", which is {since}"];
+            Err(about(until_field, why))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use etcd_backup_core::contract::objects::Named;
 use etcd_backup_etcd::files::{self, Fault, File};
 use etcd_backup_etcd::{Database, Depth, mount_and_examine};
-use etcd_backup_kubernetes::{Form, Index, Wanted, diff};
+use etcd_backup_kubernetes::{Detail, Form, Index, Wanted, diff};
 use serde_json::{Map, Value, json};
 
 use crate::image::{Image, fixtures};
@@ -119,13 +119,24 @@ fn what_was_deleted_and_changed_is_told() {
             .contents()
             .expect("sound")
     };
-    let differences = diff(read("before.img.zst"), read("after.img.zst"), Vec::new());
+    let differences = diff(
+        read("before.img.zst"),
+        read("after.img.zst"),
+        Detail::Names,
+        Vec::new(),
+    )
+    .expect("sound");
     let names = |list: &[Named]| {
         list.iter()
             .map(|one| format!("{} {}", one.kind, one.name))
             .collect::<Vec<String>>()
     };
-    assert_eq!(names(&differences.changed), ["ConfigMap kept"]);
+    let changed: Vec<Named> = differences
+        .changed
+        .into_iter()
+        .map(|one| one.object)
+        .collect();
+    assert_eq!(names(&changed), ["ConfigMap kept"]);
     assert_eq!(names(&differences.added), [""; 0]);
     // The ReplicaSet and its Pod belong to the Deployment. The encrypted Secret is gone too.
     assert_eq!(

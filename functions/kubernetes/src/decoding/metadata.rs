@@ -32,7 +32,9 @@ pub(crate) enum Unfinished {
 #[serde(default, rename_all = "camelCase")]
 pub(crate) struct Metadata {
     pub(crate) name: String,
+    pub(crate) generate_name: String,
     pub(crate) uid: String,
+    pub(crate) creation_timestamp: Option<String>,
     pub(crate) labels: BTreeMap<String, String>,
     pub(crate) annotations: BTreeMap<String, String>,
     pub(crate) owner_references: Vec<Owner>,
@@ -107,6 +109,12 @@ impl Metadata {
             .any(|entry| entry.manager == name)
     }
 
+    pub(crate) fn is_helm_record(&self) -> bool {
+        self.labels
+            .get("owner")
+            .is_some_and(|owner| owner == "helm")
+    }
+
     /// The status of the release, such as `deployed`, if the object is one of Helm's records.
     pub(crate) fn helm_status(&self) -> Option<&str> {
         self.labels.get("status").map(String::as_str)
@@ -115,11 +123,7 @@ impl Metadata {
     /// The release to which the object belongs, or of which it is a record. `namespace` is the
     /// object's own.
     pub(crate) fn release(&self, namespace: Option<&str>) -> Option<Release> {
-        if self
-            .labels
-            .get("owner")
-            .is_some_and(|owner| owner == "helm")
-        {
+        if self.is_helm_record() {
             return Some(Release {
                 name: self.labels.get("name")?.clone(),
                 namespace: namespace.map(str::to_owned),

@@ -5,6 +5,7 @@ pub(crate) mod envelope;
 pub(crate) mod etcd_keys;
 pub(crate) mod fingerprint;
 pub(crate) mod head;
+pub(crate) mod id;
 pub(crate) mod message;
 pub(crate) mod metadata;
 pub(crate) mod names;

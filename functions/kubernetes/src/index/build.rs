@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_etcd::files::{Fault, File};
-use etcd_backup_etcd::history::{History, Reach};
+use etcd_backup_etcd::history::History;
 use indexmap::IndexMap;
 
 use super::api_server::ApiServer;
 use super::walk::{State, Walk};
-use super::{Group, Index, NoIndex};
+use super::{Group, Index, Moments, NoIndex};
 use crate::decoding::envelope::CBOR;
 use crate::decoding::etcd_keys::{self, DEFINITIONS, Folder, SERVICES, VOLUMES};
 use crate::decoding::metadata::Metadata;
@@ -28,13 +28,12 @@ impl Index {
 
     /// Reads the objects at a revision that the history reaches.
     pub fn at(history: Arc<History>, revision: i64, wanted: &Wanted) -> Result<Self, NoIndex> {
-        let Reach { first, last, .. } = history.reach();
-        if revision < first || last < revision {
-            let why =
-                format!("the history has the revisions {first} to {last}, but not {revision}");
-            return Err(Fault::Unsupported(why).into());
-        }
-        Self::build(history, revision, wanted, &|key| wanted.may_be(key))
+        Self::at_moments(Moments::new(vec![history], revision, [])?, wanted)
+    }
+
+    /// Reads each object at its moment.
+    pub(crate) fn at_moments(moments: Moments, wanted: &Wanted) -> Result<Self, NoIndex> {
+        Self::build(Arc::new(moments), wanted, &|key| wanted.may_be(key))
     }
 
     /// Reads the same revision again, for all objects in some folders.
@@ -47,29 +46,24 @@ impl Index {
         if !self.prefix.is_empty() {
             everything.prefix = Some(self.prefix.clone());
         }
-        Self::build(
-            Arc::clone(&self.history),
-            self.revision,
-            &everything,
-            &|key| self.folder_of(key).is_some_and(|folder| is_kept(&folder)),
-        )
+        Self::build(Arc::clone(&self.moments), &everything, &|key| {
+            self.folder_of(key).is_some_and(|folder| is_kept(&folder))
+        })
     }
 
     /// Only keys that `may_be_wanted`, and those of the context, take memory.
     fn build(
-        history: Arc<History>,
-        revision: i64,
+        moments: Arc<Moments>,
         wanted: &Wanted,
         may_be_wanted: &dyn Fn(&[u8]) -> bool,
     ) -> Result<Self, NoIndex> {
         let mut walk = Walk::default();
         let is_kept = |key: &[u8]| may_be_wanted(key) || is_context(key);
-        history.each_version_unordered(revision, &mut |version| {
-            walk.visit(is_kept, &wanted.keys, version)
-        })?;
+        moments
+            .each_version(|history, version| walk.visit(is_kept, &wanted.keys, history, version))?;
 
         let api_server = walk.api_servers.choose(wanted)?;
-        let mut doubts = history.doubts().to_vec();
+        let mut doubts = moments.doubts().to_vec();
         doubts.extend(api_server.doubt());
 
         let mut context = IndexMap::new();
@@ -80,8 +74,7 @@ impl Index {
         }
         let groups = walk.groups.into_iter();
         let mut index = Self {
-            history,
-            revision,
+            moments,
             wanted: wanted.clone(),
             prefix: api_server.prefix().to_owned(),
             groups: groups.map(|raw| raw.finish(&api_server)).collect(),

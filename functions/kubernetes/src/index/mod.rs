@@ -4,6 +4,7 @@
 
 mod api_server;
 mod build;
+mod moments;
 mod walk;
 
 use std::borrow::Cow;
@@ -17,6 +18,7 @@ use indexmap::IndexMap;
 use serde_json::Value;
 
 pub(crate) use self::api_server::{ApiServer, ApiServers};
+pub(crate) use self::moments::Moments;
 pub(crate) use self::walk::{Entry, RawGroup};
 use crate::decoding::encryption::Keys;
 use crate::decoding::etcd_keys::{self, Folder, SERVICES, VOLUMES};
@@ -41,8 +43,7 @@ pub enum NoIndex {
 
 /// The objects that are meant, each as it was at one revision.
 pub struct Index {
-    history: Arc<History>,
-    revision: i64,
+    moments: Arc<Moments>,
     pub(crate) wanted: Wanted,
     /// The prefix of the API server. Empty if none is known.
     pub(crate) prefix: String,
@@ -82,23 +83,22 @@ pub(crate) fn read_plain(
 }
 
 impl Index {
-    /// The revision whose objects it has.
+    /// The revision whose objects it has, apart from those that have a moment of their own.
     #[must_use]
     pub fn revision(&self) -> i64 {
-        self.revision
+        self.moments.revision()
     }
 
     /// Reads the history again up to the same revision, and passes on each version of each of the
     /// API server's objects. They come in any order, and a deletion has an empty value.
     pub(crate) fn each_version(&self, mut visit: impl FnMut(Folder, &[u8])) -> Result<(), Fault> {
-        self.history
-            .each_version_unordered(self.revision, &mut |version| {
-                if let Some(folder) = self.folder_of(version.key) {
-                    let value = version.value.unwrap_or_default();
-                    visit(folder, &self.wanted.keys.open(version.key, value));
-                }
-                Ok(())
-            })
+        self.moments.each_version(|_, version| {
+            if let Some(folder) = self.folder_of(version.key) {
+                let value = version.value.unwrap_or_default();
+                visit(folder, &self.wanted.keys.open(version.key, value));
+            }
+            Ok(())
+        })
     }
 
     /// The folder of a key, if the key is below the API server's prefix.
@@ -158,7 +158,8 @@ impl Index {
 
     /// The value of an entry, decrypted if one of the keys fits.
     pub(crate) fn value(&self, entry: &Entry) -> Result<Vec<u8>, Fault> {
-        Ok(read_plain(&self.history, entry.place, &self.wanted.keys)?.value)
+        let history = self.moments.history(entry.history);
+        Ok(read_plain(history, entry.place, &self.wanted.keys)?.value)
     }
 
     pub(crate) fn group(&self, entry: &Entry) -> &Group {

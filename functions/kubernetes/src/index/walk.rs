@@ -16,6 +16,8 @@ use crate::kinds::identity::Kind;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Entry {
     pub(super) place: Place,
+    /// The number of the history in which that place is.
+    pub(super) history: u16,
     /// The length of its value.
     pub(crate) bytes: u32,
     /// The number of its group in the index.
@@ -122,6 +124,7 @@ impl Walk {
         &mut self,
         is_kept: impl Fn(&[u8]) -> bool,
         keys: &Keys,
+        history: u16,
         version: Version<'_>,
     ) -> Result<(), Fault> {
         let key = version.key;
@@ -147,6 +150,7 @@ impl Walk {
         };
         let entry = Entry {
             place: version.place,
+            history,
             bytes: to_u32(value.len())?,
             group: to_u32(group)?,
             revision: version.revision,

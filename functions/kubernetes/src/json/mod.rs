@@ -1,8 +1,10 @@
 //! JSON that users wrote: it may be very deep, and any part of it may have another type than
 //! expected.
 
+mod differences;
 mod parse;
 mod parts;
 
+pub(crate) use differences::{Difference, Segment, differences};
 pub use parse::{DEEPEST, NotRead, parse, parse_within};
 pub(crate) use parts::{items, objects_mut, remove, remove_nulls, retain, set};

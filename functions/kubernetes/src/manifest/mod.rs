@@ -3,4 +3,5 @@
 pub(crate) mod addresses;
 pub(crate) mod clean;
 pub(crate) mod definition;
+pub(crate) mod edit;
 mod pod;

@@ -2,30 +2,45 @@
 
 use std::collections::HashMap;
 
-use etcd_backup_core::contract::objects::{Differences, Named};
+use etcd_backup_core::contract::objects::{Differences, Differing, FieldValues, Named};
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_etcd::files::Fault;
+use indexmap::IndexMap;
+use serde_json::Value;
 
 use super::notes::nothing_found;
 use crate::decoding::fingerprint::{fingerprint, fingerprint_of_manifest};
 use crate::decoding::metadata::Metadata;
 use crate::decoding::stored::Stored;
-use crate::index::{Group, Index};
+use crate::index::{Entry, Index};
+use crate::json::{Difference, objects_mut, remove, remove_nulls};
 use crate::kinds::identity::{Identity, Kind};
 use crate::kinds::origin::left_out;
 use crate::kinds::table::Rule;
 use crate::manifest::clean::{Keep, manifest};
+use crate::manifest::edit::changed_fields;
+
+/// What the API server notes in the metadata.
+const OF_API_SERVER: [&str; 6] = [
+    "creationTimestamp",
+    "generation",
+    "managedFields",
+    "resourceVersion",
+    "selfLink",
+    "uid",
+];
 
 /// The objects that people made in a database, each with a number for its content. Status is no
 /// part of that.
 pub struct Contents {
-    groups: Vec<Group>,
+    /// Without its entries. It reads the objects that differ again.
+    index: Index,
     /// By their keys without the prefix, which a cluster may have changed.
     objects: HashMap<Box<[u8]>, Content>,
 }
 
 struct Content {
-    group: u32,
+    entry: Entry,
     fingerprint: u64,
     /// Whether the cluster made it itself. It counts only if the other database has one that a
     /// person has changed.
@@ -34,8 +49,8 @@ struct Content {
 
 impl Index {
     /// Reads what [`diff`] compares.
-    pub fn contents(self) -> Result<Contents, Fault> {
-        let is_named = self.wanted.name.is_some();
+    pub fn contents(mut self) -> Result<Contents, Fault> {
+        let is_named = self.wanted.name.is_some() || self.wanted.kind.is_some();
         let mut objects = HashMap::new();
         for (key, entry) in self.objects() {
             if !is_named && left_out(&self.group(entry).identity(key), entry.is_owned).is_some() {
@@ -54,14 +69,15 @@ impl Index {
             objects.insert(
                 key.into(),
                 Content {
-                    group: entry.group,
+                    entry: *entry,
                     fingerprint: fingerprint_of(kind, &value),
                     is_automatic,
                 },
             );
         }
+        self.entries = IndexMap::new();
         Ok(Contents {
-            groups: self.groups,
+            index: self,
             objects,
         })
     }
@@ -82,9 +98,22 @@ fn fingerprint_of(kind: &Kind, value: &[u8]) -> u64 {
     fingerprint(value)
 }
 
+/// How much a diff says about a field.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    /// Only its name.
+    Names,
+    /// Its values too, unless they may be secret.
+    Values,
+}
+
 /// Compares the objects of two databases. An encrypted one has changed if it was written again.
-#[must_use]
-pub fn diff(old: Contents, mut new: Contents, mut warnings: Vec<Warning>) -> Differences {
+pub fn diff(
+    old: Contents,
+    mut new: Contents,
+    detail: Detail,
+    mut warnings: Vec<Warning>,
+) -> Result<Differences, Fault> {
     if old.objects.is_empty() && new.objects.is_empty() {
         warnings.push(nothing_found());
     }
@@ -95,11 +124,14 @@ pub fn diff(old: Contents, mut new: Contents, mut warnings: Vec<Warning>) -> Dif
         if before.is_automatic && after.as_ref().is_none_or(|after| after.is_automatic) {
             continue;
         }
-        let group = &old.groups[before.group as usize];
+        let group = old.index.group(&before.entry);
         match after {
             None => removed.push(group.identity(&key)),
             Some(after) if after.fingerprint != before.fingerprint => {
-                changed.push(group.identity(&key));
+                let old = compared(&old.index, &before.entry)?;
+                let new = compared(&new.index, &after.entry)?;
+                let object = group.identity(&key);
+                changed.push((object.clone(), differing(object, &old, &new, detail)));
             }
             Some(_) => {}
         }
@@ -108,15 +140,58 @@ pub fn diff(old: Contents, mut new: Contents, mut warnings: Vec<Warning>) -> Dif
     let mut added = Vec::new();
     for (key, content) in new.objects {
         if !content.is_automatic {
-            added.push(new.groups[content.group as usize].identity(&key));
+            added.push(new.index.group(&content.entry).identity(&key));
         }
     }
-    Differences {
+    changed.sort_unstable_by(|(one, _), (other, _)| one.cmp(other));
+    Ok(Differences {
         added: sorted(added),
         removed: sorted(removed),
-        changed: sorted(changed),
+        changed: changed.into_iter().map(|(_, object)| object).collect(),
         warnings,
         ..Differences::default()
+    })
+}
+
+/// The object without its status, and without what differs after each write or each undelete. It is
+/// `null` if it cannot be read.
+fn compared(index: &Index, entry: &Entry) -> Result<Value, Fault> {
+    let Ok(Stored { mut object, .. }) = index.stored(entry)? else {
+        return Ok(Value::Null);
+    };
+    remove(&mut object, "", &["status"]);
+    remove(&mut object, "/metadata", &OF_API_SERVER);
+    for owner in objects_mut(object.pointer_mut("/metadata/ownerReferences")) {
+        owner.remove("uid");
+    }
+    if !index.group(entry).kind.is_custom() {
+        remove_nulls(&mut object);
+    }
+    Ok(object)
+}
+
+fn differing(object: Identity, old: &Value, new: &Value, detail: Detail) -> Differing {
+    let mut fields = Vec::new();
+    if !old.is_null() && !new.is_null() {
+        fields = changed_fields(old, new);
+    }
+    // `kubectl apply` stores the password in an annotation too.
+    let is_secret = |field: &Difference<'_>| {
+        object.kind.built_in() == "Secret"
+            && (field.is_in(&["data"]) || field.is_in(&["metadata", "annotations"]))
+    };
+    let shown = fields
+        .iter()
+        .filter(|field| detail == Detail::Values && !is_secret(field));
+    let values = shown.map(|field| FieldValues {
+        field: field.to_string(),
+        from: field.old.cloned(),
+        to: field.new.cloned(),
+    });
+    Differing {
+        fields: fields.iter().map(ToString::to_string).collect(),
+        values: values.collect(),
+        object: object.into(),
     }
 }
 

@@ -58,11 +58,19 @@ impl Wanted {
     /// Whether objects of this kind in this folder are meant. `names`: what their definition calls
     /// them.
     pub(crate) fn is_kind(&self, kind: &Kind, folder: &Folder, names: &Names) -> bool {
-        self.kind.as_ref().is_none_or(|words| {
-            words
-                .split(',')
-                .any(|word| is_called(kind, folder, names, word.trim()))
-        })
+        let mut words = self.words_for_kinds();
+        self.kind.is_none() || words.any(|word| is_called(kind, folder, names, word))
+    }
+
+    /// Each kind as it was typed.
+    pub(crate) fn words_for_kinds(&self) -> impl Iterator<Item = &str> {
+        let words = self.kind.iter().flat_map(|words| words.split(','));
+        words.map(str::trim).filter(|word| !word.is_empty())
+    }
+
+    /// Whether somebody has asked for this very kind, which Kubernetes itself defines.
+    pub(crate) fn names_built_in(&self, kind: &Kind) -> bool {
+        self.kind.is_some() && self.is_kind(kind, &Folder::default(), &Names::default())
     }
 
     /// Whether a key can be that of such an object.

@@ -1,39 +1,57 @@
-//! Groups the deletions that began close to each other.
+//! Groups the deletions and changes that began close to each other.
+
+use std::ops::RangeInclusive;
 
 use jiff::{SignedDuration, Timestamp};
 
+use super::Timeline;
+use super::changes::What;
 use super::clock::Clock;
+use super::judgement::Judgement;
+use super::removal;
 use crate::kinds::identity::Identity;
 
-/// Deletions that begin at most so long after each other are one accident.
+/// What begins at most so long after another is in the same accident.
 const MINUTE: SignedDuration = SignedDuration::from_mins(1);
 /// What stands in for that without a clock. A small cluster at rest writes about as many.
 pub(super) const REVISIONS_IN_A_MINUTE: i64 = 100;
 /// The revision of an etcd to which nothing has been written.
 const FIRST_REVISION: i64 = 1;
 
-/// Deletions that began within a minute of each other: one accident.
+/// What an accident consists of, and what is taken back.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Damage {
+    /// Only deletions.
+    Deletions,
+    /// Both, as with `--overwrite`.
+    DeletionsAndChanges,
+}
+
+/// A burst of deletions or changes, each of which began within a minute of the next.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Deletion {
-    /// The last revision before it began.
-    pub revision: i64,
+pub struct Accident {
+    /// The revisions in which the first and the last of them began.
+    pub revisions: RangeInclusive<i64>,
     /// When it began. `None` without a clock.
     pub time: Option<Timestamp>,
     /// The wanted objects that it has deleted, or begun to delete, without routine. They are
     /// sorted.
-    pub objects: Vec<Identity>,
+    pub deleted: Vec<Identity>,
+    /// Likewise those that it has changed.
+    pub changed: Vec<Identity>,
     /// Whether it began so close to the start of what was read that an earlier history may have
     /// more of it.
     pub is_near_start: bool,
 }
 
-/// A deleted object that counts.
-pub(super) struct Loss<'o> {
-    /// The revision in which the cause of its deletion began.
-    pub(super) began: i64,
-    pub(super) object: &'o Identity,
+/// A deleted or changed object that counts.
+struct Loss<'o> {
+    /// The revision of the change, or the one in which the cause of the deletion began.
+    began: i64,
+    object: &'o Identity,
+    is_deleted: bool,
     /// Whether that cause is the deletion of a namespace that somebody has asked for.
-    pub(super) is_of_wanted_namespace: bool,
+    is_of_wanted_namespace: bool,
 }
 
 /// Says which revisions are close to each other.
@@ -44,7 +62,7 @@ pub(super) struct Nearness<'c> {
 }
 
 impl Nearness<'_> {
-    fn are_near(&self, earlier: i64, later: i64) -> bool {
+    pub(super) fn are_near(&self, earlier: i64, later: i64) -> bool {
         match (self.clock.time_of(earlier), self.clock.time_of(later)) {
             (Some(earlier), Some(later)) => later.duration_since(earlier) <= MINUTE,
             _ => later.saturating_sub(earlier) <= REVISIONS_IN_A_MINUTE,
@@ -57,31 +75,88 @@ impl Nearness<'_> {
     }
 }
 
-/// The accidents that these losses make.
-pub(super) fn newest_first(mut losses: Vec<Loss<'_>>, nearness: &Nearness<'_>) -> Vec<Deletion> {
-    losses.sort_unstable_by_key(|loss| loss.began);
-    let mut deletions = Vec::new();
-    for near in losses.chunk_by(|earlier, later| nearness.are_near(earlier.began, later.began)) {
-        // Whoever asks for a namespace wants it as it was when it was deleted itself.
-        let of_namespace = near.iter().position(|loss| loss.is_of_wanted_namespace);
-        let (before, from_namespace_on) = near.split_at(of_namespace.unwrap_or(near.len()));
-        deletions.extend(accident(before, nearness));
-        deletions.extend(accident(from_namespace_on, nearness));
+impl Timeline {
+    /// The accidents, newest first. A deletion whose beginning is before all that was read is in
+    /// none of them, until an earlier history shows that.
+    #[must_use]
+    pub fn accidents(&self, damage: Damage) -> Vec<Accident> {
+        self.accidents_in(&self.judge(), damage, &(0..=i64::MAX))
     }
-    deletions.reverse();
-    deletions
+
+    /// The same of only what began in these revisions.
+    pub(super) fn accidents_in(
+        &self,
+        judgement: &Judgement<'_>,
+        damage: Damage,
+        revisions: &RangeInclusive<i64>,
+    ) -> Vec<Accident> {
+        let mut losses = self.losses(judgement, damage);
+        losses.retain(|loss| revisions.contains(&loss.began));
+        losses.sort_unstable_by_key(|loss| loss.began);
+        let nearness = &judgement.nearness;
+        let mut accidents = Vec::new();
+        for near in losses.chunk_by(|earlier, later| nearness.are_near(earlier.began, later.began))
+        {
+            // Whoever asks for a namespace wants it as it was when it was deleted itself.
+            let of_namespace = near.iter().position(|loss| loss.is_of_wanted_namespace);
+            let (before, from_namespace_on) = near.split_at(of_namespace.unwrap_or(near.len()));
+            accidents.extend(accident(before, nearness));
+            accidents.extend(accident(from_namespace_on, nearness));
+        }
+        accidents.reverse();
+        accidents
+    }
+
+    fn losses<'t>(&self, judgement: &Judgement<'t>, damage: Damage) -> Vec<Loss<'t>> {
+        let of_namespaces =
+            removal::beginnings_of_namespaces(&self.removals, &self.wanted.namespaces);
+        let mut losses = Vec::new();
+        for judged in &judgement.removals {
+            if let Some(wanted) = &judged.removal.wanted_object
+                && let Some(began) = judged.cause.began
+                && self.counts(judged.verdict)
+            {
+                losses.push(Loss {
+                    began,
+                    object: &wanted.identity,
+                    is_deleted: true,
+                    is_of_wanted_namespace: of_namespaces.contains(&began),
+                });
+            }
+        }
+        if damage == Damage::Deletions {
+            return losses;
+        }
+        for judged in &judgement.changes {
+            let change = &judged.kept.change;
+            if change.what == What::Changed && self.counts(judged.verdict) {
+                losses.push(Loss {
+                    began: change.revision,
+                    object: &change.object,
+                    is_deleted: false,
+                    is_of_wanted_namespace: false,
+                });
+            }
+        }
+        losses
+    }
 }
 
 /// `None` without losses.
-fn accident(losses: &[Loss<'_>], nearness: &Nearness<'_>) -> Option<Deletion> {
-    let first = losses.first()?;
-    let mut objects: Vec<_> = losses.iter().map(|loss| loss.object.clone()).collect();
-    objects.sort_unstable();
-    objects.dedup();
-    Some(Deletion {
-        revision: first.began - 1,
-        time: nearness.clock.time_of(first.began),
-        objects,
-        is_near_start: nearness.is_near_start(first.began),
+fn accident(losses: &[Loss<'_>], nearness: &Nearness<'_>) -> Option<Accident> {
+    let (first, last) = (losses.first()?.began, losses.last()?.began);
+    let objects = |is_deleted: bool| {
+        let chosen = losses.iter().filter(|loss| loss.is_deleted == is_deleted);
+        let mut objects: Vec<_> = chosen.map(|loss| loss.object.clone()).collect();
+        objects.sort_unstable();
+        objects.dedup();
+        objects
+    };
+    Some(Accident {
+        revisions: first..=last,
+        time: nearness.clock.time_of(first),
+        deleted: objects(true),
+        changed: objects(false),
+        is_near_start: nearness.is_near_start(first),
     })
 }

@@ -4,9 +4,9 @@
 use std::collections::HashMap;
 
 use super::accidents::Nearness;
-use super::id::Id;
 use super::removal::Removal;
 use super::routine::Routine;
+use crate::decoding::id::Id;
 
 /// The deletion with which it all began. Of two, the earlier is the smaller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,11 +37,16 @@ struct Emptying {
 
 /// The cause of each of these, which are sorted by their beginnings. A cause always comes before
 /// its effects, so objects that own each other make no circle.
-pub(super) fn of_all(removals: &[Removal], nearness: &Nearness<'_>) -> Vec<Cause> {
+pub(super) fn of_all(
+    removals: &[Removal],
+    is_churn: impl Fn(&Removal) -> bool,
+    nearness: &Nearness<'_>,
+) -> Vec<Cause> {
     let mut earlier = Earlier::default();
     let mut causes = Vec::with_capacity(removals.len());
     for removal in removals {
-        let cause = earlier.cause_of(removal, nearness);
+        let is_routine = removal.routine != Routine::NotByItself || is_churn(removal);
+        let cause = earlier.cause_of(removal, is_routine, nearness);
         if let Some(uid) = removal.uid {
             earlier.by_uid.insert(uid, cause);
         }
@@ -57,7 +62,8 @@ pub(super) fn of_all(removals: &[Removal], nearness: &Nearness<'_>) -> Vec<Cause
 }
 
 impl Earlier {
-    fn cause_of(&self, removal: &Removal, nearness: &Nearness<'_>) -> Cause {
+    /// `is_routine`: whether the deletion is routine if nothing else has led to it.
+    fn cause_of(&self, removal: &Removal, is_routine: bool, nearness: &Nearness<'_>) -> Cause {
         let Some(began) = removal.began else {
             return BEFORE_START;
         };
@@ -72,7 +78,7 @@ impl Earlier {
         causes.extend(self.cause_by_owners(removal, began, nearness));
         let by_itself = Cause {
             began: Some(began),
-            is_routine: removal.routine != Routine::NotByItself,
+            is_routine,
         };
         causes.into_iter().min().unwrap_or(by_itself)
     }

@@ -1,26 +1,34 @@
-//! Lists the changes of the objects that have the wanted name.
+//! Notes the writes of the wanted objects, and keeps what each has changed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::history::{Place, Version};
 use jiff::Timestamp;
+use memchr::memmem;
 use serde_json::Value;
 
 use super::choice::Choice;
-use super::reread::Rereader;
-use crate::decoding::etcd_keys;
-use crate::decoding::head::{self, Head};
-use crate::decoding::stored::Stored;
+use super::churn::Likeness;
+use super::reread::{Object, Rereader};
+use super::routine;
+use crate::decoding::fingerprint::fingerprint;
+use crate::decoding::id::Id;
+use crate::decoding::metadata::RELEASE_NAMESPACE;
 use crate::kinds::identity::{Identity, Kind};
 use crate::manifest::clean::written;
+use crate::manifest::edit::{Edit, Side};
 use crate::selection::wanted::Wanted;
+
+/// The most fields that are kept of one change. A new schema of a CRD has thousands.
+const MOST_FIELDS: usize = 100;
 
 /// What happened to an object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum What {
-    /// It was there at the start of what was read. `revision` is that start.
+    /// The object with the wanted name was there at the start of what was read. `revision` is that
+    /// start.
     Existed,
     /// It was created.
     Created,
@@ -45,33 +53,36 @@ pub struct Change {
     pub what: What,
     /// Equal for two versions in which people have written the same. `None` if it is gone.
     pub contents: Option<u64>,
+    /// The fields that were changed, if the object can be read.
+    pub fields: Vec<String>,
+    /// The field manager that has changed them, if that is known.
+    pub manager: Option<String>,
 }
 
-/// Collects the changes during a pass through a history.
+/// A change, with what says whether it is routine.
+pub(super) struct KeptChange {
+    pub(super) change: Change,
+    pub(super) key: Id,
+    pub(super) likeness: Option<Likeness>,
+    /// Whether the object or the field manager shows that. Other routine shows only over time.
+    pub(super) is_routine: bool,
+}
+
+/// Collects the writes during a pass through a history.
 pub(super) struct Watch<'w> {
     wanted: &'w Wanted,
     start: i64,
-    /// The objects with the name at the start, by their keys.
-    at_start: BTreeMap<Box<[u8]>, State>,
-    /// The same at the revision to which the pass has come.
-    now: BTreeMap<Box<[u8]>, State>,
-    notes: Vec<Note>,
+    /// The objects with the wanted name at the start, by their keys.
+    at_start: BTreeMap<Id, Place>,
+    writes: Vec<Write>,
 }
 
-/// One version of an object.
-#[derive(Clone, Copy)]
-struct State {
-    place: Place,
-    contents: u64,
-    is_leaving: bool,
-}
-
-/// A change of an object that may be wanted.
-struct Note {
+/// A write of an object that may be wanted. A place is `None` where the object does not exist.
+struct Write {
+    key: Id,
     revision: i64,
-    what: What,
-    /// The version that it made, or the last one if the object is gone.
-    state: State,
+    before: Option<Place>,
+    after: Option<Place>,
 }
 
 impl<'w> Watch<'w> {
@@ -81,49 +92,41 @@ impl<'w> Watch<'w> {
             wanted,
             start,
             at_start: BTreeMap::new(),
-            now: BTreeMap::new(),
-            notes: Vec::new(),
+            writes: Vec::new(),
         }
     }
 
-    pub(super) fn visit(&mut self, version: Version<'_>) {
-        let Some(name) = &self.wanted.name else {
-            return;
-        };
-        if etcd_keys::split(version.key).name != name.as_bytes() {
-            return;
-        }
-        let after = self.state_of(version);
-        let before = set(&mut self.now, version.key, after);
-        if version.revision <= self.start {
-            set(&mut self.at_start, version.key, after);
+    /// `before` is the version that this one replaces.
+    pub(super) fn visit(&mut self, version: Version<'_>, before: Option<Place>) {
+        let is_at_start = version.revision <= self.start;
+        if (is_at_start && self.wanted.name.is_none()) || !self.may_be_wanted(version) {
             return;
         }
-        let (what, state) = match (before, after) {
-            (None, Some(after)) => (What::Created, after),
-            (Some(before), None) => (What::Deleted, before),
-            (Some(before), Some(after)) if after.is_leaving && !before.is_leaving => {
-                (What::DeletionBegun, after)
-            }
-            (Some(before), Some(after)) if after.contents != before.contents => {
-                (What::Changed, after)
-            }
-            _ => return,
-        };
-        self.notes.push(Note {
-            revision: version.revision,
-            what,
-            state,
-        });
+        let key = Id::of(version.key);
+        let after = version.value.map(|_| version.place);
+        if !is_at_start {
+            self.writes.push(Write {
+                key,
+                revision: version.revision,
+                before,
+                after,
+            });
+        } else if let Some(place) = after {
+            self.at_start.insert(key, place);
+        } else {
+            self.at_start.remove(&key);
+        }
     }
 
-    fn state_of(&self, version: Version<'_>) -> Option<State> {
-        let value = self.wanted.keys.open(version.key, version.value?);
-        Some(State {
-            place: version.place,
-            contents: contents_of_stored(&value),
-            is_leaving: head::is_leaving(&value),
-        })
+    /// A namespace also has what its releases of Helm have elsewhere. A tombstone cannot show that.
+    fn may_be_wanted(&self, version: Version<'_>) -> bool {
+        let may_be_of_release = || {
+            version.value.is_none_or(|value| {
+                let value = self.wanted.keys.open(version.key, value);
+                memmem::find(&value, RELEASE_NAMESPACE.as_bytes()).is_some()
+            })
+        };
+        self.wanted.may_be(version.key) || (self.wanted.name.is_none() && may_be_of_release())
     }
 
     /// The changes of the wanted objects, oldest first, and without their times.
@@ -131,41 +134,115 @@ impl<'w> Watch<'w> {
         self,
         rereader: &Rereader<'_>,
         choice: &mut Choice<'_>,
-    ) -> Result<Vec<Change>, Fault> {
-        let existed = self.at_start.into_values().map(|state| Note {
-            revision: self.start,
-            what: What::Existed,
-            state,
-        });
+    ) -> Result<Vec<KeptChange>, Fault> {
         let mut changes = Vec::new();
-        for Note {
-            revision,
-            what,
-            state,
-        } in existed.chain(self.notes)
-        {
-            if let Some(object) = rereader.object(state.place)?
+        for place in self.at_start.into_values() {
+            if let Some(object) = rereader.object(place)?
                 && choice.wants(&object)?
             {
-                changes.push(Change {
-                    object: object.identity,
-                    revision,
-                    time: None,
-                    what,
-                    contents: (what != What::Deleted).then_some(state.contents),
-                });
+                changes.push(KeptChange::of(&object, self.start, What::Existed));
+            }
+        }
+        let mut fingerprints = HashMap::new();
+        for write in self.writes {
+            if !write.has_more_than_status(rereader, &mut fingerprints)? {
+                continue;
+            }
+            let read = |place: Option<Place>| place.map_or(Ok(None), |at| rereader.object(at));
+            let (before, after) = (read(write.before)?, read(write.after)?);
+            // A change of its labels can take an object into the selection, or out of it.
+            let mut is_wanted = false;
+            for object in before.iter().chain(&after) {
+                is_wanted = is_wanted || choice.wants(object)?;
+            }
+            if is_wanted {
+                changes.extend(KeptChange::between(before, after, write.revision));
             }
         }
         Ok(changes)
     }
 }
 
-/// Of a value that cannot be read, every byte counts.
-fn contents_of_stored(value: &[u8]) -> u64 {
-    if let (Some(head), Ok(stored)) = (Head::read(value), Stored::read(value)) {
-        return contents_of(&head.identity.kind, stored.object);
+impl Write {
+    /// Most writes only change a status, and this shows that without decoding the object.
+    /// `fingerprints` has the last one of each key.
+    fn has_more_than_status(
+        &self,
+        rereader: &Rereader<'_>,
+        fingerprints: &mut HashMap<Id, u64>,
+    ) -> Result<bool, Fault> {
+        let known = fingerprints.remove(&self.key);
+        let (Some(before), Some(after)) = (self.before, self.after) else {
+            return Ok(true);
+        };
+        let before = match known {
+            Some(known) => known,
+            None => fingerprint(&rereader.value(before)?),
+        };
+        let after = fingerprint(&rereader.value(after)?);
+        fingerprints.insert(self.key, after);
+        Ok(before != after)
     }
-    hash_of(&value)
+}
+
+impl KeptChange {
+    /// `None` if people would call the versions equal.
+    fn between(before: Option<Object>, after: Option<Object>, revision: i64) -> Option<Self> {
+        match (before, after) {
+            (None, None) => None,
+            (None, Some(after)) => Some(Self::of(&after, revision, What::Created)),
+            (Some(before), None) => Some(Self::of(&before, revision, What::Deleted)),
+            (Some(before), Some(after)) if after.is_leaving() && !before.is_leaving() => {
+                Some(Self::of(&after, revision, What::DeletionBegun))
+            }
+            (Some(before), Some(after)) => Self::edited(&before, &after, revision),
+        }
+    }
+
+    fn edited(before: &Object, after: &Object, revision: i64) -> Option<Self> {
+        let (old, new) = (before.contents(), after.contents());
+        let mut edit = Edit::default();
+        // Each write of an object that cannot be read is a change.
+        if !old.is_null() && !new.is_null() {
+            let old_side = Side {
+                whole: &old,
+                written: &written(&before.identity.kind, old.clone()),
+            };
+            let new_side = Side {
+                whole: &new,
+                written: &written(&after.identity.kind, new.clone()),
+            };
+            edit = Edit::between(old_side, new_side);
+            if edit.fields.is_empty() {
+                return None;
+            }
+        }
+        edit.fields.truncate(MOST_FIELDS);
+        let mut kept = Self::of(after, revision, What::Changed);
+        kept.is_routine = edit.is_by_controllers
+            || after.is_leaving()
+            || (routine::is_kept_by_cluster(before) && routine::is_kept_by_cluster(after));
+        kept.change.fields = edit.fields;
+        kept.change.manager = edit.manager;
+        Some(kept)
+    }
+
+    fn of(object: &Object, revision: i64, what: What) -> Self {
+        Self {
+            change: Change {
+                object: object.identity.clone(),
+                revision,
+                time: None,
+                what,
+                contents: (what != What::Deleted).then(|| object.hash_of_contents()),
+                fields: Vec::new(),
+                manager: None,
+            },
+            key: Id::of(&object.key),
+            likeness: object.likeness(),
+            is_routine: what == What::Created && routine::is_created_routinely(object),
+        }
+    }
 }
 
 /// The number for [`Change::contents`]. What controllers write does not count: a Deployment gets a
@@ -175,16 +252,8 @@ pub(crate) fn contents_of(kind: &Kind, object: Value) -> u64 {
     hash_of(&written(kind, object))
 }
 
-fn hash_of(value: &impl Hash) -> u64 {
+pub(super) fn hash_of(value: &impl Hash) -> u64 {
     let mut hasher = DefaultHasher::new();
     value.hash(&mut hasher);
     hasher.finish()
-}
-
-/// Sets or removes the state of a key, and returns the one before.
-fn set(states: &mut BTreeMap<Box<[u8]>, State>, key: &[u8], state: Option<State>) -> Option<State> {
-    match state {
-        Some(state) => states.insert(key.into(), state),
-        None => states.remove(key),
-    }
 }

@@ -7,10 +7,11 @@ use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::history::Place;
 
 use super::reread::{Object, Rereader};
+use crate::decoding::etcd_keys::Folder;
 use crate::decoding::metadata::RELEASE_NAMESPACE;
 use crate::decoding::stored::CBOR_ADVICE;
 use crate::index::Group;
-use crate::selection::kind_names::Names;
+use crate::selection::kind_names::{Names, is_called};
 use crate::selection::wanted::Wanted;
 
 /// Chooses among the objects of one history.
@@ -81,17 +82,34 @@ impl<'c> Choice<'c> {
             return Ok(true);
         }
         let Group { kind, folder } = &object.group;
-        let definition = folder.definition_key();
-        if !self.names_by_definition.contains_key(&definition) {
-            let names = self.read_names(definition.as_deref())?;
-            self.names_by_definition.insert(definition.clone(), names);
-        }
-        let names = &self.names_by_definition[&definition];
+        let names = self.names_of(folder)?;
         let is_excluded = wanted.exclusions.iter().any(|exclusion| {
             exclusion.has_kind(kind, folder, names)
                 && exclusion.has_name(object.identity.name.as_bytes())
         });
         Ok(wanted.is_kind(kind, folder, names) && !is_excluded)
+    }
+
+    /// Those of these words that do not mean the object's kind.
+    pub(super) fn words_for_other_kinds<'w>(
+        &mut self,
+        mut words: Vec<&'w str>,
+        object: &Object,
+    ) -> Result<Vec<&'w str>, Fault> {
+        let Group { kind, folder } = &object.group;
+        let names = self.names_of(folder)?;
+        words.retain(|word| !is_called(kind, folder, names, word));
+        Ok(words)
+    }
+
+    /// What their definition calls the custom objects in this folder.
+    fn names_of(&mut self, folder: &Folder) -> Result<&Names, Fault> {
+        let definition = folder.definition_key();
+        if !self.names_by_definition.contains_key(&definition) {
+            let names = self.read_names(definition.as_deref())?;
+            self.names_by_definition.insert(definition.clone(), names);
+        }
+        Ok(&self.names_by_definition[&definition])
     }
 
     fn read_names(&self, definition_key: Option<&str>) -> Result<Names, Fault> {

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use etcd_backup_core::contract::objects::Moment;
 use etcd_backup_etcd::history::History;
 use jiff::{SignedDuration, Timestamp};
 
@@ -12,6 +13,9 @@ use crate::selection::wanted::Wanted;
 
 /// The clocks of two masters may differ by so much before one of them counts as wrong.
 const MOST_SKEW: SignedDuration = SignedDuration::from_mins(1);
+/// The control plane renews its Leases every two seconds, so a write or a snapshot may be this much
+/// later than the last tick before it.
+pub const ONE_TICK: SignedDuration = SignedDuration::from_secs(3);
 
 /// A time for each revision, from the Leases that the control plane renews.
 #[derive(Debug, Clone, Default)]
@@ -102,6 +106,36 @@ impl Clock {
             .believed
             .partition_point(|tick| tick.revision <= revision);
         Some(self.believed[..count].last()?.time)
+    }
+
+    /// A revision with its time.
+    #[must_use]
+    pub fn moment(&self, revision: i64) -> Moment {
+        Moment {
+            revision,
+            as_of: self.time_of(revision),
+        }
+    }
+
+    /// The first revision that may have been written at this time or later. It is 0 if the clock
+    /// begins later, and beyond all revisions if the clock has ended before.
+    #[must_use]
+    pub fn first_revision_since(&self, time: Timestamp) -> i64 {
+        let Some(tick) = self.last_tick_up_to(time) else {
+            return 0;
+        };
+        if self.first_tick_after(time).is_none() && time.duration_since(tick.time) > ONE_TICK {
+            return i64::MAX;
+        }
+        tick.revision + 1
+    }
+
+    /// The last revision that may have been written up to this time. It is beyond all revisions if
+    /// the clock has ended before.
+    #[must_use]
+    pub fn last_revision_until(&self, time: Timestamp) -> i64 {
+        let next = self.first_tick_after(time);
+        next.map_or(i64::MAX, |tick| tick.revision - 1)
     }
 
     /// The last tick up to this time, whose revision the history reaches. Nothing that was written

@@ -1,18 +1,20 @@
 //! Follows each object through a history, and notes where its deletion begins and ends. Of most
-//! versions, it reads only whether they are being deleted.
+//! versions, it reads only whether they are being deleted. It passes on those whose changes matter.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use etcd_backup_etcd::history::{Place, Version};
 use indexmap::IndexMap;
 
-use super::id::Id;
+use super::changes::Watch;
 use crate::decoding::envelope::is_object;
 use crate::decoding::etcd_keys::{self, DEFINITIONS, KeyParts};
 use crate::decoding::head::{self, Head};
+use crate::decoding::id::Id;
 use crate::decoding::metadata::Metadata;
 use crate::kinds::helm::RecordName;
 use crate::kinds::origin::is_always_of_cluster;
+use crate::kinds::table::Rule;
 use crate::selection::wanted::Wanted;
 
 /// Collects the deletions during a pass through a history.
@@ -25,6 +27,9 @@ pub(super) struct Lives<'w> {
     /// for the beginning of a deletion. A flag in [`Existing`] would make each of its entries a
     /// third larger.
     mere_owners: HashSet<Id>,
+    /// The keys of the existing Pods and the like that a controller keeps. They are written far more
+    /// often than all other objects, and their changes are routine.
+    controlled: HashSet<Id>,
     seen: Seen,
 }
 
@@ -69,18 +74,19 @@ impl<'w> Lives<'w> {
             start,
             going_on: BTreeMap::new(),
             mere_owners: HashSet::new(),
+            controlled: HashSet::new(),
             seen: Seen::default(),
         }
     }
 
-    pub(super) fn visit(&mut self, version: Version<'_>) {
+    pub(super) fn visit(&mut self, version: Version<'_>, watch: &mut Watch<'_>) {
         match version.value {
-            Some(value) => self.visit_write(version, value),
-            None => self.visit_tombstone(version),
+            Some(value) => self.visit_write(version, value, watch),
+            None => self.visit_tombstone(version, watch),
         }
     }
 
-    fn visit_write(&mut self, version: Version<'_>, value: &[u8]) {
+    fn visit_write(&mut self, version: Version<'_>, value: &[u8], watch: &mut Watch<'_>) {
         let key = Id::of(version.key);
         let known = self.seen.existing.get(&key).copied();
         let Some(before) = known.or_else(|| self.first_version(version, value)) else {
@@ -90,6 +96,9 @@ impl<'w> Lives<'w> {
         self.seen.existing.insert(key, Existing { place, ..before });
         if self.mere_owners.contains(&key) {
             return;
+        }
+        if !self.controlled.contains(&key) {
+            watch.visit(version, known.map(|known| known.place));
         }
         let KeyParts { folder, name } = etcd_keys::split(version.key);
         if folder.ends_with(DEFINITIONS.as_bytes()) {
@@ -118,31 +127,41 @@ impl<'w> Lives<'w> {
             uid: Id::of(""),
         };
         let value = self.wanted.keys.open(version.key, value);
-        let Some((Head { identity, .. }, uid)) = Head::read_with_uid(&value) else {
+        let Some((head, uid)) = Head::read_with_uid(&value) else {
             return is_object(&value).then_some(existing);
         };
+        let identity = &head.identity;
         // The API server keeps notes of its own in the form of objects, such as `masterleases`.
         if identity.name.is_empty() {
             return None;
         }
         existing.uid = Id::of(&uid);
-        let is_named = self.wanted.name.as_ref() == Some(&identity.name);
-        if is_always_of_cluster(&identity) && !is_named {
+        let is_always_of_cluster = is_always_of_cluster(identity);
+        let is_controlled = head.is_owned && identity.kind.is(Rule::Transient);
+        let is_named = || {
+            self.wanted.name.as_ref() == Some(&identity.name)
+                || self.wanted.names_built_in(&identity.kind)
+        };
+        if is_always_of_cluster && !is_named() {
             // Events are never owners.
             if identity.kind.built_in() == "Event" {
                 return None;
             }
             self.mere_owners.insert(Id::of(version.key));
+        } else if is_controlled && !is_named() {
+            self.controlled.insert(Id::of(version.key));
         }
         Some(existing)
     }
 
-    fn visit_tombstone(&mut self, version: Version<'_>) {
+    fn visit_tombstone(&mut self, version: Version<'_>, watch: &mut Watch<'_>) {
         let key = Id::of(version.key);
         let Some(before) = self.seen.existing.swap_remove(&key) else {
             return;
         };
-        self.mere_owners.remove(&key);
+        if !self.mere_owners.remove(&key) && !self.controlled.remove(&key) {
+            watch.visit(version, Some(before.place));
+        }
         let sighting = self.going_on.remove(&key).unwrap_or_else(|| Sighting {
             before: before.place,
             began: Some(version.revision),

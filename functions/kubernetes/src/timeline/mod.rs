@@ -1,43 +1,59 @@
 //! What has happened to the objects in a history, and when.
 //!
-//! One pass through a history feeds three readers: `leases` for the [`Clock`], `lives` for the
-//! revisions in which deletions begin, and `changes` for an object that is asked for by name. Then
-//! `reread` reads the few versions again that they have noted, `choice` says which are wanted, and
-//! `removal` and `routine` keep what matters of each deletion. Only `causes` and `accidents` look
-//! across histories.
+//! One pass through a history feeds four readers: `leases` for the [`Clock`], `lives` for the
+//! revisions in which deletions begin, `changes` for the writes, and `unseen` for typing errors.
+//! Then `reread` reads the versions again that they have noted, `choice` says which are wanted, and
+//! `removal`, `changes` and `routine` keep what matters of each.
+//!
+//! All else looks across histories. `judgement` says what is routine, with `churn` and `causes`.
+//! From that, `accidents` and `log` say what has happened, and `taken_back` and `namesakes` what
+//! comes back.
 
 mod accidents;
 mod causes;
 mod changes;
 mod choice;
+mod churn;
 mod clock;
-mod id;
+mod judgement;
 mod leases;
 mod lives;
+mod log;
+mod namesakes;
 mod removal;
 mod reread;
 mod routine;
+mod taken_back;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
+mod unseen;
 
 use std::collections::{BTreeSet, HashMap};
+use std::ops::RangeInclusive;
 
 use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::history::History;
 
-pub use self::accidents::Deletion;
-use self::accidents::{Nearness, REVISIONS_IN_A_MINUTE};
-use self::changes::Watch;
+use self::accidents::REVISIONS_IN_A_MINUTE;
+pub use self::accidents::{Accident, Damage};
 pub(crate) use self::changes::contents_of;
 pub use self::changes::{Change, What};
+use self::changes::{KeptChange, Watch};
 use self::choice::Choice;
-pub use self::clock::{Clock, Tick};
+pub(crate) use self::churn::{Churn, Likeness};
+pub use self::clock::{Clock, ONE_TICK, Tick};
 use self::leases::Leases;
 pub use self::leases::renewed_at;
 use self::lives::Lives;
+pub use self::log::Listing;
+pub use self::namesakes::Namesake;
 use self::removal::Removal;
 use self::reread::Rereader;
 pub(crate) use self::routine::is_disposable;
+pub(crate) use self::taken_back::{Affected, How};
+pub use self::taken_back::{Revisions, TakenBack};
+use self::unseen::Checklist;
+pub use self::unseen::Unseen;
 use crate::decoding::etcd_keys;
 use crate::index::{ApiServers, NoIndex};
 use crate::selection::wanted::Wanted;
@@ -48,12 +64,15 @@ pub struct Timeline {
     wanted: Wanted,
     /// The oldest revision that was read. `None` before the first history.
     start: Option<i64>,
+    /// The newest one.
+    end: i64,
     clock: Clock,
     /// Of all objects, because one that is not wanted can take a wanted one along. They are sorted
     /// by their beginnings.
     removals: Vec<Removal>,
     /// Oldest first, and without their times, which an earlier history can still correct.
-    changes: Vec<Change>,
+    changes: Vec<KeptChange>,
+    unseen: BTreeSet<Unseen>,
     doubts: BTreeSet<String>,
 }
 
@@ -64,9 +83,11 @@ impl Timeline {
         Self {
             wanted: wanted.clone(),
             start: None,
+            end: 0,
             clock: Clock::default(),
             removals: Vec::new(),
             changes: Vec::new(),
+            unseen: BTreeSet::new(),
             doubts: BTreeSet::new(),
         }
     }
@@ -91,12 +112,13 @@ impl Timeline {
         let mut leases = Leases::new(&wanted.keys, reach.first);
         let mut lives = Lives::new(wanted, reach.first);
         let mut watch = Watch::new(wanted, reach.first);
+        let mut checklist = Checklist::new(wanted);
         history.each_version(end, &mut |version| {
             let folder = etcd_keys::split(version.key).folder;
             api_servers.learn(folder, version.value.unwrap_or_default());
             leases.visit(version);
-            lives.visit(version);
-            watch.visit(version);
+            lives.visit(version, &mut watch);
+            checklist.visit(version);
             Ok(())
         })?;
 
@@ -110,14 +132,22 @@ impl Timeline {
         let mut choice = Choice::new(wanted, &rereader, &lives.definitions);
         let removals = removal::read_all(&lives, &rereader, &mut choice)?;
         let changes = watch.finish(&rereader, &mut choice)?;
+        let unseen = checklist.finish(&rereader, &mut choice)?;
 
         let doubts = api_server.doubt().into_iter().chain(choice.doubts());
         self.doubts.extend(doubts);
         self.clock.add_earlier(leases.finish(&api_server));
         self.add_earlier_removals(removals);
         // The earlier history shows how these objects came to exist.
-        self.changes.retain(|change| change.what != What::Existed);
+        self.changes
+            .retain(|kept| kept.change.what != What::Existed);
         self.changes.splice(..0, changes);
+        if self.start.is_none() {
+            self.end = end;
+            self.unseen = unseen;
+        } else {
+            self.unseen.retain(|name| unseen.contains(name));
+        }
         self.start = Some(reach.first);
         Ok(())
     }
@@ -146,47 +176,26 @@ impl Timeline {
         &self.clock
     }
 
-    /// The accidents, newest first. A deletion whose beginning is before all that was read is in
-    /// none of them, until an earlier history shows that.
+    /// The oldest and the newest revision whose state it knows.
     #[must_use]
-    pub fn deletions(&self) -> Vec<Deletion> {
-        let Some(start) = self.start else {
-            return Vec::new();
-        };
-        let nearness = Nearness {
-            clock: &self.clock,
-            start,
-        };
-        let causes = causes::of_all(&self.removals, &nearness);
-        let is_named = self.wanted.name.is_some();
-        let of_namespaces =
-            removal::beginnings_of_namespaces(&self.removals, &self.wanted.namespaces);
-        let mut losses = Vec::new();
-        for (removal, cause) in self.removals.iter().zip(causes) {
-            let is_routine = cause.is_routine || removal.is_of_cluster();
-            if let Some(object) = &removal.wanted_object
-                && let Some(began) = cause.began
-                && (is_named || !is_routine)
-            {
-                losses.push(accidents::Loss {
-                    began,
-                    object,
-                    is_of_wanted_namespace: of_namespaces.contains(&began),
-                });
-            }
-        }
-        accidents::newest_first(losses, &nearness)
+    pub fn reach(&self) -> RangeInclusive<i64> {
+        self.start.unwrap_or_default()..=self.end
     }
 
-    /// If `wanted` has a name, all changes of the wanted objects, newest first. Otherwise none.
+    /// All changes of the wanted objects, with the routine ones, newest first.
     #[must_use]
     pub fn changes(&self) -> Vec<Change> {
-        let mut changes = self.changes.clone();
-        for change in &mut changes {
-            change.time = self.clock.time_of(change.revision);
-        }
-        changes.reverse();
-        changes
+        let dated = |kept: &KeptChange| Change {
+            time: self.clock.time_of(kept.change.revision),
+            ..kept.change.clone()
+        };
+        self.changes.iter().rev().map(dated).collect()
+    }
+
+    /// The wanted names that no object has had.
+    #[must_use]
+    pub fn unseen(&self) -> &BTreeSet<Unseen> {
+        &self.unseen
     }
 
     /// What an operator should know, such as that objects are encrypted, in whole sentences without
@@ -198,7 +207,7 @@ impl Timeline {
         if self.start.is_some() && self.clock.is_missing() {
             doubts.push(format!(
                 "no Lease of the control plane tells the time, so deletions count as a single \
-                 incident if they begin within {REVISIONS_IN_A_MINUTE} revisions of each other"
+                 accident if they begin within {REVISIONS_IN_A_MINUTE} revisions of each other"
             ));
         }
         doubts

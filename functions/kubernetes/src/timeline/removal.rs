@@ -3,14 +3,17 @@
 use std::collections::{BTreeSet, HashSet};
 
 use etcd_backup_etcd::files::Fault;
+use jiff::Timestamp;
 
 use super::choice::Choice;
-use super::id::Id;
+use super::churn::Likeness;
+use super::clock::Clock;
 use super::lives::{Seen, Sighting};
 use super::reread::{Object, Rereader};
 use super::routine::Routine;
+use crate::decoding::id::Id;
 use crate::kinds::identity::Identity;
-use crate::manifest::clean::is_retained;
+use crate::manifest::clean::{is_retained, volume_of};
 
 /// The deletion of one object.
 pub(super) struct Removal {
@@ -27,8 +30,33 @@ pub(super) struct Removal {
     pub(super) containers: Box<[Id]>,
     pub(super) owners: Box<[OwnerLink]>,
     pub(super) routine: Routine,
+    /// `None` if it is never churn.
+    pub(super) likeness: Option<Likeness>,
     /// `None` if the object is not wanted.
-    pub(super) wanted_object: Option<Box<Identity>>,
+    pub(super) wanted_object: Option<Box<WantedObject>>,
+}
+
+/// A wanted object, as it was before its deletion.
+pub(super) struct WantedObject {
+    pub(super) identity: Identity,
+    /// `None` if its deletion is routine. Most are, and those objects are not decoded.
+    pub(super) contents: Option<u64>,
+    /// Its volume, if it is a claim.
+    pub(super) volume: Option<String>,
+}
+
+impl WantedObject {
+    fn of(object: Object, routine: Routine) -> Self {
+        let mut volume = None;
+        if object.identity.kind.built_in() == "PersistentVolumeClaim" {
+            volume = volume_of(&object.contents()).map(str::to_owned);
+        }
+        Self {
+            contents: (routine == Routine::NotByItself).then(|| object.hash_of_contents()),
+            identity: object.identity,
+            volume,
+        }
+    }
 }
 
 /// An owner of a deleted object.
@@ -62,7 +90,7 @@ pub(super) fn read_all(
         };
         let mut removal = Removal::of(&object, sighting);
         if choice.wants(&object)? {
-            removal.wanted_object = Some(Box::new(object.identity));
+            removal.wanted_object = Some(Box::new(WantedObject::of(object, removal.routine)));
         }
         removals.push(removal);
     }
@@ -118,8 +146,14 @@ impl Removal {
             containers: containers_of(object).into(),
             owners: owners_of(object).into_iter().map(link).collect(),
             routine: Routine::of(object, sighting),
+            likeness: object.likeness(),
             wanted_object: None,
         }
+    }
+
+    /// With the time at which the deletion began, if both are known.
+    pub(super) fn dated_likeness(&self, clock: &Clock) -> Option<(Likeness, Timestamp)> {
+        Some((self.likeness?, clock.time_of(self.began?)?))
     }
 
     /// Whether the cluster makes the object itself.

@@ -4,10 +4,12 @@ use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::history::{History, KeyAndValue, Place};
 use serde_json::Value;
 
+use super::changes::{contents_of, hash_of};
+use super::churn::Likeness;
 use crate::decoding::encryption::Keys;
 use crate::decoding::envelope::CBOR;
 use crate::decoding::etcd_keys;
-use crate::decoding::head::Head;
+use crate::decoding::head::{self, Head};
 use crate::decoding::metadata::Metadata;
 use crate::decoding::stored::Stored;
 use crate::index::{ApiServer, Group, RawGroup, read_plain};
@@ -34,6 +36,11 @@ pub(super) struct Object {
 }
 
 impl Rereader<'_> {
+    /// The value of a version, decrypted if one of the keys fits.
+    pub(super) fn value(&self, place: Place) -> Result<Vec<u8>, Fault> {
+        Ok(read_plain(self.history, place, self.keys)?.value)
+    }
+
     /// `None` if it is no object of the API server.
     pub(super) fn object(&self, place: Place) -> Result<Option<Object>, Fault> {
         let KeyAndValue { key, value } = read_plain(self.history, place, self.keys)?;
@@ -56,6 +63,24 @@ impl Object {
     /// The whole object, or `null` if it cannot be read.
     pub(super) fn contents(&self) -> Value {
         Stored::read(&self.value).map_or(Value::Null, |stored| stored.object)
+    }
+
+    /// Equal for two versions in which people have written the same. Of a value that cannot be
+    /// read, every byte counts.
+    pub(super) fn hash_of_contents(&self) -> u64 {
+        match self.contents() {
+            Value::Null => hash_of(&self.value),
+            contents => contents_of(&self.identity.kind, contents),
+        }
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        head::is_leaving(&self.value)
+    }
+
+    /// `None` if it is never churn, or cannot be read.
+    pub(super) fn likeness(&self) -> Option<Likeness> {
+        Likeness::of(&self.identity, self.metadata.as_ref()?)
     }
 
     pub(super) fn is_in_cbor(&self) -> bool {

@@ -1,4 +1,4 @@
-//! Says whether an object is one that is deleted in the normal course of things.
+//! Says whether an object is one that is created, changed or deleted in the normal course of things.
 
 use serde_json::Value;
 
@@ -31,14 +31,10 @@ pub(super) enum Routine {
 impl Routine {
     /// It does not know yet whether the object's controller was being deleted: that is a cause.
     pub(super) fn of(object: &Object, sighting: &Sighting) -> Self {
-        let identity = Identity {
-            kind: object.kind_for_rules(),
-            ..object.identity.clone()
-        };
-        let kind = &identity.kind;
-        if is_always_of_cluster(&identity) || is_made_by_cluster(object, kind) {
+        if is_of_cluster(object) {
             return Self::Always;
         }
+        let kind = &object.kind_for_rules();
         let is_disposable = if object.helm_record().is_some() {
             is_pruned(object, sighting)
         } else if let Some(metadata) = &object.metadata {
@@ -54,10 +50,33 @@ impl Routine {
     }
 }
 
-fn is_made_by_cluster(object: &Object, kind: &Kind) -> bool {
-    object.metadata.is_some()
-        && kind.is(Rule::PartlyOfCluster)
-        && is_automatic(kind, &object.contents(), None)
+/// Whether the cluster makes the object itself.
+fn is_of_cluster(object: &Object) -> bool {
+    let identity = Identity {
+        kind: object.kind_for_rules(),
+        ..object.identity.clone()
+    };
+    let kind = &identity.kind;
+    is_always_of_cluster(&identity)
+        || (object.metadata.is_some()
+            && kind.is(Rule::PartlyOfCluster)
+            && is_automatic(kind, &object.contents(), None))
+}
+
+/// Whether the cluster or Helm keeps the object as it must be, so that its changes are routine.
+pub(super) fn is_kept_by_cluster(object: &Object) -> bool {
+    let kind = object.kind_for_rules();
+    let is_controlled =
+        kind.is(Rule::Transient) && object.metadata.as_ref().is_some_and(is_managed);
+    is_controlled
+        || kind.is(Rule::ShortLived)
+        || object.helm_record().is_some()
+        || is_of_cluster(object)
+}
+
+/// Whether a controller, or Helm, has created the object as it goes.
+pub(super) fn is_created_routinely(object: &Object) -> bool {
+    object.metadata.as_ref().is_some_and(is_managed) || is_kept_by_cluster(object)
 }
 
 /// Whether an object that is no record of Helm is deleted in the normal course of things, as long

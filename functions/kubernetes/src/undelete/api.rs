@@ -114,6 +114,8 @@ impl Refused {
     pub const NOT_FOUND: u16 = 404;
     /// It exists already, or has changed since it was read.
     pub const CONFLICT: u16 = 409;
+    /// The object, or this change of it, has not passed validation.
+    pub const INVALID: u16 = 422;
 }
 
 /// Something that the caller must be allowed to do.

@@ -21,22 +21,6 @@ pub(crate) fn as_written(kind: &Kind, served: &Kind, object: Value) -> Value {
     written
 }
 
-/// The fields of the first two levels in which two objects differ, such as `data.password`. They
-/// are empty only if the objects are equal. No value is among them, because it may be a secret.
-pub(crate) fn differing_fields(old: &Value, new: &Value) -> Vec<String> {
-    let mut fields = Vec::new();
-    for key in differing_keys(old, new) {
-        let inner_keys = differing_keys(&old[key], &new[key]);
-        if inner_keys.is_empty() {
-            fields.push(key.clone());
-        }
-        for inner in inner_keys {
-            fields.push(format!("{key}.{inner}"));
-        }
-    }
-    fields
-}
-
 /// A value that is no map has no keys.
 fn differing_keys<'v>(old: &'v Value, new: &'v Value) -> BTreeSet<&'v String> {
     let mut keys = BTreeSet::new();

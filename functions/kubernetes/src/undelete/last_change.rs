@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 
+use crate::manifest::edit::OWNERS;
 use crate::timeline::{Change, What};
 
 /// An object that the cluster has, beside its version in the newest snapshot.
@@ -79,7 +80,8 @@ pub struct Version {
 pub fn versions_of(changes: &[Change]) -> Vec<Version> {
     let mut versions = Vec::<Version>::new();
     let mut newer: Option<&Change> = None;
-    for change in changes {
+    // `undelete` itself gives an object its owners in a write of their own.
+    for change in changes.iter().filter(|change| change.fields != [OWNERS]) {
         let ended_by = newer.replace(change);
         let (Some(contents), What::Existed | What::Created | What::Changed) =
             (change.contents, change.what)
@@ -127,6 +129,8 @@ mod tests {
             time: None,
             what,
             contents: (what != What::Deleted).then_some(contents),
+            fields: Vec::new(),
+            manager: None,
         }
     }
 

@@ -1,10 +1,11 @@
 //! Decides how deleted objects come back through an API server. Nothing here makes a call.
 //!
-//! 1. `planning`: a [`Planner`] compares the snapshot with the cluster. It asks [`Question`]s,
+//! 1. Unless somebody has named it, a [`Search`] chooses what is taken back.
+//! 2. `planning`: a [`Planner`] compares the snapshot with the cluster. It asks [`Question`]s,
 //!    whose answers the caller puts into a [`ClusterState`], until it has a [`Plan`].
-//! 2. `execution`: a [`Scheduler`] says which objects of that plan are ready. Each gets a
+//! 3. `execution`: a [`Scheduler`] says which objects of that plan are ready. Each gets a
 //!    [`Reconciler`], which gives out its [`Call`]s one by one.
-//! 3. A [`Report`] says what has become of each object.
+//! 4. A [`Report`] says what has become of each object.
 //!
 //! No state is kept outside the cluster: an object names our field manager until it is finished, so
 //! a later run goes on where an earlier one was killed. That is "our mark".
@@ -16,11 +17,11 @@ mod comparison;
 mod execution;
 mod holding;
 mod last_change;
-mod last_deletion;
 mod outcome;
 mod plan;
 mod planning;
 mod report;
+mod search;
 #[cfg(test)]
 mod tests;
 mod versions;
@@ -33,8 +34,8 @@ pub use cluster_state::ClusterState;
 pub use execution::reconciler::{ReconcileResult, Reconciler};
 pub use execution::scheduler::{Batch, ReadyObject, Scheduler};
 pub use last_change::{NamedObject, Version, VersionChoice, versions_of};
-pub use last_deletion::{DeletionChoice, deletion_to_take_back};
 pub use plan::{ClusterMatch, Plan};
 pub use planning::options::Options;
 pub use planning::planner::Planner;
 pub use report::{Explained, Report};
+pub use search::{Before, Comparison, FoundAccident, Next, Search, Target};

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
+use etcd_backup_core::contract::objects::Moment;
+
 use crate::decoding::stored::NoObject;
 use crate::kinds::identity::Identity;
 
@@ -62,6 +64,13 @@ pub(crate) enum SkipReason {
     NewerRelease,
     #[error("its data were not retained, or belong to another VolumeSnapshot now")]
     SnapshotGone,
+    #[error("it was deleted after the period that is taken back")]
+    DeletedLater,
+    #[error(
+        "its deletion was routine, or had begun before the period. To bring it back, ask for it by \
+         --name"
+    )]
+    OutsidePeriod,
 }
 
 impl SkipReason {
@@ -69,6 +78,7 @@ impl SkipReason {
     pub(crate) fn caution(self) -> Option<Caution> {
         match self {
             Self::Leaving => Some(Caution::LeftOutLeaving),
+            Self::DeletedLater => Some(Caution::DeletedLater),
             Self::SnapshotGone => Some(Caution::SnapshotGone),
             _ => None,
         }
@@ -85,6 +95,28 @@ pub(crate) enum Obstacle {
          {holders}"
     )]
     Leaving { object: Identity, holders: String },
+    #[error(
+        "{object} is still being deleted, and volumes are at risk. First set their reclaim policy \
+         to Retain. Only then wait until it is gone, or remove what holds it: {holders}"
+    )]
+    LeavingWithVolumes { object: Identity, holders: String },
+    #[error("it was changed again after the period, and replacing it would lose that change")]
+    ChangedAgain(Moment),
+    #[error(
+        "the API server cannot change it in place: {message}. Delete it with `kubectl delete \
+         --cascade=orphan`, and then run exactly the command for its old version. A command \
+         without a moment would bring back what you have just deleted"
+    )]
+    Immutable {
+        message: String,
+        moment: Option<Moment>,
+    },
+    #[error(
+        "undelete does not write Nodes, because the kubelet and controllers keep their state in \
+         the same fields. `objects diff --verbose` shows the old values. Set them with `kubectl \
+         label`, `annotate` and `taint`: {0}"
+    )]
+    Node(String),
     #[error(
         "the cluster does not serve {0}. Write the object to a file with `objects get`, and \
          convert it"
@@ -114,6 +146,15 @@ pub(crate) enum Obstacle {
 }
 
 impl Obstacle {
+    /// The moment of the old version, if only a command for this one object brings that back.
+    pub(crate) fn own_moment(&self) -> Option<Moment> {
+        match self {
+            Self::ChangedAgain(moment) => Some(*moment),
+            Self::Immutable { moment, .. } => *moment,
+            _ => None,
+        }
+    }
+
     /// Whether it may be gone when other objects have come back.
     pub(crate) fn may_pass(&self) -> bool {
         matches!(self, Self::Refused(_) | Self::Needs(_) | Self::HeldBack(_))
@@ -133,6 +174,13 @@ pub(crate) enum Caution {
          one back, ask for it by --name"
     )]
     LeftOutLeaving,
+    #[error(
+        "these objects were changed, and then deleted. With --overwrite, they come back as they \
+         were before the change, and without it as they were before the deletion"
+    )]
+    ChangedAndDeleted,
+    #[error("these objects were deleted after the period, so they stay deleted")]
+    DeletedLater,
     #[error(
         "these claims get new, empty volumes, although their old ones still exist with the policy \
          Delete. To save the data of an old volume, first set its \
@@ -198,6 +246,8 @@ pub(crate) enum Caution {
     LoadBalancer,
     #[error("these Services have another address or node port, because the old one was taken")]
     OtherAddress,
+    #[error("these Services have other node ports than their old versions had")]
+    OtherNodePort,
     #[error("the tokens that were issued for these ServiceAccounts no longer work")]
     OldTokens,
     #[error(

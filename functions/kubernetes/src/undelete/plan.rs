@@ -2,11 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+
 use super::api::Permission;
 use super::catalog::{Catalog, ObjectId};
 use super::last_change::NamedObject;
-use super::outcome::{Cautions, ObjectOutcome};
+use super::outcome::{Cautions, ObjectOutcome, Outcome};
+use super::planning::since::LaterDeletion;
 use super::report::Report;
+use super::search::Comparison;
 use super::write::PlannedWrite;
 use crate::kinds::identity::Identity;
 use crate::kinds::table::Rule;
@@ -25,9 +29,10 @@ pub struct Plan {
     pub(crate) cautions: Cautions,
     /// Whether the snapshot is of this cluster.
     pub cluster_match: ClusterMatch,
-    /// Only in a search: whether a requested object was deleted after the snapshot, other than as
-    /// routine.
-    pub has_later_deletion: bool,
+    /// The volumes whose disks a deletion that is under way would delete.
+    pub(crate) volumes_at_risk: BTreeSet<String>,
+    /// Only in a search: the requested objects that somebody has deleted after the snapshot.
+    pub(crate) later_deletions: BTreeMap<ObjectId, LaterDeletion>,
     /// Only in a search with `--overwrite`: the one object that is asked for by name, if it exists.
     pub named_object: Option<NamedObject>,
 }
@@ -53,7 +58,8 @@ impl Plan {
             of_reinstalled: BTreeSet::new(),
             cautions: Cautions::default(),
             cluster_match: ClusterMatch::Same,
-            has_later_deletion: false,
+            volumes_at_risk: BTreeSet::new(),
+            later_deletions: BTreeMap::new(),
             named_object: None,
         }
     }
@@ -70,10 +76,27 @@ impl Plan {
         !self.catalog.requested.is_empty()
     }
 
+    /// What a search needs to know. `time` is that of the snapshot.
+    #[must_use]
+    pub fn comparison(&self, namespaces: &BTreeSet<String>, time: Option<Timestamp>) -> Comparison {
+        let replacing = || {
+            let writes = self.writes.values();
+            writes.filter(|write| write.action.outcome() == Outcome::Replaced)
+        };
+        let by_people = replacing().filter(|write| !write.is_changed_by_controllers);
+        Comparison {
+            time,
+            later_deletions: self.later_deletions.values().copied().collect(),
+            later_changes: by_people.map(|write| write.identity.clone()).collect(),
+            replaces_something: replacing().next().is_some(),
+            has_something_missing: self.has_something_missing(),
+            missing_namespaces: self.missing_namespaces(namespaces),
+        }
+    }
+
     /// Those of these namespaces that the snapshot lacks, or has only as they were being deleted or
     /// brought back.
-    #[must_use]
-    pub fn missing_namespaces(&self, names: &BTreeSet<String>) -> BTreeSet<String> {
+    fn missing_namespaces(&self, names: &BTreeSet<String>) -> BTreeSet<String> {
         let is_whole =
             |id: ObjectId| !self.catalog[id].is_leaving() && !self.catalog[id].is_unfinished;
         let mut missing = names.clone();
@@ -135,7 +158,7 @@ impl Plan {
             });
         }
         outcomes.extend(self.unwritten.values().cloned());
-        Report::new(outcomes, &self.cautions)
+        Report::new(outcomes, &self.cautions, &self.volumes_at_risk)
     }
 
     /// The Secrets, roles, bindings and webhooks that are written. Somebody may have deleted them

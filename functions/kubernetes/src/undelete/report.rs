@@ -1,8 +1,9 @@
 //! What has become of each object, or what would, and what a person should know.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
-use etcd_backup_core::contract::objects::Named;
+use etcd_backup_core::contract::objects::{Moment, Named};
 use etcd_backup_core::model::ec2::printable;
 use serde::Serialize;
 
@@ -26,6 +27,9 @@ pub struct Report {
     pub failed: Vec<Explained>,
     /// What does not come back as it was.
     pub warnings: Vec<String>,
+    /// The volumes with the reclaim policy `Delete` that a deletion under way would release.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub volumes_at_risk: Vec<String>,
 }
 
 /// An object, and why it has not come back.
@@ -36,14 +40,24 @@ pub struct Explained {
     pub object: Named,
     /// The reason, and the way on.
     pub why: String,
+    /// The moment of its old version, if only a command for this one object brings that back.
+    #[serde(flatten)]
+    pub moment: Option<Moment>,
 }
 
 impl Report {
     /// Each list has its objects in the order of a file for `kubectl apply`.
-    pub(super) fn new(mut outcomes: Vec<ObjectOutcome>, cautions: &Cautions) -> Self {
+    pub(super) fn new(
+        mut outcomes: Vec<ObjectOutcome>,
+        cautions: &Cautions,
+        volumes_at_risk: &BTreeSet<String>,
+    ) -> Self {
         outcomes
             .sort_by_cached_key(|object| (object.identity.kind.rank(), object.identity.clone()));
-        let mut report = Self::default();
+        let mut report = Self {
+            volumes_at_risk: volumes_at_risk.iter().cloned().collect(),
+            ..Self::default()
+        };
         for ObjectOutcome { identity, outcome } in outcomes {
             let object = Named::from(identity);
             match outcome {
@@ -51,7 +65,10 @@ impl Report {
                 Outcome::Replaced => report.replaced.push(object),
                 Outcome::Existing => report.existing.push(object),
                 Outcome::LeftOut(why) => report.left_out.push(Explained::new(object, why)),
-                Outcome::Failed(why) => report.failed.push(Explained::new(object, why)),
+                Outcome::Failed(why) => report.failed.push(Explained {
+                    moment: why.own_moment(),
+                    ..Explained::new(object, why)
+                }),
             }
         }
         for (caution, objects) in cautions.iter() {
@@ -70,6 +87,7 @@ impl Explained {
         Self {
             object,
             why: made_printable(why),
+            moment: None,
         }
     }
 }

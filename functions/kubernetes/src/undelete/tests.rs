@@ -1,10 +1,15 @@
 //! What is chosen, in which order, and what waits.
 
+mod advice;
 mod cluster;
 mod made_anew;
+mod own_moments;
+mod random;
 mod reinstalled;
 mod repeating;
 mod replacing;
+mod searching;
+mod world;
 
 use etcd_backup_core::contract::objects::Named;
 use serde_json::{Value, json};

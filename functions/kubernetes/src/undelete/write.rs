@@ -1,5 +1,7 @@
 //! What the plan says about an object that is written.
 
+use etcd_backup_core::contract::objects::Moment;
+
 use super::api::{Address, Permission};
 use super::catalog::ObjectId;
 use super::outcome::Outcome;
@@ -76,6 +78,10 @@ pub(crate) struct PlannedWrite {
     pub(crate) brings: Vec<ObjectId>,
     /// Only if it replaces an object: the fields in which that differs, such as `data.password`.
     pub(crate) changed_fields: Vec<String>,
+    /// Whether only controllers and autoscalers have written those.
+    pub(crate) is_changed_by_controllers: bool,
+    /// If a period is taken back: the moment of the version that is written.
+    pub(crate) moment: Option<Moment>,
 }
 
 /// An owner that the object gets again.
@@ -129,6 +135,8 @@ impl PlannedWrite {
             dependents: Vec::new(),
             brings: Vec::new(),
             changed_fields: Vec::new(),
+            is_changed_by_controllers: false,
+            moment: None,
         }
     }
 

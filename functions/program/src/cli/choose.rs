@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 use std::env;
 
-use etcd_backup_core::contract::advice::{Remedy, Text, about, valued};
+use etcd_backup_core::contract::advice::{Remedy, Text, valued};
 use etcd_backup_core::contract::defaults;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::fields::{FieldName, flag};
 use etcd_backup_core::contract::restore::{Answer, Event, ListResult, ListedPoint, Mode};
 use etcd_backup_core::model::ec2::ids::Cluster;
-use etcd_backup_core::model::point::at::{is_usable, newest_at, read_time};
+use etcd_backup_core::model::point::at::{is_usable, newest_at};
 use etcd_backup_core::{field, text};
-use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use super::screen::{moment, moment_text};
 use super::session::{Answered, Session};
+use super::times::read_time_of;
 use crate::aws::time;
 use crate::operations::Stopped;
 use crate::operations::restore::Restore;
@@ -139,7 +139,7 @@ impl Session {
         if self.options.invoke {
             time::set(now);
         }
-        let time = read_time_of(flag, typed, now)?;
+        let time = self.read_time(flag, typed, now)?;
         if time > now {
             let meant = moment(time, now);
             self.spinner
@@ -213,20 +213,4 @@ pub(super) fn now_of(point: &ListedPoint) -> Timestamp {
         .recovery_point
         .checked_add(SignedDuration::from_secs(point.age_seconds))
         .unwrap_or_else(|_| time::now())
-}
-
-/// The time that a person has typed after a flag.
-pub(super) fn read_time_of(
-    flag: FieldName,
-    typed: &str,
-    now: Timestamp,
-) -> Result<Timestamp, Stopped> {
-    let zone = match TimeZone::try_system() {
-        Ok(zone) => Some(zone),
-        // A container often has no time zone. The C library then takes UTC too.
-        Err(_) if env::var_os("TZ").is_none() => Some(TimeZone::UTC),
-        Err(_) => None,
-    };
-    read_time(typed, now, zone.as_ref())
-        .map_err(|why| Stopped::invalid(about(flag, format!("`{typed}` {why}"))))
 }

@@ -13,10 +13,8 @@ use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_kubernetes::Keys;
 use serde_json::Value;
 
-use super::choose::read_time_of;
 use super::flags::{When, Which, any_text, text, trimmed};
 use super::saved;
-use crate::aws::time;
 use crate::operations::Stopped;
 
 /// The fields by which somebody says which objects she wants.
@@ -131,14 +129,6 @@ impl Filter {
         }
         names.into_iter().collect()
     }
-}
-
-/// A time that a person has typed after a flag, as the field of an event.
-pub(super) fn time_field(flag: FieldName, typed: Option<&str>) -> Result<Option<String>, Stopped> {
-    let Some(typed) = typed else {
-        return Ok(None);
-    };
-    Ok(Some(read_time_of(flag, typed, time::now())?.to_string()))
 }
 
 /// The keys in the file of `--encryption-config`. The error quotes nothing of it.

@@ -1,10 +1,10 @@
 //! The command line's door: arguments become a request, and an answer becomes a screen.
 
+mod accidents;
 mod arguments;
 mod choose;
 mod command;
 mod commands;
-mod deletions;
 mod ending;
 mod execute;
 mod failure;
@@ -18,12 +18,14 @@ mod manifests;
 mod output;
 mod parser;
 mod progress;
+mod routine;
 mod save;
 mod saved;
 mod screen;
 mod session;
 mod settings;
 mod suggest;
+mod times;
 
 use std::env;
 use std::ffi::OsString;

@@ -218,7 +218,7 @@ impl Suggester<'_> {
     }
 
     /// kops and Terraform take the region from the cluster's own configuration, and the profile
-    /// only from the environment.
+    /// only from the environment. So does a credential plugin of kubectl.
     fn of_other_tool(&self, command: &Shell) -> String {
         match (command.tool, &self.options.profile) {
             (Tool::Aws, _) => {
@@ -226,10 +226,10 @@ impl Suggester<'_> {
                 words.extend(self.profile_and_region());
                 words.join(" ")
             }
-            (Tool::Kops | Tool::Terraform, Some(profile)) => {
+            (Tool::Kops | Tool::Kubectl | Tool::Terraform, Some(profile)) => {
                 format!("AWS_PROFILE={} {command}", quoted(profile))
             }
-            (Tool::Kops | Tool::Terraform, None) => command.to_string(),
+            (Tool::Kops | Tool::Kubectl | Tool::Terraform, None) => command.to_string(),
         }
     }
 }

@@ -6,6 +6,11 @@ use std::time::Duration;
 use etcd_backup_kubernetes::undelete::Refused;
 use kube::core::response::reason;
 
+/// The accident may have deleted the very binding that gave the person her permissions. kops signs a
+/// certificate for the group `system:masters`, which needs none.
+pub(crate) const AS_ADMINISTRATOR: &str =
+    "If you are locked out, `kops export kubeconfig --admin` gives you all permissions";
+
 /// How long it may take to connect.
 pub(super) const CONNECTING: Duration = Duration::from_secs(10);
 /// The API server itself gives up after a minute.
@@ -108,7 +113,9 @@ impl Failure {
         };
         let Refused { code, message, .. } = refused;
         if *code == Refused::UNAUTHORIZED {
-            Self::Down("it does not accept your credentials. They may have expired".to_owned())
+            Self::Down(format!(
+                "it does not accept your credentials. They may have expired. {AS_ADMINISTRATOR}"
+            ))
         } else if BUSY.contains(code) && !is_about_webhook(refused) {
             Self::Down(format!("it keeps responding with {code}: {message}"))
         } else {

@@ -100,7 +100,7 @@ async fn a_fresh_point_brings_back_what_the_newest_one_lacks_from_the_only_whole
     account.forget_calls().await;
     let second = undeletes(&team, "-n billing").await;
     assert_eq!(second["created"], json!([]));
-    let same_moment = format!("revision {},", second["revision"]);
+    let same_moment = format!("before the revision {},", second["last_revision"]);
     assert!(screen.contains(&same_moment), "{second} {screen}");
     assert!(account.writes().await.is_empty());
 
@@ -271,7 +271,7 @@ async fn the_screens_lead_to_the_change_that_did_the_damage() {
     let plan = team.shell.line(without_overwrite.next_command()).await;
     assert!(
         plan.words()
-            .contains("these fields change: metadata.annotations."),
+            .contains("these fields change: metadata.annotations.seen."),
         "{plan:?}"
     );
     let older = suggestions(&plan)[0];
@@ -294,6 +294,34 @@ async fn a_moment_in_a_point_that_is_still_pending_is_refused_with_that_reason()
     assert_eq!(ran.code, 1, "{ran:?}");
     let reason = "a newer recovery point was skipped";
     assert!(ran.words().contains(reason), "{ran:?}");
+}
+
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn what_lies_after_the_newest_point_is_read_with_a_fresh_one() {
+    let team = founders("receipts").await;
+    let kops = three_members(&team.account).await;
+    team.create(with_mode("page", "first")).await;
+    back_up(&team, &kops).await;
+    let changed = team
+        .patch("configmaps/page", with_mode("page", "second"))
+        .await;
+    let disk = team.cluster.volume().await;
+
+    let get = format!(
+        "objects get -n receipts --revision {}",
+        revision_of(&changed)
+    );
+    let refused = team.shell.run(&get).await;
+    assert_eq!(refused.code, 1, "{refused:?}");
+    let fresh = team.sh(refused.next_command());
+    let objects = with_disks(&team.account, &kops, [&disk; 3], fresh).await;
+    assert!(objects.contains("mode: second"), "{objects}");
+
+    let before = revision_of(&changed) - 1;
+    let diff = format!("etcd-backup objects diff -n receipts --revision {before} --fresh");
+    let diff = with_disks(&team.account, &kops, [&disk; 3], team.sh(&diff)).await;
+    assert!(diff.contains("data.mode"), "{diff}");
 }
 
 #[tokio::test]

@@ -9,6 +9,7 @@ mod chain;
 mod clock;
 mod limits;
 mod moments;
+mod periods;
 mod scene;
 mod settings;
 mod taking_back;

@@ -134,7 +134,7 @@ async fn a_collected_secret_comes_back_as_it_was_before_its_owner_was_deleted() 
 
 #[tokio::test]
 #[ignore = "needs Kubernetes"]
-async fn the_first_of_two_waves_needs_the_revision_that_the_log_gives() {
+async fn the_first_of_two_waves_needs_the_revisions_that_the_log_gives() {
     let team = take_back(Accident::Waves).await;
     assert_eq!(live_modes(&team).await, ["new second", "on-purpose first"]);
 
@@ -149,7 +149,11 @@ async fn the_first_of_two_waves_needs_the_revision_that_the_log_gives() {
     first_lost.sort();
     assert_eq!(first_lost, ["ConfigMap changed", "ConfigMap old"]);
 
-    let at_first_wave = format!("--revision {}", first_wave["revision"]);
+    let at_first_wave = format!(
+        "--since-revision {} --until-revision {}",
+        first_wave["revision"].as_i64().unwrap() + 1,
+        first_wave["last_revision"]
+    );
     for command in [
         format!("objects log {flags}"),
         format!("undelete {flags} --dry-run"),

@@ -12,6 +12,8 @@ names! {
         Aws = "aws",
         /// kops.
         Kops = "kops",
+        /// kubectl.
+        Kubectl = "kubectl",
         /// Terraform.
         Terraform = "terraform",
     }

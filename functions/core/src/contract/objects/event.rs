@@ -64,7 +64,9 @@ event! {
         /// For `diff`: compares with the objects as they were at this revision of etcd.
         to_revision: u64,
         /// For `log`: shows only what has happened since this time.
-        since: String = Described("24 hours ago"),
+        since: String = Described("24 hours before `until`"),
+        /// For `log`: shows only what has happened up to this time.
+        until: String = Described("now"),
         /// For `find`: searches only the recovery points before this time.
         before: String = Described("now"),
     }
@@ -81,8 +83,7 @@ names! {
         Find = "find",
         /// The kinds and namespaces, with counts.
         List = "list",
-        /// What was deleted, and when. If the event has a `name`, each change of that object is
-        /// listed instead.
+        /// What was deleted and changed, and when.
         Log = "log",
     }
 }

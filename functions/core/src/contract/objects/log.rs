@@ -13,17 +13,59 @@ use crate::contract::warning::Warning;
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 pub struct Log {
-    /// The deletions, except those that the cluster makes routinely. The list is empty if the event
-    /// has a `name`.
+    /// The deletions, except routine. The list is empty if the event has a `name`.
     pub deletions: Vec<Deletion>,
-    /// If the event has a `name`: each change of that object, except changes of its status alone.
+    /// The creations and the changes, except routine. If the event has a `kind`, the routine of that
+    /// kind is listed too. If it has a `name`, the list has all that happened to that object. A
+    /// change of the status alone is never listed.
     pub changes: Vec<Change>,
+    /// How many deletions and changes were routine.
+    #[serde(default)]
+    pub routine: Vec<Routine>,
     /// The periods that are missing from the history.
     pub gaps: Vec<Gap>,
-    /// The time at which the history ends. Later writes are not in any snapshot yet.
+    /// The time at which the history ends, so that later writes are not in any snapshot yet. If the
+    /// event's `until` is earlier, it is that.
     pub until: Option<Timestamp>,
     /// What the operator should know.
     pub warnings: Vec<Warning>,
+}
+
+impl Log {
+    /// Adds the entries of the history before this one.
+    pub fn add_earlier(&mut self, earlier: Self) {
+        self.deletions.extend(earlier.deletions);
+        self.changes.extend(earlier.changes);
+        for routine in earlier.routine {
+            self.count_routine(routine);
+        }
+    }
+
+    /// Adds to the count of its kind.
+    pub fn count_routine(&mut self, more: Routine) {
+        let is_alike = |known: &&mut Routine| {
+            (&known.kind, known.what, known.churn) == (&more.kind, more.what, more.churn)
+        };
+        match self.routine.iter_mut().find(is_alike) {
+            Some(known) => known.count += more.count,
+            None => self.routine.push(more),
+        }
+    }
+}
+
+/// Deletions or changes of one kind that are no accident.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Routine {
+    /// Such as `Secret`.
+    pub kind: String,
+    /// `deleted` or `changed`.
+    pub what: What,
+    /// Whether they are routine only because similar objects come and go all the time. That is a
+    /// guess.
+    pub churn: bool,
+    /// How many there are.
+    pub count: usize,
 }
 
 /// Deletions that began within a minute of each other.
@@ -32,8 +74,14 @@ pub struct Log {
 pub struct Deletion {
     /// When the first of these deletions began.
     pub time: Option<Timestamp>,
+    /// When the last of them began.
+    #[serde(default)]
+    pub last_time: Option<Timestamp>,
     /// The last revision before the first of these deletions began.
     pub revision: i64,
+    /// The revision in which the last of them began.
+    #[serde(default)]
+    pub last_revision: Option<i64>,
     /// What was deleted.
     pub objects: Vec<Named>,
     /// Whether etcd was restored after this deletion. If so, etcd may have used the same revision
@@ -57,6 +105,21 @@ pub struct Change {
     pub what: What,
     /// The object that changed.
     pub object: Named,
+    /// The fields that were changed, at most 100, such as `spec.replicas`. Their values are never
+    /// given.
+    #[serde(default)]
+    pub fields: Vec<String>,
+    /// The field manager that changed them, such as `kubectl-edit`. It is `null` if the object's
+    /// `managedFields` do not show that.
+    #[serde(default)]
+    pub manager: Option<String>,
+    /// The first revision of its burst: of the changes, or the creations, that followed each other
+    /// within a minute. It is absent for routine, and if the event has a `name`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub burst: Option<i64>,
+    /// Whether it is routine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub routine: bool,
     /// Whether etcd was restored after this change. If so, etcd may have used the same revision
     /// number again, so ask for the moment by its time instead.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

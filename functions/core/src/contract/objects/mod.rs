@@ -11,7 +11,7 @@ use crate::contract::advice::Steps;
 use crate::contract::warning::Warning;
 
 pub use event::{Event, Mode};
-pub use log::{Change, Deletion, Gap, Log, What};
+pub use log::{Change, Deletion, Gap, Log, Routine, What};
 
 /// The response.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -104,6 +104,12 @@ impl Named {
     pub fn is_namespace(&self) -> bool {
         self.api_version == "v1" && self.kind == "Namespace"
     }
+
+    /// Whether it is a Node, which `undelete` never writes.
+    #[must_use]
+    pub fn is_node(&self) -> bool {
+        self.api_version == "v1" && self.kind == "Node"
+    }
 }
 
 /// The response to `diff`.
@@ -115,7 +121,7 @@ pub struct Differences {
     /// The objects that exist only in the first state.
     pub removed: Vec<Named>,
     /// The objects that exist in both states, with different contents.
-    pub changed: Vec<Named>,
+    pub changed: Vec<Differing>,
     /// The moment of the first state, if you asked for a time or a revision.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<Moment>,
@@ -125,6 +131,35 @@ pub struct Differences {
     /// What the operator should know.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<Warning>,
+}
+
+/// An object that both states have, with different contents.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct Differing {
+    /// The object.
+    #[serde(flatten)]
+    pub object: Named,
+    /// The fields that differ, such as `spec.replicas`. The list is empty if the object is
+    /// encrypted.
+    #[serde(default)]
+    pub fields: Vec<String>,
+    /// Only in a terminal with `--verbose`: the values of those fields. The data and the
+    /// annotations of a Secret are never among them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub values: Vec<FieldValues>,
+}
+
+/// The two values of a field that differs.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+pub struct FieldValues {
+    /// The field.
+    pub field: String,
+    /// Its value in the first state, or `null` if the object lacks the field there.
+    pub from: Option<Value>,
+    /// The same in the second state.
+    pub to: Option<Value>,
 }
 
 /// The response to `find`.

@@ -6,6 +6,7 @@ use super::etcd::{
     Etcd, accident, accidents_of, definition, everything, named, object, record, time,
 };
 use crate::testing::{bytes, number, stored};
+use crate::timeline::Damage;
 
 #[test]
 fn a_deletion_begins_at_its_first_timestamp_and_its_end_never_counts() {
@@ -27,7 +28,7 @@ fn a_deletion_begins_at_its_first_timestamp_and_its_end_never_counts() {
         etcd.delete(&held);
         assert_eq!(etcd.accidents(&everything()), [accident(began, &["held"])]);
         assert_eq!(
-            etcd.timeline(&everything()).deletions()[0].time,
+            etcd.timeline(&everything()).accidents(Damage::Deletions)[0].time,
             Some(time(3600))
         );
     }
@@ -93,7 +94,7 @@ fn without_a_clock_an_accident_ends_after_a_hundred_revisions() {
             accident(deleted_at[0], &["1", "2"])
         ]
     );
-    assert_eq!(timeline.deletions()[0].time, None);
+    assert_eq!(timeline.accidents(Damage::Deletions)[0].time, None);
     assert!(timeline.doubts()[0].contains("within 100 revisions"));
 }
 
@@ -259,7 +260,11 @@ fn an_accident_in_the_first_minute_may_have_begun_earlier() {
     let long_before = etcd.revision();
     let just_before = etcd.wait(61);
     etcd.delete(&settings);
-    let is_near = |start| etcd.timeline_since(start, &everything()).deletions()[0].is_near_start;
+    let is_near = |start| {
+        etcd.timeline_since(start, &everything())
+            .accidents(Damage::Deletions)[0]
+            .is_near_start
+    };
     assert!(is_near(just_before));
     assert!(!is_near(long_before));
 }

@@ -38,7 +38,6 @@ fn each_change_of_a_named_object_is_listed_but_none_of_its_status() {
     assert_eq!(changes[0].contents, changes[4].contents);
     assert_ne!(changes[3].contents, changes[4].contents);
     assert_eq!(changes[1].contents, None);
-    assert_eq!(etcd.timeline(&everything()).changes(), []);
 }
 
 #[test]

@@ -9,14 +9,14 @@ use serde_json::{Value, json};
 
 use crate::Wanted;
 use crate::testing::{Element, bytes, db_compacted, deleted, number, put, stored};
-use crate::timeline::{Deletion, Timeline};
+use crate::timeline::{self, Damage, Timeline};
 
 /// The time at which each test begins, in seconds since 1970.
 const EPOCH: i64 = 1_800_000_000;
 pub(super) const SCHEDULER: &str = "/registry/leases/kube-system/kube-scheduler";
 pub(super) const ENCRYPTED: &[u8] = b"k8s:enc:aescbc:v1:key:\xff";
 
-pub(super) fn time(seconds: i64) -> Timestamp {
+pub(crate) fn time(seconds: i64) -> Timestamp {
     Timestamp::from_second(EPOCH + seconds).unwrap()
 }
 
@@ -113,9 +113,9 @@ impl Object {
 
 /// Each write takes one revision, and returns it.
 #[derive(Default)]
-pub(super) struct Etcd {
+pub(crate) struct Etcd {
     versions: Vec<Element>,
-    seconds: i64,
+    pub(crate) seconds: i64,
 }
 
 impl Etcd {
@@ -130,11 +130,11 @@ impl Etcd {
         etcd
     }
 
-    pub(super) fn revision(&self) -> i64 {
+    pub(crate) fn revision(&self) -> i64 {
         i64::try_from(self.versions.len()).unwrap() + 1
     }
 
-    pub(super) fn write(&mut self, key: &str, value: &[u8]) -> i64 {
+    pub(crate) fn write(&mut self, key: &str, value: &[u8]) -> i64 {
         let revision = self.revision() + 1;
         self.versions
             .push(put(revision.cast_unsigned(), key, value));
@@ -146,20 +146,23 @@ impl Etcd {
     }
 
     pub(super) fn delete(&mut self, object: &Object) -> i64 {
+        self.delete_key(&object.key)
+    }
+
+    pub(crate) fn delete_key(&mut self, key: &str) -> i64 {
         let revision = self.revision() + 1;
-        self.versions
-            .push(deleted(revision.cast_unsigned(), &object.key));
+        self.versions.push(deleted(revision.cast_unsigned(), key));
         revision
     }
 
     /// Lets time pass, and renews a Lease.
-    pub(super) fn wait(&mut self, seconds: i64) -> i64 {
+    pub(crate) fn wait(&mut self, seconds: i64) -> i64 {
         self.seconds += seconds;
         self.write(SCHEDULER, &lease(self.seconds))
     }
 
     /// The history that reaches these revisions.
-    pub(super) fn between(&self, first: i64, last: i64) -> History {
+    pub(crate) fn between(&self, first: i64, last: i64) -> History {
         let versions = self.versions[..usize::try_from(last - 1).unwrap()].to_vec();
         let file = InMemory(db_compacted(first.cast_unsigned(), versions));
         History::of_database(Arc::new(file)).unwrap()
@@ -200,15 +203,19 @@ pub(super) fn accident(began: i64, names: &[&str]) -> Accident {
 }
 
 pub(super) fn accidents_of(timeline: &Timeline) -> Vec<Accident> {
-    let shorten = |deletion: &Deletion| {
+    let shorten = |deletion: &timeline::Accident| {
         let names: Vec<_> = deletion
-            .objects
+            .deleted
             .iter()
             .map(|object| object.name.as_str())
             .collect();
-        accident(deletion.revision + 1, &names)
+        accident(*deletion.revisions.start(), &names)
     };
-    timeline.deletions().iter().map(shorten).collect()
+    timeline
+        .accidents(Damage::Deletions)
+        .iter()
+        .map(shorten)
+        .collect()
 }
 
 pub(super) fn everything() -> Wanted {

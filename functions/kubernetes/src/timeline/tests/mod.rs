@@ -3,7 +3,9 @@
 mod causes;
 mod changes;
 mod choice;
+mod churn;
 mod clock;
-mod etcd;
+pub(crate) mod etcd;
+mod log;
 mod random;
 mod routine;

@@ -11,7 +11,7 @@ use super::etcd::{
     record,
 };
 use crate::Wanted;
-use crate::timeline::Timeline;
+use crate::timeline::{Damage, Timeline};
 
 /// What can happen to a cluster. A `Pick` chooses among the [`objects`].
 #[derive(Debug, Clone)]
@@ -159,7 +159,9 @@ proptest! {
         parts.add_earlier(&etcd.between(middle_start, middle_end)).unwrap();
         parts.add_earlier(&etcd.between(start, oldest_end)).unwrap();
 
-        prop_assert_eq!(parts.deletions(), whole.deletions());
+        for damage in [Damage::Deletions, Damage::DeletionsAndChanges] {
+            prop_assert_eq!(parts.accidents(damage), whole.accidents(damage));
+        }
         prop_assert_eq!(parts.changes(), whole.changes());
         prop_assert_eq!(parts.doubts(), whole.doubts());
         prop_assert_eq!(parts.clock().span(), whole.clock().span());
@@ -188,8 +190,8 @@ proptest! {
         let mut timeline = Timeline::new(&wanted);
         timeline.add_earlier(&etcd.since(1)).unwrap();
 
-        for deletion in timeline.deletions() {
-            prop_assert!((1..etcd.revision()).contains(&deletion.revision));
+        for accident in timeline.accidents(Damage::DeletionsAndChanges) {
+            prop_assert!((2..=etcd.revision()).contains(accident.revisions.start()));
         }
         let changes = timeline.changes();
         prop_assert!(changes.iter().rev().is_sorted_by_key(|change| change.time));

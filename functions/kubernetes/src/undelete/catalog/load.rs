@@ -11,10 +11,12 @@ use super::releases::installed_in;
 use super::{Catalog, ObjectId, SnapshotObject, listed};
 use crate::decoding::etcd_keys::Folder;
 use crate::decoding::head::owner_uids;
+use crate::decoding::id::Id;
 use crate::decoding::metadata::Metadata;
 use crate::index::{Entry, Index, NoIndex};
 use crate::kinds::identity::Identity;
 use crate::kinds::table::VOLUME_SNAPSHOT_CONTENT;
+use crate::timeline::TakenBack;
 use crate::undelete::volume_snapshots::name_of_copy;
 
 /// Which pass through the database it is.
@@ -28,7 +30,7 @@ enum Pass {
 impl Catalog {
     /// The objects of the index are the requested ones. With a namespace, all objects of its Helm
     /// releases are requested too, wherever they are.
-    pub(crate) fn load(mut index: Index) -> Result<Self, NoIndex> {
+    pub(crate) fn load(mut index: Index, taken_back: Option<TakenBack>) -> Result<Self, NoIndex> {
         let entries = mem::take(&mut index.entries);
         let mut catalog = Self {
             index,
@@ -42,6 +44,7 @@ impl Catalog {
             namespaces_with_whole_releases: BTreeSet::new(),
             copies: BTreeMap::new(),
             requested: BTreeSet::new(),
+            taken_back,
         };
         for (key, entry) in entries {
             let group = catalog.index.group(&entry);
@@ -199,6 +202,7 @@ impl Catalog {
     ) -> ObjectId {
         let id = ObjectId(self.objects.len());
         let object = SnapshotObject {
+            key: Id::of(key),
             entry,
             release: metadata.release(identity.namespace.as_deref()),
             identity,

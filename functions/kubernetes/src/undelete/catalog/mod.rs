@@ -9,11 +9,13 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops;
 
+use etcd_backup_core::contract::objects::Moment;
 use etcd_backup_etcd::files::Fault;
 use serde_json::Value;
 
 use super::api::Resource;
 use crate::decoding::etcd_keys::{DEFINITIONS, Folder, VOLUMES};
+use crate::decoding::id::Id;
 use crate::decoding::metadata::{Metadata, Owner, Release};
 use crate::decoding::stored::{NoObject, Stored};
 use crate::index::{Entry, Index};
@@ -23,6 +25,7 @@ use crate::kinds::identity::{Identity, Kind, is_built_in_group};
 use crate::kinds::references::Reference;
 use crate::manifest::definition;
 use crate::selection::kind_names::is_called;
+use crate::timeline::{Affected, TakenBack};
 
 /// So many levels of dependents below the first are searched for Secrets and claims.
 const MOST_LEVELS_BELOW: usize = 4;
@@ -51,11 +54,14 @@ pub(crate) struct Catalog {
     copies: BTreeMap<ObjectId, ObjectId>,
     /// The objects that the person has asked for, also those that she has excluded.
     pub(crate) requested: BTreeSet<ObjectId>,
+    /// `None` if all objects are read at one moment.
+    pub(crate) taken_back: Option<TakenBack>,
 }
 
 /// An object of the snapshot, without its contents.
 #[derive(Clone)]
 pub(crate) struct SnapshotObject {
+    key: Id,
     entry: Entry,
     pub(crate) identity: Identity,
     pub(crate) folder: Folder,
@@ -124,6 +130,26 @@ impl Catalog {
         self.index.wanted.name.is_some() && self.requested.contains(&id)
     }
 
+    /// Whether somebody has asked for this object, or for its kind.
+    pub(crate) fn is_requested_by_name_or_kind(&self, id: ObjectId) -> bool {
+        let wanted = &self.index.wanted;
+        (wanted.name.is_some() || wanted.kind.is_some()) && self.requested.contains(&id)
+    }
+
+    /// What has happened to it in the period that is taken back.
+    pub(crate) fn affected(&self, id: ObjectId) -> Option<&Affected> {
+        self.taken_back.as_ref()?.objects.get(&self[id].key)
+    }
+
+    /// If a period is taken back: the moment at which this object is read.
+    pub(crate) fn own_moment(&self, id: ObjectId) -> Option<Moment> {
+        let end = Moment {
+            revision: self.revision(),
+            as_of: self.taken_back.as_ref()?.end_time,
+        };
+        Some(self.affected(id).map_or(end, |affected| affected.moment))
+    }
+
     /// The words of `--kind` that no requested object answers to.
     pub(crate) fn unmatched_kinds(&self) -> Result<Vec<String>, Fault> {
         let mut folder_by_kind = BTreeMap::new();
@@ -131,13 +157,10 @@ impl Catalog {
             let object = &self[*id];
             folder_by_kind.insert(&object.identity.kind, &object.folder);
         }
-        let mut words: Vec<&str> = match &self.index.wanted.kind {
-            Some(words) => words.split(',').map(str::trim).collect(),
-            None => Vec::new(),
-        };
+        let mut words: Vec<&str> = self.index.wanted.words_for_kinds().collect();
         for (kind, folder) in folder_by_kind {
             let names = self.index.names(folder)?;
-            words.retain(|word| !word.is_empty() && !is_called(kind, folder, &names, word));
+            words.retain(|word| !is_called(kind, folder, &names, word));
         }
         Ok(words.into_iter().map(str::to_owned).collect())
     }

@@ -4,10 +4,11 @@ use serde_json::{Value, json};
 
 use super::status;
 use crate::decoding::metadata::UNFINISHED_ANNOTATION;
-use crate::json::{items, set};
+use crate::json::{items, retain, set};
 use crate::kinds::identity::Kind;
 use crate::manifest::addresses::Allocated;
 use crate::manifest::clean::{Keep, manifest};
+use crate::manifest::edit::{has_new_owner, has_owner};
 use crate::undelete::api::Refused;
 use crate::undelete::comparison::as_written;
 use crate::undelete::write::PlannedWrite;
@@ -65,10 +66,14 @@ pub(super) fn for_replace(write: &PlannedWrite, stored: &Value, live: &Value) ->
     let served = &write.address.collection.resource.kind;
     let mut body = as_written(&write.identity.kind, served, stored.clone());
     let live_as_written = as_written(served, served, live.clone());
-    if body == live_as_written {
+    if body == live_as_written && !has_new_owner(stored, live) {
         return None;
     }
     keep_what_cluster_has_set(&mut body, &live_as_written, live);
+    // The deletion of an owner that the bad change has added would take the object along.
+    retain(&mut body, "/metadata/ownerReferences", |owner| {
+        has_owner(stored, owner)
+    });
     Some(body)
 }
 

@@ -185,6 +185,12 @@ impl Reconciler {
                 self.live = Value::Null;
                 self.step = Some(Step::Read);
             }
+            (Step::Replace, Refused::INVALID) if self.must_be_deleted_first(&refused) => {
+                self.fail(Obstacle::Immutable {
+                    message: self.without_secrets(&refused),
+                    moment: self.write.moment,
+                });
+            }
             (Step::BindVolume, Refused::CONFLICT) if may_repeat => {
                 self.step = Some(Step::ReadVolume);
             }
@@ -260,9 +266,23 @@ impl Reconciler {
         }
     }
 
+    /// Whether only a new object can have the old contents, and deleting this one loses nothing
+    /// else. Only the message says that (`FieldImmutableErrorMsg` in `k8s.io/apimachinery`, and
+    /// `ValidateStatefulSetUpdate`).
+    fn must_be_deleted_first(&self, refused: &Refused) -> bool {
+        let kind = &self.write.identity.kind;
+        let takes_others_along =
+            kind.is_custom() || matches!(kind.built_in(), "CustomResourceDefinition" | "Namespace");
+        let signs = ["immutable", "Forbidden: updates to", "cannot change"];
+        !takes_others_along && signs.iter().any(|sign| refused.message.contains(sign))
+    }
+
+    fn without_secrets(&self, refused: &Refused) -> String {
+        without_secrets(&refused.message, &self.write.identity.kind, &self.stored)
+    }
+
     fn fail_as_refused(&mut self, refused: &Refused) {
-        let message = without_secrets(&refused.message, &self.write.identity.kind, &self.stored);
-        self.fail(Obstacle::Refused(message));
+        self.fail(Obstacle::Refused(self.without_secrets(refused)));
     }
 
     fn fail(&mut self, obstacle: Obstacle) {
@@ -278,13 +298,21 @@ impl Reconciler {
         self.write.identity.kind.built_in() == "Service"
     }
 
-    /// Whether it is a Service that has come back without one of its addresses or ports.
-    fn has_other_address(&self) -> bool {
-        let has_moved =
-            |allocated: &Allocated| allocated.value(&self.stored) != allocated.value(&self.live);
-        self.write.action.creates()
-            && self.is_service()
-            && Allocated::all(&self.stored).iter().any(has_moved)
+    /// The warning, if it is a Service that is back without one of its addresses or ports. One that
+    /// is replaced keeps its address.
+    fn caution_about_addresses(&self) -> Option<Caution> {
+        if !self.is_service() {
+            return None;
+        }
+        let mut moved = Allocated::all(&self.stored);
+        moved.retain(|allocated| allocated.value(&self.stored) != allocated.value(&self.live));
+        if self.write.action.creates() {
+            return (!moved.is_empty()).then_some(Caution::OtherAddress);
+        }
+        let has_other_port = moved
+            .iter()
+            .any(|allocated| *allocated != Allocated::ClusterIp);
+        has_other_port.then_some(Caution::OtherNodePort)
     }
 
     /// What has become of the object, when there are no more calls.
@@ -292,9 +320,8 @@ impl Reconciler {
     pub fn into_result(mut self) -> ReconcileResult {
         let mut outcome = self.early_outcome.take();
         if outcome.is_none() {
-            if self.has_other_address() {
-                self.cautions
-                    .add(Caution::OtherAddress, &self.write.identity);
+            if let Some(caution) = self.caution_about_addresses() {
+                self.cautions.add(caution, &self.write.identity);
             }
             if self.pass.owners_if_last().is_some() {
                 outcome = Some(self.write.action.outcome());

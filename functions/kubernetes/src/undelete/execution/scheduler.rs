@@ -228,7 +228,7 @@ impl Scheduler {
                 outcome,
             });
         }
-        Report::new(outcomes, &self.plan.cautions)
+        Report::new(outcomes, &self.plan.cautions, &self.plan.volumes_at_risk)
     }
 
     /// An object may lose our mark only when all that it brought is done: the next run finds those

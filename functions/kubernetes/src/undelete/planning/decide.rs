@@ -1,22 +1,26 @@
 //! Decides about one object: from the snapshot's version of it, and from what the cluster has.
 
+use etcd_backup_core::model::ec2::printable;
 use serde_json::Value;
 
 use super::cautions::caution_for_new;
 use super::helm::{ReleaseState, Releases, rollback};
 use super::lookup::{Lookup, Undecided};
 use super::options::Options;
-use super::{skip, storage};
+use super::{period, skip, storage};
 use crate::decoding::metadata::{Release, Unfinished};
 use crate::decoding::stored::Stored;
+use crate::json::differences;
 use crate::kinds::identity::{Identity, Kind};
 use crate::kinds::origin::has_ended;
 use crate::kinds::references::references;
 use crate::kinds::table::{Rule, VOLUME_SNAPSHOT};
 use crate::manifest::clean::{has_operation, volume_of};
+use crate::manifest::edit::{Edit, Side};
+use crate::timeline::How;
 use crate::undelete::catalog::{Catalog, ObjectId};
 use crate::undelete::cluster_state::{ClusterState, LiveObject};
-use crate::undelete::comparison::{as_written, differing_fields, name_if_made_anew};
+use crate::undelete::comparison::{as_written, name_if_made_anew};
 use crate::undelete::outcome::{Caution, Cautions, Obstacle, Outcome, SkipReason};
 use crate::undelete::versions;
 use crate::undelete::write::{Action, PlannedOwner, PlannedWrite, Revision};
@@ -59,6 +63,8 @@ pub(super) struct Decider<'a> {
     pub(super) identity: Identity,
     /// They count only if there is a decision.
     pub(super) cautions: Cautions,
+    /// What the cluster is still deleting, if the object fails for that.
+    pub(super) doomed: Option<ObjectId>,
 }
 
 impl<'a> Decider<'a> {
@@ -77,6 +83,7 @@ impl<'a> Decider<'a> {
             id,
             identity,
             cautions: Cautions::default(),
+            doomed: None,
         })
     }
 
@@ -87,6 +94,9 @@ impl<'a> Decider<'a> {
         releases: &mut Releases,
     ) -> Result<Decision, Undecided> {
         let id = self.id;
+        if let Some(decision) = self.decide_about_node()? {
+            return Ok(decision);
+        }
         if let Some(why) = skip::never_needed(self.catalog, id, &self.identity, self.options.now)? {
             return Ok(Decision::leave_out(why));
         }
@@ -109,6 +119,7 @@ impl<'a> Decider<'a> {
         // What is still in a namespace that is being deleted is doomed too.
         for doomed in self.catalog.containers(id).chain([id]) {
             if let Some(obstacle) = self.lookup.deletion_under_way(doomed)? {
+                self.doomed = Some(doomed);
                 return Ok(Decision::fail(obstacle));
             }
         }
@@ -137,6 +148,35 @@ impl<'a> Decider<'a> {
                 self.write(Action::Create)
             }
         }
+    }
+
+    /// The decision, if somebody wants to overwrite a Node. It is never written, but a person must
+    /// not believe that it is as it was.
+    fn decide_about_node(&mut self) -> Result<Option<Decision>, Undecided> {
+        let is_asked_for = self.identity.kind.built_in() == "Node"
+            && self.catalog.is_requested_by_name_or_kind(self.id)
+            && !self.catalog[self.id].is_excluded();
+        if !is_asked_for || !self.may_overwrite() {
+            return Ok(None);
+        }
+        let live = self.lookup.live_contents(self.id)?;
+        if live.is_null() {
+            return Ok(None);
+        }
+        let kind = &self.identity.kind;
+        let old = as_written(kind, kind, self.catalog.read_or_null(self.id)?);
+        let new = as_written(kind, kind, live);
+        let fields: Vec<String> = differences(&old, &new)
+            .iter()
+            .filter(|field| field.is_in(&["metadata"]) || field.is_in(&["spec", "taints"]))
+            .map(ToString::to_string)
+            .collect();
+        if fields.is_empty() {
+            return Ok(Some(Decision::KEEP_EXISTING));
+        }
+        Ok(Some(Decision::fail(Obstacle::Node(printable::list(
+            &fields,
+        )))))
     }
 
     /// The decision, if this is the record of a release with which Helm has gone on.
@@ -223,7 +263,10 @@ impl<'a> Decider<'a> {
     fn may_overwrite(&self) -> bool {
         // A controller would undo the change at once, and a volume must stay bound.
         let is_off_limits = self.is_controlled() || self.catalog[self.id].is("persistentvolumes");
-        self.options.overwrite && self.catalog.requested.contains(&self.id) && !is_off_limits
+        self.options.overwrite
+            && self.catalog.requested.contains(&self.id)
+            && !is_off_limits
+            && period::may_replace(self.catalog, self.id)
     }
 
     /// The cluster has an object of this name, without our mark. It stays unless `--overwrite`
@@ -250,19 +293,21 @@ impl<'a> Decider<'a> {
 
         // A claim cannot get another volume, so it is never replaced.
         let is_claim = object.is("persistentvolumeclaims");
-        let mut changed_fields = Vec::new();
+        let mut edit = Edit::default();
         if may_overwrite && !is_claim {
-            let old = as_written(kind, &served, stored.clone());
-            let new = as_written(&served, &served, live.clone());
-            changed_fields = differing_fields(&old, &new);
+            let old = Side {
+                whole: &stored,
+                written: &as_written(kind, &served, stored.clone()),
+            };
+            let new = Side {
+                whole: &live,
+                written: &as_written(&served, &served, live.clone()),
+            };
+            edit = Edit::between(old, new);
         }
-        if !changed_fields.is_empty() {
+        if !edit.fields.is_empty() {
             let Some(record) = object.helm_record() else {
-                let mut decision = self.write(Action::Replace)?;
-                if let Decision::Write(write) = &mut decision {
-                    write.changed_fields = changed_fields;
-                }
-                return Ok(decision);
+                return self.replace(edit, &served, &live);
             };
             // With the old record, two revisions would be the deployed one.
             let namespace = self.identity.namespace.as_deref().unwrap_or_default();
@@ -283,6 +328,25 @@ impl<'a> Decider<'a> {
             return Ok(Decision::fail(Obstacle::OtherVolume(old_volume.to_owned())));
         }
         Ok(Decision::KEEP_EXISTING)
+    }
+
+    /// The object in the cluster differs from its old version by this edit.
+    fn replace(&mut self, edit: Edit, served: &Kind, live: &Value) -> Result<Decision, Undecided> {
+        if let Some(moment) = self.catalog.own_moment(self.id) {
+            // A period does not bring routine back.
+            if edit.is_by_controllers && self.catalog.affected(self.id).is_none() {
+                return Ok(Decision::KEEP_EXISTING);
+            }
+            if period::was_changed_again(self.catalog, self.id, served, live) {
+                return Ok(Decision::fail(Obstacle::ChangedAgain(moment)));
+            }
+        }
+        let mut decision = self.write(Action::Replace)?;
+        if let Decision::Write(write) = &mut decision {
+            write.changed_fields = edit.fields;
+            write.is_changed_by_controllers = edit.is_by_controllers;
+        }
+        Ok(decision)
     }
 
     /// Plans the write, or finds why it cannot be made.
@@ -316,6 +380,7 @@ impl<'a> Decider<'a> {
                 return Ok(Decision::leave_out(SkipReason::SnapshotGone));
             }
         }
+        write.moment = self.catalog.own_moment(id);
         write.owners = self.owners()?;
         write.revision = self.revision(&object)?;
         // What is only history, or has done its work, needs nothing.
@@ -333,6 +398,12 @@ impl<'a> Decider<'a> {
         }
         if has_operation(&self.identity.kind, &object) {
             self.cautions.add(Caution::OperationDropped, &self.identity);
+        }
+        if let Some(affected) = self.catalog.affected(id)
+            && matches!(affected.how, How::Deleted { was_changed, .. } if was_changed)
+        {
+            self.cautions
+                .add(Caution::ChangedAndDeleted, &self.identity);
         }
         if action.creates() {
             if self.catalog[id].is_leaving() {

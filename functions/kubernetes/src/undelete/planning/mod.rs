@@ -1,11 +1,13 @@
 //! Makes the plan: which objects are written, and why the others are not.
 
+mod at_risk;
 mod cautions;
 mod decide;
 mod helm;
 mod lookup;
 pub(super) mod options;
+mod period;
 pub(super) mod planner;
-mod since;
+pub(super) mod since;
 mod skip;
 mod storage;

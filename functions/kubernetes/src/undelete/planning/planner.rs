@@ -9,13 +9,15 @@ use super::decide::{Decider, Decision};
 use super::helm::Releases;
 use super::lookup::{Lookup, Undecided};
 use super::options::Options;
-use super::{since, skip};
+use super::period::{self, Membership};
+use super::{at_risk, since, skip};
 use crate::index::{Index, NoIndex};
 use crate::kinds::table::Rule;
+use crate::timeline::TakenBack;
 use crate::undelete::api::Question;
 use crate::undelete::catalog::{Catalog, ObjectId};
 use crate::undelete::cluster_state::ClusterState;
-use crate::undelete::outcome::{Caution, ObjectOutcome, Outcome, SkipReason};
+use crate::undelete::outcome::{Caution, ObjectOutcome, Obstacle, Outcome, SkipReason};
 use crate::undelete::plan::{ClusterMatch, Plan};
 
 /// A plan in the making.
@@ -32,6 +34,10 @@ pub struct Planner {
     /// the queue yet.
     reinstalled: Vec<ObjectId>,
     releases: Releases,
+    /// The objects that the cluster is still deleting, each with whether its volumes are known.
+    doomed: BTreeMap<ObjectId, bool>,
+    /// Their volumes, as long as the cluster has not said whether they are at risk.
+    unchecked_volumes: BTreeSet<ObjectId>,
     /// Whether it is still unknown if the snapshot is of this cluster.
     must_match_cluster: bool,
 }
@@ -46,6 +52,8 @@ struct Candidate {
 /// Why an object is a candidate. The stronger reason comes last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
+    /// It is requested, but perhaps nothing has happened to it in the period that is taken back.
+    Selected,
     /// Another object cannot exist without it. A namespace then comes without its other objects.
     Prerequisite,
     /// It is requested, or belongs to an object that comes back.
@@ -53,9 +61,10 @@ enum Reason {
 }
 
 impl Planner {
-    /// Begins with the objects of an index. It reads the database again.
-    pub fn new(index: Index, options: Options) -> Result<Self, NoIndex> {
-        let mut plan = Plan::empty(Catalog::load(index)?);
+    /// Begins with the objects of an index. If that is the index of a period, only what has
+    /// happened in the period is taken back. It reads the database again.
+    pub fn new(index: Index, period: Option<TakenBack>, options: Options) -> Result<Self, NoIndex> {
+        let mut plan = Plan::empty(Catalog::load(index, period)?);
         let unmatched_kinds = plan.catalog.unmatched_kinds()?;
         if plan.has_requested_objects() {
             for word in unmatched_kinds {
@@ -71,16 +80,12 @@ impl Planner {
             needed: BTreeSet::new(),
             reinstalled: Vec::new(),
             releases: Releases::default(),
+            doomed: BTreeMap::new(),
+            unchecked_volumes: BTreeSet::new(),
             must_match_cluster: !options.other_cluster,
         };
-        let mut containers = BTreeSet::new();
         for id in requested {
-            planner.enqueue(id, Reason::Wanted);
-            containers.extend(planner.plan.catalog.containers(id));
-        }
-        // An earlier run may have finished the object, and not these.
-        for container in containers {
-            planner.enqueue(container, Reason::Prerequisite);
+            planner.enqueue(id, Reason::Selected);
         }
         Ok(planner)
     }
@@ -102,11 +107,13 @@ impl Planner {
         while !self.queue.is_empty() {
             let mut written = Vec::new();
             for candidate in mem::take(&mut self.queue) {
-                match self.decide(candidate.id, cluster) {
-                    Ok(()) if self.plan.writes.contains_key(&candidate.id) => {
-                        written.push(candidate);
-                    }
-                    Ok(()) => {}
+                let decided = match candidate.reason {
+                    Reason::Selected => self.sort_out(candidate.id, cluster).map(|()| false),
+                    _ => self.decide(candidate.id, cluster),
+                };
+                match decided {
+                    Ok(true) => written.push(candidate),
+                    Ok(false) => {}
                     Err(Undecided::NotAskedYet) => waiting.push(candidate),
                     Err(Undecided::Fault(fault)) => return Err(fault.into()),
                 }
@@ -119,7 +126,62 @@ impl Planner {
             self.enqueue_objects_of_reinstalled()?;
         }
         self.queue = waiting;
+        self.find_volumes_at_risk(cluster)?;
         Ok(cluster.take_questions())
+    }
+
+    /// Makes a requested object wanted, unless the period has left it alone.
+    fn sort_out(&mut self, id: ObjectId, cluster: &mut ClusterState) -> Result<(), Undecided> {
+        let catalog = &self.plan.catalog;
+        let mut lookup = Lookup { catalog, cluster };
+        let outcome = match period::membership(&mut lookup, id, self.options.now)? {
+            Membership::Outside(outcome) => outcome,
+            Membership::Inside => {
+                // An earlier run may have finished the object, and not these.
+                for container in catalog.containers(id) {
+                    self.enqueue(container, Reason::Prerequisite);
+                }
+                self.enqueue(id, Reason::Wanted);
+                return Ok(());
+            }
+        };
+        // Otherwise another object has led to it, and it gets a decision of its own.
+        if self.ever_queued[&id] == Reason::Selected {
+            let identity = lookup.identity(id)?;
+            self.plan
+                .unwritten
+                .insert(id, ObjectOutcome { identity, outcome });
+        }
+        Ok(())
+    }
+
+    fn find_volumes_at_risk(&mut self, cluster: &mut ClusterState) -> Result<(), NoIndex> {
+        let mut doomed = Vec::new();
+        for (id, are_volumes_known) in &mut self.doomed {
+            if !mem::replace(are_volumes_known, true) {
+                doomed.push(*id);
+            }
+        }
+        self.plan.catalog.load_namespaces_reached_by(&doomed)?;
+        let catalog = &self.plan.catalog;
+        for id in doomed {
+            self.unchecked_volumes
+                .extend(at_risk::volumes_of(catalog, id)?);
+        }
+        for volume in mem::take(&mut self.unchecked_volumes) {
+            match at_risk::is_at_risk(&mut Lookup { catalog, cluster }, volume) {
+                Ok(true) => {
+                    let name = catalog[volume].identity.name.clone();
+                    self.plan.volumes_at_risk.insert(name);
+                }
+                Ok(false) => {}
+                Err(Undecided::NotAskedYet) => {
+                    self.unchecked_volumes.insert(volume);
+                }
+                Err(Undecided::Fault(fault)) => return Err(fault.into()),
+            }
+        }
+        Ok(())
     }
 
     /// The plan, when there are no more questions. Only now is it known which owners stay gone.
@@ -138,6 +200,7 @@ impl Planner {
                 plan.cautions.add(Caution::OwnerGone, &write.identity);
             }
         }
+        put_volumes_before_finalizers(&mut plan);
         plan.fail_held_back();
         warn_of_what_stays_away(&mut plan);
         plan
@@ -160,16 +223,19 @@ impl Planner {
         })
     }
 
-    /// Decides about a candidate, and notes that in the plan.
-    fn decide(&mut self, id: ObjectId, cluster: &mut ClusterState) -> Result<(), Undecided> {
+    /// Decides about a candidate, and notes that in the plan. Returns whether it is written.
+    fn decide(&mut self, id: ObjectId, cluster: &mut ClusterState) -> Result<bool, Undecided> {
         // It is in the queue again, for a stronger reason.
         if self.plan.writes.contains_key(&id) {
-            return Ok(());
+            return Ok(true);
         }
         let mut decider = Decider::new(&self.plan.catalog, cluster, self.options, id)?;
         let decision = decider.decide(self.needed.contains(&id), &mut self.releases)?;
         let Decider {
-            identity, cautions, ..
+            identity,
+            cautions,
+            doomed,
+            ..
         } = decider;
         if self.options.is_search && !decision.leaves_out() {
             self.note_what_happened_since(id, cluster)?;
@@ -178,17 +244,20 @@ impl Planner {
             self.reinstalled.push(id);
         }
         self.plan.cautions.extend(cautions);
+        if let Some(doomed) = doomed {
+            self.doomed.entry(doomed).or_default();
+        }
         // It may have been left out before it was known to be needed.
         self.plan.unwritten.remove(&id);
         let outcome = match decision {
             Decision::Write(write) => {
                 self.plan.writes.insert(id, *write);
-                return Ok(());
+                return Ok(true);
             }
             // Nobody has asked for it, and nothing waits for it, so the report does not name it.
             Decision::NoWrite(
                 Outcome::Existing | Outcome::LeftOut(SkipReason::Excluded | SkipReason::Automatic),
-            ) if self.ever_queued[&id] == Reason::Prerequisite => return Ok(()),
+            ) if self.is_only_prerequisite(id) => return Ok(false),
             Decision::NoWrite(outcome) => outcome,
             Decision::ExcludedAndMissing => {
                 self.plan.excluded_and_missing.insert(id);
@@ -198,7 +267,11 @@ impl Planner {
         self.plan
             .unwritten
             .insert(id, ObjectOutcome { identity, outcome });
-        Ok(())
+        Ok(false)
+    }
+
+    fn is_only_prerequisite(&self, id: ObjectId) -> bool {
+        self.ever_queued[&id] == Reason::Prerequisite && !self.plan.catalog.requested.contains(&id)
     }
 
     /// Whether it is a requested definition that was deleted, and that somebody else has made anew.
@@ -249,8 +322,8 @@ impl Planner {
             return Ok(());
         }
         let mut lookup = Lookup { catalog, cluster };
-        if !self.plan.has_later_deletion {
-            self.plan.has_later_deletion = since::was_deleted_since(&mut lookup, id)?;
+        if let Some(deletion) = since::deletion_since(&mut lookup, id)? {
+            self.plan.later_deletions.insert(id, deletion);
         }
         let is_only_one = catalog.requested.len() == 1 && catalog.is_requested_by_name(id);
         if self.options.overwrite && is_only_one {
@@ -372,6 +445,18 @@ impl Planner {
             self.queue.push(Candidate { id, reason });
         }
         is_new
+    }
+}
+
+/// Nobody may be told to remove a finalizer before she has heard of the volumes.
+fn put_volumes_before_finalizers(plan: &mut Plan) {
+    if plan.volumes_at_risk.is_empty() {
+        return;
+    }
+    for ObjectOutcome { outcome, .. } in plan.unwritten.values_mut() {
+        if let Outcome::Failed(Obstacle::Leaving { object, holders }) = outcome.clone() {
+            *outcome = Outcome::Failed(Obstacle::LeavingWithVolumes { object, holders });
+        }
     }
 }
 

@@ -1,26 +1,52 @@
 //! What has happened to an object since the snapshot. A search for the right moment goes by that.
 
 use etcd_backup_etcd::files::Fault;
+use jiff::Timestamp;
 use serde_json::Value;
 
 use super::lookup::{Lookup, Undecided};
 use super::skip;
 use crate::decoding::metadata::Release;
 use crate::json::remove_nulls;
-use crate::timeline::{contents_of, is_disposable};
+use crate::timeline::{Churn, Likeness, contents_of, is_disposable};
 use crate::undelete::catalog::{Catalog, ObjectId};
 use crate::undelete::comparison::as_written;
 use crate::undelete::last_change::{NamedObject, Since};
 
+/// The deletion of an object after the snapshot.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LaterDeletion {
+    /// `None` if it is never churn.
+    pub(crate) likeness: Option<Likeness>,
+}
+
+impl LaterDeletion {
+    /// Nobody knows how long the object has lived after the snapshot, whose time this is.
+    pub(crate) fn is_churn(&self, churn: &Churn, snapshot: Option<Timestamp>) -> bool {
+        let dated = self.likeness.zip(snapshot);
+        dated.is_some_and(|(likeness, time)| churn.has(likeness, time))
+    }
+}
+
 /// Whether somebody has deleted the object after the snapshot: the cluster lacks it, is deleting
-/// it, or has it with another uid. Routine does not count, nor does a deletion that had begun
-/// before.
-pub(super) fn was_deleted_since(lookup: &mut Lookup<'_>, id: ObjectId) -> Result<bool, Undecided> {
+/// it, or has it with another uid. What the cluster deletes itself does not count, nor does a
+/// deletion that had begun before.
+pub(super) fn deletion_since(
+    lookup: &mut Lookup<'_>,
+    id: ObjectId,
+) -> Result<Option<LaterDeletion>, Undecided> {
     let catalog = lookup.catalog;
     if is_still_there(lookup, id)? || had_begun(catalog, id)? {
-        return Ok(false);
+        return Ok(None);
     }
-    Ok(catalog.is_requested_by_name(id) || !is_routine(lookup, id)?)
+    if catalog.is_requested_by_name(id) {
+        return Ok(Some(LaterDeletion { likeness: None }));
+    }
+    if is_routine(lookup, id)? {
+        return Ok(None);
+    }
+    let likeness = Likeness::of(&catalog[id].identity, &catalog.metadata(id)?);
+    Ok(Some(LaterDeletion { likeness }))
 }
 
 fn is_still_there(lookup: &mut Lookup<'_>, id: ObjectId) -> Result<bool, Undecided> {

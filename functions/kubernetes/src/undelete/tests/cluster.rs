@@ -10,6 +10,7 @@ use super::super::*;
 use crate::decoding::metadata::Metadata;
 use crate::testing::bytes;
 use crate::testing::{revision, value};
+use crate::timeline::TakenBack;
 use crate::{Index, Kind, Wanted};
 
 /// The kinds that the cluster serves, by version.
@@ -66,27 +67,30 @@ fn plural(kind: &str) -> String {
     format!("{}s", kind.to_lowercase())
 }
 
+/// The object's key in etcd.
+pub(super) fn key_of(object: &Value) -> String {
+    let text = |part: &Value| part.as_str().unwrap_or_default().to_owned();
+    let metadata = &object["metadata"];
+    let group = text(&object["apiVersion"])
+        .strip_suffix("/v1")
+        .filter(|it| ["example.com", "apiextensions.k8s.io"].contains(it))
+        .map(str::to_owned);
+    let parts = [
+        group.unwrap_or_default(),
+        plural(&text(&object["kind"])),
+        text(&metadata["namespace"]),
+        text(&metadata["name"]),
+    ];
+    parts
+        .iter()
+        .filter(|part| !part.is_empty())
+        .fold("/registry".to_owned(), |key, part| format!("{key}/{part}"))
+}
+
 /// An object with the field `sealed` is stored encrypted by that provider.
 fn index(objects: &[Value], wanted: &Wanted) -> Index {
     let element = |(object, at): (&Value, u64)| {
-        let (text, metadata) = (
-            |part: &Value| part.as_str().unwrap_or_default().to_owned(),
-            &object["metadata"],
-        );
-        let group = text(&object["apiVersion"])
-            .strip_suffix("/v1")
-            .filter(|it| ["example.com", "apiextensions.k8s.io"].contains(it))
-            .map(str::to_owned);
-        let parts = [
-            group.unwrap_or_default(),
-            plural(&text(&object["kind"])),
-            text(&metadata["namespace"]),
-            text(&metadata["name"]),
-        ];
-        let key = parts
-            .iter()
-            .filter(|part| !part.is_empty())
-            .fold("/registry".to_owned(), |key, part| format!("{key}/{part}"));
+        let key = key_of(object);
         let stored = object["sealed"]
             .as_str()
             .map_or(object.to_string(), |by| format!("k8s:enc:{by}:v1:key:…"));
@@ -110,6 +114,8 @@ pub(super) struct Cluster {
     pub(super) overwrite: bool,
     /// The names of the objects that it refuses to create.
     pub(super) refused: Vec<&'static str>,
+    /// The names of the objects that it refuses to replace.
+    pub(super) immutable: Vec<&'static str>,
     /// How many creates it has refused.
     pub(super) refusals: usize,
     /// Each write, as `create Secret login`.
@@ -125,7 +131,13 @@ impl Cluster {
         cluster
     }
 
-    fn put(&mut self, object: Value) {
+    /// Removes the object with this name, of any kind.
+    pub(super) fn remove(&mut self, name: &str) -> Value {
+        let mut found = self.objects.extract_if(.., |(.., own), _| own == name);
+        found.next().unwrap().1
+    }
+
+    pub(super) fn put(&mut self, object: Value) {
         let (metadata, text) = (&object["metadata"], |part: &Value| {
             part.as_str().map(str::to_owned)
         });
@@ -164,13 +176,17 @@ impl Cluster {
     }
 
     pub(super) fn plan(&self, snapshot: &[Value], wanted: &Wanted) -> Plan {
+        self.plan_of(index(snapshot, wanted), None)
+    }
+
+    pub(super) fn plan_of(&self, index: Index, period: Option<TakenBack>) -> Plan {
         let options = Options {
             overwrite: self.overwrite,
             other_cluster: true,
             is_search: true,
             now: "2026-11-23T14:00:00Z".parse().unwrap(),
         };
-        let mut planner = Planner::new(index(snapshot, wanted), options).unwrap();
+        let mut planner = Planner::new(index, period, options).unwrap();
         let mut state = unasked_state();
         loop {
             let questions = planner.advance(&mut state).unwrap();
@@ -224,7 +240,10 @@ impl Cluster {
     }
 
     pub(super) fn undelete(&mut self, snapshot: &[Value], wanted: &Wanted) -> Report {
-        let plan = self.plan(snapshot, wanted);
+        self.carry_out(self.plan(snapshot, wanted))
+    }
+
+    pub(super) fn carry_out(&mut self, plan: Plan) -> Report {
         let mut scheduler = Scheduler::new(plan, &unasked_state());
         loop {
             let Some(batch) = scheduler.next_batch() else {
@@ -272,6 +291,12 @@ impl Cluster {
                 object["status"] =
                     json!({"conditions": [{"type": "Established", "status": "True"}]});
                 ("create", object)
+            }
+            Call::Replace { address, .. } if self.immutable.contains(&&*address.name) => {
+                return Err(Refused {
+                    message: "data: Forbidden: field is immutable".to_owned(),
+                    ..refused(Refused::INVALID)
+                });
             }
             Call::Replace { body, .. } => ("replace", serde_json::from_slice(&body).unwrap()),
             Call::Patch(patch) | Call::PatchStatus(patch) => {

@@ -39,6 +39,8 @@ enum Block {
     Verdict(Tone, Text),
     Paragraph(Text),
     Table(Option<String>, Box<Table>),
+    /// A title, and lines that are not broken.
+    Lines(String, Vec<String>),
     Steps(String, Vec<Text>),
     Command(Text, Line),
     /// The same, unless the screen already ends in a command.
@@ -90,6 +92,13 @@ impl Screen {
             column.set_padding((0, 2));
         }
         self.0.push(Block::Table(title, Box::new(table)));
+    }
+
+    /// Lines that must stay as they are, under a title. Without any, the title is left out too.
+    pub(super) fn lines(&mut self, title: String, lines: Vec<String>) {
+        if !lines.is_empty() {
+            self.0.push(Block::Lines(title, lines));
+        }
     }
 
     /// Numbered steps, with their details if the person wants all.
@@ -149,6 +158,10 @@ impl Block {
                 }
                 rows.push(Row::Words(table.trim_fmt()));
                 rows
+            }
+            Self::Lines(title, lines) => {
+                let all = [title].into_iter().chain(lines);
+                all.map(|line| Row::Words(words::shown(line))).collect()
             }
             Self::Steps(title, steps) => {
                 let mut rows = paragraph::rows(&text!["{title}:"], suggester, "");

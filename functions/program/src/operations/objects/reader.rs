@@ -94,6 +94,8 @@ impl Objects {
 /// Makes an index of the wanted objects.
 pub(crate) struct Reader<'a> {
     pub(crate) wanted: &'a Wanted,
+    /// Whether the caller could add `--fresh`.
+    pub(crate) may_take_point: bool,
     /// Only recovery points before this time are read.
     pub(crate) before: Option<Timestamp>,
     /// `None` if the caller has all databases as files.

@@ -3,18 +3,20 @@
 use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::{
-    Answer, Differences, Event, FoundAt, Inventory, List, Mode, Moment, Named,
+    Answer, Differences, Event, FoundAt, Inventory, List, Log, Mode, Moment, Named,
     Objects as ObjectsResult, Source,
 };
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{GivenFiles, Request, steps_to_get};
 use etcd_backup_core::{field, text};
-use etcd_backup_kubernetes::{Contents, Exclusion, Form, Index, Object, Wanted, diff};
+use etcd_backup_kubernetes::{Contents, Detail, Exclusion, Form, Index, Object, Wanted, diff};
+use serde_json::json;
 
 use super::failed::Failed;
+use super::history::LogRequest;
 use super::input::Opened;
-use super::reader::{Objects, Read, Reader, SnapshotAccess};
+use super::reader::{Objects, Read, Reader, SnapshotAccess, incomplete};
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::Shared;
 use crate::aws::ebs::Ebs;
@@ -47,6 +49,7 @@ impl Operation for Objects {
     async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Answer, Stopped> {
         let aws = Some(self.during(run));
         match asked.answer(Databases::default(), aws).await? {
+            Found::Whole(Answer::Log(log)) => Ok(Answer::Log(fitting(log))),
             Found::Whole(answer) => Ok(answer),
             Found::Objects(objects) => {
                 let collected = blocking(move || objects.collected()).await;
@@ -54,6 +57,26 @@ impl Operation for Objects {
             }
         }
     }
+}
+
+/// The log without its oldest changes, if Lambda would not take it with them.
+fn fitting(mut log: Log) -> Log {
+    let is_too_long = |log: &Log| json!(log).to_string().len() > MOST_ANSWER / 2;
+    if !is_too_long(&log) {
+        return log;
+    }
+    while !log.changes.is_empty() && is_too_long(&log) {
+        log.changes.truncate(log.changes.len() / 2);
+    }
+    let listed = log.changes.len();
+    log.warnings.push(incomplete(text![
+        "only the newest {listed} changes are listed, because a function cannot return more. To \
+         see others, give ",
+        field!(objects.until),
+        " or ",
+        field!(objects.namespace)
+    ]));
+    log
 }
 
 /// The refusal of an answer that Lambda would not take. A part of a namespace would look like all
@@ -150,6 +173,10 @@ pub(crate) struct Asked {
     event: Event,
     pub(crate) request: Request,
     pub(crate) wanted: Wanted,
+    /// Only in a terminal: whether a log lists routine, and a diff has values.
+    pub(crate) is_verbose: bool,
+    /// Only in a terminal: whether the caller could add `--fresh`.
+    pub(crate) may_take_point: bool,
 }
 
 impl Asked {
@@ -190,6 +217,8 @@ impl Asked {
             event,
             request,
             wanted,
+            is_verbose: false,
+            may_take_point: false,
         })
     }
 
@@ -203,9 +232,12 @@ impl Asked {
             event,
             request,
             wanted,
+            is_verbose,
+            may_take_point,
         } = self;
         let reader = Reader {
             wanted: &wanted,
+            may_take_point,
             before: request.before,
             aws,
         };
@@ -213,7 +245,12 @@ impl Asked {
             let histories = reader
                 .histories(have.from, have.earlier, request.from)
                 .await?;
-            let log = Box::pin(histories.log(request.since, time::now())).await?;
+            let asked = LogRequest {
+                since: request.since,
+                until: request.until,
+                lists_routine: is_verbose,
+            };
+            let log = Box::pin(histories.log(asked, time::now())).await?;
             return Ok(Found::Whole(Answer::Log(log)));
         }
 
@@ -248,10 +285,16 @@ impl Asked {
                 let to_moment = other.moment;
                 let to = contents(other, &mut warnings).await?;
                 warnings.dedup();
+                let detail = if is_verbose {
+                    Detail::Values
+                } else {
+                    Detail::Names
+                };
+                let differences = blocking(move || diff(from, to, detail, warnings)).await??;
                 Found::Whole(Answer::Diff(Differences {
                     from: from_moment,
                     to: to_moment,
-                    ..diff(from, to, warnings)
+                    ..differences
                 }))
             }
             Mode::Get => {

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::objects::{Deletion, Moment, Source};
+use etcd_backup_core::contract::objects::{Log, Moment, Named, Source};
 use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_kubernetes::timeline::{Namesake, Revisions};
 use etcd_backup_kubernetes::undelete::{Plan, Version};
 use jiff::Timestamp;
 
@@ -15,8 +16,10 @@ pub(crate) struct Proposal {
     pub(crate) plan: Plan,
     /// `None` for a file.
     pub(crate) source: Option<Source>,
-    /// `None` for a recovery point or a file as such.
+    /// `None` for a recovery point or a file as such. Of a period, it is the last one before it.
     pub(crate) moment: Option<Moment>,
+    /// `None` if all objects come from one moment.
+    pub(crate) period: Option<PlannedPeriod>,
     /// When the snapshot of a recovery point began.
     pub(crate) taken: Option<Timestamp>,
     /// Whether etcd was restored after its moment, so that its revision may mean another one now.
@@ -24,6 +27,21 @@ pub(crate) struct Proposal {
     /// What may be wrong with the snapshot.
     pub(crate) doubts: Vec<Warning>,
     pub(crate) choice: Choice,
+    /// What else the history has, as far as it was read.
+    pub(crate) log: Log,
+    /// Whether there was time to read all of the last day.
+    pub(crate) has_whole_day: bool,
+    /// Of any object that may come back.
+    pub(crate) namesakes: Vec<Namesake>,
+}
+
+/// The period that a plan takes back.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PlannedPeriod {
+    pub(crate) revisions: Revisions,
+    /// The times of its first and its last revision.
+    pub(crate) since: Option<Timestamp>,
+    pub(crate) until: Option<Timestamp>,
 }
 
 /// Why a proposal has its moment.
@@ -33,14 +51,12 @@ pub(crate) enum Choice {
     Named,
     /// It is the end of the history, because the deletion or the change came later.
     Newest,
-    /// It is the last before a deletion.
-    BeforeDeletion {
-        /// Where the history ends.
-        until: Option<Timestamp>,
-        /// The other deletions of the last day that fit.
-        others: Vec<Deletion>,
-        /// Whether there was time to read all of that day.
-        has_all_others: bool,
+    /// The person has named its period.
+    Period,
+    /// It takes back the newest accident with a deletion.
+    Accident {
+        /// With `--overwrite`: the other objects that a later accident has changed.
+        changed_later: Vec<Named>,
     },
     /// It is the last point before a period that cannot be seen, in which the deletion must lie.
     BeforeGap,

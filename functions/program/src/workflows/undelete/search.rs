@@ -1,70 +1,46 @@
-//! Finds the moment before the newest deletion that fits.
-//!
-//! A deletion after the newest point shows only by comparing that point with the cluster. An
-//! earlier one is in the history. Where that has a gap, the point before the gap is compared with
-//! the cluster again. A second run finds the same moment, because an object that has come back has
-//! another uid, and the history does not change.
+//! Reads what a [`Search`] asks for, and has the plan made for what it chooses.
 
-use std::collections::BTreeSet;
 use std::mem;
 
-use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::Refusal;
-use etcd_backup_core::contract::objects::{self, Gap, Moment};
+use etcd_backup_core::contract::objects::{Gap, Log};
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_kubernetes::timeline::{Deletion, Timeline};
-use etcd_backup_kubernetes::undelete::{DeletionChoice, deletion_to_take_back};
+use etcd_backup_core::text;
+use etcd_backup_kubernetes::timeline::{Damage, Listing, Revisions};
+use etcd_backup_kubernetes::undelete::{Before, FoundAccident, Next, Search, Target};
 use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
 use super::last_change;
 use super::proposal::{Choice, Proposal, TIME_FOR_OLDER};
 use super::undeletion::Undeletion;
-use crate::operations::objects::{
-    Failed, Histories, Period, RECENT, Start, contract_deletion, warning_of_gap,
-};
+use crate::operations::objects::{Failed, Histories, Part, Period, RECENT, Start, warning_of_gap};
 
-/// Periods that follow each other without a gap.
-struct Stretch {
-    timeline: Timeline,
-    /// Those that may have the moment before a deletion, newest first.
-    periods: Vec<Period>,
+/// A part of the history, and what lies before it.
+struct ReadPart {
+    part: Part,
+    /// Whether the next period makes it longer.
+    goes_on: bool,
+    gap_before: Option<Gap>,
+    may_follow_restore: bool,
 }
 
-/// A deletion, and the period that has the moment before it.
-struct Found {
-    deletion: Deletion,
-    period: Period,
-    is_before_restore: bool,
-}
-
-/// How the search through one stretch has ended.
-enum Searched {
-    Found(Box<Found>, Box<Stretch>),
-    /// With the gap before the stretch, if the search has not ended for another reason.
-    Nothing(Option<Gap>),
-}
-
-struct Search<'s, 'a> {
+/// All that was read for a search.
+struct Reading<'s, 'a> {
     histories: Histories<'s>,
     undeletion: &'s mut Undeletion<'a>,
     now: Timestamp,
-    missing_namespaces: BTreeSet<String>,
-    /// Where the history ends.
-    until: Option<Timestamp>,
-    /// The deletions of the stretches that were searched in vain.
-    passed: Vec<objects::Deletion>,
-    /// The deletion to take if that of a missing namespace is never found. Its name may be
-    /// mistyped.
-    second_best: Option<Found>,
-    /// Whether the search has gone back beyond a restore.
-    is_before_restore: bool,
+    damage: Damage,
+    /// Newest first.
+    parts: Vec<ReadPart>,
+    /// Whether a part ends where the point was taken that is compared next.
+    has_read_up_to_point: bool,
     /// What may be wrong with all that was read, and so with the choice.
     doubts: Vec<Warning>,
 }
 
-/// The plan for the right moment. If nothing was deleted, it is that for the newest point that has
-/// anything that is asked for, or else for the newest one.
+/// The plan for the newest accident with a deletion. If nothing was deleted, it is that for the
+/// newest point that has anything that is asked for, or else for the newest one.
 pub(crate) async fn search(
     mut histories: Histories<'_>,
     undeletion: &mut Undeletion<'_>,
@@ -84,239 +60,259 @@ pub(crate) async fn search(
         ))
         .await;
     }
-    if newest.plan.has_later_deletion {
-        return Ok(newest.because(Choice::Newest));
-    }
-    // The cluster lacks these too, unless a first run has brought them back.
-    let missing_namespaces = newest
-        .plan
-        .missing_namespaces(&histories.wanted().namespaces);
-    let mut search = Search {
+    // A named object that is gone comes back as it was deleted, whatever was changed before.
+    let damage = match histories.wanted().name {
+        Some(_) => Damage::Deletions,
+        None => undeletion.damage_of_period(),
+    };
+    let mut reading = Reading {
         histories,
         undeletion,
         now,
-        missing_namespaces,
-        until: None,
-        passed: Vec::new(),
-        second_best: None,
-        is_before_restore: false,
+        damage,
+        parts: Vec::new(),
+        has_read_up_to_point: false,
         doubts: Vec::new(),
     };
-    let mut proposal = Box::pin(search.back_from(newest)).await?;
-    proposal.doubt(search.doubts);
-    proposal.doubt(search.histories.warning_of_withheld());
+    let mut proposal = Box::pin(reading.propose(newest)).await?;
+    proposal.doubt(reading.doubts);
+    proposal.doubt(reading.histories.warning_of_withheld());
     Ok(proposal)
 }
 
-impl Search<'_, '_> {
-    async fn back_from(&mut self, newest: Proposal) -> Result<Proposal, Failed> {
-        let replaces_something = !newest.plan.report().replaced.is_empty();
+impl Reading<'_, '_> {
+    async fn propose(&mut self, newest: Proposal) -> Result<Proposal, Failed> {
+        let namespaces = self.histories.wanted().namespaces.clone();
+        let comparison = |point: &Proposal| point.plan.comparison(&namespaces, point.as_of());
+        let mut search = Search::new(comparison(&newest), self.damage);
+        // The newest point that has anything that is asked for, and the one that was compared last.
         let mut fallback = newest;
-        loop {
-            let mut gap = None;
-            if self.histories.has_recent_period(self.now) {
-                match self.search_stretch().await? {
-                    Searched::Found(found, stretch) => {
-                        return self.before(*found, Some(*stretch)).await;
+        let mut compared = None::<Proposal>;
+        let target = loop {
+            match search.next(self.histories.has_recent_period(self.now)) {
+                Next::Take(target) => break target,
+                Next::ReadHistory => self.read_history(&mut search).await?,
+                Next::ComparePoint => {
+                    drop(compared.take());
+                    let Some(point) = self.compare_point().await? else {
+                        search.add_end();
+                        continue;
+                    };
+                    search.add_point(comparison(&point));
+                    if point.plan.has_requested_objects() && !fallback.plan.has_requested_objects()
+                    {
+                        fallback = point;
+                    } else {
+                        compared = Some(point);
                     }
-                    Searched::Nothing(before) => gap = before,
                 }
-            } else {
-                // That point has been compared with the cluster, and its history is not read.
-                self.histories.skip();
             }
-            let Some(read) = self.histories.next_point().await? else {
-                break;
-            };
-            let point = self.undeletion.plan(read).await?;
-            // An object that only differs from an old point is not missing. Otherwise a second run
-            // with `--overwrite` would suggest that old point, and so undo the first run.
-            let is_only_changed =
-                !point.plan.has_later_deletion && !point.plan.report().replaced.is_empty();
-            match gap {
-                Some(gap) if point.plan.has_later_deletion => {
-                    self.doubts.push(warning_of_gap(&gap));
-                    return Ok(point.because(Choice::BeforeGap));
-                }
-                // The last day has no deletion, so the accident is what was changed after the
-                // newest point.
-                None if replaces_something => break,
-                None if point.plan.has_something_missing() && !is_only_changed => {
-                    return Ok(point.because(Choice::OldPoint));
-                }
-                _ => {}
-            }
-            // Something that was created and deleted in the gap would show nowhere.
-            self.doubts.extend(gap.as_ref().map(warning_of_gap));
-            if point.plan.has_requested_objects() && !fallback.plan.has_requested_objects() {
-                fallback = point;
-            }
-        }
-        match self.second_best.take() {
-            Some(found) => self.before(found, None).await,
-            None => Ok(fallback.because(Choice::NoDeletion)),
-        }
-    }
-
-    /// Reads periods until one shows the beginning of the deletion, or there is a gap.
-    async fn search_stretch(&mut self) -> Result<Searched, Failed> {
-        let mut stretch = Stretch {
-            timeline: Timeline::new(self.histories.wanted()),
-            periods: Vec::new(),
         };
-        let mut gap = None;
-        let mut follows_restore = false;
-        let mut deletions = Vec::new();
-        while let Some(period) = self.histories.next().await? {
-            stretch.timeline = period.add_to(stretch.timeline).await?;
-            let clock = stretch.timeline.clock();
-            self.until = self.until.or(clock.span().map(|span| *span.end()));
-            self.doubts.extend(period.doubts());
-            let goes_on =
-                period.start == Start::Joined && self.histories.has_recent_period(self.now);
-            gap = period.gap(clock);
-            follows_restore = period.may_follow_restore();
-            stretch.periods.push(period);
 
-            deletions = stretch.timeline.deletions();
-            if let Some(DeletionChoice { deletion, is_final }) =
-                deletion_to_take_back(&deletions, &self.missing_namespaces)
-            {
-                // The accident may have begun in the period before.
-                if deletion.is_near_start && goes_on {
-                    continue;
-                }
-                if deletion.is_near_start {
-                    self.doubts.extend(gap.as_ref().map(warning_of_gap));
-                }
-                match self.found(&stretch, deletion) {
-                    Some(found) if is_final => {
-                        self.note_doubts(&stretch.timeline);
-                        return Ok(Searched::Found(Box::new(found), Box::new(stretch)));
-                    }
-                    Some(found) if self.passed.is_empty() => self.second_best = Some(found),
-                    _ => {}
-                }
+        let mut proposal = match &target {
+            Target::Accident(found) => {
+                drop((fallback, compared));
+                return self.take_back(found).await;
             }
-            // Each has two databases on this machine.
-            stretch.periods.clear();
-            if !goes_on {
-                break;
-            }
-        }
-        self.note_doubts(&stretch.timeline);
-        self.passed.extend(self.listed(deletions));
-        self.is_before_restore |= follows_restore;
-        Ok(Searched::Nothing(gap))
-    }
-
-    fn found(&self, stretch: &Stretch, deletion: &Deletion) -> Option<Found> {
-        let mut periods = stretch.periods.iter();
-        Some(Found {
-            period: periods
-                .rfind(|period| period.has(deletion.revision))?
-                .clone(),
-            deletion: deletion.clone(),
-            is_before_restore: self.is_before_restore,
-        })
-    }
-
-    /// These deletions of the stretch that is read now, as a response has them.
-    fn listed(&self, deletions: Vec<Deletion>) -> Vec<objects::Deletion> {
-        let listed = |deletion| contract_deletion(deletion, self.is_before_restore);
-        deletions.into_iter().map(listed).collect()
-    }
-
-    fn note_doubts(&mut self, timeline: &Timeline) {
-        for doubt in timeline.doubts() {
-            let warning = Warning::new(WarningType::ObjectsIncomplete, Text::from(doubt));
-            self.doubts.push(warning);
-        }
-    }
-
-    /// The plan for the moment before a deletion, which was found in this stretch.
-    async fn before(&mut self, found: Found, stretch: Option<Stretch>) -> Result<Proposal, Failed> {
-        let Found {
-            deletion,
-            period,
-            is_before_restore,
-        } = found;
-        let moment = Moment {
-            revision: deletion.revision,
-            as_of: deletion.time,
+            Target::NewestPoint => fallback.because(Choice::Newest),
+            Target::Nothing => fallback.because(Choice::NoDeletion),
+            Target::PointBeforeGap => compared.unwrap_or(fallback).because(Choice::BeforeGap),
+            Target::OldPoint => compared.unwrap_or(fallback).because(Choice::OldPoint),
         };
-        let read = period.read(moment, self.histories.wanted()).await?;
-        let mut proposal = self.undeletion.plan(read).await?;
-        proposal.is_before_restore = is_before_restore;
-        if !proposal.plan.report().replaced.is_empty() {
-            let why = "--overwrite takes objects back to the moment before a deletion, so all \
-                       their changes since then are lost. For a later moment, name one with \
-                       --as-of or --at";
-            proposal.doubt([Warning::new(
-                WarningType::ObjectsIncomplete,
-                Text::from(why),
-            )]);
+        if target != Target::NewestPoint {
+            // Something that was created and deleted in a gap would show nowhere.
+            self.doubt_gaps(self.parts.len());
         }
+        self.doubt_timelines();
+        if target == Target::NewestPoint {
+            proposal.has_whole_day = self.read_rest_of_day().await;
+            if let Some(ReadPart { part, .. }) = self.parts.first() {
+                let first = part.timeline.reach().end() + 1;
+                proposal.namesakes = part.timeline.namesakes(Revisions { first, last: None });
+            }
+        }
+        proposal.log = self.log();
+        Ok(proposal)
+    }
 
-        let mut others = mem::take(&mut self.passed);
-        let mut has_all_others = true;
-        if let Some(stretch) = stretch {
-            has_all_others = self.add_others(stretch, &mut others).await;
+    async fn read_history(&mut self, search: &mut Search) -> Result<(), Failed> {
+        let read = match self.histories.next().await {
+            Ok(Some(period)) => {
+                self.doubts.extend(period.doubts());
+                self.add(period).await.map(Some)
+            }
+            Ok(None) => Ok(None),
+            Err(failed) => Err(failed),
+        };
+        match (read, self.parts.last_mut()) {
+            (Ok(Some(before)), Some(ReadPart { part, .. })) => {
+                search.add_history(&part.timeline, before);
+                part.periods.retain(|period| {
+                    let reach = period.history.reach();
+                    search.may_need(&(reach.first..=reach.last))
+                });
+            }
+            (Ok(_), _) => search.add_end(),
+            (Err(_), _) if search.has_deletion_after_history() => {
+                let why = text![
+                    "the history cannot be read, so earlier deletions are not listed. `objects log` \
+                     says why"
+                ];
+                self.doubts
+                    .push(Warning::new(WarningType::ObjectsIncomplete, why));
+                search.add_end();
+            }
+            (Err(failed), _) => return Err(failed),
         }
-        others.retain(|other| {
-            let is_recent = |time| self.now.duration_since(time) <= RECENT;
-            other.revision != deletion.revision
-                && (period.source.is_none() || other.time.is_none_or(is_recent))
+        Ok(())
+    }
+
+    /// Adds a period to the last part, or begins another part with it.
+    async fn add(&mut self, period: Period) -> Result<Before, Failed> {
+        let wanted = self.histories.wanted();
+        let mut part = match self.parts.pop_if(|last| last.goes_on) {
+            Some(last) => last.part,
+            None => Part::new(wanted),
+        };
+        part.add(period.clone(), wanted).await?;
+        let goes_on = period.start == Start::Joined && self.histories.has_recent_period(self.now);
+        let gap_before = period.gap(part.timeline.clock());
+        let before = match &gap_before {
+            Some(_) => Before::Gap,
+            None if goes_on => Before::History,
+            None => Before::End,
+        };
+        self.has_read_up_to_point = true;
+        self.parts.push(ReadPart {
+            part,
+            goes_on,
+            gap_before,
+            may_follow_restore: period.may_follow_restore(),
         });
-        Ok(proposal.because(Choice::BeforeDeletion {
-            until: self.until,
-            others,
-            has_all_others,
+        Ok(before)
+    }
+
+    async fn compare_point(&mut self) -> Result<Option<Proposal>, Failed> {
+        // The point at which the next period ends has been compared, and its history is not read.
+        if !mem::take(&mut self.has_read_up_to_point) {
+            self.histories.skip();
+        }
+        match self.histories.next_point().await? {
+            Some(read) => Ok(Some(self.undeletion.plan(read).await?)),
+            None => Ok(None),
+        }
+    }
+
+    async fn take_back(&mut self, found: &FoundAccident) -> Result<Proposal, Failed> {
+        let revisions = Revisions {
+            first: *found.revisions.start(),
+            last: Some(*found.revisions.end()),
+        };
+        let wanted = self.histories.wanted();
+        let part = &self.parts[found.part].part;
+        let mut proposal = if found.spans_gap {
+            let moment = part.timeline.clock().moment(revisions.first - 1);
+            let period = part
+                .periods
+                .iter()
+                .rfind(|period| period.has(moment.revision));
+            let period = period.ok_or(Refusal::invalid("the history lacks that moment"))?;
+            self.undeletion
+                .plan(period.read(moment, wanted).await?)
+                .await?
+        } else {
+            self.undeletion
+                .plan_period(part, revisions, self.damage, wanted)
+                .await?
+        };
+        proposal.is_before_restore = self.is_before_restore(found.part);
+        self.doubt_gaps(found.part + usize::from(found.is_near_start));
+        self.doubt_timelines();
+
+        // The plan is made, so what is read from here on cannot change it.
+        proposal.has_whole_day = found.part + 1 < self.parts.len() || self.read_rest_of_day().await;
+        if let Some(ReadPart { part, .. }) = self.parts.get(found.part) {
+            proposal.namesakes = part.timeline.namesakes(revisions);
+        }
+        proposal.log = self.log();
+        let is_before_restore = proposal.is_before_restore;
+        proposal.log.deletions.retain(|other| {
+            other.before_restore != is_before_restore
+                || !found.revisions.contains(&(other.revision + 1))
+        });
+        let changed_later = found.changed_later.iter().cloned();
+        Ok(proposal.because(Choice::Accident {
+            changed_later: changed_later.map(Into::into).collect(),
         }))
     }
 
-    /// Adds the deletions of this stretch, and goes on through the last day for as long as that is
-    /// quick. Returns whether it has all of them.
-    async fn add_others(&mut self, stretch: Stretch, others: &mut Vec<objects::Deletion>) -> bool {
+    /// Goes on through the last day for as long as that is quick, so that its other accidents can be
+    /// listed. Returns whether it has all of them.
+    async fn read_rest_of_day(&mut self) -> bool {
         let deadline = Instant::now() + TIME_FOR_OLDER;
-        let Stretch {
-            mut timeline,
-            mut periods,
-        } = stretch;
-        let mut oldest = periods.pop();
-        drop(periods);
-        let mut known = timeline.deletions();
-        let mut has_all = true;
-        while let Some(period) = oldest.take() {
+        while let Some(last) = self.parts.last_mut() {
+            last.part.periods.clear();
             // What was deleted before a restore is no part of this cluster's past.
-            if period.may_follow_restore() || !self.histories.has_recent_period(self.now) {
+            if last.may_follow_restore || !self.histories.has_recent_period(self.now) {
                 break;
             }
-            if period.start != Start::Joined {
-                others.extend(self.listed(mem::take(&mut known)));
-                timeline = Timeline::new(self.histories.wanted());
-            }
-            drop(period);
-            let read = async {
-                let Some(period) = self.histories.next().await? else {
-                    return Ok(None);
-                };
-                Ok::<_, Failed>(Some((period.add_to(timeline).await?, period)))
-            };
-            match timeout_at(deadline, Box::pin(read)).await {
-                Ok(Ok(Some((longer, period)))) => {
-                    known = longer.deletions();
-                    timeline = longer;
-                    oldest = Some(period);
-                }
+            // Only the download is cut short. A timeline that is dropped halfway would be lost.
+            let is_added = match timeout_at(deadline, Box::pin(self.histories.next())).await {
+                Ok(Ok(Some(period))) => self.add(period).await.is_ok(),
                 Ok(Ok(None)) => break,
-                Ok(Err(_)) | Err(_) => {
-                    has_all = false;
-                    break;
-                }
+                Ok(Err(_)) | Err(_) => false,
+            };
+            if !is_added {
+                return false;
             }
         }
-        others.extend(self.listed(known));
-        has_all
+        true
+    }
+
+    fn is_before_restore(&self, part: usize) -> bool {
+        self.parts[..part]
+            .iter()
+            .any(|newer| newer.may_follow_restore)
+    }
+
+    /// Warns of the gaps before so many of the newest parts.
+    fn doubt_gaps(&mut self, parts: usize) {
+        let gaps = self
+            .parts
+            .iter()
+            .take(parts)
+            .flat_map(|read| &read.gap_before);
+        self.doubts.extend(gaps.map(warning_of_gap));
+    }
+
+    fn doubt_timelines(&mut self) {
+        for doubt in self
+            .parts
+            .iter()
+            .flat_map(|read| read.part.timeline.doubts())
+        {
+            self.doubts.push(Warning::new(
+                WarningType::ObjectsIncomplete,
+                text!["{doubt}"],
+            ));
+        }
+    }
+
+    /// What the parts have of the last day. The caller's own files may be of any age.
+    fn log(&self) -> Log {
+        let day_ago = self.now.checked_sub(RECENT).ok();
+        let since = day_ago.filter(|_| self.histories.is_of_points());
+        let mut log = Log::default();
+        for (number, ReadPart { part, .. }) in self.parts.iter().enumerate() {
+            let clock = part.timeline.clock();
+            log.until = log.until.or(clock.span().map(|span| *span.end()));
+            let first = since.map_or(0, |since| clock.first_revision_since(since));
+            log.add_earlier(part.timeline.log(&Listing {
+                revisions: first..=i64::MAX,
+                lists_routine: self.undeletion.lists_routine,
+                is_before_restore: self.is_before_restore(number),
+            }));
+        }
+        log
     }
 }

@@ -7,8 +7,11 @@ use std::time::Duration;
 use etcd_backup_core::contract::advice::{Remedy, switch};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::contract::objects::Log;
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::text;
+use etcd_backup_kubernetes::Wanted;
+use etcd_backup_kubernetes::timeline::{Damage, Revisions, TakenBack};
 use etcd_backup_kubernetes::undelete::{
     ClusterMatch, ClusterState, Options, Permission, Plan, Planner, ReadyObject, ReconcileResult,
     Refused, Report, Scheduler,
@@ -16,10 +19,10 @@ use etcd_backup_kubernetes::undelete::{
 use futures::{StreamExt, stream};
 use tokio::time::sleep;
 
-use super::proposal::{Choice, Proposal};
+use super::proposal::{Choice, PlannedPeriod, Proposal};
 use crate::blocks::blocking;
-use crate::kubernetes::{AT_ONCE, Cluster, Failure};
-use crate::operations::objects::{Failed, Read};
+use crate::kubernetes::{AS_ADMINISTRATOR, AT_ONCE, Cluster, Failure};
+use crate::operations::objects::{Failed, Part, Read};
 use crate::operations::sink::{Progress, Sink};
 
 /// The most permissions that a refusal names.
@@ -33,6 +36,8 @@ pub(crate) struct Undeletion<'a> {
     /// What the cluster has answered, for all snapshots of a search.
     state: ClusterState,
     options: Options,
+    /// Whether a proposal lists the routine that it has left out, and does not only count it.
+    pub(super) lists_routine: bool,
     sink: &'a dyn Sink,
 }
 
@@ -55,6 +60,7 @@ impl<'a> Undeletion<'a> {
     pub(crate) async fn begin(
         cluster: &'a Cluster,
         options: Options,
+        lists_routine: bool,
         sink: &'a dyn Sink,
     ) -> Result<Self, Failed> {
         sink.progress(Progress::Doing("Connecting to Kubernetes"));
@@ -66,12 +72,53 @@ impl<'a> Undeletion<'a> {
             cluster,
             state,
             options,
+            lists_routine,
             sink,
         })
     }
 
-    /// Passes the planner's questions to the cluster, until it has no more.
+    /// What is taken back of a period.
+    pub(super) fn damage_of_period(&self) -> Damage {
+        if self.options.overwrite {
+            Damage::DeletionsAndChanges
+        } else {
+            Damage::Deletions
+        }
+    }
+
+    /// The plan for all objects as they were at one moment.
     pub(crate) async fn plan(&mut self, read: Read) -> Result<Proposal, Failed> {
+        self.ask_for_plan(read, None).await
+    }
+
+    /// The plan that takes back these revisions of a part of the history.
+    pub(super) async fn plan_period(
+        &mut self,
+        part: &Part,
+        revisions: Revisions,
+        damage: Damage,
+        wanted: &Wanted,
+    ) -> Result<Proposal, Failed> {
+        let (read, taken_back) = part.read(revisions, damage, wanted).await?;
+        let mut proposal = self.ask_for_plan(read, Some(taken_back)).await?;
+        let clock = part.timeline.clock();
+        proposal.period = Some(PlannedPeriod {
+            revisions,
+            since: clock.time_of(revisions.first),
+            until: revisions.last.and_then(|last| clock.time_of(last)),
+        });
+        // Several periods and the index may have the same doubt.
+        let doubts = mem::take(&mut proposal.doubts);
+        proposal.doubt(doubts);
+        Ok(proposal)
+    }
+
+    /// Passes the planner's questions to the cluster, until it has no more.
+    async fn ask_for_plan(
+        &mut self,
+        read: Read,
+        period: Option<TakenBack>,
+    ) -> Result<Proposal, Failed> {
         let Read {
             index,
             source,
@@ -79,10 +126,13 @@ impl<'a> Undeletion<'a> {
             taken,
             warnings,
         } = read;
-        let options = self.options;
+        let options = Options {
+            is_search: self.options.is_search && period.is_none(),
+            ..self.options
+        };
         self.sink
             .progress(Progress::Doing("Comparing the snapshot with the cluster"));
-        let mut planner = blocking(move || Planner::new(index, options)).await??;
+        let mut planner = blocking(move || Planner::new(index, period, options)).await??;
         loop {
             // The planner reads the database, so it works on another thread, which must own both.
             let mut state = mem::take(&mut self.state);
@@ -95,10 +145,14 @@ impl<'a> Undeletion<'a> {
                     plan: planner.into_plan(),
                     source,
                     moment,
+                    period: None,
                     taken,
                     is_before_restore: false,
                     doubts: warnings,
                     choice: Choice::Named,
+                    log: Log::default(),
+                    has_whole_day: true,
+                    namesakes: Vec::new(),
                 });
             }
             let asked = self.cluster.ask(questions, &mut self.state).await;
@@ -142,7 +196,7 @@ impl<'a> Undeletion<'a> {
             lacking.into_iter().partition(Permission::is_for_granting);
         if !needed.is_empty() {
             let names = in_words(&needed);
-            let why = text!["you lack permissions in the cluster: {names}"];
+            let why = text!["you lack permissions in the cluster: {names}. {AS_ADMINISTRATOR}"];
             return Err(Refusal::new(RefusalKind::NotPermitted, why).into());
         }
         if for_granting.is_empty() {
@@ -258,12 +312,10 @@ fn unanswered(cluster: &Cluster, failure: Failure) -> Failed {
             message,
             ..
         }) => {
-            let why = format!("you lack a permission in the cluster: {message}");
-            Refusal::new(
-                RefusalKind::NotPermitted,
-                printable::sentence(&why).to_string(),
-            )
-            .into()
+            let message = printable::sentence(&message);
+            let why =
+                format!("you lack a permission in the cluster: {message}. {AS_ADMINISTRATOR}");
+            Refusal::new(RefusalKind::NotPermitted, why).into()
         }
         Failure::Refused(Refused { message: why, .. }) | Failure::Down(why) => {
             let why = format!(

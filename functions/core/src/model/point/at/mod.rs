@@ -1,12 +1,13 @@
 //! Chooses a recovery point by a time, as people type it.
 
+mod printed;
 #[cfg(test)]
 mod tests;
 mod typed;
 
 use jiff::Timestamp;
 
-pub use self::typed::{NotATime, read_time};
+pub use self::typed::{NotATime, read_beginning, read_time};
 use super::usable::{has_nothing_after, why_unusable};
 use crate::contract::restore::ListedPoint;
 

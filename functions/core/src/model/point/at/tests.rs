@@ -61,6 +61,38 @@ fn a_time_is_read_as_people_type_it() {
 }
 
 #[test]
+fn a_time_is_read_as_other_tools_print_it() {
+    for (tool, printed) in [
+        ("kubectl describe", "Fri, 25 Dec 2026 14:00:00 -0500"),
+        ("helm list", "2026-12-25 22:00:00.000000 +0300 +03"),
+        ("helm list", "2026-12-25 19:00:00 +0000 UTC"),
+        ("helm history", "Fri Dec 25 20:00:00 2026"),
+        ("date", "Fri Dec 25 19:00:00 UTC 2026"),
+        ("date", "Fri Dec 25 20:00:00 CET 2026"),
+        ("date +%s", "1798225200"),
+        ("date -d", "@1798225200"),
+        ("an address of Grafana", "1798225200000"),
+        ("Grafana", "now-450m"),
+        ("kubectl logs --since", "7h30m"),
+        ("our screens", "2026-12-25 19:00 UTC (7h ago)"),
+    ] {
+        let read = read(printed, "2026-12-26T02:30Z", BERLIN);
+        assert_eq!(read, Ok(at("2026-12-25T19:00Z")), "{tool}: {printed}");
+    }
+}
+
+#[test]
+fn a_period_may_begin_with_a_whole_day() {
+    let (now, berlin) = (at("2026-12-26T02:30Z"), TimeZone::posix(BERLIN).unwrap());
+    for (typed, meant) in [
+        ("today", "2026-12-25T23:00Z"),
+        ("2026-12-24", "2026-12-23T23:00Z"),
+    ] {
+        assert_eq!(read_beginning(typed, now, Some(&berlin)), Ok(at(meant)));
+    }
+}
+
+#[test]
 fn a_change_of_daylight_saving_time_gives_the_right_moment_or_a_question() {
     let twice = NotATime::Twice(at("2026-10-25T00:30Z"), at("2026-10-25T01:30Z"));
     for (typed, now, zone, meant) in [
@@ -140,7 +172,10 @@ fn what_could_mean_another_moment_is_refused() {
     for typed in [
         "",
         "19.00",
-        "2h",
+        "2",
+        "Fri Dec 25 19:00:00 CST 2026",
+        "Fri 25 Dec 2026 07:00:00 PM UTC",
+        "179822520",
         "ago",
         "7:00 pm",
         "19:00 EST",

@@ -7,6 +7,8 @@ use jiff::fmt::friendly::SpanParser;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 
+use super::printed::with_year_first;
+
 /// Why a text names no single moment.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NotATime {
@@ -46,18 +48,34 @@ pub fn read_time(
     zone: Option<&TimeZone>,
 ) -> Result<Timestamp, NotATime> {
     let words: Vec<&str> = text.split_whitespace().collect();
-    let text = words.join(" ").to_ascii_uppercase();
+    let text = with_year_first(&words.join(" ").to_ascii_uppercase());
     if text == "NOW" {
         return Ok(now);
     }
-    if text.ends_with(" AGO") {
-        return time_ago(&text, now, zone).ok_or(NotATime::Unknown);
+    if let Some(time) = since_1970(&text).or_else(|| time_ago(&text, now, zone)) {
+        return Ok(time);
     }
     if begins_with_day_or_month(&text) {
         return Err(NotATime::DayOrMonth);
     }
 
     let (text, typed_zone) = without_zone(&text);
+    // `date` prints an abbreviation. Several zones share some, so it must be that of the caller's.
+    if let (Some((rest, name)), None, Some(zone)) = (text.rsplit_once(' '), &typed_zone, zone)
+        && name.chars().all(|letter| letter.is_ascii_alphabetic())
+        && rest.ends_with(|last: char| last.is_ascii_digit())
+    {
+        let time = read_time(rest, now, Some(zone))?;
+        let is_own = zone
+            .to_offset_info(time)
+            .abbreviation()
+            .eq_ignore_ascii_case(name);
+        return if is_own {
+            Ok(time)
+        } else {
+            Err(NotATime::Unknown)
+        };
+    }
     let zone = typed_zone.as_ref().or(zone).ok_or(NotATime::NoZone)?;
     let today = now.to_zoned(zone.clone()).date();
     if let Some(time) = time_of_day(text) {
@@ -70,14 +88,45 @@ pub fn read_time(
     }
 }
 
-/// Reads `2H AGO`.
+/// The same for the beginning of a period, which may be a whole day.
+pub fn read_beginning(
+    text: &str,
+    now: Timestamp,
+    zone: Option<&TimeZone>,
+) -> Result<Timestamp, NotATime> {
+    match read_time(text, now, zone) {
+        Err(NotATime::WholeDay) => {
+            read_time(&format!("{text} 00:00"), now, zone).or(Err(NotATime::WholeDay))
+        }
+        read => read,
+    }
+}
+
+/// Reads seconds or milliseconds since 1970. From 2001 to 2286, they have 10 or 13 digits.
+fn since_1970(text: &str) -> Option<Timestamp> {
+    let digits = text.strip_prefix('@').unwrap_or(text);
+    if !digits.chars().all(|digit| digit.is_ascii_digit()) {
+        return None;
+    }
+    match digits.len() {
+        10 => Timestamp::from_second(digits.parse().ok()?).ok(),
+        13 => Timestamp::from_millisecond(digits.parse().ok()?).ok(),
+        _ => None,
+    }
+}
+
+/// Reads `2H AGO`, `2H` as `kubectl logs --since` does, and Grafana's `NOW-2H`.
 fn time_ago(text: &str, now: Timestamp, zone: Option<&TimeZone>) -> Option<Timestamp> {
-    // jiff reads a span with `ago` as a negative one.
+    let length = text.strip_prefix("NOW-").unwrap_or(text);
+    // jiff would take a time of day for a length.
+    if length.starts_with('+') || (length.contains(':') && !length.ends_with(" AGO")) {
+        return None;
+    }
     let span = SpanParser::new()
-        .parse_span(text.to_ascii_lowercase())
+        .parse_span(length.to_ascii_lowercase())
         .ok()?;
     let zone = zone.cloned().unwrap_or(TimeZone::UTC);
-    let then = now.to_zoned(zone).checked_add(span).ok()?;
+    let then = now.to_zoned(zone).checked_sub(span.abs()).ok()?;
     Some(then.timestamp())
 }
 

@@ -31,13 +31,15 @@ pub(crate) struct Objects {
 
 #[derive(Debug, Subcommand)]
 enum OfObjects {
-    /// Says what was deleted and when, or lists the changes of one object
+    /// Says what was deleted and changed, when, and by which program
     #[command(after_help = "\
-The log leaves out what the cluster deletes routinely, such as finished Pods.
-It never shows the contents of an object.
+Each accident comes with the command that takes it back. The log leaves out
+routine, such as finished Pods, which --verbose lists. It names fields, and
+never shows their values.
 
 Examples:
   etcd-backup objects log --fresh
+  etcd-backup objects log -n payments --since 14:00 --fresh
   etcd-backup objects log -n payments --kind secret --name db --since '3h ago'")]
     Log {
         #[command(flatten)]
@@ -46,6 +48,9 @@ Examples:
         /// ago]
         #[arg(long, value_name = "TIME")]
         since: Option<String>,
+        /// Shows only what has happened up to this time [default: now]
+        #[arg(long, value_name = "TIME")]
+        until: Option<String>,
         /// First takes a recovery point, so that the newest changes are shown too
         #[arg(long, conflicts_with = "db")]
         fresh: bool,
@@ -82,6 +87,9 @@ Examples:
         common: Common,
         #[command(flatten)]
         from: Place,
+        /// First takes a recovery point, so that the newest changes can be read
+        #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
+        fresh: bool,
         /// Also writes Secrets, with their contents
         #[arg(long)]
         secrets: Option<bool>,
@@ -100,10 +108,15 @@ Examples:
         common: Common,
         #[command(flatten)]
         from: Place,
+        /// First takes a recovery point, so that the newest changes can be read
+        #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
+        fresh: bool,
     },
     /// Says which objects were added, removed and changed between two points
     #[command(after_help = "\
-With --exit-code, this command exits with 1 if any object differs.
+This command names the fields that differ. With --verbose, it also shows their
+values, except the data and annotations of Secrets. With --exit-code, it exits
+with 1 if any object differs.
 
 Examples:
   etcd-backup objects diff --at 'yesterday 14:00' --to latest
@@ -113,6 +126,9 @@ Examples:
         common: Common,
         #[command(flatten)]
         from: Place,
+        /// First takes a recovery point. Unless you name something else, it compares with that
+        #[arg(long, conflicts_with_all = ["db", "snapshot", "to_at", "to_snapshot", "to_db"])]
+        fresh: bool,
         /// The recovery point to compare with, or latest
         #[arg(long, value_name = "POINT", value_parser = point)]
         to: Option<WhichPoint>,
@@ -158,10 +174,11 @@ pub(super) struct Wanted {
     pub(super) encryption: Option<PathBuf>,
     pub(super) at: Option<String>,
     pub(super) to_at: Option<String>,
-    /// These three are times as they were typed.
+    /// These four are times as they were typed.
     pub(super) as_of: Option<String>,
     pub(super) to_as_of: Option<String>,
     pub(super) since: Option<String>,
+    pub(super) until: Option<String>,
     pub(super) fresh: bool,
     pub(super) exit_code: bool,
 }
@@ -194,6 +211,7 @@ impl Objects {
             OfObjects::Log {
                 common,
                 since,
+                until,
                 fresh,
                 db,
                 earlier,
@@ -201,6 +219,7 @@ impl Objects {
                 db,
                 earlier_db: earlier.path,
                 since,
+                until,
                 fresh,
                 ..common.wanted(Mode::Log, None, none)
             },
@@ -210,21 +229,33 @@ impl Objects {
             OfObjects::Get {
                 common,
                 from,
+                fresh,
                 secrets,
                 as_stored,
-            } => common.wanted(
-                Mode::Get,
-                Some(from),
-                Event {
-                    secrets,
-                    as_stored,
-                    ..none
-                },
-            ),
-            OfObjects::List { common, from } => common.wanted(Mode::List, Some(from), none),
+            } => Wanted {
+                fresh,
+                ..common.wanted(
+                    Mode::Get,
+                    Some(from),
+                    Event {
+                        secrets,
+                        as_stored,
+                        ..none
+                    },
+                )
+            },
+            OfObjects::List {
+                common,
+                from,
+                fresh,
+            } => Wanted {
+                fresh,
+                ..common.wanted(Mode::List, Some(from), none)
+            },
             OfObjects::Diff {
                 common,
                 from,
+                fresh,
                 to,
                 to_at,
                 to_as_of,
@@ -232,8 +263,10 @@ impl Objects {
                 to_snapshot,
                 to_db,
             } => {
+                let names_moment = to_as_of.is_some() || to_revision.is_some();
+                let fresh_point = (fresh && !names_moment).then_some(WhichPoint::Latest);
                 let to = Event {
-                    to: to.map(named),
+                    to: to.or(fresh_point).map(named),
                     to_snapshot: text(to_snapshot),
                     to_revision,
                     ..none
@@ -242,6 +275,7 @@ impl Objects {
                     to_db,
                     to_at,
                     to_as_of,
+                    fresh,
                     ..common.wanted(Mode::Diff, Some(from), to)
                 }
             }

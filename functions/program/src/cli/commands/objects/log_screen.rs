@@ -1,117 +1,247 @@
 //! The screen of `objects log`.
 
+use std::cmp::Reverse;
+
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Gap, Log, What};
+use etcd_backup_core::contract::objects::{Change, Gap, Log, Moment, What};
 use etcd_backup_core::{field, text};
+use jiff::Timestamp;
 
 use crate::aws::time;
-use crate::cli::deletions::{by_kind, in_words, say_deletion, undelete_at};
+use crate::cli::accidents::{
+    Burst, Period, as_undelete, bursts_of, by_kind, has_choice, in_words, table_of_changes,
+    undelete_at,
+};
 use crate::cli::line::{Line, Stack};
-use crate::cli::screen::{Screen, Tone, count, moment, moment_text};
+use crate::cli::routine::{Counted, say_routine};
+use crate::cli::screen::{Screen, Tone, count, moment_text};
+use crate::cli::session::Session;
 
-/// `is_fresh` says whether this run has just taken a recovery point.
-pub(super) fn of(log: &Log, asked: &Line, is_fresh: bool) -> Screen {
-    let is_of_changes = asked.has(field!(objects.name));
-    let found = match (is_of_changes, log.changes.len(), log.deletions.len()) {
-        (true, 0, _) => "No change".to_owned(),
-        (true, changes, _) => count(changes, "change"),
-        (false, _, 0) => "No deletion".to_owned(),
-        (false, _, deletions) => count(deletions, "deletion"),
-    };
-    let until = match log.until {
-        Some(until) => text![
-            " up to ",
-            moment_text(until, time::now()),
-            ", where the history ends"
-        ],
-        None => Text::default(),
-    };
-    let gaps = match log.gaps.len() {
-        0 => String::new(),
-        gaps => format!(". It has {}", count(gaps, "gap")),
-    };
-    let is_quiet = log.deletions.is_empty() && log.gaps.is_empty();
-    let tone = if is_quiet {
-        Tone::Good
-    } else {
-        Tone::Attention
-    };
-    let mut screen = Screen::new(tone, text![found, until, gaps]);
-    screen.warn(&log.warnings);
-    if is_of_changes {
-        say_changes(&mut screen, log, asked);
-    } else {
-        say_deletions(&mut screen, log, asked);
-    }
-    if !asked.has(flag::DB) && !is_fresh {
-        let fresh = Line {
-            stack: Stack::Never,
-            ..asked.clone().switch(flag::FRESH)
-        };
-        screen.otherwise(
-            "To take a recovery point, so that the history reaches up to now",
-            fresh,
-        );
-    }
-    screen
+/// The lines that the screen may take without `--verbose`.
+const MAX_HEIGHT: usize = 40;
+/// A row of a table takes a third of the lines of a burst, or less.
+const ROWS_PER_ENTRY: usize = 3;
+
+struct LogScreen<'a> {
+    log: &'a Log,
+    asked: &'a Line,
+    /// The one that began last comes first.
+    bursts: Vec<Burst<'a>>,
+    is_verbose: bool,
+    /// Whether this run has just taken a recovery point.
+    is_fresh: bool,
 }
 
-/// Each gap stands between the deletions before it and after it.
-fn say_deletions(screen: &mut Screen, log: &Log, asked: &Line) {
-    let mut gaps = log.gaps.iter().peekable();
-    for deletion in &log.deletions {
-        let is_newer = |gap: &&Gap| match (gap.to, deletion.time) {
-            (Some(to), Some(time)) => to > time,
-            _ => gap.revision > deletion.revision,
-        };
-        while let Some(gap) = gaps.next_if(is_newer) {
-            say_gap(screen, gap);
-        }
-        say_deletion(screen, deletion, asked);
+/// As much of the log as fits.
+pub(super) fn of(log: &Log, session: &Session, is_fresh: bool) -> Screen {
+    let whole = LogScreen {
+        log,
+        asked: &session.related.asked,
+        bursts: bursts_of(log),
+        is_verbose: session.options.verbose,
+        is_fresh,
+    };
+    if whole.is_verbose {
+        return whole.with_at_most(usize::MAX);
     }
-    for gap in gaps {
-        say_gap(screen, gap);
+    (2..MAX_HEIGHT / 2)
+        .rev()
+        .map(|most| whole.with_at_most(most))
+        .find(|screen| screen.height(&session.suggester()) <= MAX_HEIGHT)
+        .unwrap_or_else(|| whole.with_at_most(1))
+}
+
+impl LogScreen<'_> {
+    /// With at most so many bursts, and as many gaps.
+    fn with_at_most(&self, most: usize) -> Screen {
+        let mut screen = self.headline();
+        screen.warn(&self.log.warnings);
+        for gap in self.log.gaps.iter().take(most) {
+            say_gap(&mut screen, gap);
+        }
+        let most_rows = most.saturating_mul(ROWS_PER_ENTRY);
+        if self.asked.has(field!(objects.name)) {
+            self.say_changes_of_named(&mut screen, most_rows);
+        } else {
+            let has_accident = self.bursts.iter().any(|burst| burst.what != What::Created);
+            let counted = if has_accident {
+                Counted::OnlyChurn
+            } else {
+                Counted::All
+            };
+            say_routine(&mut screen, self.log, counted, most_rows);
+            self.say_bursts(&mut screen, most);
+        }
+        let reaches_end = !self.asked.has(field!(objects.until));
+        if reaches_end && !self.asked.has(flag::DB) && !self.is_fresh {
+            let fresh = Line {
+                stack: Stack::Never,
+                ..self.asked.clone().switch(flag::FRESH)
+            };
+            screen.otherwise(
+                "To take a recovery point, so that the history reaches up to now",
+                fresh,
+            );
+        }
+        screen
+    }
+
+    fn headline(&self) -> Screen {
+        let log = self.log;
+        let or_none = |number, noun| match number {
+            0 => format!("no {noun}"),
+            _ => count(number, noun),
+        };
+        let is_listed_change = |change: &&Change| change.what == What::Changed && !change.routine;
+        let changes = log.changes.iter().filter(is_listed_change).count();
+        let found = if self.asked.has(field!(objects.name)) {
+            or_none(log.changes.len(), "change")
+        } else {
+            let deletions = or_none(log.deletions.len(), "deletion");
+            format!("{deletions} and {}", or_none(changes, "change"))
+        };
+        let mut words = Text::from(found[..1].to_uppercase() + &found[1..]);
+        if log.changes.iter().any(|change| change.routine) {
+            words.push(" apart from routine");
+        }
+        if let Some(until) = log.until {
+            words.push(text![" up to ", moment_text(until, time::now())]);
+            let asked_until = self.asked.value(field!(objects.until));
+            if asked_until.and_then(|time| time.parse::<Timestamp>().ok()) != Some(until) {
+                words.push(", where the history ends");
+            }
+        }
+        if !log.gaps.is_empty() {
+            words.push(format!(". It has {}", count(log.gaps.len(), "gap")));
+        }
+        let is_quiet = log.deletions.is_empty()
+            && changes == 0
+            && log.gaps.is_empty()
+            && log.warnings.is_empty();
+        let tone = if is_quiet {
+            Tone::Good
+        } else {
+            Tone::Attention
+        };
+        Screen::new(tone, words)
+    }
+
+    /// Newer deploys must not push the newest deletion off the screen, nor creations a change.
+    fn say_bursts(&self, screen: &mut Screen, most: usize) {
+        // `--until` leads to the hidden ones, so those must be the ones that have ended first.
+        let mut by_end: Vec<&Burst<'_>> = self.bursts.iter().collect();
+        by_end.sort_by_key(|burst| Reverse(burst.period.until));
+        let newest = |what| by_end.iter().position(|burst| burst.what == what);
+        let always_shown = [newest(What::Deleted), newest(What::Changed)];
+        let (mut shown, mut hidden) = (Vec::new(), Vec::new());
+        for (nth, burst) in by_end.iter().enumerate() {
+            if nth < most || always_shown.contains(&Some(nth)) {
+                shown.push(burst);
+            } else {
+                hidden.push(burst);
+            }
+        }
+        shown.sort_by_key(|burst| Reverse((burst.period.since, *burst.period.revisions.start())));
+        for burst in shown {
+            burst.say(screen, self.asked);
+            if self.is_verbose {
+                burst.say_objects(screen);
+            }
+        }
+        if let Some(newest_hidden) = hidden.first() {
+            let deletions = hidden.iter().filter(|burst| burst.what == What::Deleted);
+            let words = format!(
+                "Not shown: {}, with {} among them",
+                count(hidden.len(), "older burst"),
+                count(deletions.count(), "deletion")
+            );
+            self.offer_older(screen, &words, newest_hidden.period.until);
+        }
+        self.offer_all(screen);
+    }
+
+    fn offer_older(&self, screen: &mut Screen, words: &str, until: Option<Timestamp>) {
+        let Some(until) = until else {
+            screen.say(format!("{words}. --verbose shows all"));
+            return;
+        };
+        screen.command(
+            format!("{words}. --verbose shows all. To see the next ones"),
+            self.asked.clone().flag(field!(objects.until), Some(until)),
+        );
+    }
+
+    /// Whoever names a time often knows that all was well before it.
+    fn offer_all(&self, screen: &mut Screen) {
+        let accidents = || {
+            self.bursts
+                .iter()
+                .filter(|burst| burst.what != What::Created)
+        };
+        let is_whole = self.log.gaps.is_empty()
+            && accidents().all(|burst| !burst.period.is_before_restore)
+            && self
+                .log
+                .deletions
+                .iter()
+                .all(|deletion| deletion.last_revision.is_some());
+        let is_asked = self.asked.has(field!(objects.since)) && has_choice(self.asked);
+        let revisions = || accidents().map(|burst| &burst.period.revisions);
+        if is_asked
+            && is_whole
+            && accidents().count() > 1
+            && let Some(first) = revisions().map(|revisions| *revisions.start()).min()
+            && let Some(last) = revisions().map(|revisions| *revisions.end()).max()
+        {
+            let all = Period {
+                revisions: first..=last,
+                since: None,
+                until: None,
+                is_before_restore: false,
+            };
+            let mut line = as_undelete(self.asked).with(&all.flags());
+            if accidents().any(|burst| burst.what == What::Changed) {
+                line = line.switch(flag::OVERWRITE);
+            }
+            screen.command("To take back all of that time", line);
+        }
+    }
+
+    fn say_changes_of_named(&self, screen: &mut Screen, most: usize) {
+        let changes = &self.log.changes;
+        table_of_changes(screen, changes.iter().take(most));
+        if let Some(newest_hidden) = changes.get(most) {
+            let words = format!("Not shown: {}", count(changes.len() - most, "older change"));
+            self.offer_older(screen, &words, newest_hidden.time);
+        }
+        // A creation has taken nothing away.
+        let Some(change) = changes.iter().find(|change| change.what != What::Created) else {
+            return;
+        };
+        let before = Moment {
+            revision: change.revision_before,
+            as_of: change.time,
+        };
+        let line = undelete_at(self.asked, before, change.before_restore);
+        let line = by_kind(&[&change.object], &line);
+        let (object, revision) = (in_words(&change.object), change.revision);
+        if change.object.is_node() {
+            let get = Line {
+                command: "objects get".to_owned(),
+                ..line
+            };
+            let purpose = format!("To see {object} as it was before the revision {revision}");
+            screen.command(purpose, get);
+        } else {
+            screen.command(
+                format!("To get {object} back as it was before the revision {revision}"),
+                line.switch(flag::OVERWRITE),
+            );
+        }
     }
 }
 
 fn say_gap(screen: &mut Screen, gap: &Gap) {
     screen.say(format!("Gap: {gap}"));
-}
-
-fn say_changes(screen: &mut Screen, log: &Log, asked: &Line) {
-    let rows = log.changes.iter().map(|change| {
-        [
-            change
-                .time
-                .map(|time| moment(time, time::now()))
-                .unwrap_or_default(),
-            change.revision.to_string(),
-            change.what.name().replace('_', " "),
-            in_words(&change.object),
-        ]
-    });
-    screen.table(None, ["TIME", "REVISION", "CHANGE", "OBJECT"], rows);
-    for gap in &log.gaps {
-        say_gap(screen, gap);
-    }
-    // A creation has taken nothing away.
-    let mut losses = log
-        .changes
-        .iter()
-        .filter(|change| change.what != What::Created);
-    if let Some(change) = losses.next() {
-        let restored_since = if change.before_restore {
-            change.time
-        } else {
-            None
-        };
-        let line = undelete_at(asked, change.revision_before, restored_since);
-        let line = by_kind(&[&change.object], &line).switch(flag::OVERWRITE);
-        let (object, revision) = (in_words(&change.object), change.revision);
-        screen.command(
-            format!("To get {object} back as it was before the revision {revision}"),
-            line,
-        );
-    }
 }

@@ -1,5 +1,6 @@
 //! `etcd-backup objects`.
 
+mod diff_screen;
 mod flags;
 mod log_screen;
 mod screen;
@@ -21,7 +22,7 @@ use self::flags::Wanted;
 use crate::aws::time;
 use crate::cli::choose::named;
 use crate::cli::command::Command;
-use crate::cli::filter::{keys, time_field};
+use crate::cli::filter::keys;
 use crate::cli::output::{Each, Shown};
 use crate::cli::saved::{Saved, typed};
 use crate::cli::screen::{moment, moment_of_history};
@@ -72,7 +73,7 @@ impl Command for Objects {
             )));
         }
         let keys = keys(wanted.encryption.as_deref())?;
-        read_times(&mut event, &wanted)?;
+        read_times(&mut event, &wanted, session)?;
         choose_points(&mut event, &wanted, session).await?;
         session.related.asked = wanted.line(&event);
         if wanted.fresh {
@@ -97,7 +98,7 @@ fn over_saved(of_flags: Event, mut saved: Event) -> Event {
 }
 
 /// Puts the times that a person has typed into the event.
-fn read_times(event: &mut Event, wanted: &Wanted) -> Result<(), Stopped> {
+fn read_times(event: &mut Event, wanted: &Wanted, session: &Session) -> Result<(), Stopped> {
     let times = [
         (&mut event.as_of, field!(objects.as_of), &wanted.as_of),
         (
@@ -106,11 +107,15 @@ fn read_times(event: &mut Event, wanted: &Wanted) -> Result<(), Stopped> {
             &wanted.to_as_of,
         ),
         (&mut event.since, field!(objects.since), &wanted.since),
+        (&mut event.until, field!(objects.until), &wanted.until),
     ];
     for (field, name, typed) in times {
-        if let Some(time) = time_field(name, typed.as_deref())? {
+        if let Some(time) = session.time_field(name, typed.as_deref())? {
             *field = Some(time);
         }
+    }
+    if let Some(before) = &event.before {
+        session.note_if_read_in_utc(field!(objects.before), before);
     }
     Ok(())
 }
@@ -186,6 +191,8 @@ async fn read(
     };
     let (mut asked, aws) = session.accept_objects(event, files).await?;
     asked.wanted.keys = keys;
+    asked.is_verbose = session.options.verbose;
+    asked.may_take_point = !wanted.fresh;
     let Request {
         mode,
         moment,
@@ -223,9 +230,9 @@ async fn read(
 /// The result of all modes but `get`.
 fn show(answer: &Answer, json: Value, wanted: &Wanted, session: &Session) -> Shown {
     Shown::Result {
-        screen: screen::of(answer, &session.related.asked, wanted.fresh),
+        screen: screen::of(answer, session, wanted.fresh),
         json,
-        is_trouble: wanted.exit_code && screen::is_trouble(answer),
+        is_trouble: wanted.exit_code && screen::is_trouble(answer, &session.related.asked),
     }
 }
 

@@ -1,44 +1,39 @@
-//! The screens of `objects find`, `list` and `diff`.
+//! The screens of `objects find` and `list`, and the choice among all screens of `objects`.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::fields::{FieldName, flag};
-use etcd_backup_core::contract::objects::{
-    Answer, Counted, Differences, FoundAt, Inventory, Moment, Named,
-};
+use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::contract::objects::{Answer, Counted, FoundAt, Inventory, Named};
 use etcd_backup_core::{field, text};
 use indicatif::HumanBytes;
-use jiff::Timestamp;
 
-use super::log_screen;
+use super::{diff_screen, log_screen};
 use crate::aws::time;
 use crate::cli::filter::CHOICE;
 use crate::cli::line::{Line, Stack};
 use crate::cli::screen::{Screen, Tone, count};
 use crate::cli::screen::{moment_of_history, moment_text};
+use crate::cli::session::Session;
 
-pub(super) fn of(answer: &Answer, asked: &Line, is_fresh: bool) -> Screen {
+pub(super) fn of(answer: &Answer, session: &Session, is_fresh: bool) -> Screen {
+    let asked = &session.related.asked;
     match answer {
         Answer::Find(result) => found(result, asked),
         Answer::List(result) => listed(result, asked),
-        Answer::Diff(result) => compared(result, asked),
-        Answer::Log(log) => log_screen::of(log, asked, is_fresh),
+        Answer::Diff(result) => diff_screen::of(result, asked),
+        Answer::Log(log) => log_screen::of(log, session, is_fresh),
         // Objects are written for kubectl.
         Answer::Get(_) => Screen::default(),
     }
 }
 
 /// Whether `--exit-code` makes the command fail.
-pub(super) fn is_trouble(answer: &Answer) -> bool {
+pub(super) fn is_trouble(answer: &Answer, asked: &Line) -> bool {
     match answer {
         Answer::List(result) => result.objects.is_empty(),
-        Answer::Diff(result) => has_differences(result),
-        Answer::Log(log) => log.deletions.is_empty() && log.changes.is_empty(),
+        Answer::Diff(result) => diff_screen::has_differences(result),
+        Answer::Log(log) if asked.has(field!(objects.name)) => log.changes.is_empty(),
+        Answer::Log(log) => log.deletions.is_empty(),
         Answer::Find(_) | Answer::Get(_) => false,
     }
-}
-
-fn has_differences(result: &Differences) -> bool {
-    !(result.added.is_empty() && result.removed.is_empty() && result.changed.is_empty())
 }
 
 fn found(result: &FoundAt, asked: &Line) -> Screen {
@@ -65,7 +60,7 @@ fn found(result: &FoundAt, asked: &Line) -> Screen {
     screen
 }
 
-fn row_of_object(object: &Named) -> [String; 3] {
+pub(super) fn row_of_object(object: &Named) -> [String; 3] {
     [
         object.kind.clone(),
         object.namespace.clone().unwrap_or_default(),
@@ -121,78 +116,8 @@ fn row_of_count(counted: &Counted) -> [String; 4] {
     ]
 }
 
-fn compared(result: &Differences, asked: &Line) -> Screen {
-    let Differences {
-        added,
-        removed,
-        changed,
-        from,
-        to,
-        warnings,
-    } = result;
-    let from = point_in_words("from", *from, asked, field!(objects.recovery_point));
-    let to = point_in_words("to", *to, asked, field!(objects.to));
-    let mut screen = if has_differences(result) {
-        let numbers = format!(
-            "{} removed, {} added and {} changed",
-            count(removed.len(), "object"),
-            added.len(),
-            changed.len()
-        );
-        Screen::new(Tone::Attention, text![numbers, from, to])
-    } else {
-        Screen::new(Tone::Good, text!["No object differs", from, to])
-    };
-    let rows = rows_of_change("removed", removed)
-        .chain(rows_of_change("added", added))
-        .chain(rows_of_change("changed", changed));
-    screen.table(None, ["CHANGE", "KIND", "NAMESPACE", "NAME"], rows);
-    screen.warn(warnings);
-    if removed.is_empty() && changed.is_empty() {
-        return screen;
-    }
-    let mut before = asked
-        .clone()
-        .without(field!(objects.to_as_of))
-        .without(field!(objects.to_revision))
-        .without(field!(objects.to))
-        .without(field!(objects.to_snapshot))
-        .without(flag::TO_DB);
-    if result.from.is_none() {
-        before = before.without(flag::EARLIER_DB);
-    }
-    if !removed.is_empty() {
-        suggest_undelete(&mut screen, &before);
-    }
-    suggest_get(
-        &mut screen,
-        "To write all objects as they were before, for `kubectl apply`",
-        before,
-    );
-    screen
-}
-
-/// Such as ` from 2026-11-23 12:00 UTC (2h ago)`. It is empty unless there is a moment, or the
-/// field has a time.
-fn point_in_words(word: &str, moment: Option<Moment>, asked: &Line, field: FieldName) -> Text {
-    if let Some(moment) = moment {
-        return text![" {word} ", moment_of_history(moment, time::now())];
-    }
-    match asked.value(field).map(str::parse::<Timestamp>) {
-        Some(Ok(point)) => text![" {word} ", moment_text(point, time::now())],
-        _ => Text::default(),
-    }
-}
-
-fn rows_of_change(change: &str, objects: &[Named]) -> impl Iterator<Item = [String; 4]> {
-    objects.iter().map(move |object| {
-        let [kind, namespace, name] = row_of_object(object);
-        [change.to_owned(), kind, namespace, name]
-    })
-}
-
 /// `undelete` must be told which objects are meant.
-fn suggest_undelete(screen: &mut Screen, line: &Line) {
+pub(super) fn suggest_undelete(screen: &mut Screen, line: &Line) {
     let is_chosen = CHOICE.iter().any(|field| line.has(*field));
     if is_chosen && can_be_read_again(line) {
         let line = Line {
@@ -204,7 +129,7 @@ fn suggest_undelete(screen: &mut Screen, line: &Line) {
     }
 }
 
-fn suggest_get(screen: &mut Screen, purpose: &str, line: Line) {
+pub(super) fn suggest_get(screen: &mut Screen, purpose: &str, line: Line) {
     if can_be_read_again(&line) {
         screen.command(
             purpose,

@@ -12,13 +12,11 @@ use etcd_backup_core::model::ec2::volume::INITIALIZATION_RATES;
 use etcd_backup_core::recover::{self, Request};
 use etcd_backup_core::text;
 use etcd_backup_etcd::etcd_manager::Template;
-use jiff::Timestamp;
 use serde_json::json;
 
 use self::confirmation::{Consent, Dialogue, Probes};
 use crate::aws::config::{BackupConfig, RestoreConfig, StoreConfig};
 use crate::aws::time;
-use crate::cli::choose::read_time_of;
 use crate::cli::command::Command;
 use crate::cli::failure::interrupted_while_reading;
 use crate::cli::flags::trimmed;
@@ -27,6 +25,7 @@ use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
 use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::{Given, Settings};
+use crate::cli::times::read_time_of;
 use crate::operations::Stopped;
 use crate::workflows::ctrl_c::unless_stopped;
 use crate::workflows::recover::{Recovery, Setup};
@@ -135,7 +134,10 @@ impl Recover {
 
         let setup = self.setup(cluster, session).await?;
         // The time is read again, because `2h ago` counts from EC2's time, which is known by now.
-        let at = self.time()?;
+        let at = self.at.as_ref();
+        let at = at
+            .map(|typed| session.read_time(flag::AT, typed, time::now()))
+            .transpose()?;
         // As a whole time, it means the same point when the command is repeated.
         session.related.asked = session
             .related
@@ -192,16 +194,10 @@ impl Recover {
                 Remedy::again()
             ]));
         }
-        self.time()?;
+        if let Some(typed) = &self.at {
+            read_time_of(flag::AT, typed, time::now())?;
+        }
         Ok(())
-    }
-
-    /// The time of `--at`.
-    fn time(&self) -> Result<Option<Timestamp>, Stopped> {
-        let Some(typed) = &self.at else {
-            return Ok(None);
-        };
-        read_time_of(flag::AT, typed, time::now()).map(Some)
     }
 
     async fn cluster(&self, session: &mut Session) -> Result<Cluster, Stopped> {

@@ -1,83 +1,105 @@
-//! Says why `undelete` has chosen its moment, and which other moments there are.
+//! Says why `undelete` has chosen its moment, and what else the history has.
+
+use std::mem;
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::fields::flag;
+use etcd_backup_core::contract::objects::{Log, Moment, What};
 use etcd_backup_core::text;
 use etcd_backup_kubernetes::undelete::Version;
 use jiff::Timestamp;
 
 use super::flags::{Undelete, as_objects};
 use crate::aws::time;
-use crate::cli::deletions::{say_deletion, undelete_at};
+use crate::cli::accidents::{Burst, bursts_of, undelete_at};
 use crate::cli::line::Line;
+use crate::cli::routine::{Counted, say_routine};
 use crate::cli::screen::{Screen, count, moment_text};
 use crate::workflows::undelete::{Choice, Proposal};
 
-/// The most other deletions or versions that get a command.
+/// The most other deletions or versions that get a command, and the most bursts of changes.
 const MOST_OTHERS: usize = 10;
+const MOST_CHANGES: usize = 5;
 
 /// The part of each screen that is about the moment.
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each decides about one paragraph"
+)]
 pub(super) struct Explanation {
     choice: Choice,
     as_of: Option<Timestamp>,
+    /// What else the history has, and whether that is all of the last day.
+    log: Log,
+    has_whole_day: bool,
+    /// Whether a period reaches beyond the end of the history.
+    reaches_now: bool,
+    has_found_something: bool,
     /// The command as the person has typed it, without a moment.
     asked: Line,
     /// Whether this run has just taken a recovery point.
     is_fresh: bool,
+    is_verbose: bool,
 }
 
 impl Explanation {
-    pub(super) fn of(proposal: &Proposal, asked: &Line, flags: &Undelete) -> Self {
+    pub(super) fn of(
+        proposal: &mut Proposal,
+        asked: &Line,
+        flags: &Undelete,
+        is_verbose: bool,
+    ) -> Self {
         Self {
             choice: proposal.choice.clone(),
             as_of: proposal.as_of(),
+            log: mem::take(&mut proposal.log),
+            has_whole_day: proposal.has_whole_day,
+            reaches_now: proposal
+                .period
+                .is_some_and(|period| period.revisions.last.is_none()),
+            has_found_something: proposal.plan.write_count() > 0
+                || proposal.plan.has_something_missing(),
             asked: asked.clone(),
             is_fresh: flags.fresh,
+            is_verbose,
         }
     }
 
     pub(super) fn say(&self, screen: &mut Screen) {
+        let counted = if self.has_found_something {
+            Counted::OnlyChurn
+        } else {
+            Counted::All
+        };
+        // Without `--verbose`, a log lists the routine of a kind only for `objects log`.
+        say_routine(
+            screen,
+            &self.log,
+            counted,
+            if self.is_verbose { usize::MAX } else { 0 },
+        );
         match &self.choice {
             Choice::Named | Choice::OldPoint => {}
-            Choice::NoDeletion if self.is_fresh => {
-                screen.say("The history has no matching deletion");
+            Choice::Period => self.say_period(screen),
+            Choice::NoDeletion => self.say_no_deletion(screen),
+            Choice::Newest => {
+                self.say_other_deletions(screen, None);
+                self.say_newest(screen);
             }
-            Choice::NoDeletion => self.offer_fresh(
-                screen,
-                "The history has no matching deletion. If the object was created after the newest \
-                 recovery point, only a new recovery point can show it. To take one",
-            ),
-            Choice::Newest => self.say_newest(screen),
             Choice::BeforeGap => screen.say(
                 "The deletion lies in a period whose history cannot be seen, so the objects come \
                  from the last recovery point before that period. They lack any changes between \
                  that point and the deletion",
             ),
-            Choice::BeforeDeletion {
-                until,
-                others,
-                has_all_others,
-            } => {
-                let mut words = text!["That is the moment before the deletion began"];
-                if let Some(until) = until {
+            Choice::Accident { .. } => {
+                let mut words = text!["That is the newest accident with a deletion"];
+                if let Some(until) = self.log.until {
                     words.push(text![
                         ". The history ends at ",
-                        moment_text(*until, time::now())
+                        moment_text(until, time::now())
                     ]);
                 }
-                if !others.is_empty() {
-                    words.push(format!(
-                        ". It also has {}",
-                        count(others.len(), "other deletion")
-                    ));
-                }
-                screen.say(words);
-                for other in others.iter().take(MOST_OTHERS) {
-                    say_deletion(screen, other, &self.asked);
-                }
-                if !has_all_others || others.len() > MOST_OTHERS {
-                    screen.command("To see all deletions of the last day", self.log());
-                }
+                self.say_other_deletions(screen, Some(words));
             }
             Choice::BeforeChange { changed, older } => {
                 screen.say(text![
@@ -93,6 +115,68 @@ impl Explanation {
         }
     }
 
+    fn say_period(&self, screen: &mut Screen) {
+        let (true, Some(until)) = (self.reaches_now, self.log.until) else {
+            return;
+        };
+        let words = text![
+            "The history ends at ",
+            moment_text(until, time::now()),
+            ". What was deleted or changed after that gets its version of that time"
+        ];
+        if self.can_take_point() {
+            self.offer_fresh(
+                screen,
+                text![words, ". To lose no change, take a recovery point first"],
+            );
+        } else {
+            screen.say(words);
+        }
+    }
+
+    /// If there is nothing to do, the accident may be a change. Which one, only the person knows.
+    fn say_no_deletion(&self, screen: &mut Screen) {
+        let mut changes = bursts_of(&self.log);
+        changes.retain(|burst| burst.what == What::Changed && !self.has_found_something);
+        if !changes.is_empty() {
+            screen.say("The history has no matching deletion. These are its newest changes");
+            self.say_bursts(screen, &changes, MOST_CHANGES);
+        } else if self.can_take_point() {
+            self.offer_fresh(
+                screen,
+                "The history has no matching deletion. If the object was created after the newest \
+                 recovery point, only a new recovery point can show it. To take one",
+            );
+        } else {
+            screen.say("The history has no matching deletion");
+        }
+    }
+
+    /// `words` begin the paragraph.
+    fn say_other_deletions(&self, screen: &mut Screen, words: Option<Text>) {
+        let mut others = bursts_of(&self.log);
+        others.retain(|burst| burst.what == What::Deleted);
+        let mut sentences = Vec::from_iter(words);
+        if !others.is_empty() {
+            let others = count(others.len(), "other deletion");
+            sentences.push(format!("The history also has {others}").into());
+        }
+        if !sentences.is_empty() {
+            screen.say(Text::join(sentences, ". "));
+        }
+        self.say_bursts(screen, &others, MOST_OTHERS);
+    }
+
+    fn say_bursts(&self, screen: &mut Screen, bursts: &[Burst<'_>], most: usize) {
+        for burst in bursts.iter().take(most) {
+            burst.say(screen, &self.asked);
+        }
+        if !self.has_whole_day || bursts.len() > most {
+            let log = as_objects("objects log", &self.asked);
+            screen.command("To see all of the last day", log);
+        }
+    }
+
     fn say_newest(&self, screen: &mut Screen) {
         let lack = match self.as_of {
             Some(as_of) => {
@@ -105,13 +189,13 @@ impl Explanation {
         let words = format!(
             "The history ends before the deletion or the change, so the objects may lack {lack}"
         );
-        if self.asked.has(flag::DB) || self.is_fresh {
-            screen.say(words);
-        } else {
+        if self.can_take_point() {
             self.offer_fresh(
                 screen,
-                &format!("{words}. To lose no change, take a recovery point first"),
+                format!("{words}. To lose no change, take a recovery point first"),
             );
+        } else {
+            screen.say(words);
         }
     }
 
@@ -133,20 +217,21 @@ impl Explanation {
                 Some(since) => text!["To get the version from ", moment_text(since, time::now())],
                 None => "To get the version with which the history begins".into(),
             };
-            screen.command(purpose, undelete_at(&self.asked, version.revision, None));
+            let moment = Moment {
+                revision: version.revision,
+                as_of: None,
+            };
+            screen.command(purpose, undelete_at(&self.asked, moment, false));
         }
     }
 
     /// Nobody can take a recovery point of the caller's files.
-    fn offer_fresh(&self, screen: &mut Screen, purpose: &str) {
-        if !self.asked.has(flag::DB) {
-            screen.command(purpose, self.asked.clone().switch(flag::FRESH));
-        }
+    fn can_take_point(&self) -> bool {
+        !self.asked.has(flag::DB) && !self.is_fresh
     }
 
-    /// `objects log` with the same choice.
-    fn log(&self) -> Line {
-        as_objects("objects log", &self.asked)
+    fn offer_fresh(&self, screen: &mut Screen, purpose: impl Into<Text>) {
+        screen.command(purpose, self.asked.clone().switch(flag::FRESH));
     }
 }
 

@@ -7,26 +7,31 @@ use etcd_backup_core::contract::advice::{about, fields};
 use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::Event;
 use etcd_backup_core::field;
+use etcd_backup_core::objects::WhichMoment;
 
+use super::period::Period;
 use crate::aws::config::Shared;
-use crate::cli::filter::{Filter, Place, time_field};
+use crate::cli::filter::{Filter, Place};
 use crate::cli::flags::any_text;
 use crate::cli::line::{Line, Stack};
+use crate::cli::session::Session;
 use crate::cli::settings::Settings;
 use crate::operations::Stopped;
+use crate::operations::objects::Bounds;
 
 /// Brings deleted Kubernetes objects back into the running cluster
 #[derive(Debug, Args)]
 #[command(after_help = "\
 This command searches etcd's history for the newest deletion of the objects that
 you select. It shows what it would create, asks for confirmation, and creates
-the objects as they were just before that deletion. It replaces no existing
+each object as it was just before its own deletion. It replaces no existing
 object without --overwrite. If it is interrupted, run it again to continue.
 
 Examples:
   etcd-backup undelete -n payments --fresh
   etcd-backup undelete -n shop,payments --exclude job --exclude secret/old-key
   etcd-backup undelete -n payments --kind secret --name db --overwrite --fresh
+  etcd-backup undelete -n payments --since 14:00 --overwrite --fresh
   etcd-backup undelete -l app=shop --as-of 14:39:50
   etcd-backup undelete --helm-release shop --db snapshot.db")]
 #[expect(clippy::struct_excessive_bools, reason = "they are flags")]
@@ -38,6 +43,8 @@ pub(crate) struct Undelete {
     pub(super) helm_release: Option<String>,
     #[command(flatten)]
     pub(super) from: Place,
+    #[command(flatten)]
+    pub(super) period: Period,
     /// First takes a recovery point, so that no change since the last backup is lost. The point is
     /// taken even with --dry-run
     #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
@@ -67,9 +74,9 @@ pub(crate) struct Undelete {
 
 impl Undelete {
     /// The objects and the snapshot that the flags ask for.
-    pub(super) fn event(&self) -> Result<Event, Stopped> {
+    pub(super) fn event(&self, session: &Session) -> Result<Event, Stopped> {
         Ok(Event {
-            as_of: time_field(field!(objects.as_of), self.from.as_of.as_deref())?,
+            as_of: session.time_field(field!(objects.as_of), self.from.as_of.as_deref())?,
             ..self.filter.event(Some(&self.from))
         })
     }
@@ -96,7 +103,7 @@ impl Undelete {
         Ok(())
     }
 
-    /// Whether nobody has named a moment, a recovery point or a single database.
+    /// Whether nobody has named a moment, a period, a recovery point or a single database.
     pub(super) fn is_search(&self) -> bool {
         let Place {
             when,
@@ -110,11 +117,11 @@ impl Undelete {
             when.at.is_some() || when.recovery_point().is_some() || snapshot.is_some();
         let names_moment = as_of.is_some() || revision.is_some();
         let names_database = db.is_some() && earlier.path.is_none();
-        !(names_point || names_moment || names_database)
+        !(names_point || names_moment || names_database || self.period.is_named())
     }
 
     /// This command, without `--yes`, `--dry-run` and `--fresh`.
-    pub(super) fn line(&self, event: &Event) -> Line {
+    pub(super) fn line(&self, event: &Event, period: Option<Bounds>) -> Line {
         let encryption_config = self.filter.encryption_config.as_deref();
         let mut line = Line {
             stack: Stack::Never,
@@ -136,6 +143,16 @@ impl Undelete {
         )
         .flag(flag::HELM_RELEASE, self.helm_release.as_ref())
         .flag(flag::CONTEXT, self.context.as_ref());
+        for bound in period
+            .into_iter()
+            .flat_map(|period| [Some(period.since), period.until])
+        {
+            line = match bound {
+                Some(WhichMoment::Time(time, name)) => line.flag(name, Some(time)),
+                Some(WhichMoment::Revision(revision, name)) => line.flag(name, Some(revision)),
+                None => line,
+            };
+        }
         if self.overwrite {
             line = line.switch(flag::OVERWRITE);
         }
@@ -154,6 +171,10 @@ pub(super) fn as_objects(command: &str, undelete: &Line) -> Line {
         flag::KUBECONFIG,
         flag::OTHER_CLUSTER,
         flag::OVERWRITE,
+        flag::SINCE_REVISION,
+        flag::UNTIL_REVISION,
+        field!(objects.since),
+        field!(objects.until),
     ];
     let mut line = Line {
         command: command.to_owned(),

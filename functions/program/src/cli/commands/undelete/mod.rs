@@ -2,37 +2,40 @@
 
 mod choice_screen;
 mod flags;
+mod moment;
+mod namesakes;
+mod period;
 mod screen;
 
 use std::io::{self, IsTerminal, Write};
 
-use etcd_backup_core::contract::advice::{Remedy, switch, valued};
+use etcd_backup_core::contract::advice::{Remedy, switch};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::{Event, Moment};
 use etcd_backup_core::objects::{GivenFiles, Request};
-use etcd_backup_core::{field, text};
+use etcd_backup_core::text;
 use etcd_backup_kubernetes::undelete::{Options, Plan, Report};
 use serde::Serialize;
 use serde_json::json;
 
 use self::choice_screen::Explanation;
+use self::moment::{pinned, refuse_if_ambiguous, refuse_unless_recent};
 use self::screen::Screens;
 use crate::aws::time;
 use crate::blocks::blocking;
 use crate::cli::choose::named;
 use crate::cli::command::Command;
 use crate::cli::filter::keys;
-use crate::cli::line::Line;
 use crate::cli::output::{Shown, ask, print};
 use crate::cli::saved::Saved;
-use crate::cli::screen::{Screen, moment_text};
+use crate::cli::screen::Screen;
 use crate::cli::session::Session;
 use crate::cli::settings::Given;
 use crate::kubernetes::Cluster;
 use crate::operations::Stopped;
-use crate::operations::objects::{Asked, Failed, Input, Opened, RECENT, Reader};
-use crate::workflows::undelete::{Choice, Proposal, Undeletion, search};
+use crate::operations::objects::{Asked, Bounds, Failed, Input, Opened, Reader};
+use crate::workflows::undelete::{Proposal, Undeletion, search, take_back_period};
 
 pub(crate) use self::flags::Undelete;
 
@@ -48,11 +51,12 @@ impl Command for Undelete {
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
         session.has_only_read.set(true);
         // A flag or a file that is wrong costs no call.
-        let event = self.checked_event(session)?;
+        let period = self.period.bounds(session)?;
+        let event = self.checked_event(period, session)?;
         let keys = keys(self.filter.encryption_config.as_deref())?;
         let cluster = self.cluster().await?;
 
-        let event = self.choose(event, session).await?;
+        let event = self.choose(event, period, session).await?;
         let fresh_for = event.clone();
         let files = GivenFiles {
             has_source: self.from.db.is_some(),
@@ -75,31 +79,41 @@ impl Command for Undelete {
             is_search: self.is_search(),
             now: time::now(),
         };
-        let mut undeletion = Undeletion::begin(&cluster, options, &session.spinner).await?;
+        let mut undeletion =
+            Undeletion::begin(&cluster, options, session.options.verbose, &session.spinner).await?;
         if self.fresh {
             session.take_fresh_point_for(&fresh_for).await?;
         }
         let reader = Reader {
             wanted: &wanted,
+            may_take_point: !self.fresh,
             before: None,
             aws: aws.as_ref().map(|aws| aws.during(session.run())),
         };
-        let proposal = Box::pin(self.propose(&mut undeletion, &reader, request, session)).await?;
+        let mut proposal =
+            Box::pin(self.propose(&mut undeletion, &reader, request, period, session)).await?;
         if self.is_search() {
+            refuse_if_ambiguous(&proposal)?;
             refuse_unless_recent(&proposal)?;
         }
         let unpinned = session.related.asked.clone();
         session.related.asked = pinned(&unpinned, &proposal);
-        let explanation = Explanation::of(&proposal, &unpinned, &self);
+        let explanation = Explanation::of(&mut proposal, &unpinned, &self, session.options.verbose);
         Box::pin(self.carry_out(&undeletion, proposal, &explanation, &cluster, session)).await
     }
 }
 
 impl Undelete {
     /// What the flags ask for, if they can be used.
-    fn checked_event(&self, session: &mut Session) -> Result<Event, Stopped> {
-        let event = self.event()?;
-        session.related.asked = self.line(&event).flag(flag::AT, self.from.when.at.as_ref());
+    fn checked_event(
+        &self,
+        period: Option<Bounds>,
+        session: &mut Session,
+    ) -> Result<Event, Stopped> {
+        let event = self.event(session)?;
+        session.related.asked = self
+            .line(&event, period)
+            .flag(flag::AT, self.from.when.at.as_ref());
         if session.options.invoke {
             let why = "--invoke: no function can reach the cluster, so this needs your own \
                        permissions. Leave out --invoke, and ";
@@ -120,7 +134,12 @@ impl Undelete {
     }
 
     /// Fills in the names of the cluster and the etcd cluster, and the recovery point of `--at`.
-    async fn choose(&self, mut event: Event, session: &mut Session) -> Result<Event, Stopped> {
+    async fn choose(
+        &self,
+        mut event: Event,
+        period: Option<Bounds>,
+        session: &mut Session,
+    ) -> Result<Event, Stopped> {
         // The commands that are shown name the etcd cluster only if the person has.
         let etcd_cluster = event.etcd_cluster.clone();
         if self.from.db.is_none() && event.snapshot.is_none() {
@@ -128,19 +147,23 @@ impl Undelete {
                 .choose(named!(event), self.from.when.at.as_deref())
                 .await?;
         }
-        session.related.asked = self.line(&Event {
-            etcd_cluster,
-            ..event.clone()
-        });
+        session.related.asked = self.line(
+            &Event {
+                etcd_cluster,
+                ..event.clone()
+            },
+            period,
+        );
         Ok(event)
     }
 
-    /// The plan for the moment that the flags name, or else for the one that a search finds.
+    /// The plan for the moment or the period that the flags name, or else for what a search finds.
     async fn propose(
         &self,
         undeletion: &mut Undeletion<'_>,
         reader: &Reader<'_>,
         request: Request,
+        period: Option<Bounds>,
         session: &Session,
     ) -> Result<Proposal, Stopped> {
         let file = session.open(self.from.db.clone().map(Input::from)).await?;
@@ -149,14 +172,15 @@ impl Undelete {
             .await?;
         let file = checked(file).await?;
         let earlier = checked(earlier).await?;
-        if !self.is_search() && request.moment.is_none() {
+        if !self.is_search() && request.moment.is_none() && period.is_none() {
             let read = reader.read(file, request.from, |_| true).await?;
             return Ok(undeletion.plan(read).await?);
         }
         let histories = reader.histories(file, earlier, request.from).await?;
-        let proposal = match request.moment {
-            Some(moment) => undeletion.plan(histories.read_at(moment).await?).await?,
-            None => search(histories, undeletion, time::now()).await?,
+        let proposal = match (request.moment, period) {
+            (Some(moment), _) => undeletion.plan(histories.read_at(moment).await?).await?,
+            (None, Some(period)) => take_back_period(histories, undeletion, period).await?,
+            (None, None) => search(histories, undeletion, time::now()).await?,
         };
         Ok(proposal)
     }
@@ -171,14 +195,19 @@ impl Undelete {
         session: &Session,
     ) -> Result<Shown, Stopped> {
         let moment_for_programs = Moment {
-            revision: proposal.plan.revision(),
+            revision: proposal
+                .moment
+                .map_or(proposal.plan.revision(), |moment| moment.revision),
             as_of: proposal.as_of(),
         };
         let Proposal {
             plan,
             source,
             moment,
+            period,
+            is_before_restore,
             doubts,
+            namesakes,
             ..
         } = proposal;
         // Both the plan's report and that of the run end with these.
@@ -187,18 +216,23 @@ impl Undelete {
             .map(|doubt| doubt.message.to_string())
             .collect();
         warnings.extend(undeletion.check(&plan).await?);
+        let mut report = plan.report();
+        let namesakes = namesakes::of_written(namesakes, &report);
+        warnings.extend(namesakes::warnings(&namesakes));
 
         let screens = Screens {
             cluster,
             point: source.map(|source| source.recovery_point),
             moment,
+            period,
+            is_before_restore,
+            namesakes: &namesakes,
             explanation,
             asked: &session.related.asked,
             verbose: session.options.verbose,
         };
         let is_for_program = session.options.format().is_some();
         let has_objects = plan.has_requested_objects();
-        let mut report = plan.report();
         report.warnings.extend_from_slice(&warnings);
         let screen = if !has_objects {
             let screen = screens.nothing_fits(&report, self.is_search());
@@ -235,7 +269,8 @@ impl Undelete {
             is_trouble: !has_objects || !report.failed.is_empty(),
             json: json!(Outcome {
                 report,
-                moment: moment_for_programs
+                moment: moment_for_programs,
+                last_revision: period.and_then(|period| period.revisions.last),
             }),
         })
     }
@@ -283,6 +318,9 @@ struct Outcome {
     report: Report,
     #[serde(flatten)]
     moment: Moment,
+    /// Only of a period that has an end. `moment` is then the last one before the period.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_revision: Option<i64>,
 }
 
 /// Shows a screen on standard error.
@@ -302,71 +340,4 @@ async fn checked(file: Option<Opened>) -> Result<Option<Opened>, Stopped> {
     };
     let checked = blocking(|| file.checked()).await.map_err(Failed::from)?;
     checked.map(Some).map_err(Stopped::invalid)
-}
-
-/// By the next run there may be a newer point, so the commands that are shown name the moment of
-/// this one.
-fn pinned(asked: &Line, proposal: &Proposal) -> Line {
-    // The search has found no moment, and nothing to write. With other flags, such as the keys or
-    // `--overwrite`, it may find one, which a pinned command would never look for.
-    if matches!(proposal.choice, Choice::NoDeletion) && proposal.plan.write_count() == 0 {
-        return asked.clone();
-    }
-    let is_named = matches!(proposal.choice, Choice::Named);
-    match (proposal.moment, &proposal.source) {
-        (Some(moment), _) if !is_named && !proposal.is_before_restore => asked
-            .clone()
-            .flag(field!(objects.revision), Some(moment.revision)),
-        (
-            Some(Moment {
-                as_of: Some(time), ..
-            }),
-            _,
-        ) if !is_named => asked.clone().flag(field!(objects.as_of), Some(time)),
-        (None, Some(source)) if !asked.has(field!(objects.snapshot)) => asked
-            .clone()
-            .flag(field!(objects.recovery_point), Some(source.recovery_point)),
-        _ => asked.clone(),
-    }
-}
-
-/// If a search has ended more than a day ago, the person must name that moment herself. The
-/// caller's own files may be of any age.
-fn refuse_unless_recent(proposal: &Proposal) -> Result<(), Refusal> {
-    let Some(source) = &proposal.source else {
-        return Ok(());
-    };
-    let (what, time, remedy) = match proposal.moment {
-        Some(Moment {
-            revision,
-            as_of: Some(time),
-        }) => {
-            let remedy = if proposal.is_before_restore {
-                valued(field!(objects.as_of), time)
-            } else {
-                valued(field!(objects.revision), revision)
-            };
-            (
-                "the newest matching deletion or change was at",
-                time,
-                remedy,
-            )
-        }
-        Some(_) => return Ok(()),
-        None => (
-            "the newest recovery point with an object that the cluster lacks is",
-            source.recovery_point,
-            valued(flag::AT, source.recovery_point),
-        ),
-    };
-    if !proposal.plan.has_something_missing() || time::now().duration_since(time) <= RECENT {
-        return Ok(());
-    }
-    let why = text![
-        "{what} ",
-        moment_text(time, time::now()),
-        ". That may have been deleted on purpose. If it was not, ",
-        Remedy::Again(remedy)
-    ];
-    Err(Refusal::new(RefusalKind::NotConfirmed, why))
 }

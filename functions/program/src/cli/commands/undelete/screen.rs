@@ -2,26 +2,31 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::advice::{Shell, Text, Tool};
 use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::Moment;
+use etcd_backup_core::contract::objects::{Moment, Named};
 use etcd_backup_core::model::ec2::printable;
 use etcd_backup_core::{field, text};
+use etcd_backup_kubernetes::timeline::Namesake;
 use etcd_backup_kubernetes::undelete::{Explained, Plan, Report};
 use jiff::Timestamp;
 
 use super::choice_screen::Explanation;
 use super::flags::as_objects;
+use super::namesakes;
 use crate::aws::time;
-use crate::cli::deletions::in_words;
+use crate::cli::accidents::{by_kind, in_words, undelete_at};
 use crate::cli::filter::CHOICE;
 use crate::cli::line::Line;
 use crate::cli::screen::{Screen, Tone, count};
 use crate::cli::screen::{moment_of_history, moment_text};
 use crate::kubernetes::Cluster;
+use crate::workflows::undelete::PlannedPeriod;
 
 /// The most objects that are named for one reason, and the most reasons, without `--verbose`.
 const MOST_NAMED: usize = 10;
+/// The patch that lets a volume outlive its claim.
+const RETAIN: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
 
 /// What all screens of a command have in common.
 pub(super) struct Screens<'a> {
@@ -30,6 +35,11 @@ pub(super) struct Screens<'a> {
     pub(super) point: Option<Timestamp>,
     /// `None` for a recovery point or a file as such.
     pub(super) moment: Option<Moment>,
+    /// `None` if all objects come from one moment.
+    pub(super) period: Option<PlannedPeriod>,
+    pub(super) is_before_restore: bool,
+    /// Of the objects that are written.
+    pub(super) namesakes: &'a [Namesake],
     pub(super) explanation: &'a Explanation,
     /// The command that does the same again, without `--yes` and `--dry-run`.
     pub(super) asked: &'a Line,
@@ -149,9 +159,10 @@ impl Screens<'_> {
     }
 
     fn offer_to_go_on(&self, screen: &mut Screen, report: &Report) {
-        if !report.failed.is_empty() {
+        // An object with a moment of its own has had its command.
+        if report.failed.iter().any(|failed| failed.moment.is_none()) {
             screen.command(
-                "When that is corrected, the same command continues",
+                "When that is corrected, run exactly this to go on",
                 self.asked.clone(),
             );
         }
@@ -209,6 +220,9 @@ impl Screens<'_> {
     }
 
     fn source(&self) -> Text {
+        if let Some(period) = self.period {
+            return period_in_words(period);
+        }
         match (self.moment, self.point) {
             (Some(moment), _) => moment_of_history(moment, time::now()),
             (None, Some(point)) => text!["the recovery point ", moment_text(point, time::now())],
@@ -218,11 +232,65 @@ impl Screens<'_> {
 
     /// What is not written, and the warnings.
     fn say_rest(&self, screen: &mut Screen, report: &Report, title_of_failures: &str) {
+        self.say_volumes_at_risk(screen, &report.volumes_at_risk);
         if self.verbose {
             self.say_reasons(screen, "Left out", &report.left_out);
         }
         self.say_reasons(screen, title_of_failures, &report.failed);
         warn(screen, &report.warnings);
+        self.offer_single_objects(screen, report);
+    }
+
+    /// This comes before the failures, which speak of finalizers.
+    fn say_volumes_at_risk(&self, screen: &mut Screen, volumes: &[String]) {
+        if volumes.is_empty() {
+            return;
+        }
+        let mut arguments = vec!["--context", &self.cluster.context];
+        if let Some(file) = self.asked.value(flag::KUBECONFIG) {
+            arguments.extend(["--kubeconfig", file]);
+        }
+        arguments.extend(["patch", "persistentvolume"]);
+        arguments.extend(volumes.iter().map(String::as_str));
+        arguments.extend(["-p", RETAIN]);
+        screen.say(text![
+            "The data of these volumes are at risk, because their reclaim policy is Delete: ",
+            printable::list(volumes),
+            ". Their disks are deleted as soon as their claims are gone. Before anything else, set \
+             the policy to Retain: ",
+            Shell::new(Tool::Kubectl, arguments)
+        ]);
+    }
+
+    /// The commands for the versions that this one does not write.
+    fn offer_single_objects(&self, screen: &mut Screen, report: &Report) {
+        let mut offers: Vec<(&str, Named, Moment)> = Vec::new();
+        for namesake in self.namesakes {
+            let which = if namesake.is_later {
+                "later"
+            } else {
+                "earlier"
+            };
+            offers.push((which, namesakes::named(namesake), namesake.moment));
+        }
+        for failed in &report.failed {
+            offers.extend(
+                failed
+                    .moment
+                    .map(|moment| ("old", failed.object.clone(), moment)),
+            );
+        }
+        let most = if self.verbose { usize::MAX } else { MOST_NAMED };
+        for (which, object, moment) in offers.iter().take(most) {
+            let line = undelete_at(self.asked, *moment, self.is_before_restore);
+            screen.command(
+                format!("To get the {which} version of {}", in_words(object)),
+                by_kind(&[object], &line).switch(flag::OVERWRITE),
+            );
+        }
+        if offers.len() > most {
+            screen.say("--verbose shows the commands for the other objects");
+        }
     }
 
     /// One sentence for each reason, with its objects.
@@ -242,6 +310,20 @@ impl Screens<'_> {
     }
 }
 
+/// `before the revisions 4711 to 4730, of 2026-11-23 14:40:02 UTC (2m ago)`.
+fn period_in_words(period: PlannedPeriod) -> Text {
+    let first = period.revisions.first;
+    let mut words = match period.revisions.last {
+        Some(last) if last == first => text!["before the revision {first}"],
+        Some(last) => text!["before the revisions {first} to {last}"],
+        None => text!["before the revisions since {first}"],
+    };
+    if let Some(since) = period.since {
+        words.push(text![", of ", moment_text(since, time::now())]);
+    }
+    words
+}
+
 /// A reason, and the names of the objects that have it.
 struct Reason<'r> {
     why: &'r str,
@@ -252,7 +334,7 @@ struct Reason<'r> {
 fn group_by_reason(objects: &[Explained]) -> Vec<Reason<'_>> {
     let mut reasons = Vec::new();
     let mut places = BTreeMap::new();
-    for Explained { object, why } in objects {
+    for Explained { object, why, .. } in objects {
         let place = *places.entry(why).or_insert(reasons.len());
         if place == reasons.len() {
             reasons.push(Reason {

@@ -1,10 +1,13 @@
 //! Goes back through etcd's history, one period after the other. Each costs a download, so whoever
 //! reads them stops as soon as she knows enough.
 
+use etcd_backup_core::contract::advice::{Remedy, Text, switch};
+use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::objects::Moment;
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::reading::{self, WhichSnapshot};
 use etcd_backup_core::objects::not_found;
+use etcd_backup_core::text;
 use etcd_backup_kubernetes::Wanted;
 use jiff::{SignedDuration, Timestamp};
 
@@ -84,6 +87,18 @@ impl<'a> Reader<'a> {
 impl Histories<'_> {
     pub(crate) fn wanted(&self) -> &Wanted {
         self.reader.wanted
+    }
+
+    /// Whether it reads recovery points, and not the caller's files.
+    pub(crate) fn is_of_points(&self) -> bool {
+        matches!(self.origin, Origin::Points(_))
+    }
+
+    /// For a refusal of what lies after the newest point.
+    pub(super) fn offer_of_fresh_point(&self) -> Option<Text> {
+        let again = Remedy::Again(switch(flag::FRESH));
+        (self.reader.may_take_point && self.is_of_points())
+            .then(|| text!["To take a recovery point first, ", again])
     }
 
     /// The next older period.
@@ -166,7 +181,7 @@ impl Histories<'_> {
     }
 
     /// Whether the volumes show a restore between any two points.
-    pub(super) fn has_restore(&self) -> bool {
+    pub(crate) fn has_restore(&self) -> bool {
         let Origin::Points(points) = &self.origin else {
             return false;
         };

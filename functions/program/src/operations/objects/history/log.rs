@@ -1,36 +1,49 @@
-//! Answers `log`: the deletions or the changes since some time, and the gaps between them.
+//! Answers `log`: the deletions and the changes of some time, and the gaps between them.
 
-use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::objects::{Change, Deletion, Gap, Log, Named, What};
-use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_kubernetes::timeline::{self, Timeline};
+use std::collections::BTreeSet;
+
+use etcd_backup_core::contract::objects::{Gap, Log};
+use etcd_backup_core::contract::warning::Warning;
+use etcd_backup_kubernetes::timeline::{Listing, Timeline, Unseen};
 use jiff::Timestamp;
 
 use super::histories::{Histories, RECENT};
 use super::period::{Period, Start};
 use crate::operations::objects::failed::Failed;
+use crate::operations::objects::reader::incomplete;
+
+/// Which part of the history is asked for.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct LogRequest {
+    /// Without it, the log has one day.
+    pub(crate) since: Option<Timestamp>,
+    /// Without it, that day ends now, or where the caller's files end.
+    pub(crate) until: Option<Timestamp>,
+    pub(crate) lists_routine: bool,
+}
 
 /// A log in the making.
 struct Collector {
     log: Log,
-    /// `None` if the history has no clock, and nobody has named a time.
-    since: Option<Timestamp>,
+    /// Its `since` is `None` only if the history has no clock, and nobody has named a time.
+    request: LogRequest,
     /// Whether a restore lies between what is read now and the newest period.
     is_before_restore: bool,
+    /// The wanted names that no part of the history has had. `None` before the first part.
+    unseen: Option<BTreeSet<Unseen>>,
 }
 
 impl Histories<'_> {
-    /// Without `since`, it has the day before `now`, or the last day of the caller's files.
-    pub(crate) async fn log(
-        mut self,
-        since: Option<Timestamp>,
-        now: Timestamp,
-    ) -> Result<Log, Failed> {
-        let is_of_points = self.next_taken().is_some();
+    pub(crate) async fn log(mut self, request: LogRequest, now: Timestamp) -> Result<Log, Failed> {
+        let is_of_points = self.is_of_points();
+        let has_skipped = request
+            .until
+            .is_some_and(|until| self.skip_after_time(until));
         let mut collector = Collector {
             log: Log::default(),
-            since,
-            is_before_restore: false,
+            request,
+            is_before_restore: has_skipped && self.has_restore(),
+            unseen: None,
         };
         let mut timeline = Timeline::new(self.wanted());
         let mut is_first = true;
@@ -38,25 +51,19 @@ impl Histories<'_> {
             timeline = period.add_to(timeline).await?;
             if is_first {
                 is_first = false;
-                collector.log.until = timeline.clock().span().map(|span| *span.end());
-                let end = if is_of_points {
-                    Some(now)
-                } else {
-                    collector.log.until
-                };
-                collector.since = since.or(end.and_then(|end| end.checked_sub(RECENT).ok()));
+                collector.begin(&timeline, is_of_points.then_some(now));
             }
-            collector.warn(period.doubts().into_iter());
-            let is_enough = match (self.next_taken(), collector.since) {
+            collector.warn(period.doubts());
+            let is_enough = match (self.next_taken(), collector.request.since) {
                 (Some(taken), Some(since)) => taken <= since,
                 (taken, _) => taken.is_none(),
             };
             if period.start == Start::Joined && !is_enough {
                 continue;
             }
-            collector.add(&timeline, &period, self.wanted().name.is_some());
+            collector.add(&timeline, &period);
             if period.start == Start::Oldest
-                && let Some(since) = since
+                && let Some(since) = request.since
             {
                 collector.add_gap_before_history(&timeline, &period, since);
             }
@@ -65,21 +72,28 @@ impl Histories<'_> {
                 break;
             }
         }
-        collector.warn(self.warning_of_withheld().into_iter());
+        collector.warn(self.warning_of_withheld());
+        let unseen = collector.unseen.take().into_iter().flatten();
+        collector.warn(unseen.map(|name| incomplete(name.to_string().into())));
+        if self.wanted().name.is_some() {
+            collector.log.deletions.clear();
+        }
         Ok(collector.log)
     }
 }
 
 impl Collector {
-    fn is_recent(&self, time: Option<Timestamp>) -> bool {
-        match (time, self.since) {
-            (Some(time), Some(since)) => time >= since,
-            _ => true,
-        }
+    /// Finds the ends of the log, from the newest period. `now` is `None` for the caller's files.
+    fn begin(&mut self, timeline: &Timeline, now: Option<Timestamp>) {
+        let LogRequest { since, until, .. } = self.request;
+        let end_of_history = timeline.clock().span().map(|span| *span.end());
+        self.log.until = end_of_history.map(|end| end.min(until.unwrap_or(end)));
+        let end = until.or(now).or(end_of_history);
+        self.request.since = since.or(end.and_then(|end| end.checked_sub(RECENT).ok()));
     }
 
     /// Each period may repeat the warnings of another.
-    fn warn(&mut self, warnings: impl Iterator<Item = Warning>) {
+    fn warn(&mut self, warnings: impl IntoIterator<Item = Warning>) {
         for warning in warnings {
             if !self.log.warnings.contains(&warning) {
                 self.log.warnings.push(warning);
@@ -88,31 +102,34 @@ impl Collector {
     }
 
     /// Adds what a timeline has, and the gap before its oldest period.
-    fn add(&mut self, timeline: &Timeline, oldest: &Period, wants_changes: bool) {
-        if wants_changes {
-            let deletions = timeline.deletions();
-            for change in timeline.changes() {
-                if self.is_recent(change.time) {
-                    let change = contract_change(change, &deletions, self.is_before_restore);
-                    self.log.changes.extend(change);
-                }
-            }
-        } else {
-            for deletion in timeline.deletions() {
-                if self.is_recent(deletion.time) {
-                    let deletion = contract_deletion(deletion, self.is_before_restore);
-                    self.log.deletions.push(deletion);
-                }
-            }
-        }
+    fn add(&mut self, timeline: &Timeline, oldest: &Period) {
+        let LogRequest {
+            since,
+            until,
+            lists_routine,
+        } = self.request;
+        let clock = timeline.clock();
+        let first = since.map_or(0, |since| clock.first_revision_since(since));
+        let last = until.map_or(i64::MAX, |until| clock.last_revision_until(until));
+        self.log.add_earlier(timeline.log(&Listing {
+            revisions: first..=last,
+            lists_routine,
+            is_before_restore: self.is_before_restore,
+        }));
         let doubts = timeline.doubts().into_iter();
-        self.warn(
-            doubts.map(|doubt| Warning::new(WarningType::ObjectsIncomplete, Text::from(doubt))),
-        );
-        if let Some(gap) = oldest.gap(timeline.clock())
-            && self.is_recent(gap.to)
-        {
-            self.log.gaps.push(gap);
+        self.warn(doubts.map(|doubt| incomplete(doubt.into())));
+        let unseen = self.unseen.get_or_insert_with(|| timeline.unseen().clone());
+        unseen.retain(|name| timeline.unseen().contains(name));
+
+        if let Some(gap) = oldest.gap(clock) {
+            let is_too_old = gap.to.zip(since).is_some_and(|(to, since)| to < since);
+            let is_too_new = gap
+                .from
+                .zip(until)
+                .is_some_and(|(from, until)| from > until);
+            if !is_too_old && !is_too_new {
+                self.log.gaps.push(gap);
+            }
         }
         self.is_before_restore |= oldest.may_follow_restore();
     }
@@ -130,45 +147,4 @@ impl Collector {
             });
         }
     }
-}
-
-/// A deletion as a response has it.
-pub(crate) fn contract_deletion(deletion: timeline::Deletion, before_restore: bool) -> Deletion {
-    Deletion {
-        time: deletion.time,
-        revision: deletion.revision,
-        objects: deletion.objects.into_iter().map(Named::from).collect(),
-        before_restore,
-    }
-}
-
-/// `None` for the mere beginning of what was read.
-fn contract_change(
-    change: timeline::Change,
-    deletions: &[timeline::Deletion],
-    before_restore: bool,
-) -> Option<Change> {
-    let what = match change.what {
-        timeline::What::Existed => return None,
-        timeline::What::Created => What::Created,
-        timeline::What::Changed => What::Changed,
-        timeline::What::DeletionBegun => What::DeletionBegun,
-        timeline::What::Deleted => What::Deleted,
-    };
-    let mut revision_before = change.revision - 1;
-    if matches!(what, What::DeletionBegun | What::Deleted)
-        && let Some(deletion) = deletions.iter().find(|deletion| {
-            deletion.revision < change.revision && deletion.objects.contains(&change.object)
-        })
-    {
-        revision_before = deletion.revision;
-    }
-    Some(Change {
-        time: change.time,
-        revision: change.revision,
-        revision_before,
-        what,
-        object: change.object.into(),
-        before_restore,
-    })
 }

@@ -1,13 +1,17 @@
 //! Finds etcd's history: in the caller's files, or between the recovery points.
 
+mod bounds;
 mod files;
 mod histories;
 mod log;
 mod moment;
+mod part;
 mod period;
 mod points;
 mod snapshots;
 
+pub(crate) use bounds::Bounds;
 pub(crate) use histories::{Histories, RECENT};
-pub(crate) use log::contract_deletion;
+pub(super) use log::LogRequest;
+pub(crate) use part::Part;
 pub(crate) use period::{Period, Start, warning_of_gap};

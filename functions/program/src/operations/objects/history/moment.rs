@@ -8,7 +8,7 @@ use etcd_backup_core::contract::objects::Moment;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::objects::WhichMoment;
 use etcd_backup_core::{field, text};
-use etcd_backup_kubernetes::timeline::{Clock, Tick};
+use etcd_backup_kubernetes::timeline::{Clock, ONE_TICK, Tick};
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
@@ -17,9 +17,6 @@ use super::period::{Period, Start};
 use crate::operations::objects::failed::Failed;
 use crate::operations::objects::reader::Read;
 
-/// The control plane renews its Leases every two seconds, so a snapshot may be this much later than
-/// its last tick.
-const ONE_TICK: SignedDuration = SignedDuration::from_secs(3);
 /// Before a gap, the history reaches only to the end of its last tick's second.
 const ONE_SECOND: SignedDuration = SignedDuration::from_secs(1);
 /// After so long without a tick, the clock has stood still.
@@ -34,6 +31,16 @@ impl Histories<'_> {
         }
     }
 
+    /// For a period in which somebody looks for a revision.
+    pub(super) fn warn_of_reused_revisions(&self, period: &mut Period) {
+        if self.has_restore() || (period.source.is_some() && period.may_follow_restore()) {
+            period.warn(
+                "etcd was restored, so this revision number may have been used twice. These are \
+                 the objects of the newest history",
+            );
+        }
+    }
+
     async fn read_at_time(&mut self, time: Timestamp, field: FieldName) -> Result<Read, Failed> {
         let mut has_skipped = self.skip_after_time(time);
         // The last period that begins after the time, with its first tick.
@@ -43,7 +50,7 @@ impl Histories<'_> {
         while let Some(mut period) = self.next().await? {
             let clock = period.clock(self.wanted()).await?;
             let Some(span) = clock.span() else {
-                return Err(no_clock(&period).into());
+                return Err(no_clock(&period, field!(objects.revision)).into());
             };
             let beyond_end = if after.is_some() {
                 ONE_SECOND
@@ -88,16 +95,16 @@ impl Histories<'_> {
                 again(field, second)
             ]);
         }
-        match after {
-            Some((first, start)) => {
-                why.push(reason_of(&start));
-                let second = next_second(first);
-                nearest.push(text![
-                    "To take the first moment after it, ",
-                    again(field, second)
-                ]);
-            }
-            None => why.push(after_the_end("no snapshot was taken since", doubts)),
+        if let Some((first, start)) = after {
+            why.push(reason_of(&start));
+            let second = next_second(first);
+            nearest.push(text![
+                "To take the first moment after it, ",
+                again(field, second)
+            ]);
+        } else {
+            why.push(after_the_end("no snapshot was taken since", doubts));
+            nearest.extend(self.offer_of_fresh_point());
         }
         Err(no_such_moment(why, nearest).into())
     }
@@ -110,12 +117,7 @@ impl Histories<'_> {
         let mut doubts = Vec::new();
         while let Some(mut period) = self.next().await? {
             if period.has(revision) {
-                if self.has_restore() || (period.source.is_some() && period.may_follow_restore()) {
-                    period.warn(
-                        "etcd was restored, so this revision number may have been used twice. \
-                         These are the objects of the newest history",
-                    );
-                }
+                self.warn_of_reused_revisions(&mut period);
                 let as_of = period.clock(self.wanted()).await?.time_of(revision);
                 return period.read(Moment { revision, as_of }, self.wanted()).await;
             }
@@ -135,15 +137,15 @@ impl Histories<'_> {
                 break;
             }
         }
-        match after {
-            Some((first, start)) => {
-                why.push(reason_of(&start));
-                nearest.push(text![
-                    "To take the first revision after it, ",
-                    again(field, first)
-                ]);
-            }
-            None => why.push(after_the_end("no snapshot has it yet", doubts)),
+        if let Some((first, start)) = after {
+            why.push(reason_of(&start));
+            nearest.push(text![
+                "To take the first revision after it, ",
+                again(field, first)
+            ]);
+        } else {
+            why.push(after_the_end("no snapshot has it yet", doubts));
+            nearest.extend(self.offer_of_fresh_point());
         }
         Err(no_such_moment(why, nearest).into())
     }
@@ -163,7 +165,7 @@ fn warn_of_silence(period: &mut Period, clock: &Clock, tick: Tick, time: Timesta
 }
 
 /// Why nothing is known before a period, to be put after a sentence.
-fn reason_of(start: &Start) -> Text {
+pub(super) fn reason_of(start: &Start) -> Text {
     match start {
         Start::Gap { why, .. } => text![": {why}"],
         Start::Joined | Start::Oldest => text![", because the history begins later"],
@@ -190,18 +192,19 @@ fn again(field: FieldName, value: impl Serialize) -> Remedy {
     Remedy::Again(valued(field, value))
 }
 
-fn no_such_moment(why: Text, nearest: Vec<Text>) -> Refusal {
+pub(super) fn no_such_moment(why: Text, nearest: Vec<Text>) -> Refusal {
     let sentences = [why].into_iter().chain(nearest);
     Refusal::new(RefusalKind::NoSuchMoment, Text::join(sentences, ". "))
 }
 
-fn no_clock(period: &Period) -> Refusal {
+/// `instead` is the field or flag that names a revision.
+pub(super) fn no_clock(period: &Period, instead: FieldName) -> Refusal {
     let reach = period.history.reach();
     let (first, last) = (reach.first, reach.last);
     let why = text![
         "the history has no times, because it has no Lease of the control plane that can be read. \
          If Leases are encrypted, their key is needed. Otherwise name a ",
-        field!(objects.revision),
+        instead,
         ", such as one from {first} to {last}"
     ];
     Refusal::new(RefusalKind::NoSuchMoment, why)

@@ -1,7 +1,7 @@
 //! Simulates an hour of a cluster, and writes its data directory before and after.
 //!
 //! A hundred nodes write 160 MB of log: 27 MB for their Leases, 36 MB for their status, and 96 MB
-//! for a thousand Pods.
+//! for a thousand Pods. 3,000 short-lived Secrets and 5,000 changes of `ConfigMap`s add 24 MB.
 
 use std::io;
 use std::ops::Range;
@@ -20,6 +20,10 @@ const NAMESPACES_PER_NODE: u64 = 10;
 const LEASE_RENEWALS: u64 = 360;
 const STATUS_UPDATES: u64 = 12;
 const PODS: u64 = 10;
+const SECRETS: u64 = 30;
+pub(super) const CHANGES: u64 = 50;
+/// The seconds that a Secret lives.
+const SECRET_LIFE: u64 = 20;
 /// The writes in a Pod's life. The last two are its `deletionTimestamp` and its deletion.
 const POD_WRITES: u64 = 16;
 /// The seconds between two renewals of the clock, and between two compactions.
@@ -35,7 +39,7 @@ pub(super) const ACCIDENT_SECOND: u64 = SECONDS / 2;
 pub(super) struct Hour {
     pub(super) start: Timestamp,
     pub(super) nodes: u64,
-    /// How many times as often as usual the nodes and Pods are written.
+    /// How many times as often as usual all objects are written.
     pub(super) pace: u64,
 }
 
@@ -152,6 +156,7 @@ impl Cluster {
                 _ => self.put(pod, usual)?,
             }
         }
+        self.churn_and_change(second, usual)?;
         if second == ACCIDENT_SECOND {
             let namespace = Object::Namespace(DELETED_NAMESPACE);
             self.put(namespace, being_deleted)?;
@@ -159,6 +164,32 @@ impl Cluster {
                 self.delete(Object::ConfigMap(DELETED_NAMESPACE * IN_NAMESPACE + nth))?;
             }
             self.delete(namespace)?;
+        }
+        Ok(())
+    }
+
+    fn churn_and_change(&mut self, second: u64, contents: Contents) -> io::Result<()> {
+        let hour = self.hour;
+        for secret in hour.due(second, SECRETS) {
+            self.put(Object::Secret(secret), contents)?;
+        }
+        if let Some(created) = second.checked_sub(SECRET_LIFE) {
+            for secret in hour.due(created, SECRETS) {
+                self.delete(Object::Secret(secret))?;
+            }
+        }
+        // A prime spreads the changes over the namespaces after the deleted one.
+        let first = (DELETED_NAMESPACE + 1) * IN_NAMESPACE;
+        let config_maps = hour.nodes * NAMESPACES_PER_NODE * IN_NAMESPACE - first;
+        let contents = Contents {
+            written: hour.time(second + 1),
+            ..contents
+        };
+        for change in hour.due(second, CHANGES) {
+            self.put(
+                Object::ConfigMap(first + change * 7919 % config_maps),
+                contents,
+            )?;
         }
         Ok(())
     }

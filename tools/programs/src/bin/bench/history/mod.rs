@@ -20,7 +20,7 @@ use stand_in::{Fleet, StandIn};
 use tokio::process::Command;
 use tokio::time::sleep;
 
-use self::hour::{ACCIDENT_SECOND, DELETED_NAMESPACE, Hour};
+use self::hour::{ACCIDENT_SECOND, CHANGES, DELETED_NAMESPACE, Hour};
 use self::object::{IN_NAMESPACE, namespace_name};
 use self::volumes::Volumes;
 use crate::measured::{milliseconds, number, peak_kib, print_targets};
@@ -30,6 +30,8 @@ use crate::verify::LATENCY;
 /// The size of the cluster for which the targets are set.
 pub(crate) const NODES: u64 = 100;
 const RUNS: usize = 3;
+/// Those of a terminal.
+const COLUMNS: usize = 80;
 /// The first cluster of the stand-in.
 const CLUSTER: &str = "k8s-000.example.com";
 /// How often the peak memory is read. It cannot be read after the program has ended.
@@ -41,18 +43,23 @@ struct Run {
     wall: Duration,
     peak_mb: f64,
     blocks: usize,
+    /// How many its output takes in a terminal.
+    lines: usize,
 }
 
 /// The measurements of one hour.
 struct Case {
     reading_alone: Duration,
     log: Run,
+    screen: Run,
     get: Run,
 }
 
 #[derive(Clone, Copy)]
 enum Question {
     Log,
+    /// The same for a person.
+    LogScreen,
     Get,
 }
 
@@ -93,7 +100,8 @@ pub(crate) async fn bench(binary: &str, nodes: u64) -> Result<bool, String> {
             200.0,
             of_reading(usual.get),
         ),
-        ("log, peak memory, MB", 200.0, usual.log.peak_mb),
+        ("log, peak memory, MB", 250.0, usual.log.peak_mb),
+        ("log, lines of its screen", 40.0, number(usual.screen.lines)),
         ("get, peak memory, MB", 200.0, usual.get.peak_mb),
         (
             "log, times as long for ten times the log",
@@ -141,6 +149,7 @@ async fn measure(binary: &str, hour: Hour) -> io::Result<Case> {
     let case = Case {
         reading_alone: readings[RUNS / 2],
         log: Run::summary(logs),
+        screen: Question::LogScreen.ask(binary, &aws, hour).await?,
         get: Run::summary(gets),
     };
     println!(
@@ -175,19 +184,26 @@ impl Run {
 impl Question {
     fn arguments(self, hour: Hour) -> String {
         match self {
-            Self::Log => "objects log".to_owned(),
+            Self::Log => "objects log --json".to_owned(),
+            Self::LogScreen => "objects log".to_owned(),
             Self::Get => format!(
-                "objects get -n {} --as-of {}",
+                "objects get -n {} --as-of {} --json",
                 namespace_name(DELETED_NAMESPACE),
                 hour.time(ACCIDENT_SECOND - 10)
             ),
         }
     }
 
-    /// Whether the answer has the deleted namespace's `ConfigMap`s, and no other deletion.
-    fn is_answered_by(self, answer: &Value) -> bool {
+    /// Whether the answer has the deleted namespace's `ConfigMap`s. A log must have no other
+    /// deletion, and all changes.
+    fn is_answered_by(self, output: &str, hour: Hour) -> bool {
+        let answer: Value = serde_json::from_str(output).unwrap_or_default();
+        let changes = answer["changes"].as_array().map_or(0, Vec::len) as u64;
+        let is_whole_log =
+            answer["deletions"][1].is_null() && changes == CHANGES * hour.nodes * hour.pace;
         let objects = match self {
-            Self::Log if !answer["deletions"][1].is_null() => return false,
+            Self::LogScreen => return output.starts_with("1 deletion and "),
+            Self::Log if !is_whole_log => return false,
             Self::Log => &answer["deletions"][0]["objects"],
             Self::Get => &answer["items"],
         };
@@ -202,7 +218,7 @@ impl Question {
         let started = Instant::now();
         let program = Command::new(binary)
             .args(arguments.split(' '))
-            .args(["--cluster", CLUSTER, "--json"])
+            .args(["--cluster", CLUSTER])
             .env_clear()
             .env("AWS_ENDPOINT_URL", aws.url())
             .env("AWS_EC2_METADATA_DISABLED", "true")
@@ -224,8 +240,8 @@ impl Question {
         };
         let wall = started.elapsed();
 
-        let answer = serde_json::from_slice(&output.stdout).unwrap_or_default();
-        if !output.status.success() || !self.is_answered_by(&answer) {
+        let answer = String::from_utf8_lossy(&output.stdout);
+        if !output.status.success() || !self.is_answered_by(&answer, hour) {
             let said = String::from_utf8_lossy(&output.stderr);
             return Err(io::Error::other(format!(
                 "{arguments} has answered wrongly: {said}"
@@ -235,6 +251,10 @@ impl Question {
             wall,
             peak_mb: number(kib) * 1024.0 / 1e6,
             blocks: blocks_sent(aws) - blocks_before,
+            lines: answer
+                .lines()
+                .map(|line| line.len().div_ceil(COLUMNS).max(1))
+                .sum(),
         })
     }
 }

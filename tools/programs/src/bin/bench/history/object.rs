@@ -21,6 +21,8 @@ pub(super) enum Object {
     ConfigMap(u64),
     ReplicaSet,
     Pod(u64),
+    /// That of a CI job. It is written once.
+    Secret(u64),
 }
 
 /// What differs between the versions of an object.
@@ -52,6 +54,7 @@ impl Object {
             Self::ConfigMap(_) => ("v1", "ConfigMap", "configmaps", 3_800),
             Self::ReplicaSet => ("apps/v1", "ReplicaSet", "replicasets", 2_000),
             Self::Pod(_) => ("v1", "Pod", "pods", 6_000),
+            Self::Secret(_) => ("v1", "Secret", "secrets", 1_000),
         };
         Kind {
             api_version,
@@ -69,6 +72,7 @@ impl Object {
             Self::ConfigMap(number) => format!("settings-{number}"),
             Self::ReplicaSet => "web".to_owned(),
             Self::Pod(number) => format!("web-{number}"),
+            Self::Secret(number) => format!("job-{number}"),
         }
     }
 
@@ -78,7 +82,7 @@ impl Object {
             Self::NodeLease(_) => Some("kube-node-lease".to_owned()),
             Self::Node(_) | Self::Namespace(_) => None,
             Self::ConfigMap(number) => Some(namespace_name(number / IN_NAMESPACE)),
-            Self::ReplicaSet | Self::Pod(_) => Some(namespace_name(OF_PODS)),
+            Self::ReplicaSet | Self::Pod(_) | Self::Secret(_) => Some(namespace_name(OF_PODS)),
         }
     }
 
@@ -113,6 +117,10 @@ impl Object {
             text(5, &self.uid()),
         ];
         let second = contents.written.as_second().unsigned_abs();
+        if let Self::Secret(_) = self {
+            let creation_timestamp = message(8, &[number(1, second)]);
+            fields.push(creation_timestamp);
+        }
         if contents.is_being_deleted {
             let deletion_timestamp = message(9, &[number(1, second)]);
             fields.push(deletion_timestamp);

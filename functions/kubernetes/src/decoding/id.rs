@@ -4,10 +4,10 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// A hash of 64 bits. Among a million of them, two are equal in one of 37 million histories.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Id(u64);
+pub(crate) struct Id(u64);
 
 impl Id {
-    pub(super) fn of(thing: &(impl Hash + ?Sized)) -> Self {
+    pub(crate) fn of(thing: &(impl Hash + ?Sized)) -> Self {
         let mut hasher = DefaultHasher::new();
         thing.hash(&mut hasher);
         Self(hasher.finish())

@@ -1,0 +1,100 @@
+//! The revision at which each key is read, and the history that has it.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::history::{History, Version};
+
+use crate::decoding::id::Id;
+
+/// One revision for all keys, apart from those that have a revision of their own.
+pub(crate) struct Moments {
+    histories: Vec<Arc<History>>,
+    usual: Reached,
+    own: HashMap<Id, Reached>,
+}
+
+/// A revision, and the number of a history that reaches it.
+#[derive(Debug, Clone, Copy)]
+struct Reached {
+    revision: i64,
+    history: u16,
+}
+
+impl Moments {
+    /// Fails if no history reaches one of the revisions.
+    pub(crate) fn new(
+        histories: Vec<Arc<History>>,
+        usual: i64,
+        own: impl IntoIterator<Item = (Id, i64)>,
+    ) -> Result<Self, Fault> {
+        let reached = |revision| {
+            for (history, number) in histories.iter().zip(0..=u16::MAX) {
+                let reach = history.reach();
+                if (reach.first..=reach.last).contains(&revision) {
+                    return Ok(Reached {
+                        revision,
+                        history: number,
+                    });
+                }
+            }
+            let why = format!("the history does not reach the revision {revision}");
+            Err(Fault::Unsupported(why))
+        };
+        let usual = reached(usual)?;
+        let own = own
+            .into_iter()
+            .map(|(key, revision)| Ok((key, reached(revision)?)))
+            .collect::<Result<_, Fault>>()?;
+        Ok(Self {
+            histories,
+            usual,
+            own,
+        })
+    }
+
+    /// The revision of the keys that have none of their own.
+    pub(super) fn revision(&self) -> i64 {
+        self.usual.revision
+    }
+
+    pub(super) fn doubts(&self) -> &[String] {
+        self.history(self.usual.history).doubts()
+    }
+
+    pub(super) fn history(&self, number: u16) -> &History {
+        &self.histories[usize::from(number)]
+    }
+
+    /// Passes on the versions of each key up to its revision, in any order, and with the number of
+    /// their history.
+    pub(super) fn each_version(
+        &self,
+        mut visit: impl FnMut(u16, Version<'_>) -> Result<(), Fault>,
+    ) -> Result<(), Fault> {
+        for (history, number) in self.histories.iter().zip(0..=u16::MAX) {
+            let all = self.own.values().chain([&self.usual]);
+            let here = all.filter(|reached| reached.history == number);
+            let Some(last) = here.map(|reached| reached.revision).max() else {
+                continue;
+            };
+            history.each_version_unordered(last, &mut |version| {
+                let reached = self.of_key(version.key);
+                if reached.history == number && version.revision <= reached.revision {
+                    visit(number, version)?;
+                }
+                Ok(())
+            })?;
+        }
+        Ok(())
+    }
+
+    fn of_key(&self, key: &[u8]) -> Reached {
+        // Most indexes have one revision, and need not hash a million keys.
+        if self.own.is_empty() {
+            return self.usual;
+        }
+        self.own.get(&Id::of(key)).copied().unwrap_or(self.usual)
+    }
+}

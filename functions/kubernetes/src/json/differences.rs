@@ -1,0 +1,135 @@
+//! Finds the fields in which two values differ.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use serde_json::Value;
+
+/// A field that two values do not have in the same way.
+#[derive(Debug, Clone)]
+pub(crate) struct Difference<'v> {
+    pub(crate) path: Vec<Segment<'v>>,
+    /// `None` if that value lacks the field.
+    pub(crate) old: Option<&'v Value>,
+    pub(crate) new: Option<&'v Value>,
+}
+
+/// A part of a field's path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Segment<'v> {
+    Key(&'v str),
+    /// The item of a list that has this name, such as a container.
+    Item(&'v str),
+}
+
+/// The innermost fields that differ. There is none only if the values are equal. A list is one
+/// field, unless each of its items has a name of its own.
+pub(crate) fn differences<'v>(old: &'v Value, new: &'v Value) -> Vec<Difference<'v>> {
+    let mut found = Vec::new();
+    compare(&mut Vec::new(), Some(old), Some(new), &mut found);
+    found
+}
+
+fn compare<'v>(
+    path: &mut Vec<Segment<'v>>,
+    old: Option<&'v Value>,
+    new: Option<&'v Value>,
+    found: &mut Vec<Difference<'v>>,
+) {
+    if old == new {
+        return;
+    }
+    let found_before = found.len();
+    let is_whole_item =
+        matches!(path.last(), Some(Segment::Item(_))) && (old.is_none() || new.is_none());
+    if !is_whole_item && let (Some(old), Some(new)) = (parts(old), parts(new)) {
+        let segments: BTreeSet<&Segment<'v>> = old.keys().chain(new.keys()).collect();
+        for segment in segments {
+            path.push(*segment);
+            let (old, new) = (old.get(segment).copied(), new.get(segment).copied());
+            compare(path, old, new, found);
+            path.pop();
+        }
+    }
+    // Also if only the order of a list differs, or an empty map has gone.
+    if found.len() == found_before {
+        let path = path.clone();
+        found.push(Difference { path, old, new });
+    }
+}
+
+/// `None` if the value is compared as a whole.
+fn parts(value: Option<&Value>) -> Option<BTreeMap<Segment<'_>, &Value>> {
+    let mut parts = BTreeMap::new();
+    match value {
+        None => {}
+        Some(Value::Object(fields)) => {
+            for (key, field) in fields {
+                parts.insert(Segment::Key(key), field);
+            }
+        }
+        Some(Value::Array(items)) => {
+            for item in items {
+                let name = item["name"].as_str()?;
+                if parts.insert(Segment::Item(name), item).is_some() {
+                    return None;
+                }
+            }
+        }
+        Some(_) => return None,
+    }
+    Some(parts)
+}
+
+impl Difference<'_> {
+    /// Whether it is this field, or lies in it.
+    pub(crate) fn is_in(&self, keys: &[&str]) -> bool {
+        let keys: Vec<Segment<'_>> = keys.iter().copied().map(Segment::Key).collect();
+        self.path.starts_with(&keys)
+    }
+}
+
+/// The field's name: `spec.containers[web].image`. It shows no value, which may be a secret.
+impl fmt::Display for Difference<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (nth, segment) in self.path.iter().enumerate() {
+            match segment {
+                Segment::Key(key) if nth == 0 => f.write_str(key)?,
+                Segment::Key(key) => write!(f, ".{key}")?,
+                Segment::Item(name) => write!(f, "[{name}]")?,
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_innermost_field_is_named_and_no_difference_goes_unnamed() {
+        let item = |name: &str, image: &str| json!({"name": name, "image": image});
+        let (web, log) = (item("web", "1"), item("log", "1"));
+        for (old, new, fields) in [
+            (json!({"a": 1}), json!({"a": 1}), &[][..]),
+            (json!({}), json!({"a": {"b": 1, "c": 2}}), &["a.b", "a.c"]),
+            (json!({"a": {}}), json!({}), &["a"]),
+            (json!({"a": null}), json!({}), &["a"]),
+            (json!({"a": [1, 2]}), json!({"a": [1, 3]}), &["a"]),
+            (
+                json!({"a": [web, log]}),
+                json!({"a": [item("web", "2")]}),
+                &["a[log]", "a[web].image"],
+            ),
+            (json!({"a": [web, log]}), json!({"a": [log, web]}), &["a"]),
+            (json!({"a": [web, web]}), json!({"a": [web]}), &["a"]),
+        ] {
+            let found = differences(&old, &new);
+            let names: Vec<String> = found.iter().map(ToString::to_string).collect();
+            assert_eq!(names, fields, "{old} {new}");
+        }
+    }
+}

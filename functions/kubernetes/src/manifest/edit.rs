@@ -1,0 +1,185 @@
+//! What somebody has changed between two versions of an object, and which program that was.
+
+use serde_json::{Value, json};
+
+use crate::json::{Difference, Segment, differences, items};
+
+/// The field that stands for an owner that the object did not have.
+pub(crate) const OWNERS: &str = "metadata.ownerReferences";
+/// `kubectl apply` keeps a copy of the whole manifest here.
+const LAST_APPLIED: [&str; 3] = [
+    "metadata",
+    "annotations",
+    "kubectl.kubernetes.io/last-applied-configuration",
+];
+/// The field managers that keep objects as others want them. The `HorizontalPodAutoscaler` is a
+/// part of kube-controller-manager.
+const CONTROLLERS: [&str; 10] = [
+    "cluster-autoscaler",
+    "clusterrole-aggregation-controller",
+    "k3s",
+    "karpenter",
+    "keda",
+    "keda-operator",
+    "kube-apiserver",
+    "kube-controller-manager",
+    "kube-scheduler",
+    "kubelet",
+];
+
+/// One version of an object.
+#[derive(Clone, Copy)]
+pub(crate) struct Side<'v> {
+    /// As the API server has it.
+    pub(crate) whole: &'v Value,
+    /// What people have written of it.
+    pub(crate) written: &'v Value,
+}
+
+/// How a version differs from an older one.
+#[derive(Debug, Default)]
+pub(crate) struct Edit {
+    /// Such as `data.password`. They are empty if people would call the versions equal.
+    pub(crate) fields: Vec<String>,
+    /// `None` if `managedFields` do not show it. They seldom show who has removed a field.
+    pub(crate) manager: Option<String>,
+    /// Whether controllers and autoscalers have written all of these fields.
+    pub(crate) is_by_controllers: bool,
+}
+
+impl Edit {
+    pub(crate) fn between(old: Side<'_>, new: Side<'_>) -> Self {
+        let mut changed = changed_fields(old.written, new.written);
+        if has_new_owner(old.whole, new.whole) {
+            changed.push(Difference {
+                path: OWNERS.split('.').map(Segment::Key).collect(),
+                old: None,
+                new: Some(&new.whole["metadata"]["ownerReferences"]),
+            });
+        }
+        let managers = Managers::of(old.whole, new.whole);
+        let writers: Vec<Option<&str>> = changed
+            .iter()
+            .map(|field| managers.writer_of(field))
+            .collect();
+        let known = || writers.iter().flatten().copied();
+        let manager = known()
+            .find(|name| !is_controller(name))
+            .or_else(|| known().next())
+            .or_else(|| managers.only_active());
+        Self {
+            fields: changed.iter().map(ToString::to_string).collect(),
+            manager: manager.map(str::to_owned),
+            is_by_controllers: writers.iter().all(|name| name.is_some_and(is_controller)),
+        }
+    }
+}
+
+/// The fields that differ. kubectl's copy of the manifest counts only if nothing else does.
+pub(crate) fn changed_fields<'v>(old: &'v Value, new: &'v Value) -> Vec<Difference<'v>> {
+    let mut changed = differences(old, new);
+    if changed.len() > 1 {
+        changed.retain(|field| !field.is_in(&LAST_APPLIED));
+    }
+    changed
+}
+
+/// Whether the new version has an owner that the old one lacks. An owner that has gone is no edit,
+/// because nobody can give it back.
+pub(crate) fn has_new_owner(old: &Value, new: &Value) -> bool {
+    let mut owners = items(&new["metadata"]["ownerReferences"]).iter();
+    owners.any(|owner| !has_owner(old, owner))
+}
+
+/// An owner goes by its kind and its name, because it has another uid when it has come back.
+pub(crate) fn has_owner(object: &Value, owner: &Value) -> bool {
+    items(&object["metadata"]["ownerReferences"])
+        .iter()
+        .any(|own| own["kind"] == owner["kind"] && own["name"] == owner["name"])
+}
+
+/// Whether somebody other than a controller has written to the object since it was created.
+pub(crate) fn was_edited_since_creation(object: &Value) -> bool {
+    let metadata = &object["metadata"];
+    // The API server writes both times in UTC and to the second, so they sort as text.
+    let created = metadata["creationTimestamp"].as_str().unwrap_or_default();
+    let is_later = |entry: &Value| {
+        entry["time"].as_str().is_some_and(|time| time > created)
+            && !entry["manager"].as_str().is_some_and(is_controller)
+    };
+    metadata["generation"].as_i64() > Some(1) || entries(object).any(is_later)
+}
+
+fn is_controller(manager: &str) -> bool {
+    CONTROLLERS.contains(&manager)
+}
+
+/// The entries of `managedFields`, without those of the status.
+fn entries(object: &Value) -> impl Iterator<Item = &Value> {
+    let all = items(&object["metadata"]["managedFields"]).iter();
+    all.filter(|entry| entry["subresource"] != "status")
+}
+
+/// The field managers of the new version. Whoever changes a field becomes its manager ("Field
+/// management" in Kubernetes' documentation of Server-Side Apply).
+struct Managers<'v>(Vec<Manager<'v>>);
+
+struct Manager<'v> {
+    name: &'v str,
+    fields: &'v Value,
+    /// Whether its entry is new, or has a new time.
+    is_active: bool,
+}
+
+impl<'v> Managers<'v> {
+    fn of(old: &Value, new: &'v Value) -> Self {
+        let is_same = |entry: &Value, other: &Value| {
+            ["manager", "operation", "subresource", "time"]
+                .iter()
+                .all(|field| entry[field] == other[field])
+        };
+        let managers = entries(new).filter_map(|entry| {
+            Some(Manager {
+                name: entry["manager"].as_str()?,
+                fields: &entry["fieldsV1"],
+                is_active: !entries(old).any(|before| is_same(before, entry)),
+            })
+        });
+        Self(managers.collect())
+    }
+
+    /// Several can manage one list, or the map around a field. The closest one has written it.
+    fn writer_of(&self, field: &Difference<'_>) -> Option<&'v str> {
+        field.new?;
+        let candidates = self.0.iter().filter_map(|manager| {
+            let depth = depth_managed(manager.fields, &field.path)?;
+            Some((depth, manager.is_active, manager.name))
+        });
+        candidates.max().map(|(.., name)| name)
+    }
+
+    fn only_active(&self) -> Option<&'v str> {
+        let mut active = self.0.iter().filter(|manager| manager.is_active);
+        match (active.next(), active.next()) {
+            (Some(only), None) => Some(only.name),
+            _ => None,
+        }
+    }
+}
+
+/// How many segments of the path these `fieldsV1` follow. `None` if they do not have the field.
+fn depth_managed(mut fields: &Value, path: &[Segment<'_>]) -> Option<usize> {
+    for (depth, segment) in path.iter().enumerate() {
+        let key = match segment {
+            Segment::Key(key) => format!("f:{key}"),
+            Segment::Item(name) => format!("k:{}", json!({"name": name})),
+        };
+        let Some(inner) = fields.get(key) else {
+            // Some maps are managed as a whole, and some lists by another key than the name.
+            let is_whole = depth > 0 && fields.as_object().is_some_and(serde_json::Map::is_empty);
+            return (is_whole || matches!(segment, Segment::Item(_))).then_some(depth);
+        };
+        fields = inner;
+    }
+    Some(path.len())
+}

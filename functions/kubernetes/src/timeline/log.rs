@@ -1,0 +1,177 @@
+//! What a timeline has, as `objects log` answers it.
+
+use std::collections::HashMap;
+use std::ops::RangeInclusive;
+
+use etcd_backup_core::contract::objects::{self, Deletion, Log, Named, Routine};
+
+use super::Timeline;
+use super::accidents::{Accident, Damage};
+use super::changes::{Change, What};
+use super::judgement::{Judgement, Verdict};
+
+/// Which part of a timeline is listed, and how.
+#[derive(Debug, Clone)]
+pub struct Listing {
+    /// What began in other revisions is left out.
+    pub revisions: RangeInclusive<i64>,
+    /// Whether routine is listed, and not only counted. That of a wanted kind always is.
+    pub lists_routine: bool,
+    /// Whether etcd was restored after this timeline.
+    pub is_before_restore: bool,
+}
+
+impl Timeline {
+    /// The accidents, the changes and the routine. With a name, all of those are changes too.
+    #[must_use]
+    pub fn log(&self, listing: &Listing) -> Log {
+        let judgement = self.judge();
+        let accidents = self.accidents_in(&judgement, Damage::Deletions, &listing.revisions);
+        let mut log = Log::default();
+        for accident in accidents {
+            log.deletions.push(self.listed_deletion(accident, listing));
+        }
+        if self.wanted.name.is_some() {
+            log.changes = self.changes_of_named(&judgement, listing);
+        } else {
+            log.changes = self.bursts(&judgement, listing);
+            self.add_routine(&mut log, &judgement, listing);
+        }
+        log.changes.sort_by_key(|change| change.revision);
+        log.changes.reverse();
+        log
+    }
+
+    fn listed_deletion(&self, accident: Accident, listing: &Listing) -> Deletion {
+        let (first, last) = accident.revisions.into_inner();
+        Deletion {
+            time: accident.time,
+            last_time: self.clock.time_of(last),
+            revision: first - 1,
+            last_revision: Some(last),
+            objects: accident.deleted.into_iter().map(Named::from).collect(),
+            before_restore: listing.is_before_restore,
+        }
+    }
+
+    fn changes_of_named(
+        &self,
+        judgement: &Judgement<'_>,
+        listing: &Listing,
+    ) -> Vec<objects::Change> {
+        let mut causes = HashMap::new();
+        for judged in &judgement.removals {
+            let removal = judged.removal;
+            for revision in [removal.began, removal.ended].into_iter().flatten() {
+                causes.insert((removal.key, revision), judged.cause.began);
+            }
+        }
+        let mut changes = Vec::new();
+        for kept in &self.changes {
+            let Some(mut listed) = self.listed_change(&kept.change, listing) else {
+                continue;
+            };
+            if matches!(kept.change.what, What::DeletionBegun | What::Deleted)
+                && let Some(Some(began)) = causes.get(&(kept.key, listed.revision))
+            {
+                listed.revision_before = began - 1;
+            }
+            changes.push(listed);
+        }
+        changes
+    }
+
+    /// The creations and the changes that are no routine. Each of the two makes bursts of its own.
+    fn bursts(&self, judgement: &Judgement<'_>, listing: &Listing) -> Vec<objects::Change> {
+        let mut all = Vec::new();
+        for what in [What::Created, What::Changed] {
+            let mut changes: Vec<objects::Change> = judgement
+                .changes
+                .iter()
+                .filter(|judged| judged.verdict == Verdict::Notable)
+                .filter(|judged| judged.kept.change.what == what)
+                .filter_map(|judged| self.listed_change(&judged.kept.change, listing))
+                .collect();
+            let nearness = &judgement.nearness;
+            for burst in
+                changes.chunk_by_mut(|one, next| nearness.are_near(one.revision, next.revision))
+            {
+                let first = burst[0].revision;
+                for change in burst {
+                    change.burst = Some(first);
+                }
+            }
+            all.extend(changes);
+        }
+        all
+    }
+
+    fn add_routine(&self, log: &mut Log, judgement: &Judgement<'_>, listing: &Listing) {
+        let is_listed = listing.lists_routine || self.wanted.kind.is_some();
+        let mut add = |change: &Change, verdict: Verdict| {
+            let Some(listed) = self.listed_change(change, listing) else {
+                return;
+            };
+            log.count_routine(Routine {
+                kind: listed.object.kind.clone(),
+                what: listed.what,
+                churn: verdict == Verdict::Churn,
+                count: 1,
+            });
+            if is_listed {
+                log.changes.push(objects::Change {
+                    routine: true,
+                    ..listed
+                });
+            }
+        };
+        for judged in &judgement.removals {
+            if judged.verdict != Verdict::Notable
+                && let Some(wanted) = &judged.removal.wanted_object
+                && let Some(revision) = judged.removal.began
+            {
+                let deletion = Change {
+                    object: wanted.identity.clone(),
+                    revision,
+                    time: None,
+                    what: What::Deleted,
+                    contents: None,
+                    fields: Vec::new(),
+                    manager: None,
+                };
+                add(&deletion, judged.verdict);
+            }
+        }
+        for judged in &judgement.changes {
+            if judged.verdict != Verdict::Notable && judged.kept.change.what == What::Changed {
+                add(&judged.kept.change, judged.verdict);
+            }
+        }
+    }
+
+    /// `None` outside the listing, and for the mere beginning of what was read.
+    fn listed_change(&self, change: &Change, listing: &Listing) -> Option<objects::Change> {
+        let what = match change.what {
+            What::Existed => return None,
+            What::Created => objects::What::Created,
+            What::Changed => objects::What::Changed,
+            What::DeletionBegun => objects::What::DeletionBegun,
+            What::Deleted => objects::What::Deleted,
+        };
+        if !listing.revisions.contains(&change.revision) {
+            return None;
+        }
+        Some(objects::Change {
+            time: self.clock.time_of(change.revision),
+            revision: change.revision,
+            revision_before: change.revision - 1,
+            what,
+            object: change.object.clone().into(),
+            fields: change.fields.clone(),
+            manager: change.manager.clone(),
+            burst: None,
+            routine: false,
+            before_restore: listing.is_before_restore,
+        })
+    }
+}

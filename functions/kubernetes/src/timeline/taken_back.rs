@@ -1,0 +1,186 @@
+//! Gives each object of a period the moment before its own deletion or change.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use etcd_backup_core::contract::objects::Moment;
+use etcd_backup_etcd::history::History;
+use jiff::Timestamp;
+
+use super::Timeline;
+use super::accidents::Damage;
+use super::changes::What;
+use super::churn::Churn;
+use super::judgement::{Judgement, Verdict};
+use crate::decoding::id::Id;
+use crate::index::{Index, Moments, NoIndex};
+use crate::selection::wanted::Wanted;
+
+/// A period, as revisions of etcd.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Revisions {
+    /// The first one in it.
+    pub first: i64,
+    /// The last one in it. `None` if it reaches up to now, beyond the end of the history.
+    pub last: Option<i64>,
+}
+
+/// What has happened in a period, and so is taken back.
+#[derive(Debug)]
+pub struct TakenBack {
+    /// By their keys. Deleted objects that are not wanted are among them, because a wanted one may
+    /// need them.
+    pub(crate) objects: HashMap<Id, Affected>,
+    /// The last revision of the period that the history has. All other objects are read at it.
+    end: i64,
+    /// When that was.
+    pub(crate) end_time: Option<Timestamp>,
+    /// Whether all that has happened since the end of the history is in the period too.
+    pub(crate) reaches_now: bool,
+    pub(crate) churn: Churn,
+}
+
+/// An object to which something has happened in the period.
+#[derive(Debug)]
+pub(crate) struct Affected {
+    /// The last moment before that.
+    pub(crate) moment: Moment,
+    pub(crate) how: How,
+    /// The contents that it may have in the cluster, so that replacing it loses no later change.
+    pub(crate) expected: Vec<u64>,
+    /// Whether the history has seen it come to exist again, or never saw it go.
+    pub(crate) exists_at_end: bool,
+}
+
+/// What has happened to an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum How {
+    Deleted {
+        /// Whether its deletion is still under way at the end of the period.
+        is_going_on: bool,
+        /// Whether a change before its deletion is taken back too.
+        was_changed: bool,
+    },
+    Changed,
+    /// Its deletion had begun before the period, and had not ended. A claim can be `Terminating`
+    /// for months, and still be needed.
+    Lingering,
+}
+
+impl Timeline {
+    /// What has happened in this period. The timeline must reach the revision before it.
+    #[must_use]
+    pub fn taken_back(&self, period: Revisions, damage: Damage) -> TakenBack {
+        let judgement = self.judge();
+        let end = period.last.map_or(self.end, |last| last.min(self.end));
+        let mut objects = self.deleted(&judgement, period.first, end);
+        if damage == Damage::DeletionsAndChanges {
+            self.add_changed(&mut objects, &judgement, period.first, end);
+        }
+        add_expected(&mut objects, &judgement, end);
+        TakenBack {
+            objects,
+            end,
+            end_time: self.clock.time_of(end),
+            reaches_now: period.last.is_none(),
+            churn: judgement.churn,
+        }
+    }
+
+    fn affected(&self, revision: i64, how: How) -> Affected {
+        Affected {
+            moment: self.clock.moment(revision),
+            how,
+            expected: Vec::new(),
+            exists_at_end: false,
+        }
+    }
+
+    fn deleted(&self, judgement: &Judgement<'_>, first: i64, end: i64) -> HashMap<Id, Affected> {
+        let mut objects = HashMap::<Id, Affected>::new();
+        for judged in &judgement.removals {
+            let removal = judged.removal;
+            let is_named = self.wanted.name.is_some() && removal.wanted_object.is_some();
+            let last_seen = removal.ended.map_or(end, |ended| end.min(ended - 1));
+            if let Some(began) = judged.cause.began
+                && (first..=end).contains(&began)
+                && (is_named || !judged.cause.is_routine)
+            {
+                // Of two deletions, the first counts.
+                let known = objects.get(&removal.key);
+                if known.is_none_or(|known| known.how == How::Lingering) {
+                    let how = How::Deleted {
+                        is_going_on: last_seen == end,
+                        was_changed: false,
+                    };
+                    objects.insert(removal.key, self.affected(began - 1, how));
+                }
+            } else if removal.began < Some(first) && last_seen >= first - 1 {
+                objects.insert(removal.key, self.affected(last_seen, How::Lingering));
+            }
+        }
+        objects
+    }
+
+    fn add_changed(
+        &self,
+        objects: &mut HashMap<Id, Affected>,
+        judgement: &Judgement<'_>,
+        first: i64,
+        end: i64,
+    ) {
+        for judged in &judgement.changes {
+            let change = &judged.kept.change;
+            let is_in_period = (first..=end).contains(&change.revision);
+            if change.what != What::Changed || !is_in_period || !self.counts(judged.verdict) {
+                continue;
+            }
+            let before = change.revision - 1;
+            let affected = objects
+                .entry(judged.kept.key)
+                .or_insert_with(|| self.affected(before, How::Changed));
+            if let How::Deleted { was_changed, .. } = &mut affected.how
+                && before < affected.moment.revision
+            {
+                *was_changed = true;
+                affected.moment = self.clock.moment(before);
+            }
+        }
+    }
+}
+
+/// An object may have what the period has left of it, and what has become of that up to its next
+/// change that is no routine. A deleted one may also have been created again.
+fn add_expected(objects: &mut HashMap<Id, Affected>, judgement: &Judgement<'_>, end: i64) {
+    let mut changed_again = HashSet::new();
+    for judged in &judgement.changes {
+        let (key, change) = (judged.kept.key, &judged.kept.change);
+        let Some(affected) = objects.get_mut(&key) else {
+            continue;
+        };
+        affected.exists_at_end = change.contents.is_some();
+        let is_later_change = match change.what {
+            What::Changed => judged.verdict == Verdict::Notable,
+            What::Created => affected.how == How::Changed,
+            _ => false,
+        };
+        if change.revision <= end {
+            affected.expected.clear();
+        } else if is_later_change {
+            changed_again.insert(key);
+        }
+        if !changed_again.contains(&key) {
+            affected.expected.extend(change.contents);
+        }
+    }
+}
+
+impl TakenBack {
+    /// Reads each wanted object at its own moment. Together, the histories must reach all of the
+    /// period, and the revision before it.
+    pub fn index(&self, histories: Vec<Arc<History>>, wanted: &Wanted) -> Result<Index, NoIndex> {
+        let own = self.objects.iter();
+        let own = own.map(|(key, affected)| (*key, affected.moment.revision));
+        Index::at_moments(Moments::new(histories, self.end, own)?, wanted)
+    }
+}

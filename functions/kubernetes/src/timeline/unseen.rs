@@ -1,0 +1,98 @@
+//! Finds the names in a selection that fit nothing in a history. With a typing error, an empty log
+//! would look like good news.
+
+use std::collections::{BTreeSet, HashMap};
+use std::fmt;
+
+use etcd_backup_core::model::ec2::printable;
+use etcd_backup_etcd::files::Fault;
+use etcd_backup_etcd::history::{Place, Version};
+
+use super::choice::Choice;
+use super::reread::Rereader;
+use crate::decoding::etcd_keys::{self, KeyParts};
+use crate::decoding::id::Id;
+use crate::selection::wanted::Wanted;
+
+/// A name in a selection that no object has had.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Unseen {
+    /// One of the namespaces.
+    Namespace(String),
+    /// One of the words for kinds.
+    Kind(String),
+    /// The name of an object.
+    Name(String),
+}
+
+/// A whole sentence without a full stop.
+impl fmt::Display for Unseen {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (what, name) = match self {
+            Self::Namespace(name) => ("namespace", name),
+            Self::Kind(name) => ("object of the kind", name),
+            Self::Name(name) => ("object with the name", name),
+        };
+        let name = printable::value(name);
+        write!(f, "the history has no {what} {name}. Check the spelling")
+    }
+}
+
+/// Crosses off the names that a pass through a history comes across.
+pub(super) struct Checklist<'w> {
+    wanted: &'w Wanted,
+    namespaces: BTreeSet<&'w str>,
+    name: Option<&'w str>,
+    /// One version from each folder. Which kind it has is known only after the pass.
+    samples: HashMap<Id, Place>,
+}
+
+impl<'w> Checklist<'w> {
+    pub(super) fn new(wanted: &'w Wanted) -> Self {
+        Self {
+            wanted,
+            namespaces: wanted.namespaces.iter().map(String::as_str).collect(),
+            name: wanted.name.as_deref(),
+            samples: HashMap::new(),
+        }
+    }
+
+    pub(super) fn visit(&mut self, version: Version<'_>) {
+        let KeyParts { folder, name } = etcd_keys::split(version.key);
+        let namespace = if folder.ends_with(b"/namespaces") {
+            name
+        } else {
+            etcd_keys::split(folder).name
+        };
+        self.namespaces.retain(|own| own.as_bytes() != namespace);
+        self.name.take_if(|own| own.as_bytes() == name);
+        if self.wanted.kind.is_some() && version.value.is_some() {
+            self.samples.insert(Id::of(folder), version.place);
+        }
+    }
+
+    pub(super) fn finish(
+        self,
+        rereader: &Rereader<'_>,
+        choice: &mut Choice<'_>,
+    ) -> Result<BTreeSet<Unseen>, Fault> {
+        let mut kinds: Vec<&str> = self.wanted.words_for_kinds().collect();
+        for place in self.samples.into_values() {
+            if !kinds.is_empty()
+                && let Some(object) = rereader.object(place)?
+            {
+                kinds = choice.words_for_other_kinds(kinds, &object)?;
+            }
+        }
+        let mut unseen = BTreeSet::new();
+        unseen.extend(
+            self.namespaces
+                .into_iter()
+                .map(str::to_owned)
+                .map(Unseen::Namespace),
+        );
+        unseen.extend(kinds.into_iter().map(str::to_owned).map(Unseen::Kind));
+        unseen.extend(self.name.map(str::to_owned).map(Unseen::Name));
+        Ok(unseen)
+    }
+}

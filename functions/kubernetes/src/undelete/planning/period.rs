@@ -1,0 +1,132 @@
+//! If a period is taken back: which objects are a part of it, and which were changed again since.
+
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::lookup::{Lookup, Undecided};
+use super::{since, skip};
+use crate::decoding::metadata::{Owner, Release};
+use crate::kinds::identity::Kind;
+use crate::manifest::edit::was_edited_since_creation;
+use crate::timeline::{How, contents_of};
+use crate::undelete::catalog::{Catalog, ObjectId};
+use crate::undelete::outcome::{Outcome, SkipReason};
+
+/// What a period means for an object that the person's flags select.
+pub(super) enum Membership {
+    /// It may have to be written. With a single moment, each object may.
+    Inside,
+    /// It stays as it is in the cluster.
+    Outside(Outcome),
+}
+
+pub(super) fn membership(
+    lookup: &mut Lookup<'_>,
+    id: ObjectId,
+    now: Timestamp,
+) -> Result<Membership, Undecided> {
+    let left_out = |why| Ok(Membership::Outside(Outcome::LeftOut(why)));
+    let catalog = lookup.catalog;
+    let Some(period) = &catalog.taken_back else {
+        return Ok(Membership::Inside);
+    };
+    let how = catalog.affected(id).map(|affected| affected.how);
+    if how == Some(How::Lingering) || was_deleted(catalog, id) {
+        return Ok(Membership::Inside);
+    }
+    // The person may not be allowed to read these, so the cluster is not asked.
+    let identity = lookup.identity(id)?;
+    if how.is_none()
+        && let Some(why) = skip::never_needed(catalog, id, &identity, now)?
+    {
+        return left_out(why);
+    }
+    if catalog[id].is_excluded() {
+        return left_out(SkipReason::Excluded);
+    }
+    if lookup.live(id)?.is_some_and(|live| !live.is_leaving) {
+        if how == Some(How::Changed) || period.reaches_now {
+            return Ok(Membership::Inside);
+        }
+        return Ok(Membership::Outside(Outcome::Existing));
+    }
+    match since::deletion_since(lookup, id)? {
+        None => left_out(SkipReason::OutsidePeriod),
+        Some(deletion) if deletion.is_churn(&period.churn, period.end_time) => {
+            left_out(SkipReason::OutsidePeriod)
+        }
+        Some(_) if period.reaches_now => Ok(Membership::Inside),
+        Some(_) => left_out(SkipReason::DeletedLater),
+    }
+}
+
+/// Whether its deletion began in the period, or one that takes it along. The history may end before
+/// the cluster has come to this object.
+fn was_deleted(catalog: &Catalog, id: ObjectId) -> bool {
+    was_deleted_within(catalog, id, skip::MOST_OWNERS_ABOVE)
+}
+
+fn was_deleted_within(catalog: &Catalog, id: ObjectId, owners_above: usize) -> bool {
+    let how = |id| catalog.affected(id).map(|affected| affected.how);
+    if matches!(how(id), Some(How::Deleted { .. })) {
+        return true;
+    }
+    let record = match &catalog[id].release {
+        Some(Release {
+            name,
+            namespace: Some(namespace),
+        }) => catalog.record_of(namespace, name),
+        _ => None,
+    };
+    let is_being_emptied =
+        |container| matches!(how(container), Some(How::Deleted { is_going_on, .. }) if is_going_on);
+    if catalog.containers(id).chain(record).any(is_being_emptied) {
+        return true;
+    }
+    let is_deleted = |owner: &Owner| {
+        let owner = catalog.owner(owner);
+        owner.is_some_and(|owner| was_deleted_within(catalog, owner, owners_above - 1))
+    };
+    let owners = &catalog[id].owners;
+    owners_above > 0 && !owners.is_empty() && owners.iter().all(is_deleted)
+}
+
+/// Whether `--overwrite` covers this object. With a single moment, it covers all.
+pub(super) fn may_replace(catalog: &Catalog, id: ObjectId) -> bool {
+    let is_changed = catalog
+        .affected(id)
+        .is_some_and(|affected| affected.how == How::Changed);
+    let covers_all = catalog
+        .taken_back
+        .as_ref()
+        .is_none_or(|period| period.reaches_now);
+    covers_all || is_changed || was_deleted(catalog, id)
+}
+
+/// Whether replacing the object in the cluster would lose a change from after the period.
+pub(super) fn was_changed_again(
+    catalog: &Catalog,
+    id: ObjectId,
+    served: &Kind,
+    live: &Value,
+) -> bool {
+    if catalog
+        .taken_back
+        .as_ref()
+        .is_none_or(|period| period.reaches_now)
+    {
+        return false;
+    }
+    match catalog.affected(id) {
+        Some(affected)
+            if affected
+                .expected
+                .contains(&contents_of(served, live.clone())) =>
+        {
+            false
+        }
+        Some(affected) if affected.exists_at_end || affected.how == How::Changed => true,
+        // It was made anew after all that was read, so only the object itself can tell.
+        _ => was_edited_since_creation(live),
+    }
+}

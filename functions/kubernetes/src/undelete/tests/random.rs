@@ -1,0 +1,272 @@
+//! Random days in a namespace, with churn, deploys, deletions and changes. A diary of what people
+//! have done says what must come back.
+
+use std::collections::BTreeMap;
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::{Index as Pick, select};
+use proptest::test_runner::RngSeed;
+
+use super::in_a;
+use super::world::{World, between, with_value};
+use crate::timeline::{Listing, Revisions};
+use crate::undelete::Target;
+
+const OBJECTS: [(&str, &str); 4] = [
+    ("Secret", "login"),
+    ("Secret", "key"),
+    ("ConfigMap", "settings"),
+    ("Deployment", "web"),
+];
+/// So many jobs make each of them churn.
+const JOBS_OF_CHURN: usize = 4;
+
+#[derive(Debug, Clone)]
+enum Step {
+    Wait(i64),
+    /// Creates these objects, or changes them.
+    Deploy(Vec<Pick>),
+    Delete(Pick),
+    Autoscale(Pick),
+    Job,
+    BackUp,
+}
+
+fn steps() -> impl Strategy<Value = Vec<Step>> {
+    let step = prop_oneof![
+        4 => select(vec![2, 20, 50, 70, 600]).prop_map(Step::Wait),
+        4 => vec(any::<Pick>(), 1..3).prop_map(Step::Deploy),
+        4 => any::<Pick>().prop_map(Step::Delete),
+        1 => any::<Pick>().prop_map(Step::Autoscale),
+        2 => Just(Step::Job),
+        1 => Just(Step::BackUp),
+    ];
+    vec(step, 1..30)
+}
+
+/// Something that a person has done. No two writes have the same value.
+#[derive(Debug, Clone)]
+struct Deed {
+    name: &'static str,
+    revision: i64,
+    second: i64,
+    before: Option<String>,
+    after: Option<String>,
+}
+
+impl Deed {
+    fn is_deletion(&self) -> bool {
+        self.after.is_none()
+    }
+
+    fn is_change(&self) -> bool {
+        self.before.is_some() && self.after.is_some()
+    }
+
+    fn is_taken_back(&self, overwrite: bool) -> bool {
+        self.is_deletion() || (overwrite && self.is_change())
+    }
+}
+
+struct Day {
+    world: World,
+    diary: Vec<Deed>,
+    jobs: usize,
+}
+
+impl Day {
+    fn after(steps: &[Step], overwrite: bool) -> Self {
+        let objects = OBJECTS.map(|(kind, name)| with_value(&format!("{kind} {name}"), "first"));
+        let mut day = Self {
+            world: World::with(&objects),
+            diary: Vec::new(),
+            jobs: 0,
+        };
+        day.world.cluster.overwrite = overwrite;
+        day.run_jobs(JOBS_OF_CHURN);
+        for step in steps {
+            day.take(step);
+        }
+        day.world.back_up();
+        day
+    }
+
+    fn take(&mut self, step: &Step) {
+        let value = self.world.revision().to_string();
+        match step {
+            Step::Wait(seconds) => self.world.wait(*seconds),
+            Step::Deploy(picks) => {
+                for (nth, pick) in picks.iter().enumerate() {
+                    self.write(*pick.get(&OBJECTS), Some(format!("{value}.{nth}")));
+                }
+            }
+            Step::Delete(pick) => self.write(*pick.get(&OBJECTS), None),
+            Step::Autoscale(pick) => {
+                let (_, name) = pick.get(&OBJECTS);
+                if self.world.value(name).is_some() {
+                    self.world
+                        .edit(name, "replicas", &value, "kube-controller-manager");
+                }
+            }
+            Step::Job => self.run_jobs(1),
+            // A search may read only the newest period, so each has enough jobs.
+            Step::BackUp => {
+                self.world.back_up();
+                self.run_jobs(JOBS_OF_CHURN);
+            }
+        }
+    }
+
+    fn run_jobs(&mut self, jobs: usize) {
+        self.world.run_jobs(jobs);
+        self.jobs += jobs;
+    }
+
+    fn write(&mut self, (kind, name): (&str, &'static str), after: Option<String>) {
+        let before = self.world.value(name).map(str::to_owned);
+        let revision = match (&before, &after) {
+            (None, None) => return,
+            (None, Some(value)) => self
+                .world
+                .create(with_value(&format!("{kind} {name}"), value)),
+            (Some(_), Some(value)) => self.world.change(name, value),
+            (Some(_), None) => self.world.delete(name),
+        };
+        let second = self.world.seconds();
+        self.diary.push(Deed {
+            name,
+            revision,
+            second,
+            before,
+            after,
+        });
+    }
+
+    fn values(&self) -> BTreeMap<&'static str, Option<String>> {
+        let value = |(_, name)| (name, self.world.value(name).map(str::to_owned));
+        OBJECTS.map(value).into()
+    }
+
+    /// The newest burst with a deletion.
+    fn newest_accident(&self, overwrite: bool) -> Option<Revisions> {
+        let mut deeds = self.diary.clone();
+        deeds.retain(|deed| deed.is_taken_back(overwrite));
+        let mut bursts = deeds.chunk_by(|deed, next| next.second - deed.second <= 60);
+        let newest = bursts.rfind(|burst| burst.iter().any(Deed::is_deletion))?;
+        Some(between(
+            newest[0].revision,
+            newest[newest.len() - 1].revision,
+        ))
+    }
+
+    /// What the object must have after this period is taken back. It has `now`.
+    fn right_value(&self, name: &str, now: Option<String>, period: Revisions) -> Option<String> {
+        let overwrite = self.world.cluster.overwrite;
+        let own = self
+            .diary
+            .iter()
+            .filter(|deed| deed.name == name && deed.revision >= period.first);
+        let (inside, later): (Vec<_>, Vec<_>) =
+            own.partition(|deed| Some(deed.revision) <= period.last);
+        let Some(first) = inside.iter().find(|deed| deed.is_taken_back(overwrite)) else {
+            return now;
+        };
+        let was_deleted = inside.iter().any(|deed| deed.is_deletion());
+        let is_written = match now {
+            None => was_deleted,
+            Some(_) if was_deleted => overwrite && !later.iter().any(|deed| deed.is_change()),
+            Some(_) => later.is_empty(),
+        };
+        if is_written {
+            first.before.clone()
+        } else {
+            now
+        }
+    }
+
+    fn assert_is_taken_back(&mut self, period: Revisions) {
+        let mut right = self.values();
+        for (name, value) in &mut right {
+            *value = self.right_value(name, value.take(), period);
+        }
+        let report = self.world.take_back(period, &in_a());
+        assert_eq!(
+            self.values(),
+            right,
+            "{period:?} of {:#?}: {report:#?}",
+            self.diary
+        );
+        let writes = &mut self.world.cluster.writes;
+        assert!(
+            !writes.iter().any(|write| write.contains("job-")),
+            "{writes:?}"
+        );
+
+        writes.clear();
+        self.world.take_back(period, &in_a());
+        assert_eq!(self.world.cluster.writes, [""; 0], "the second run");
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig {
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        cases: 200,
+        ..ProptestConfig::default()
+    })]
+
+    #[test]
+    fn the_newest_accident_is_taken_back_and_nothing_else(steps in steps(), overwrite: bool) {
+        let mut day = Day::after(&steps, overwrite);
+        let Some(accident) = day.newest_accident(overwrite) else {
+            prop_assert_eq!(day.world.search(&in_a()), Target::Nothing);
+            return Ok(());
+        };
+        prop_assert_eq!(day.world.newest_accident(&in_a()), accident);
+        day.assert_is_taken_back(accident);
+        // What has come back is not in the history yet, so a second search may see only that.
+        let second = day.world.search(&in_a());
+        prop_assert!(second == Target::NewestPoint || day.world.newest_accident(&in_a()) == accident);
+    }
+
+    #[test]
+    fn any_period_is_taken_back_and_nothing_else(
+        steps in steps(),
+        overwrite: bool,
+        ends in any::<[Pick; 2]>(),
+    ) {
+        let mut day = Day::after(&steps, overwrite);
+        if !day.diary.is_empty() {
+            let [one, other] = ends.map(|end| end.get(&day.diary).revision);
+            day.assert_is_taken_back(between(one.min(other), one.max(other)));
+        }
+    }
+
+    #[test]
+    fn the_log_names_each_deed_and_counts_each_job(steps in steps()) {
+        let day = Day::after(&steps, false);
+        let log = day.world.timeline(&in_a()).log(&Listing {
+            revisions: 0..=i64::MAX,
+            lists_routine: false,
+            is_before_restore: false,
+        });
+        for deed in &day.diary {
+            let is_named = if deed.is_deletion() {
+                log.deletions.iter().any(|deletion| {
+                    deletion.revision < deed.revision
+                        && Some(deed.revision) <= deletion.last_revision
+                        && deletion.objects.iter().any(|object| object.name == deed.name)
+                })
+            } else {
+                log.changes.iter().any(|change| change.revision == deed.revision)
+            };
+            prop_assert!(is_named, "{deed:?}");
+        }
+        let written = day.diary.iter().filter(|deed| !deed.is_deletion());
+        prop_assert_eq!(log.changes.len(), written.count());
+        let churn = log.routine.iter().filter(|routine| routine.churn);
+        prop_assert_eq!(churn.map(|routine| routine.count).sum::<usize>(), day.jobs);
+    }
+}

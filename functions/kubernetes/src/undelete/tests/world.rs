@@ -1,0 +1,216 @@
+//! A cluster whose etcd notes all that happens, and `undelete` on that history.
+
+use std::sync::Arc;
+
+use etcd_backup_etcd::history::History;
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, key_of, object, plain};
+use crate::timeline::tests::etcd::{Etcd, time};
+use crate::timeline::{Damage, Revisions, Timeline};
+use crate::undelete::{Before, Next, Plan, Report, Search, Target};
+use crate::{Index, Wanted};
+
+/// When the objects were created that are no churn.
+const LONG_AGO: &str = "2020-01-01T00:00:00Z";
+
+pub(super) struct World {
+    etcd: Etcd,
+    pub(super) cluster: Cluster,
+    /// The revision at which the history begins, and that of each recovery point.
+    points: Vec<i64>,
+    jobs: usize,
+}
+
+/// An object with one value, which a person has made long ago.
+pub(super) fn with_value(named: &str, value: &str) -> Value {
+    let metadata = json!({"creationTimestamp": LONG_AGO});
+    object(named, json!({"metadata": metadata, "data": {"v": value}}))
+}
+
+impl World {
+    /// The namespace `a` has had these objects for an hour.
+    pub(super) fn with(objects: &[Value]) -> Self {
+        let mut world = Self {
+            etcd: Etcd::default(),
+            cluster: Cluster::default(),
+            points: Vec::new(),
+            jobs: 0,
+        };
+        world.wait(0);
+        for object in [plain("Namespace a")].iter().chain(objects) {
+            world.put(object.clone());
+        }
+        world.wait(1800);
+        world.back_up();
+        world.wait(1800);
+        world
+    }
+
+    pub(super) fn wait(&mut self, seconds: i64) {
+        self.etcd.wait(seconds);
+    }
+
+    pub(super) fn seconds(&self) -> i64 {
+        self.etcd.seconds
+    }
+
+    pub(super) fn revision(&self) -> i64 {
+        self.etcd.revision()
+    }
+
+    /// This and the other writes return their revisions.
+    pub(super) fn put(&mut self, object: Value) -> i64 {
+        let revision = self
+            .etcd
+            .write(&key_of(&object), object.to_string().as_bytes());
+        self.cluster.put(object);
+        revision
+    }
+
+    /// With a uid that no other object has had.
+    pub(super) fn create(&mut self, mut object: Value) -> i64 {
+        object["metadata"]["uid"] = self.revision().to_string().into();
+        self.put(object)
+    }
+
+    /// Sets a field of `data`, as this field manager.
+    pub(super) fn edit(&mut self, name: &str, field: &str, value: &str, manager: &str) -> i64 {
+        let mut object = self.cluster.named(name).unwrap().clone();
+        object["data"][field] = value.into();
+        let fields = json!({"f:data": {format!("f:{field}"): {}}});
+        let entry = json!({"manager": manager, "time": time(self.seconds()), "fieldsV1": fields});
+        object["metadata"]["managedFields"] = json!([entry]);
+        self.put(object)
+    }
+
+    pub(super) fn change(&mut self, name: &str, value: &str) -> i64 {
+        self.edit(name, "v", value, "kubectl-edit")
+    }
+
+    pub(super) fn begin_deletion(&mut self, name: &str) -> i64 {
+        let mut object = self.cluster.named(name).unwrap().clone();
+        object["metadata"]["deletionTimestamp"] = json!(time(self.seconds()));
+        object["metadata"]["finalizers"] = json!(["example.com/slow"]);
+        self.put(object)
+    }
+
+    pub(super) fn delete(&mut self, name: &str) -> i64 {
+        let object = self.cluster.remove(name);
+        self.etcd.delete_key(&key_of(&object))
+    }
+
+    /// Creates the Secret of a CI job, and returns its name.
+    pub(super) fn begin_job(&mut self) -> String {
+        self.jobs += 1;
+        let name = format!("job-{}", self.jobs);
+        let mut secret = with_value(&format!("Secret {name}"), "token");
+        secret["metadata"]["creationTimestamp"] = json!(time(self.seconds()));
+        self.create(secret);
+        name
+    }
+
+    /// So many jobs, one after the other, of 12 seconds each.
+    pub(super) fn run_jobs(&mut self, jobs: usize) {
+        for _ in 0..jobs {
+            let name = self.begin_job();
+            self.wait(2);
+            self.delete(&name);
+            self.wait(10);
+        }
+    }
+
+    pub(super) fn back_up(&mut self) {
+        self.wait(0);
+        self.points.push(self.revision());
+    }
+
+    /// The value of the object with this name, if the cluster has it.
+    pub(super) fn value(&self, name: &str) -> Option<&str> {
+        self.cluster.named(name)?["data"]["v"].as_str()
+    }
+
+    /// Newest first.
+    fn periods(&self) -> Vec<Arc<History>> {
+        let pairs = self.points.windows(2).rev();
+        pairs
+            .map(|pair| Arc::new(self.etcd.between(pair[0], pair[1])))
+            .collect()
+    }
+
+    pub(super) fn timeline(&self, wanted: &Wanted) -> Timeline {
+        let mut timeline = Timeline::new(wanted);
+        for period in self.periods() {
+            timeline.add_earlier(&period).unwrap();
+        }
+        timeline
+    }
+
+    fn damage(&self) -> Damage {
+        if self.cluster.overwrite {
+            Damage::DeletionsAndChanges
+        } else {
+            Damage::Deletions
+        }
+    }
+
+    /// What `undelete` chooses without a moment.
+    pub(super) fn search(&self, wanted: &Wanted) -> Target {
+        let mut periods = self.periods().into_iter().peekable();
+        let newest = Arc::clone(periods.peek().unwrap());
+        let end = newest.reach().last;
+        let plan = self
+            .cluster
+            .plan_of(Index::at(newest, end, wanted).unwrap(), None);
+        let as_of = self.timeline(wanted).clock().time_of(end);
+        let mut search = Search::new(plan.comparison(&wanted.namespaces, as_of), self.damage());
+        let mut timeline = Timeline::new(wanted);
+        loop {
+            match search.next(true) {
+                Next::Take(target) => return target,
+                Next::ComparePoint => search.add_end(),
+                Next::ReadHistory => {
+                    timeline.add_earlier(&periods.next().unwrap()).unwrap();
+                    let before = periods.peek().map_or(Before::End, |_| Before::History);
+                    search.add_history(&timeline, before);
+                }
+            }
+        }
+    }
+
+    /// The period of the accident that a search must find.
+    pub(super) fn newest_accident(&self, wanted: &Wanted) -> Revisions {
+        match self.search(wanted) {
+            Target::Accident(found) => between(*found.revisions.start(), *found.revisions.end()),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    pub(super) fn plan(&self, period: Revisions, wanted: &Wanted) -> Plan {
+        let taken_back = self.timeline(wanted).taken_back(period, self.damage());
+        let index = taken_back.index(self.periods(), wanted).unwrap();
+        self.cluster.plan_of(index, Some(taken_back))
+    }
+
+    pub(super) fn take_back(&mut self, period: Revisions, wanted: &Wanted) -> Report {
+        let plan = self.plan(period, wanted);
+        self.cluster.carry_out(plan)
+    }
+
+    /// Takes a recovery point, and the newest accident back.
+    pub(super) fn undelete(&mut self, wanted: &Wanted) -> Report {
+        self.back_up();
+        self.take_back(self.newest_accident(wanted), wanted)
+    }
+}
+
+pub(super) fn between(first: i64, last: i64) -> Revisions {
+    Revisions {
+        first,
+        last: Some(last),
+    }
+}
+
+pub(super) fn since(first: i64) -> Revisions {
+    Revisions { first, last: None }
+}

@@ -1,0 +1,142 @@
+//! The screen of `objects diff`.
+
+use etcd_backup_core::contract::advice::Text;
+use etcd_backup_core::contract::fields::{FieldName, flag};
+use etcd_backup_core::contract::objects::{Differences, Differing, FieldValues, Moment, Named};
+use etcd_backup_core::model::ec2::printable;
+use etcd_backup_core::{field, text};
+use jiff::Timestamp;
+use serde_json::Value;
+
+use super::screen::{row_of_object, suggest_get, suggest_undelete};
+use crate::aws::time;
+use crate::cli::accidents::in_words;
+use crate::cli::line::Line;
+use crate::cli::screen::{Screen, Tone, count, moment_of_history, moment_text};
+
+/// The most fields in a row of the table.
+const MOST_FIELDS: usize = 5;
+
+pub(super) fn has_differences(result: &Differences) -> bool {
+    !(result.added.is_empty() && result.removed.is_empty() && result.changed.is_empty())
+}
+
+pub(super) fn of(result: &Differences, asked: &Line) -> Screen {
+    let Differences {
+        added,
+        removed,
+        changed,
+        from,
+        to,
+        warnings,
+    } = result;
+    let from = point_in_words("from", *from, asked, field!(objects.recovery_point));
+    let to = point_in_words("to", *to, asked, field!(objects.to));
+    let mut screen = if has_differences(result) {
+        let numbers = format!(
+            "{} removed, {} added and {} changed",
+            count(removed.len(), "object"),
+            added.len(),
+            changed.len()
+        );
+        Screen::new(Tone::Attention, text![numbers, from, to])
+    } else {
+        Screen::new(Tone::Good, text!["No object differs", from, to])
+    };
+    let rows = removed
+        .iter()
+        .map(|object| row("removed", object, &[]))
+        .chain(added.iter().map(|object| row("added", object, &[])))
+        .chain(
+            changed
+                .iter()
+                .map(|one| row("changed", &one.object, &one.fields)),
+        );
+    screen.table(
+        None,
+        ["CHANGE", "KIND", "NAMESPACE", "NAME", "FIELDS"],
+        rows,
+    );
+    for object in changed {
+        say_values(&mut screen, object);
+    }
+    screen.warn(warnings);
+    if removed.is_empty() && changed.is_empty() {
+        return screen;
+    }
+    let mut before = asked
+        .clone()
+        .without(field!(objects.to_as_of))
+        .without(field!(objects.to_revision))
+        .without(field!(objects.to))
+        .without(field!(objects.to_snapshot))
+        .without(flag::TO_DB);
+    if result.from.is_none() {
+        before = before.without(flag::EARLIER_DB);
+    }
+    if !removed.is_empty() {
+        suggest_undelete(&mut screen, &before);
+    }
+    suggest_get(
+        &mut screen,
+        "To write all objects as they were before, for `kubectl apply`",
+        before,
+    );
+    screen
+}
+
+/// Such as ` from 2026-11-23 12:00 UTC (2h ago)`. It is empty unless there is a moment, or the
+/// field has a time.
+fn point_in_words(word: &str, moment: Option<Moment>, asked: &Line, field: FieldName) -> Text {
+    if let Some(moment) = moment {
+        return text![" {word} ", moment_of_history(moment, time::now())];
+    }
+    match asked.value(field).map(str::parse::<Timestamp>) {
+        Some(Ok(point)) => text![" {word} ", moment_text(point, time::now())],
+        _ => Text::default(),
+    }
+}
+
+fn row(change: &str, object: &Named, fields: &[String]) -> [String; 5] {
+    let [kind, namespace, name] = row_of_object(object);
+    let fields = printable::first_of(fields, MOST_FIELDS, ", ");
+    [change.to_owned(), kind, namespace, name, fields]
+}
+
+/// As `diff` shows them: the first value after `-`, and the second after `+`.
+fn say_values(screen: &mut Screen, Differing { object, values, .. }: &Differing) {
+    let mut lines = Vec::new();
+    for FieldValues { field, from, to } in values {
+        let (from, to) = (lines_of(from.as_ref()), lines_of(to.as_ref()));
+        // Of a long text, such as a file in a ConfigMap, only the part that differs is shown.
+        let same_start = from
+            .iter()
+            .zip(&to)
+            .take_while(|(from, to)| from == to)
+            .count();
+        let (from, to) = (&from[same_start..], &to[same_start..]);
+        let from_the_end = from.iter().rev().zip(to.iter().rev());
+        let same_end = from_the_end.take_while(|(from, to)| from == to).count();
+        lines.push(format!("  {field}"));
+        lines.extend(
+            from[..from.len() - same_end]
+                .iter()
+                .map(|line| format!("- {line}")),
+        );
+        lines.extend(
+            to[..to.len() - same_end]
+                .iter()
+                .map(|line| format!("+ {line}")),
+        );
+    }
+    screen.lines(in_words(object), lines);
+}
+
+fn lines_of(value: Option<&Value>) -> Vec<String> {
+    let text = match value {
+        None => return Vec::new(),
+        Some(Value::String(text)) if text.contains('\n') => text.clone(),
+        Some(value) => format!("{value:#}"),
+    };
+    text.split('\n').map(str::to_owned).collect()
+}

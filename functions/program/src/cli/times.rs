@@ -1,0 +1,90 @@
+//! Reads the times that a person has typed after flags, and says in which zone.
+
+use std::env;
+
+use etcd_backup_core::contract::advice::about;
+use etcd_backup_core::contract::fields::FieldName;
+use etcd_backup_core::field;
+use etcd_backup_core::model::point::at::{NotATime, read_beginning, read_time};
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+
+use super::line::flag_of;
+use super::screen::moment;
+use super::session::Session;
+use crate::aws::time;
+use crate::operations::Stopped;
+
+/// The time that a person has typed after a flag.
+pub(super) fn read_time_of(
+    flag: FieldName,
+    typed: &str,
+    now: Timestamp,
+) -> Result<Timestamp, Stopped> {
+    read_in(local_zone().as_ref(), flag, typed, now)
+        .map_err(|why| Stopped::invalid(about(flag, format!("`{typed}` {why}"))))
+}
+
+fn read_in(
+    zone: Option<&TimeZone>,
+    flag: FieldName,
+    typed: &str,
+    now: Timestamp,
+) -> Result<Timestamp, NotATime> {
+    if flag == field!(objects.since) {
+        read_beginning(typed, now, zone)
+    } else {
+        read_time(typed, now, zone)
+    }
+}
+
+fn local_zone() -> Option<TimeZone> {
+    match TimeZone::try_system() {
+        Ok(zone) => Some(zone),
+        // A container often has no time zone. The C library then takes UTC too.
+        Err(_) if env::var_os("TZ").is_none() => Some(TimeZone::UTC),
+        Err(_) => None,
+    }
+}
+
+impl Session {
+    /// Reads a time. All screens print UTC, so it says how it has read one without a zone.
+    pub(super) fn read_time(
+        &self,
+        flag: FieldName,
+        typed: &str,
+        now: Timestamp,
+    ) -> Result<Timestamp, Stopped> {
+        let time = read_time_of(flag, typed, now)?;
+        if read_in(None, flag, typed, now) == Err(NotATime::NoZone)
+            && let Some(zone) = local_zone()
+        {
+            let zone = zone.to_offset_info(time).abbreviation().to_owned();
+            let (flag, meant) = (flag_of(flag.as_str()), moment(time, now));
+            self.spinner
+                .note(&format!("In your time zone ({zone}), --{flag} is {meant}."));
+        }
+        Ok(time)
+    }
+
+    /// The same as the field of an event.
+    pub(super) fn time_field(
+        &self,
+        flag: FieldName,
+        typed: Option<&str>,
+    ) -> Result<Option<String>, Stopped> {
+        let Some(typed) = typed else {
+            return Ok(None);
+        };
+        Ok(Some(self.read_time(flag, typed, time::now())?.to_string()))
+    }
+
+    /// Says so if the value of a flag has no zone, and is read as an event's field would be.
+    pub(super) fn note_if_read_in_utc(&self, flag: FieldName, typed: &str) {
+        if read_time(typed, time::now(), None) == Err(NotATime::NoZone) {
+            let flag = flag_of(flag.as_str());
+            self.spinner
+                .note(&format!("--{flag} has no time zone, so it is read in UTC."));
+        }
+    }
+}

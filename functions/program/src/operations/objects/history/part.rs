@@ -1,0 +1,74 @@
+//! Periods that follow each other without a gap, and the objects in them, each at its own moment.
+
+use std::mem;
+use std::sync::Arc;
+
+use etcd_backup_kubernetes::Wanted;
+use etcd_backup_kubernetes::timeline::{Damage, Revisions, TakenBack, Timeline};
+
+use super::period::Period;
+use crate::blocks::blocking;
+use crate::operations::objects::failed::Failed;
+use crate::operations::objects::reader::{Read, incomplete};
+
+/// A part of the history without a gap.
+pub(crate) struct Part {
+    pub(crate) timeline: Timeline,
+    /// Those that may still be read, newest first. Each keeps a database and a log on this machine.
+    pub(crate) periods: Vec<Period>,
+}
+
+impl Part {
+    pub(crate) fn new(wanted: &Wanted) -> Self {
+        Self {
+            timeline: Timeline::new(wanted),
+            periods: Vec::new(),
+        }
+    }
+
+    /// Adds the period before those that it has. After an error, its timeline is empty.
+    pub(crate) async fn add(&mut self, period: Period, wanted: &Wanted) -> Result<(), Failed> {
+        let timeline = mem::replace(&mut self.timeline, Timeline::new(wanted));
+        self.timeline = period.add_to(timeline).await?;
+        self.periods.push(period);
+        Ok(())
+    }
+
+    /// The objects that these revisions have deleted or changed, each as it was before. The moment
+    /// of the result is the last one before them all.
+    pub(crate) async fn read(
+        &self,
+        revisions: Revisions,
+        damage: Damage,
+        wanted: &Wanted,
+    ) -> Result<(Read, TakenBack), Failed> {
+        let taken_back = self.timeline.taken_back(revisions, damage);
+        let periods = self.periods.iter();
+        let histories = periods.map(|period| Arc::clone(&period.history)).collect();
+        let wanted = wanted.clone();
+        let (index, taken_back) =
+            blocking(move || (taken_back.index(histories, &wanted), taken_back)).await?;
+        let index = index?;
+
+        let mut warnings: Vec<_> = self.periods.iter().flat_map(Period::doubts).collect();
+        let doubts = self
+            .timeline
+            .doubts()
+            .into_iter()
+            .chain(index.doubts.clone());
+        warnings.extend(doubts.map(|doubt| incomplete(doubt.into())));
+        let moment = self.timeline.clock().moment(revisions.first - 1);
+        let period = self
+            .periods
+            .iter()
+            .rfind(|period| period.has(moment.revision));
+        let read = Read {
+            index,
+            source: period.and_then(|period| period.source.clone()),
+            moment: Some(moment),
+            taken: None,
+            warnings,
+        };
+        Ok((read, taken_back))
+    }
+}
