@@ -9,8 +9,11 @@ use super::*;
 async fn refused(person: &mut Transcript, arguments: &str) {
     let ran = person.run(arguments).await;
     let screen = format!("{}{}", ran.out, ran.err);
+    let verdict = screen
+        .lines()
+        .find(|line| !line.starts_with("In your time zone"));
     assert!(
-        screen.starts_with("Refused: ") && height(&screen) <= 30,
+        verdict.is_some_and(|line| line.starts_with("Refused: ")) && height(&screen) <= 30,
         "{ran:?}"
     );
     assert!(!ran.next_command().is_empty());
@@ -131,6 +134,13 @@ async fn the_time_is_in_the_callers_zone() {
             "{zone}"
         );
     }
+    let in_berlin = shell
+        .clone()
+        .env("TZ", "CET-1")
+        .run("plan --at 01:20")
+        .await;
+    let note = "In your time zone (CET), --at is 2026-11-23 00:20 UTC";
+    assert!(in_berlin.err.starts_with(note), "{in_berlin:?}");
     let unknown = shell.env("TZ", "Mars/Olympus").run("plan --at 01:20").await;
     assert!(
         unknown.code == 2 && unknown.words().contains("your time zone is not known"),

@@ -99,7 +99,8 @@ async fn a_missing_permission_is_named_before_the_first_write() {
         ran.code == 1
             && ran
                 .words()
-                .contains("cluster: create secrets in guests, patch secrets in guests."),
+                .contains("cluster: create secrets in guests, patch secrets in guests.")
+            && ran.words().contains("kops export kubeconfig --admin"),
         "{ran:?}"
     );
     assert!(team.get("configmaps/a").await.is_null());

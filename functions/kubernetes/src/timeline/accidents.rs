@@ -23,8 +23,11 @@ const FIRST_REVISION: i64 = 1;
 pub enum Damage {
     /// Only deletions.
     Deletions,
-    /// Both, as with `--overwrite`.
+    /// Both, as with `--since` and `--overwrite`.
     DeletionsAndChanges,
+    /// Both, but a deleted object comes back as it was before its deletion. Nobody has said that
+    /// its last change was bad, and that may have been the rotation of a password.
+    DeletionsAndChangesOfOthers,
 }
 
 /// A burst of deletions or changes, each of which began within a minute of the next.

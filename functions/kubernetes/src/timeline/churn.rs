@@ -19,6 +19,8 @@ const LONGEST_LIFE: SignedDuration = SignedDuration::from_hours(6);
 /// the slack. That covers the history's clock, which is coarse.
 const TIMES_AS_LONG: i32 = 3;
 const SLACK: SignedDuration = SignedDuration::from_secs(15);
+/// So much history shows the churn of a runner that ends a job every hour.
+const ENOUGH_HISTORY: SignedDuration = SignedDuration::from_hours(4);
 /// The first part of a uuid has so many characters.
 const SHORTEST_HASH: usize = 8;
 
@@ -28,6 +30,8 @@ pub(crate) struct Likeness {
     /// Equal for objects with the same kind, namespace and stem of the name.
     like: Id,
     created: Timestamp,
+    /// Whether its name has a digit, or the API server has made it.
+    is_numbered: bool,
 }
 
 impl Likeness {
@@ -53,14 +57,22 @@ impl Likeness {
         Some(Self {
             like: Id::of(&(kind.group(), &kind.kind, namespace, stem)),
             created: metadata.creation_timestamp.as_ref()?.parse().ok()?,
+            is_numbered: !metadata.generate_name.is_empty() || has_digit(name),
         })
+    }
+
+    /// Whether an object that is deleted at this time may turn out to be churn, if the history is
+    /// read further back than `read_since`. That takes time, so only some names are worth it.
+    pub(crate) fn is_undecided(self, deleted: Timestamp, read_since: Timestamp) -> bool {
+        self.is_numbered
+            && deleted.duration_since(self.created) <= LONGEST_LIFE
+            && deleted.duration_since(read_since) < ENOUGH_HISTORY
     }
 }
 
 /// The name without what a program appends: all from the first part with a digit on, or else the
 /// last part.
 fn stem_of(name: &str) -> &str {
-    let has_digit = |part: &str| part.contains(|letter: char| letter.is_ascii_digit());
     let separators = ['-', '.'];
     let first = name.split(separators).next().unwrap_or_default();
     if first.len() >= SHORTEST_HASH && first.chars().all(|letter| letter.is_ascii_hexdigit()) {
@@ -80,6 +92,10 @@ fn stem_of(name: &str) -> &str {
     stem
 }
 
+fn has_digit(text: &str) -> bool {
+    text.contains(|letter: char| letter.is_ascii_digit())
+}
+
 /// When objects of each like were deleted.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Churn(HashMap<Id, Vec<Occasion>>);
@@ -96,7 +112,7 @@ impl Churn {
     /// From all deletions with their times, oldest first.
     pub(super) fn of(deletions: impl IntoIterator<Item = (Likeness, Timestamp)>) -> Self {
         let mut by_like = HashMap::<Id, Vec<Occasion>>::new();
-        for (Likeness { like, created }, deleted) in deletions {
+        for (Likeness { like, created, .. }, deleted) in deletions {
             let life = deleted.duration_since(created);
             if life > LONGEST_LIFE {
                 continue;
@@ -123,7 +139,7 @@ impl Churn {
     }
 
     /// Whether an object is churn if it is deleted at this time.
-    pub(crate) fn has(&self, Likeness { like, created }: Likeness, deleted: Timestamp) -> bool {
+    pub(crate) fn has(&self, Likeness { like, created, .. }: Likeness, deleted: Timestamp) -> bool {
         let life = deleted.duration_since(created);
         let occasions = self.0.get(&like).into_iter().flatten();
         let comparable = occasions.filter(|other| {

@@ -2,6 +2,7 @@
 //! so it is decided anew when an earlier history has been added.
 
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 
 use jiff::SignedDuration;
 
@@ -70,6 +71,29 @@ impl Timeline {
     pub(crate) fn churn(&self) -> Churn {
         let dated = |removal: &Removal| removal.dated_likeness(&self.clock);
         Churn::of(self.removals.iter().filter_map(dated))
+    }
+
+    /// Whether a deletion in these revisions may turn out to be churn, if an earlier history is
+    /// added.
+    #[must_use]
+    pub fn has_undecided_churn(&self, revisions: &RangeInclusive<i64>) -> bool {
+        let (Some(span), None) = (self.clock.span(), &self.wanted.name) else {
+            return false;
+        };
+        self.judge().removals.iter().any(|judged| {
+            let removal = judged.removal;
+            judged.verdict == Verdict::Notable
+                && removal.wanted_object.is_some()
+                && judged.cause.began == removal.began
+                && removal
+                    .began
+                    .is_some_and(|began| revisions.contains(&began))
+                && removal
+                    .dated_likeness(&self.clock)
+                    .is_some_and(|(likeness, deleted)| {
+                        likeness.is_undecided(deleted, *span.start())
+                    })
+        })
     }
 
     fn judge_removals(&self, churn: &Churn, nearness: &Nearness<'_>) -> Vec<JudgedRemoval<'_>> {

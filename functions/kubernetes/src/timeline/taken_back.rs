@@ -1,6 +1,7 @@
 //! Gives each object of a period the moment before its own deletion or change.
 
 use std::collections::{HashMap, HashSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use etcd_backup_core::contract::objects::Moment;
@@ -37,6 +38,7 @@ pub struct TakenBack {
     pub(crate) end_time: Option<Timestamp>,
     /// Whether all that has happened since the end of the history is in the period too.
     pub(crate) reaches_now: bool,
+    pub(crate) damage: Damage,
     pub(crate) churn: Churn,
 }
 
@@ -47,9 +49,8 @@ pub(crate) struct Affected {
     pub(crate) moment: Moment,
     pub(crate) how: How,
     /// The contents that it may have in the cluster, so that replacing it loses no later change.
+    /// There is none if the history has not seen it since its deletion.
     pub(crate) expected: Vec<u64>,
-    /// Whether the history has seen it come to exist again, or never saw it go.
-    pub(crate) exists_at_end: bool,
 }
 
 /// What has happened to an object.
@@ -58,13 +59,19 @@ pub(crate) enum How {
     Deleted {
         /// Whether its deletion is still under way at the end of the period.
         is_going_on: bool,
-        /// Whether a change before its deletion is taken back too.
+        /// Whether changes are taken back too, and it had one before its deletion.
         was_changed: bool,
     },
     Changed,
     /// Its deletion had begun before the period, and had not ended. A claim can be `Terminating`
     /// for months, and still be needed.
     Lingering,
+}
+
+impl Affected {
+    pub(crate) fn was_changed_and_deleted(&self) -> bool {
+        matches!(self.how, How::Deleted { was_changed, .. } if was_changed)
+    }
 }
 
 impl Timeline {
@@ -74,8 +81,8 @@ impl Timeline {
         let judgement = self.judge();
         let end = period.last.map_or(self.end, |last| last.min(self.end));
         let mut objects = self.deleted(&judgement, period.first, end);
-        if damage == Damage::DeletionsAndChanges {
-            self.add_changed(&mut objects, &judgement, period.first, end);
+        if damage != Damage::Deletions {
+            self.add_changed(&mut objects, &judgement, period.first..=end, damage);
         }
         add_expected(&mut objects, &judgement, end);
         TakenBack {
@@ -83,6 +90,7 @@ impl Timeline {
             end,
             end_time: self.clock.time_of(end),
             reaches_now: period.last.is_none(),
+            damage,
             churn: judgement.churn,
         }
     }
@@ -92,7 +100,6 @@ impl Timeline {
             moment: self.clock.moment(revision),
             how,
             expected: Vec::new(),
-            exists_at_end: false,
         }
     }
 
@@ -102,8 +109,11 @@ impl Timeline {
             let removal = judged.removal;
             let is_named = self.wanted.name.is_some() && removal.wanted_object.is_some();
             let last_seen = removal.ended.map_or(end, |ended| end.min(ended - 1));
-            if let Some(began) = judged.cause.began
-                && (first..=end).contains(&began)
+            // A period may begin in the middle of a namespace's deletion.
+            let beginnings = [judged.cause.began, removal.began].into_iter().flatten();
+            if let Some(began) = beginnings
+                .filter(|began| (first..=end).contains(began))
+                .min()
                 && (is_named || !judged.cause.is_routine)
             {
                 // Of two deletions, the first counts.
@@ -126,13 +136,15 @@ impl Timeline {
         &self,
         objects: &mut HashMap<Id, Affected>,
         judgement: &Judgement<'_>,
-        first: i64,
-        end: i64,
+        period: RangeInclusive<i64>,
+        damage: Damage,
     ) {
         for judged in &judgement.changes {
             let change = &judged.kept.change;
-            let is_in_period = (first..=end).contains(&change.revision);
-            if change.what != What::Changed || !is_in_period || !self.counts(judged.verdict) {
+            let is_in_period = period.contains(&change.revision);
+            // Nodes are followed only if somebody names them, who must then hear that they differ.
+            let counts = self.counts(judged.verdict) || change.object.kind.built_in() == "Node";
+            if change.what != What::Changed || !is_in_period || !counts {
                 continue;
             }
             let before = change.revision - 1;
@@ -143,14 +155,16 @@ impl Timeline {
                 && before < affected.moment.revision
             {
                 *was_changed = true;
-                affected.moment = self.clock.moment(before);
+                if damage == Damage::DeletionsAndChanges {
+                    affected.moment = self.clock.moment(before);
+                }
             }
         }
     }
 }
 
 /// An object may have what the period has left of it, and what has become of that up to its next
-/// change that is no routine. A deleted one may also have been created again.
+/// change that is no routine. A deleted one may also have been created again, once.
 fn add_expected(objects: &mut HashMap<Id, Affected>, judgement: &Judgement<'_>, end: i64) {
     let mut changed_again = HashSet::new();
     for judged in &judgement.changes {
@@ -158,10 +172,10 @@ fn add_expected(objects: &mut HashMap<Id, Affected>, judgement: &Judgement<'_>, 
         let Some(affected) = objects.get_mut(&key) else {
             continue;
         };
-        affected.exists_at_end = change.contents.is_some();
         let is_later_change = match change.what {
             What::Changed => judged.verdict == Verdict::Notable,
-            What::Created => affected.how == How::Changed,
+            // It takes the place of another object, as with `kubectl replace --force`.
+            What::Created => affected.how == How::Changed || !affected.expected.is_empty(),
             _ => false,
         };
         if change.revision <= end {
@@ -176,6 +190,13 @@ fn add_expected(objects: &mut HashMap<Id, Affected>, judgement: &Judgement<'_>, 
 }
 
 impl TakenBack {
+    /// Whether `--since` and `--overwrite` would give an object an older version than this does.
+    #[must_use]
+    pub fn keeps_a_change(&self) -> bool {
+        self.damage == Damage::DeletionsAndChangesOfOthers
+            && self.objects.values().any(Affected::was_changed_and_deleted)
+    }
+
     /// Reads each wanted object at its own moment. Together, the histories must reach all of the
     /// period, and the revision before it.
     pub fn index(&self, histories: Vec<Arc<History>>, wanted: &Wanted) -> Result<Index, NoIndex> {

@@ -38,6 +38,12 @@ struct Part {
     /// Newest first.
     accidents: Vec<Accident>,
     churn: Churn,
+    /// Whether more history may show that a part of its newest deletion is churn.
+    has_undecided_churn: bool,
+    /// The time at which it begins.
+    since: Option<Timestamp>,
+    /// Its last revision.
+    end: i64,
     before: Before,
 }
 
@@ -93,6 +99,8 @@ pub enum Target {
     OldPoint,
     /// There is no deletion.
     Nothing,
+    /// The same, but the newest point has churn that has gone since, and must not come back.
+    OnlyChurn,
 }
 
 /// The accident that a search has chosen.
@@ -125,8 +133,14 @@ impl Search {
     /// `timeline` has the period that was asked for, and the newer ones that join it.
     pub fn add_history(&mut self, timeline: &Timeline, before: Before) {
         self.findings.pop_if(|last| last.goes_on());
+        let accidents = timeline.accidents(self.damage);
+        let newest = accidents.iter().find(|one| !one.deleted.is_empty());
         self.findings.push(Finding::History(Part {
-            accidents: timeline.accidents(self.damage),
+            has_undecided_churn: newest
+                .is_some_and(|one| timeline.has_undecided_churn(&one.revisions)),
+            since: timeline.clock().span().map(|span| *span.start()),
+            end: *timeline.reach().end(),
+            accidents,
             churn: timeline.churn(),
             before,
         }));
@@ -153,13 +167,17 @@ impl Search {
         self.has_later_deletion(&self.newest)
     }
 
-    /// Whether an accident that may yet be chosen needs the history with these revisions. That is
+    /// Whether what may yet be chosen needs the history with these revisions. That is
     /// a period of the part that was added last.
     #[must_use]
     pub fn may_need(&self, reach: &RangeInclusive<i64>) -> bool {
         let Some(part) = self.parts().last() else {
             return false;
         };
+        let has_end_of_history = self.findings.len() == 1 && *reach.end() >= part.end;
+        if has_end_of_history && !self.newest.later_deletions.is_empty() {
+            return true;
+        }
         let mut candidates = part.accidents.iter();
         let newest = candidates.find(|one| !one.deleted.is_empty() || one.is_near_start);
         newest.is_some_and(|newest| reach.start() <= newest.revisions.end())
@@ -168,9 +186,8 @@ impl Search {
     /// `is_recent`: whether the next older period is of the last day.
     #[must_use]
     pub fn next(&self, is_recent: bool) -> Next {
-        // The newest period shows whether those deletions are only churn.
-        if self.has_deletion_after_history() && !(self.findings.is_empty() && is_recent) {
-            return Next::Take(Target::NewestPoint);
+        if self.has_deletion_after_history() {
+            return self.next_for_later_deletions(is_recent);
         }
         // It is taken if the deletion of a missing namespace is never found, whose name may be
         // mistyped.
@@ -181,7 +198,8 @@ impl Search {
             match finding {
                 Finding::History(part) => {
                     if let Some((found, is_final)) = self.accident_in(part, parts_passed) {
-                        if found.is_near_start && part.before == Before::History {
+                        let is_unsure = found.is_near_start || part.has_undecided_churn;
+                        if is_unsure && part.before == Before::History {
                             return Next::ReadHistory;
                         }
                         if is_final {
@@ -200,19 +218,21 @@ impl Search {
                 }
                 // With `--overwrite`, the accident is then what was changed after the newest point.
                 Finding::Point(_) if self.newest.replaces_something => {
-                    return Next::Take(second_best.map_or(Target::Nothing, Target::Accident));
+                    return self.give_up(second_best);
                 }
                 Finding::Point(point) => {
                     // An object that only differs from an old point is not missing. Otherwise a
                     // second run with `--overwrite` would go to that point, and undo the first.
                     let is_only_changed =
                         point.later_deletions.is_empty() && point.replaces_something;
-                    if point.has_something_missing && !is_only_changed {
+                    let is_only_churn =
+                        !point.later_deletions.is_empty() && !self.has_later_deletion(point);
+                    if point.has_something_missing && !is_only_changed && !is_only_churn {
                         return Next::Take(Target::OldPoint);
                     }
                 }
                 Finding::End => {
-                    return Next::Take(second_best.map_or(Target::Nothing, Target::Accident));
+                    return self.give_up(second_best);
                 }
             }
         }
@@ -221,6 +241,30 @@ impl Search {
             None | Some(Finding::Point(_)) if is_recent => Next::ReadHistory,
             _ => Next::ComparePoint,
         }
+    }
+
+    /// The history shows whether those are only churn.
+    fn next_for_later_deletions(&self, is_recent: bool) -> Next {
+        let may_be_churn = |part: &Part| {
+            let mut deletions = self.newest.later_deletions.iter();
+            deletions.all(|deletion| deletion.is_undecided(self.newest.time, part.since))
+        };
+        match &self.findings[..] {
+            [] if is_recent => Next::ReadHistory,
+            [Finding::History(part)] if part.before == Before::History && may_be_churn(part) => {
+                Next::ReadHistory
+            }
+            _ => Next::Take(Target::NewestPoint),
+        }
+    }
+
+    /// The end of a search that has found no accident before which all wanted namespaces existed.
+    fn give_up(&self, second_best: Option<FoundAccident>) -> Next {
+        Next::Take(match second_best {
+            Some(found) => Target::Accident(found),
+            None if self.newest.later_deletions.is_empty() => Target::Nothing,
+            None => Target::OnlyChurn,
+        })
     }
 
     fn parts(&self) -> impl Iterator<Item = &Part> {
@@ -269,9 +313,8 @@ impl Search {
                 touched.extend(accident.deleted.iter().chain(&accident.changed));
             }
         }
-        changed_later.retain(|object| {
-            self.damage == Damage::DeletionsAndChanges && !touched.contains(object)
-        });
+        changed_later
+            .retain(|object| self.damage != Damage::Deletions && !touched.contains(object));
         let found = FoundAccident {
             part: number,
             spans_gap: in_newer_parts().any(|newer| has_deletion(&newer)),

@@ -174,7 +174,9 @@ impl<'l> Burst<'l> {
         match self.what {
             What::Created => return screen.say(self.in_words()),
             What::Changed => line = line.switch(flag::OVERWRITE),
-            What::Deleted | What::DeletionBegun => {}
+            // With a name, `--overwrite` can only mean that object.
+            What::Deleted if asked.has(field!(objects.name)) => {}
+            What::Deleted | What::DeletionBegun => line = line.without(flag::OVERWRITE),
         }
         if self.has_deletions_among {
             purpose.push(", and any deletion in between");

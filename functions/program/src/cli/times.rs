@@ -48,7 +48,7 @@ fn local_zone() -> Option<TimeZone> {
 }
 
 impl Session {
-    /// Reads a time. All screens print UTC, so it says how it has read one without a zone.
+    /// Reads a time. All screens print UTC, so it tells a person how it has read one without a zone.
     pub(super) fn read_time(
         &self,
         flag: FieldName,
@@ -57,6 +57,7 @@ impl Session {
     ) -> Result<Timestamp, Stopped> {
         let time = read_time_of(flag, typed, now)?;
         if read_in(None, flag, typed, now) == Err(NotATime::NoZone)
+            && self.options.format().is_none()
             && let Some(zone) = local_zone()
         {
             let zone = zone.to_offset_info(time).abbreviation().to_owned();
@@ -81,7 +82,8 @@ impl Session {
 
     /// Says so if the value of a flag has no zone, and is read as an event's field would be.
     pub(super) fn note_if_read_in_utc(&self, flag: FieldName, typed: &str) {
-        if read_time(typed, time::now(), None) == Err(NotATime::NoZone) {
+        let has_no_zone = read_time(typed, time::now(), None) == Err(NotATime::NoZone);
+        if has_no_zone && self.options.format().is_none() {
             let flag = flag_of(flag.as_str());
             self.spinner
                 .note(&format!("--{flag} has no time zone, so it is read in UTC."));

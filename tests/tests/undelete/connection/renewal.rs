@@ -148,7 +148,8 @@ async fn a_401_for_new_credentials_is_final_and_so_is_a_failure_of_the_plugin() 
         .await;
     let ran = rotation.desk.dry_run(&server, Rotation::user()).await;
     assert!(
-        ran.words().contains("does not accept your credentials"),
+        ran.words().contains("does not accept your credentials")
+            && ran.words().contains("kops export kubeconfig --admin"),
         "{ran:?}"
     );
     assert_eq!(rotation.runs(), 2);

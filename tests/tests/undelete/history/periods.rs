@@ -228,7 +228,7 @@ async fn a_long_day_fits_a_screen_whose_last_command_shows_the_next_part() {
         files.display()
     );
     let mut commands = BTreeSet::new();
-    while command.starts_with("etcd-backup objects log") {
+    while !command.ends_with("--verbose") {
         let screen = team.shell.line(&command).await;
         let rows = screen
             .out

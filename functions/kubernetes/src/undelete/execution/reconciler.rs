@@ -143,7 +143,7 @@ impl Reconciler {
     /// Takes a warning that the API server has sent with its answer.
     pub fn take_warning(&mut self, warning: &str) {
         let identity = &self.write.identity;
-        let text = without_secrets(warning, &identity.kind, &self.stored);
+        let text = self.without_secrets(warning);
         let text = text.trim_end_matches('.').to_owned();
         self.cautions.add(Caution::FromServer(text), identity);
     }
@@ -187,7 +187,7 @@ impl Reconciler {
             }
             (Step::Replace, Refused::INVALID) if self.must_be_deleted_first(&refused) => {
                 self.fail(Obstacle::Immutable {
-                    message: self.without_secrets(&refused),
+                    message: self.without_secrets(&refused.message),
                     moment: self.write.moment,
                 });
             }
@@ -277,12 +277,18 @@ impl Reconciler {
         !takes_others_along && signs.iter().any(|sign| refused.message.contains(sign))
     }
 
-    fn without_secrets(&self, refused: &Refused) -> String {
-        without_secrets(&refused.message, &self.write.identity.kind, &self.stored)
+    /// A message about a replace may quote either version.
+    fn without_secrets(&self, message: &str) -> String {
+        let kind = &self.write.identity.kind;
+        without_secrets(
+            &without_secrets(message, kind, &self.stored),
+            kind,
+            &self.live,
+        )
     }
 
     fn fail_as_refused(&mut self, refused: &Refused) {
-        self.fail(Obstacle::Refused(self.without_secrets(refused)));
+        self.fail(Obstacle::Refused(self.without_secrets(&refused.message)));
     }
 
     fn fail(&mut self, obstacle: Obstacle) {

@@ -2,7 +2,7 @@
 //! that it refuses.
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use crate::kinds::identity::Kind;
 
@@ -10,17 +10,18 @@ use crate::kinds::identity::Kind;
 const SHORTEST_HIDDEN: usize = 4;
 const HIDDEN: &str = "(hidden)";
 
-/// The message without the values of this object, if it is a Secret: neither in base64, nor any of
+/// The message without the data and annotations of this object, if it is a Secret: neither in base64, nor any of
 /// their lines in plain.
 pub(super) fn without_secrets(message: &str, kind: &Kind, object: &Value) -> String {
     let mut message = message.to_owned();
     if kind.built_in() != "Secret" {
         return message;
     }
-    let Some(data) = object["data"].as_object() else {
-        return message;
-    };
-    for encoded in data.values().filter_map(Value::as_str) {
+    // `kubectl apply` stores the password in an annotation too.
+    for annotation in texts(&object["metadata"]["annotations"]) {
+        hide(&mut message, annotation.trim());
+    }
+    for encoded in texts(&object["data"]) {
         hide(&mut message, encoded);
         let plain = BASE64_STANDARD.decode(encoded).unwrap_or_default();
         for line in String::from_utf8_lossy(&plain).lines() {
@@ -28,6 +29,11 @@ pub(super) fn without_secrets(message: &str, kind: &Kind, object: &Value) -> Str
         }
     }
     message
+}
+
+fn texts(map: &Value) -> impl Iterator<Item = &str> {
+    let values = map.as_object().into_iter().flat_map(Map::values);
+    values.filter_map(Value::as_str)
 }
 
 /// Hides it as it is, and as a string of JSON has it.
@@ -39,4 +45,22 @@ fn hide(message: &mut String, secret: &str) {
     *message = message
         .replace(in_json.trim_matches('"'), HIDDEN)
         .replace(secret, HIDDEN);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_annotation_of_a_secret_is_hidden_like_its_data() {
+        let kind = Kind {
+            api_version: "v1".to_owned(),
+            kind: "Secret".to_owned(),
+        };
+        let secret = json!({"metadata": {"annotations": {"note": "hunter2"}}});
+        assert_eq!(
+            without_secrets("not hunter2", &kind, &secret),
+            "not (hidden)"
+        );
+    }
 }

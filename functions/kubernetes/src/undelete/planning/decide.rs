@@ -17,7 +17,6 @@ use crate::kinds::references::references;
 use crate::kinds::table::{Rule, VOLUME_SNAPSHOT};
 use crate::manifest::clean::{has_operation, volume_of};
 use crate::manifest::edit::{Edit, Side};
-use crate::timeline::How;
 use crate::undelete::catalog::{Catalog, ObjectId};
 use crate::undelete::cluster_state::{ClusterState, LiveObject};
 use crate::undelete::comparison::{as_written, name_if_made_anew};
@@ -399,9 +398,7 @@ impl<'a> Decider<'a> {
         if has_operation(&self.identity.kind, &object) {
             self.cautions.add(Caution::OperationDropped, &self.identity);
         }
-        if let Some(affected) = self.catalog.affected(id)
-            && matches!(affected.how, How::Deleted { was_changed, .. } if was_changed)
-        {
+        if period::loses_change_before_deletion(self.catalog, id) {
             self.cautions
                 .add(Caution::ChangedAndDeleted, &self.identity);
         }

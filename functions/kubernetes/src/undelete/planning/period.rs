@@ -8,7 +8,7 @@ use super::{since, skip};
 use crate::decoding::metadata::{Owner, Release};
 use crate::kinds::identity::Kind;
 use crate::manifest::edit::was_edited_since_creation;
-use crate::timeline::{How, contents_of};
+use crate::timeline::{Affected, Damage, How, contents_of};
 use crate::undelete::catalog::{Catalog, ObjectId};
 use crate::undelete::outcome::{Outcome, SkipReason};
 
@@ -36,7 +36,10 @@ pub(super) fn membership(
     }
     // The person may not be allowed to read these, so the cluster is not asked.
     let identity = lookup.identity(id)?;
+    let is_node_to_compare =
+        identity.kind.built_in() == "Node" && catalog.is_requested_by_name_or_kind(id);
     if how.is_none()
+        && !is_node_to_compare
         && let Some(why) = skip::never_needed(catalog, id, &identity, now)?
     {
         return left_out(why);
@@ -125,8 +128,17 @@ pub(super) fn was_changed_again(
         {
             false
         }
-        Some(affected) if affected.exists_at_end || affected.how == How::Changed => true,
+        Some(affected) if !affected.expected.is_empty() || affected.how == How::Changed => true,
         // It was made anew after all that was read, so only the object itself can tell.
         _ => was_edited_since_creation(live),
     }
+}
+
+/// Whether a deleted object comes back with an older version than its last one.
+pub(super) fn loses_change_before_deletion(catalog: &Catalog, id: ObjectId) -> bool {
+    let damage = catalog.taken_back.as_ref().map(|period| period.damage);
+    damage == Some(Damage::DeletionsAndChanges)
+        && catalog
+            .affected(id)
+            .is_some_and(Affected::was_changed_and_deleted)
 }

@@ -26,6 +26,18 @@ impl LaterDeletion {
         let dated = self.likeness.zip(snapshot);
         dated.is_some_and(|(likeness, time)| churn.has(likeness, time))
     }
+
+    /// Whether it may turn out to be churn, if the history is read further back.
+    pub(crate) fn is_undecided(
+        &self,
+        snapshot: Option<Timestamp>,
+        read_since: Option<Timestamp>,
+    ) -> bool {
+        match (self.likeness, snapshot, read_since) {
+            (Some(likeness), Some(time), Some(since)) => likeness.is_undecided(time, since),
+            _ => false,
+        }
+    }
 }
 
 /// Whether somebody has deleted the object after the snapshot: the cluster lacks it, is deleting

@@ -223,16 +223,51 @@ fn what_was_made_anew_after_the_history_is_replaced_unless_somebody_has_edited_i
 }
 
 #[test]
-fn only_overwrite_takes_back_a_change_before_a_deletion_and_it_says_so() {
-    for (overwrite, value, warnings) in [(false, "rotated", 0), (true, "good", 1)] {
+fn only_a_named_period_takes_back_a_change_before_a_deletion_and_it_says_so() {
+    for (is_named, value, warnings) in [(false, "rotated", 0), (true, "good", 1)] {
         let mut world = overwriting(&["Secret login"]);
-        world.cluster.overwrite = overwrite;
-        world.change("login", "rotated");
-        world.delete("login");
-        let report = world.undelete(&in_a());
+        let period = between(world.change("login", "rotated"), world.delete("login"));
+        world.back_up();
+        let report = if is_named {
+            world.take_back(period, &in_a())
+        } else {
+            world.undelete(&in_a())
+        };
         assert_eq!(
             (world.value("login"), report.warnings.len()),
             (Some(value), warnings)
+        );
+    }
+}
+
+#[test]
+fn a_period_that_begins_while_a_namespace_is_emptied_has_the_rest_of_it() {
+    let mut world = World::with(&[with_value("Secret login", "1")]);
+    world.begin_deletion("a");
+    let first = world.delete("login");
+    world.delete("a");
+    world.back_up();
+    let report = world.take_back(since(first), &in_a());
+    assert_eq!(names(&report.created), ["a", "login"]);
+    assert!(report.warnings[0].contains("already being deleted"));
+}
+
+#[test]
+fn a_period_in_which_a_node_was_changed_is_not_called_well() {
+    for is_in_history in [true, false] {
+        let labelled = |rack| object("Node n", json!({"metadata": {"labels": {"rack": rack}}}));
+        let mut world = World::with(&[labelled("7")]);
+        world.cluster.overwrite = true;
+        if !is_in_history {
+            world.back_up();
+        }
+        let changed = world.put(labelled("8"));
+        if is_in_history {
+            world.back_up();
+        }
+        assert_eq!(
+            world.take_back(since(changed), &only("node")).failed.len(),
+            1
         );
     }
 }

@@ -11,7 +11,7 @@ use proptest::test_runner::RngSeed;
 use super::in_a;
 use super::world::{World, between, with_value};
 use crate::timeline::{Listing, Revisions};
-use crate::undelete::Target;
+use crate::undelete::{Report, Target};
 
 const OBJECTS: [(&str, &str); 4] = [
     ("Secret", "login"),
@@ -73,6 +73,8 @@ struct Day {
     world: World,
     diary: Vec<Deed>,
     jobs: usize,
+    /// Whether the person names the period that is taken back.
+    is_named: bool,
 }
 
 impl Day {
@@ -82,6 +84,7 @@ impl Day {
             world: World::with(&objects),
             diary: Vec::new(),
             jobs: 0,
+            is_named: false,
         };
         day.world.cluster.overwrite = overwrite;
         day.run_jobs(JOBS_OF_CHURN);
@@ -110,11 +113,7 @@ impl Day {
                 }
             }
             Step::Job => self.run_jobs(1),
-            // A search may read only the newest period, so each has enough jobs.
-            Step::BackUp => {
-                self.world.back_up();
-                self.run_jobs(JOBS_OF_CHURN);
-            }
+            Step::BackUp => self.world.back_up(),
         }
     }
 
@@ -169,14 +168,22 @@ impl Day {
             .filter(|deed| deed.name == name && deed.revision >= period.first);
         let (inside, later): (Vec<_>, Vec<_>) =
             own.partition(|deed| Some(deed.revision) <= period.last);
-        let Some(first) = inside.iter().find(|deed| deed.is_taken_back(overwrite)) else {
+        let deletion = inside.iter().find(|deed| deed.is_deletion());
+        let earliest = inside.iter().find(|deed| deed.is_taken_back(overwrite));
+        let first = if self.is_named {
+            earliest
+        } else {
+            deletion.or(earliest)
+        };
+        let Some(first) = first else {
             return now;
         };
-        let was_deleted = inside.iter().any(|deed| deed.is_deletion());
+        // A deleted object may be made anew, once. Each further write is a later change.
+        let exists_at_end = inside.last().is_some_and(|deed| !deed.is_deletion());
+        let later_writes = later.iter().filter(|deed| !deed.is_deletion()).count();
         let is_written = match now {
-            None => was_deleted,
-            Some(_) if was_deleted => overwrite && !later.iter().any(|deed| deed.is_change()),
-            Some(_) => later.is_empty(),
+            None => deletion.is_some(),
+            Some(_) => overwrite && later_writes <= usize::from(!exists_at_end),
         };
         if is_written {
             first.before.clone()
@@ -185,12 +192,20 @@ impl Day {
         }
     }
 
+    fn take_back(&mut self, period: Revisions) -> Report {
+        if self.is_named {
+            self.world.take_back(period, &in_a())
+        } else {
+            self.world.take_back_accident(period, &in_a())
+        }
+    }
+
     fn assert_is_taken_back(&mut self, period: Revisions) {
         let mut right = self.values();
         for (name, value) in &mut right {
             *value = self.right_value(name, value.take(), period);
         }
-        let report = self.world.take_back(period, &in_a());
+        let report = self.take_back(period);
         assert_eq!(
             self.values(),
             right,
@@ -204,7 +219,7 @@ impl Day {
         );
 
         writes.clear();
-        self.world.take_back(period, &in_a());
+        self.take_back(period);
         assert_eq!(self.world.cluster.writes, [""; 0], "the second run");
     }
 }
@@ -238,6 +253,7 @@ proptest! {
         ends in any::<[Pick; 2]>(),
     ) {
         let mut day = Day::after(&steps, overwrite);
+        day.is_named = true;
         if !day.diary.is_empty() {
             let [one, other] = ends.map(|end| end.get(&day.diary).revision);
             day.assert_is_taken_back(between(one.min(other), one.max(other)));

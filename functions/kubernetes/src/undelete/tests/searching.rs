@@ -36,6 +36,40 @@ fn churn_neither_prolongs_nor_hides_an_accident() {
 }
 
 #[test]
+fn the_history_is_read_until_it_shows_the_churn_of_a_slow_runner() {
+    for last_job_ends_in_history in [true, false] {
+        let mut world = world_with(&["login"]);
+        for _ in 0..3 {
+            world.run_jobs(1);
+            world.wait(3000);
+            world.back_up();
+        }
+        world.wait(600);
+        let deleted = world.delete("login");
+        world.wait(600);
+        if last_job_ends_in_history {
+            world.run_jobs(1);
+        }
+        let job = world.begin_job();
+        world.back_up();
+        if !last_job_ends_in_history {
+            world.delete(&job);
+        }
+        assert_eq!(world.newest_accident(&in_a()), between(deleted, deleted));
+    }
+}
+
+#[test]
+fn churn_after_the_newest_point_is_no_deletion() {
+    let mut world = world_with(&[]);
+    world.run_jobs(4);
+    let job = world.begin_job();
+    world.back_up();
+    world.delete(&job);
+    assert_eq!(world.search(&in_a()), Target::OnlyChurn);
+}
+
+#[test]
 fn a_deletion_after_the_newest_point_is_the_newest_accident_also_for_a_second_run() {
     let mut world = world_with(&["earlier", "later"]);
     world.delete("earlier");

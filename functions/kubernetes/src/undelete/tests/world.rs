@@ -186,21 +186,31 @@ impl World {
         }
     }
 
-    pub(super) fn plan(&self, period: Revisions, wanted: &Wanted) -> Plan {
-        let taken_back = self.timeline(wanted).taken_back(period, self.damage());
+    fn plan(&self, period: Revisions, damage: Damage, wanted: &Wanted) -> Plan {
+        let taken_back = self.timeline(wanted).taken_back(period, damage);
         let index = taken_back.index(self.periods(), wanted).unwrap();
         self.cluster.plan_of(index, Some(taken_back))
     }
 
     pub(super) fn take_back(&mut self, period: Revisions, wanted: &Wanted) -> Report {
-        let plan = self.plan(period, wanted);
+        let plan = self.plan(period, self.damage(), wanted);
         self.cluster.carry_out(plan)
     }
 
     /// Takes a recovery point, and the newest accident back.
     pub(super) fn undelete(&mut self, wanted: &Wanted) -> Report {
         self.back_up();
-        self.take_back(self.newest_accident(wanted), wanted)
+        self.take_back_accident(self.newest_accident(wanted), wanted)
+    }
+
+    /// As after a search, where nobody has named the period.
+    pub(super) fn take_back_accident(&mut self, accident: Revisions, wanted: &Wanted) -> Report {
+        let damage = match self.damage() {
+            Damage::Deletions => Damage::Deletions,
+            _ => Damage::DeletionsAndChangesOfOthers,
+        };
+        let plan = self.plan(accident, damage, wanted);
+        self.cluster.carry_out(plan)
     }
 }
 

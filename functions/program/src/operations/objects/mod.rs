@@ -7,7 +7,7 @@ mod reader;
 mod run;
 
 pub(crate) use failed::Failed;
-pub(crate) use history::{Bounds, Histories, Part, Period, RECENT, Start, warning_of_gap};
+pub(crate) use history::{Bounds, Histories, Located, Part, Period, RECENT, Start, warning_of_gap};
 pub(crate) use input::{Input, Opened};
 pub(crate) use reader::{Objects, Read, Reader};
 pub(crate) use run::{Asked, Databases, Found, too_long};

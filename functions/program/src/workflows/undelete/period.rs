@@ -1,19 +1,26 @@
 //! Has the plan made for a period that the person has named.
 
-use etcd_backup_core::objects::WhichMoment;
-use etcd_backup_kubernetes::timeline::Listing;
+use etcd_backup_kubernetes::timeline::{Damage, Listing};
 
 use super::proposal::{Choice, Proposal};
 use super::undeletion::Undeletion;
-use crate::operations::objects::{Bounds, Failed, Histories};
+use crate::operations::objects::{Bounds, Failed, Histories, Located};
 
 pub(crate) async fn take_back_period(
     mut histories: Histories<'_>,
     undeletion: &mut Undeletion<'_>,
     bounds: Bounds,
 ) -> Result<Proposal, Failed> {
-    let (part, revisions) = histories.part_with(bounds).await?;
-    let damage = undeletion.damage_of_period();
+    let damage = if undeletion.overwrites() {
+        Damage::DeletionsAndChanges
+    } else {
+        Damage::Deletions
+    };
+    let Located {
+        part,
+        revisions,
+        is_before_restore,
+    } = histories.locate(bounds, damage).await?;
     let mut proposal = undeletion
         .plan_period(&part, revisions, damage, histories.wanted())
         .await?;
@@ -23,8 +30,7 @@ pub(crate) async fn take_back_period(
         is_before_restore: false,
     });
     proposal.log.until = part.timeline.clock().span().map(|span| *span.end());
-    let is_by_time = matches!(bounds.since, WhichMoment::Time(..));
-    proposal.is_before_restore = is_by_time && histories.has_restore();
+    proposal.is_before_restore = is_before_restore;
     proposal.namesakes = part.timeline.namesakes(revisions);
     proposal.doubt(histories.warning_of_withheld());
     Ok(proposal.because(Choice::Period))

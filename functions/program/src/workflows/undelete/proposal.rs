@@ -39,6 +39,8 @@ pub(crate) struct Proposal {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PlannedPeriod {
     pub(crate) revisions: Revisions,
+    /// Whether naming these revisions gives the same plan.
+    pub(crate) has_flags: bool,
     /// The times of its first and its last revision.
     pub(crate) since: Option<Timestamp>,
     pub(crate) until: Option<Timestamp>,

@@ -61,9 +61,10 @@ pub(crate) async fn search(
         .await;
     }
     // A named object that is gone comes back as it was deleted, whatever was changed before.
-    let damage = match histories.wanted().name {
-        Some(_) => Damage::Deletions,
-        None => undeletion.damage_of_period(),
+    let damage = if undeletion.overwrites() && histories.wanted().name.is_none() {
+        Damage::DeletionsAndChangesOfOthers
+    } else {
+        Damage::Deletions
     };
     let mut reading = Reading {
         histories,
@@ -116,6 +117,7 @@ impl Reading<'_, '_> {
             }
             Target::NewestPoint => fallback.because(Choice::Newest),
             Target::Nothing => fallback.because(Choice::NoDeletion),
+            Target::OnlyChurn => self.since_end_of_history().await?,
             Target::PointBeforeGap => compared.unwrap_or(fallback).because(Choice::BeforeGap),
             Target::OldPoint => compared.unwrap_or(fallback).because(Choice::OldPoint),
         };
@@ -203,6 +205,21 @@ impl Reading<'_, '_> {
         }
     }
 
+    /// Unlike the newest point, a period brings no churn back.
+    async fn since_end_of_history(&mut self) -> Result<Proposal, Failed> {
+        let part = &self.parts[0].part;
+        let revisions = Revisions {
+            first: part.timeline.reach().end() + 1,
+            last: None,
+        };
+        let wanted = self.histories.wanted();
+        let proposal = self
+            .undeletion
+            .plan_period(part, revisions, self.damage, wanted)
+            .await?;
+        Ok(proposal.because(Choice::NoDeletion))
+    }
+
     async fn take_back(&mut self, found: &FoundAccident) -> Result<Proposal, Failed> {
         let revisions = Revisions {
             first: *found.revisions.start(),
@@ -225,6 +242,13 @@ impl Reading<'_, '_> {
                 .plan_period(part, revisions, self.damage, wanted)
                 .await?
         };
+        if found.spans_gap && !proposal.plan.replacements().is_empty() {
+            let why = text![
+                "the history has a gap since that deletion, so --overwrite takes all objects back to \
+                 the moment before it. All their changes since then are lost"
+            ];
+            proposal.doubt([Warning::new(WarningType::ObjectsIncomplete, why)]);
+        }
         proposal.is_before_restore = self.is_before_restore(found.part);
         self.doubt_gaps(found.part + usize::from(found.is_near_start));
         self.doubt_timelines();

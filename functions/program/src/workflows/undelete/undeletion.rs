@@ -77,13 +77,8 @@ impl<'a> Undeletion<'a> {
         })
     }
 
-    /// What is taken back of a period.
-    pub(super) fn damage_of_period(&self) -> Damage {
-        if self.options.overwrite {
-            Damage::DeletionsAndChanges
-        } else {
-            Damage::Deletions
-        }
+    pub(super) fn overwrites(&self) -> bool {
+        self.options.overwrite
     }
 
     /// The plan for all objects as they were at one moment.
@@ -100,10 +95,12 @@ impl<'a> Undeletion<'a> {
         wanted: &Wanted,
     ) -> Result<Proposal, Failed> {
         let (read, taken_back) = part.read(revisions, damage, wanted).await?;
+        let has_flags = !taken_back.keeps_a_change();
         let mut proposal = self.ask_for_plan(read, Some(taken_back)).await?;
         let clock = part.timeline.clock();
         proposal.period = Some(PlannedPeriod {
             revisions,
+            has_flags,
             since: clock.time_of(revisions.first),
             until: revisions.last.and_then(|last| clock.time_of(last)),
         });

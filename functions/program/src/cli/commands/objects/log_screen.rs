@@ -84,6 +84,10 @@ impl LogScreen<'_> {
                 fresh,
             );
         }
+        if !self.bursts.is_empty() && !self.is_verbose {
+            let verbose = self.asked.clone().switch(flag::VERBOSE);
+            screen.otherwise("To see each object", verbose);
+        }
         screen
     }
 

@@ -26,6 +26,9 @@ pub(super) fn pinned(asked: &Line, proposal: &Proposal) -> Line {
     if matches!(proposal.choice, Choice::NoDeletion) && proposal.plan.write_count() == 0 {
         return asked.clone();
     }
+    if proposal.period.is_some_and(|period| !period.has_flags) {
+        return asked.clone();
+    }
     let is_named = matches!(proposal.choice, Choice::Named | Choice::Period);
     match (proposal.moment, &proposal.source) {
         (Some(moment), _) if !is_named => asked.clone().with(&flags_of(proposal, moment)),
@@ -38,9 +41,10 @@ pub(super) fn pinned(asked: &Line, proposal: &Proposal) -> Line {
 
 /// The flags that name what a search has found in the history.
 fn flags_of(proposal: &Proposal, moment: Moment) -> Fields {
-    if let Some(period) = proposal.period
-        && let Some(last) = period.revisions.last
-    {
+    if let Some(period) = proposal.period {
+        let Some(last) = period.revisions.last else {
+            return valued(flag::SINCE_REVISION, period.revisions.first);
+        };
         let period = Period {
             revisions: period.revisions.first..=last,
             since: period.since,

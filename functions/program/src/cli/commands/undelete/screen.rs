@@ -210,6 +210,9 @@ impl Screens<'_> {
     /// `objects list` for the same snapshot, without the choice of objects.
     fn list_of_all(&self) -> Line {
         let mut line = as_objects("objects list", self.asked);
+        if let Some(period) = self.period {
+            line = line.flag(field!(objects.revision), Some(period.revisions.first - 1));
+        }
         for field in CHOICE {
             line = line.without(field);
         }

@@ -7,7 +7,7 @@ use etcd_backup_core::contract::advice::{Fields, Remedy, Text, valued};
 use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::objects::WhichMoment;
 use etcd_backup_core::{field, text};
-use etcd_backup_kubernetes::timeline::{ONE_TICK, Revisions, Timeline};
+use etcd_backup_kubernetes::timeline::{Damage, ONE_TICK, Revisions, Timeline};
 use jiff::Timestamp;
 
 use super::histories::Histories;
@@ -71,7 +71,11 @@ impl Bounds {
 
     /// The flags for what has been seen of this period.
     fn flags_for(self, seen: &Seen) -> Option<Fields> {
-        if seen.revisions.is_empty() {
+        let begins_after = match (self.until, &seen.times) {
+            (Some(WhichMoment::Time(until, _)), Some(times)) => *times.start() > until,
+            _ => false,
+        };
+        if seen.revisions.is_empty() || begins_after {
             return None;
         }
         let (since, until) = match self.since {
@@ -95,20 +99,32 @@ impl Bounds {
     }
 }
 
+/// A period, and the part of the history that has all of it.
+pub(crate) struct Located {
+    pub(crate) part: Part,
+    pub(crate) revisions: Revisions,
+    /// Whether etcd may have been restored since.
+    pub(crate) is_before_restore: bool,
+}
+
 impl Histories<'_> {
-    /// The part of the history that has all of this period, and the period in revisions.
-    pub(crate) async fn part_with(&mut self, bounds: Bounds) -> Result<(Part, Revisions), Failed> {
+    /// Reads the history of a period of which this damage is taken back.
+    pub(crate) async fn locate(
+        &mut self,
+        bounds: Bounds,
+        damage: Damage,
+    ) -> Result<Located, Failed> {
         let is_by_time = matches!(bounds.since, WhichMoment::Time(..));
-        match bounds.until {
-            Some(WhichMoment::Time(time, _)) => drop(self.skip_after_time(time)),
-            Some(WhichMoment::Revision(revision, _)) => {
-                self.skip_after_revision(revision, None).await?;
-            }
+        // Only the history after the period shows whether an object was changed again.
+        match bounds.until.filter(|_| damage == Damage::Deletions) {
+            Some(WhichMoment::Time(time, _)) => self.skip_after_time_up_to_restore(time).await?,
+            Some(WhichMoment::Revision(last, _)) => self.skip_after_revision(last, None).await?,
             None => {}
         }
         let mut part = Part::new(self.wanted());
         let mut seen_parts = Vec::<Seen>::new();
         let mut gap = None;
+        let mut is_before_restore = false;
         while let Some(mut period) = self.next().await? {
             if !is_by_time {
                 self.warn_of_reused_revisions(&mut period);
@@ -120,26 +136,34 @@ impl Histories<'_> {
                 return Err(without_clock.into());
             }
             let seen = bounds.seen_in(&part.timeline, seen_parts.is_empty());
-            if seen.has_beginning && seen.has_end {
-                let revisions = Revisions {
-                    first: *seen.revisions.start(),
-                    last: bounds.until.map(|_| *seen.revisions.end()),
-                };
-                return Ok((part, revisions));
-            }
-            part.periods
-                .retain(|period| period.history.reach().first <= *seen.revisions.end());
-            if start == Start::Joined && !seen.has_beginning {
+            let (first, last) = seen.revisions.clone().into_inner();
+            part.periods.retain(|period| {
+                let reach = period.history.reach();
+                reach.first <= last && first - 1 <= reach.last
+            });
+            let needs_more =
+                !seen.has_beginning || part.timeline.has_undecided_churn(&seen.revisions);
+            if start == Start::Joined && needs_more {
                 continue;
             }
+            if seen.has_beginning && seen.has_end {
+                let last = bounds.until.map(|_| last);
+                return Ok(Located {
+                    part,
+                    revisions: Revisions { first, last },
+                    is_before_restore,
+                });
+            }
             let has_beginning = seen.has_beginning;
+            // Also a part that lies after the period counts, because the next is not the newest.
             seen_parts.push(seen);
             if has_beginning {
                 break;
             }
             gap = Some(start);
+            is_before_restore |= may_follow_restore;
             // Before a restore, the same number may stand for other objects.
-            if may_follow_restore && !is_by_time {
+            if is_before_restore && !is_by_time {
                 break;
             }
             part = Part::new(self.wanted());

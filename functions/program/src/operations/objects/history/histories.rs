@@ -180,8 +180,17 @@ impl Histories<'_> {
         Box::pin(points.skip_after_revision(revision, oldest)).await
     }
 
+    /// Passes over the periods that begin after this time, but not beyond a restore. Whoever reads
+    /// on then sees that the revisions before it were given out again.
+    pub(super) async fn skip_after_time_up_to_restore(
+        &mut self,
+        time: Timestamp,
+    ) -> Result<(), Failed> {
+        self.skip_after_revision(0, Some(time)).await
+    }
+
     /// Whether the volumes show a restore between any two points.
-    pub(crate) fn has_restore(&self) -> bool {
+    pub(super) fn has_restore(&self) -> bool {
         let Origin::Points(points) = &self.origin else {
             return false;
         };

@@ -36,13 +36,13 @@ struct Collector {
 impl Histories<'_> {
     pub(crate) async fn log(mut self, request: LogRequest, now: Timestamp) -> Result<Log, Failed> {
         let is_of_points = self.is_of_points();
-        let has_skipped = request
-            .until
-            .is_some_and(|until| self.skip_after_time(until));
+        if let Some(until) = request.until {
+            self.skip_after_time_up_to_restore(until).await?;
+        }
         let mut collector = Collector {
             log: Log::default(),
             request,
-            is_before_restore: has_skipped && self.has_restore(),
+            is_before_restore: false,
             unseen: None,
         };
         let mut timeline = Timeline::new(self.wanted());

@@ -10,7 +10,7 @@ mod period;
 mod points;
 mod snapshots;
 
-pub(crate) use bounds::Bounds;
+pub(crate) use bounds::{Bounds, Located};
 pub(crate) use histories::{Histories, RECENT};
 pub(super) use log::LogRequest;
 pub(crate) use part::Part;
