@@ -130,10 +130,11 @@ impl Churn {
                 }),
             }
         }
-        // Only those with the longest lives decide, and one of them may be the object's own.
+        // Only those with the longest lives decide, but not the object's own. Its time can be the end
+        // of one occasion and the beginning of the next.
         for occasions in by_like.values_mut() {
             occasions.sort_by_key(|occasion| -occasion.longest_life);
-            occasions.truncate(OTHER_OCCASIONS + 1);
+            occasions.truncate(OTHER_OCCASIONS + 2);
         }
         Self(by_like)
     }

@@ -60,6 +60,16 @@ fn churn_needs_three_others_that_went_ten_seconds_apart_and_lived_briefly() {
     }
 }
 
+/// The history's clock ticks every two seconds.
+#[test]
+fn each_job_is_churn_although_several_end_within_one_tick() {
+    let mut lives = series("Secret", 200, 1, 20);
+    for (_, _, deleted) in &mut lives {
+        *deleted -= *deleted % 2;
+    }
+    assert_eq!(in_accidents(&lives), [""; 0]);
+}
+
 #[test]
 fn among_churn_only_its_like_with_a_like_life_is_churn() {
     let generated = |name| object("Secret", name).with_metadata("generateName", json!("job"));

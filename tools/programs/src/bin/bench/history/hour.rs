@@ -96,6 +96,8 @@ impl Hour {
         for object in objects {
             store.seed(object, contents);
         }
+        // As in any cluster that has run for ten minutes, their creations are not in the history.
+        store.compact(store.revision());
         store
     }
 
