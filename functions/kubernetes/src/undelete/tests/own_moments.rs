@@ -191,6 +191,20 @@ fn overwrite_gives_the_version_before_the_first_change_and_loses_no_later_one() 
     assert_eq!(report.failed[0].moment.unwrap().revision, before_again);
 }
 
+/// As `kubectl replace --force` does it.
+#[test]
+fn a_later_rotation_by_a_new_object_is_a_later_change() {
+    let mut world = overwriting(&["Secret login"]);
+    let deleted = world.delete("login");
+    world.create(with_value("Secret login", "stock"));
+    world.wait(600);
+    world.delete("login");
+    world.create(with_value("Secret login", "rotated"));
+    world.back_up();
+    world.take_back(between(deleted, deleted), &in_a());
+    assert_eq!(world.value("login"), Some("rotated"));
+}
+
 #[test]
 fn two_bursts_can_be_taken_back_one_after_the_other() {
     let mut world = overwriting(&["Secret login"]);
