@@ -37,7 +37,7 @@ pub fn check_answer(function: &str, answer: &Value) {
     macro_rules! check_answer_of {
         ($($name:ident)+) => {
             match function {
-                $(stringify!($name) => check::<$name::Answer>(answer),)+
+                $(stringify!($name) => check::<$name::Response>(answer),)+
                 "console" => check::<status::Status>(answer),
                 // The types are those of this version, not of the one that is recorded.
                 _ if function.ends_with(".recorded") => {}

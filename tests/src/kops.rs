@@ -8,7 +8,7 @@ use crate::{Account, RawVolume};
 /// A cluster to create.
 #[derive(Clone, Debug, Default)]
 #[must_use = "a cluster is made by `create`"]
-pub struct Blueprint {
+pub struct NewCluster {
     name: String,
     zones: Vec<String>,
     etcd: Vec<String>,
@@ -44,18 +44,18 @@ pub struct Kops<'a> {
 impl Kops<'_> {
     /// A cluster that by default has `main` and `events` in three zones, with members `a`, `b` and
     /// `c`.
-    pub fn cluster(name: &str) -> Blueprint {
-        let blueprint = Blueprint {
+    pub fn cluster(name: &str) -> NewCluster {
+        let new_cluster = NewCluster {
             name: name.to_owned(),
-            ..Blueprint::default()
+            ..NewCluster::default()
         };
-        blueprint
+        new_cluster
             .zones(["eu-central-1a", "eu-central-1b", "eu-central-1c"])
             .etcd(["main", "events"])
     }
 }
 
-impl Blueprint {
+impl NewCluster {
     /// Puts one member into each of these zones.
     pub fn zones<'a>(mut self, zones: impl IntoIterator<Item = &'a str>) -> Self {
         self.zones = zones.into_iter().map(str::to_owned).collect();

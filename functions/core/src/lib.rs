@@ -8,13 +8,13 @@
 //! - A **slot** is the scheduled time, rounded down to the schedule's period. A **recovery point**
 //!   is the snapshots of one etcd cluster's members for one slot. Its **skew** is the time between
 //!   the first and the last of them.
-//! - A **lineage** is cluster / etcd cluster / member, independent of the volume's id. So the
-//!   history continues when a volume is replaced.
+//! - A `MemberRef` names a member with its etcd cluster and its cluster, and without its volume. So
+//!   its history continues when the volume is replaced. A snapshot has it in `etcd-backup/lineage`.
 //! - A snapshot is **ours**, doubtful, a copy or foreign: [`model::snapshot::provenance`] decides. Only
 //!   ours count, and only ours are ever deleted.
 //! - A volume **claims** a member if protokube or etcd-manager would use it for that member. To
-//!   **retire** a volume means to remove its discovery tags and its `Name`, and to park them: to
-//!   save them in other tags of the volume. **Cut-over** means to retire the old volumes, and then
+//!   **retire** a volume means to remove its discovery tags and its `Name`, after saving them
+//!   in other tags of the volume. **Cut-over** means to retire the old volumes, and then
 //!   to tag the new ones.
 //! - A **verdict** is what `verify` found in a snapshot. [`model::point::recovery_point`] decides what
 //!   makes a point **corrupt** or **verified**.
@@ -23,7 +23,7 @@
 //! - A plan leaves no decision open: its executor makes exactly the planned calls, or fewer if one
 //!   fails.
 //! - A plan makes every new volume from a snapshot, and never deletes a volume.
-//! - A retirement parks every tag before it removes it. If the parked tags would not fit, the plan
+//! - A retirement saves every tag before it removes it. If the saved tags would not fit, the plan
 //!   is refused before anything changes.
 //! - A plan deletes only snapshots that are *ours* and within the request's scope.
 //! - A plan never deletes the newest complete recovery point of an etcd cluster, nor a pending

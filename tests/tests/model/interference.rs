@@ -7,7 +7,7 @@ use scenarios::{RawSnapshot, RawVolume};
 
 use super::operations::Foreign;
 use super::points::{Points, ids, slot_name};
-use super::world::{Place, World};
+use super::world::{ModelMember, World};
 use crate::sequences::pick;
 
 const OTHER_ACCOUNT: &str = "999988887777";
@@ -108,7 +108,7 @@ impl World<'_> {
     }
 
     async fn blank_volume(&mut self, n: usize) {
-        let Place { zone, tags, .. } = &self.places[n];
+        let ModelMember { zone, tags, .. } = &self.places[n];
         let volume = RawVolume::in_zone(zone)
             .tags(tags)
             .create(self.account)
@@ -168,8 +168,8 @@ impl World<'_> {
         self.foreign.extend(self.account.snapshot(&ids[0]).await);
     }
 
-    fn of_a_volume(&self, place: &Place, marks: &[(&str, &str)]) -> RawSnapshot {
-        let Place { volume, tags, .. } = place;
+    fn of_a_volume(&self, place: &ModelMember, marks: &[(&str, &str)]) -> RawSnapshot {
+        let ModelMember { volume, tags, .. } = place;
         let start = slot_name(self.slot);
         RawSnapshot::of(volume.as_deref().unwrap_or("vol-0000aaaa"), &start)
             .tags(tags)

@@ -22,7 +22,7 @@ const HOUR: i64 = 3600;
 const BEGIN: i64 = 6 * 24 * HOUR;
 
 /// A member, and its volume if it has one.
-pub(super) struct Place {
+pub(super) struct ModelMember {
     pub(super) etcd_cluster: EtcdCluster,
     pub(super) member: String,
     pub(super) zone: String,
@@ -42,7 +42,7 @@ pub(super) struct World<'a> {
     pub(super) account: &'a Account,
     pub(super) setup: &'a Setup,
     pub(super) functions: [RunningFunction; 2],
-    pub(super) places: Vec<Place>,
+    pub(super) places: Vec<ModelMember>,
     /// The newest slot.
     pub(super) slot: i64,
     /// Every slot that was delivered, in order.
@@ -92,7 +92,7 @@ impl<'a> World<'a> {
                 bystanders = planted;
                 continue;
             }
-            places.extend(cluster.volumes().map(|volume| Place {
+            places.extend(cluster.volumes().map(|volume| ModelMember {
                 etcd_cluster: (name.to_owned(), volume.etcd.clone()),
                 member: volume.member.clone(),
                 zone: volume.zone.clone(),
@@ -147,7 +147,7 @@ impl<'a> World<'a> {
     /// The etcd clusters in scope that have, or had, volumes or points, each with its expected
     /// members.
     pub(super) fn expected(&self, before: &AllPoints) -> BTreeMap<EtcdCluster, Vec<String>> {
-        let known = |place: &&Place| {
+        let known = |place: &&ModelMember| {
             let alive = self
                 .places
                 .iter()

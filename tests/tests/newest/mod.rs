@@ -40,12 +40,12 @@ impl<'a> Scene<'a> {
             .iter()
             .map(|member| format!("{}{member}", scenarios::REGION))
             .collect();
-        let blueprint = Kops::cluster(CLUSTER)
+        let new_cluster = Kops::cluster(CLUSTER)
             .etcd(["main"])
             .zones(zones.iter().map(String::as_str));
         Self {
             account,
-            kops: blueprint.create(account).await,
+            kops: new_cluster.create(account).await,
             shell: Terminal::of(account),
         }
     }

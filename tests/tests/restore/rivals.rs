@@ -271,7 +271,7 @@ async fn undone_while_it_hangs(account: &Account, call: u32) -> FunctionError {
 }
 
 #[tokio::test]
-async fn an_apply_that_is_undone_before_it_parks_takes_nothing() {
+async fn an_apply_that_is_undone_before_it_saves_takes_nothing() {
     let account = LocalAws::account();
     let before = one(&account, true).await;
     let error = undone_while_it_hangs(&account, 0).await;

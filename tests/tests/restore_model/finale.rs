@@ -69,10 +69,10 @@ impl World<'_> {
             let restore = &self.restores[nth];
             let is_live =
                 |volume: &String| now.tags.contains_key(volume) && !now.is_retired(volume);
-            let is_parked =
+            let is_saved =
                 |volume: &String| now.tag(volume, "etcd-backup/restore") == Some(&restore.id);
             let is_left =
-                restore.made.values().any(is_live) || restore.retired.iter().any(is_parked);
+                restore.made.values().any(is_live) || restore.retired.iter().any(is_saved);
             if !is_left || restore.is_for_inspection {
                 continue;
             }

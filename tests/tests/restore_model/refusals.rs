@@ -48,10 +48,10 @@ impl World<'_> {
                 "MemberClaimed" => others_claim(),
                 "RestoreInProgress" => self.others_wait(restore, now),
                 "NothingToUndo" => {
-                    let is_parked = |volume: &String| {
+                    let is_saved = |volume: &String| {
                         now.tag(volume, "etcd-backup/restore") == Some(&restore.id)
                     };
-                    restore.is_for_inspection || !restore.retired.iter().any(is_parked)
+                    restore.is_for_inspection || !restore.retired.iter().any(is_saved)
                 }
                 "NotOurs" => restore
                     .made

@@ -70,7 +70,7 @@ pub fn cause(point: &PointReport, member: &MemberReport) -> Text {
     ]
 }
 
-/// A member's plan, with what the answer says about it.
+/// A member's plan, with what the response says about it.
 struct ReportedMember<'a> {
     etcd_cluster: &'a EtcdClusterId,
     plan: &'a MemberPlan,
@@ -139,7 +139,7 @@ impl Rank {
             | MemberProblem::NotReady { .. }
             | MemberProblem::OtherTime
             | MemberProblem::TooManyTags { .. } => Self::SnapshotNotTaken,
-            MemberProblem::SharedLineage { .. } | MemberProblem::LacksCluster { .. } => {
+            MemberProblem::SharedMember { .. } | MemberProblem::LacksCluster { .. } => {
                 Self::ClaimInDoubt
             }
             MemberProblem::Unreadable { .. } | MemberProblem::SeveralEtcdTags { .. } => {

@@ -5,13 +5,13 @@ use jiff::Timestamp;
 use super::plan::{MemberPlan, Step, Taken};
 use super::warnings;
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef};
 use crate::model::inventory::discovery::MemberVolume;
 use crate::model::inventory::member::MemberState;
 use crate::model::inventory::new_snapshot::Occasion;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::slot_snapshots::SlotSnapshots;
-use crate::model::point::ailment::Ailment;
+use crate::model::point::symptom::Symptom;
 use crate::model::settings::BackupSettings;
 
 /// What the plans of one etcd cluster's members depend on.
@@ -26,9 +26,9 @@ pub(super) struct MemberPlanner<'a> {
 impl MemberPlanner<'_> {
     pub(super) fn plan(&self, state: &MemberState<'_>, warnings: &mut Vec<Warning>) -> MemberPlan {
         if let Some(member) = &state.member
-            && let Some(stalled @ Ailment::Stalled { .. }) = state.ailment
+            && let Some(stalled @ Symptom::Stalled { .. }) = state.symptom
         {
-            warnings.push(warnings::stalled(&self.lineage(member), stalled));
+            warnings.push(warnings::stalled(&self.member_ref(member), stalled));
         }
         let mut plan = MemberPlan {
             member: state.member.clone(),
@@ -36,7 +36,7 @@ impl MemberPlanner<'_> {
             volume: state.volume.map(|volume| volume.id.clone()),
             step: Step::Nothing,
             known: state.is_known,
-            ailment: state.ailment,
+            symptom: state.symptom,
             problem: state.problem.clone(),
         };
         if let Some(source) = &state.to_snapshot {
@@ -57,7 +57,7 @@ impl MemberPlanner<'_> {
         if let Some(existing) = self.in_slot.of_member(source) {
             if self.occasion.keep && existing.request != self.occasion.id {
                 warnings.push(warnings::not_pinned(
-                    &self.lineage(&source.member),
+                    &self.member_ref(&source.member),
                     &existing.id,
                 ));
             }
@@ -66,12 +66,12 @@ impl MemberPlanner<'_> {
         let prepared = self
             .occasion
             .prepare(self.etcd_cluster, source, self.settings, self.now)?;
-        warnings.extend(warnings::labels_left_out(&prepared));
+        warnings.extend(warnings::custom_tags_left_out(&prepared));
         Ok(Step::Create(Box::new(prepared.snapshot)))
     }
 
-    fn lineage(&self, member: &Member) -> Lineage {
-        Lineage {
+    fn member_ref(&self, member: &Member) -> MemberRef {
+        MemberRef {
             etcd_cluster: self.etcd_cluster.clone(),
             member: member.clone(),
         }

@@ -14,7 +14,7 @@ use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::slot::{Period, Slot};
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::point::ailment::Ailment;
+use crate::model::point::symptom::Symptom;
 use crate::model::raft::quorum;
 
 /// The metrics of one etcd cluster after a run.
@@ -114,7 +114,7 @@ impl EtcdClusterMetrics {
         let stalled = plan
             .members
             .iter()
-            .filter(|planned| matches!(planned.ailment, Some(Ailment::Stalled { .. })));
+            .filter(|planned| matches!(planned.symptom, Some(Symptom::Stalled { .. })));
         let age = |newest: Option<Slot>| {
             let since = newest.map(Slot::time).or(plan.oldest_volume)?;
             Some(now.duration_since(since).max(SignedDuration::ZERO))
@@ -148,7 +148,7 @@ pub(super) fn members_not_working(state: &EtcdClusterState<'_>) -> usize {
     let mut not_working = BTreeSet::new();
     for member in &state.members {
         all.extend(&member.member);
-        if !matches!(member.ailment, None | Some(Ailment::Stalled { .. })) {
+        if !matches!(member.symptom, None | Some(Symptom::Stalled { .. })) {
             not_working.extend(&member.member);
         }
     }
@@ -167,7 +167,7 @@ pub(super) fn members_not_working(state: &EtcdClusterState<'_>) -> usize {
 fn is_missing(planned: &MemberPlan) -> bool {
     let has_volume = matches!(
         planned.problem,
-        Some(MemberProblem::SharedLineage { .. } | MemberProblem::SeveralEtcdTags { .. })
+        Some(MemberProblem::SharedMember { .. } | MemberProblem::SeveralEtcdTags { .. })
     );
     planned.step == Step::Nothing && !has_volume
 }

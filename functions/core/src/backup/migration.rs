@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use history::History;
 use retag::{Retagged, retag};
 
-use crate::contract::backup::{MigrationAnswer, Outcome, TakenOver};
+use crate::contract::backup::{MigrationResponse, Outcome, TakenOver};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
@@ -225,9 +225,9 @@ fn pin_the_newest_sound(newest_first: &mut [FormerPoint], former: &[Snapshot]) -
 }
 
 impl MigrationPlan {
-    /// The answer: to a dry run, or to a migration that has taken these points over.
+    /// The response: to a dry run, or to a migration that has taken these points over.
     #[must_use]
-    pub fn answer(self, outcome: Outcome) -> MigrationAnswer {
+    pub fn into_response(self, outcome: Outcome) -> MigrationResponse {
         let taken_over = |point: FormerPoint| TakenOver {
             cluster: point.etcd_cluster.cluster.to_string(),
             etcd_cluster: point.etcd_cluster.name.to_string(),
@@ -238,7 +238,7 @@ impl MigrationPlan {
                 .map(|change| change.snapshot.to_string())
                 .collect(),
         };
-        MigrationAnswer {
+        MigrationResponse {
             outcome,
             recovery_points: self.points.into_iter().map(taken_over).collect(),
             warnings: self.warnings,

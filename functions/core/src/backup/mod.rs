@@ -16,7 +16,7 @@ pub mod migration;
 // EC2's limits.
 mod token_bucket;
 
-// The answer and the metrics, from the plan and its outcome.
+// The response and the metrics, from the plan and its outcome.
 mod failure;
 mod metrics;
 mod outcomes;

@@ -89,7 +89,7 @@ impl NewSnapshot {
             snapshot.state.is_good()
                 && snapshot.volume.id == self.volume
                 && snapshot.slot == self.slot
-                && *snapshot.lineage == self.lineage
+                && *snapshot.member_ref == self.member_ref
         };
         let is_of_other_run = |snapshot: &OurSnapshot| snapshot.request != self.description.request;
         let found = listed.iter().filter_map(Snapshot::ours).filter(is_match);

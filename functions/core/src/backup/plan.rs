@@ -12,8 +12,8 @@ use crate::model::ec2::slot::Slot;
 use crate::model::inventory::new_snapshot::NewSnapshot;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::prune::PrunePlan;
-use crate::model::point::ailment::Ailment;
 use crate::model::point::lost::Lost;
+use crate::model::point::symptom::Symptom;
 use crate::model::recovery::unfinished::Unfinished;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 
@@ -147,7 +147,7 @@ pub struct MemberPlan {
     /// The call to make.
     pub step: Step,
     /// What the recovery points show to be wrong with its etcd. It is backed up all the same.
-    pub ailment: Option<Ailment>,
+    pub symptom: Option<Symptom>,
     /// What is wrong with the member. It then counts as failed.
     pub problem: Option<MemberProblem>,
 }

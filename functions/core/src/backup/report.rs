@@ -11,7 +11,7 @@ use crate::contract::backup::{
     Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport, PrunedReport,
 };
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Lineage};
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::prune::{Deletion, PlannedPoint, PruneReason};
@@ -23,7 +23,7 @@ use crate::text;
 /// A run's report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The answer.
+    /// The response.
     pub result: BackupResult,
     /// One sentence, with the counts and the first causes, if the run is incomplete.
     pub failure: Option<Text>,
@@ -223,13 +223,13 @@ fn refusal_warning(etcd_cluster: &EtcdClusterId, deletion: &Deletion, why: &str)
         member,
         ..
     } = deletion;
-    let lineage = Lineage {
+    let member_ref = MemberRef {
         etcd_cluster: etcd_cluster.clone(),
         member: member.clone(),
     };
     let message =
         format!("snapshot {snapshot} ({member} of {etcd_cluster}, {slot}) was not deleted: {why}");
-    lineage.warning(WarningType::DeletionRefused, message)
+    member_ref.warning(WarningType::DeletionRefused, message)
 }
 
 /// Whether the point has good snapshots after these deletions.

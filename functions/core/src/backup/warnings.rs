@@ -2,7 +2,7 @@
 
 use crate::contract::advice::Text;
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::{printable, tags};
 use crate::model::inventory::account::Inventory;
@@ -12,7 +12,7 @@ use crate::model::inventory::new_snapshot::Prepared;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::inventory::uncounted::Existing;
 use crate::model::point::advice::verify_newest;
-use crate::model::point::ailment::Ailment;
+use crate::model::point::symptom::Symptom;
 use crate::model::snapshot::provenance::Doubtful;
 use crate::model::snapshot::{OurSnapshot, SnapshotState};
 use crate::text;
@@ -68,17 +68,17 @@ fn doubtful_snapshots(doubtful: &[Doubtful]) -> Vec<Warning> {
 fn failed_snapshot(snapshot: &OurSnapshot) -> Warning {
     let OurSnapshot {
         id,
-        lineage,
+        member_ref,
         slot,
         state_message,
         ..
     } = snapshot;
     let why = printable::sentence(state_message.as_deref().unwrap_or("EC2 does not say why"));
     let message = format!(
-        "snapshot {id} ({lineage}, {slot}) failed: {why}. It counts towards EC2's limit on \
+        "snapshot {id} ({member_ref}, {slot}) failed: {why}. It counts towards EC2's limit on \
          concurrent snapshots of a volume: if EC2 refuses new ones, delete it"
     );
-    lineage.warning(WarningType::SnapshotFailed, message)
+    member_ref.warning(WarningType::SnapshotFailed, message)
 }
 
 /// Warnings about named clusters for which nothing was found.
@@ -134,17 +134,17 @@ pub(super) fn replaced_volume(
         point,
     } = member.replaced.as_ref()?;
     let present = &member.volume?.id;
-    let lineage = Lineage {
+    let member_ref = MemberRef {
         etcd_cluster: state.etcd_cluster.clone(),
         member: member.member.clone()?,
     };
     let mut message = Text::from(format!(
-        "{lineage}: volume {before} was replaced by {present}. kops makes a blank volume when it \
+        "{member_ref}: volume {before} was replaced by {present}. kops makes a blank volume when it \
          finds none, so check that the new one has etcd's data. The recovery point {point} is \
          kept for 30 days"
     ));
     if let Some(lost) = &state.lost
-        && lost.members.contains(&lineage.member)
+        && lost.members.contains(&member_ref.member)
     {
         if lost.may_have_joined() {
             message.push(text![
@@ -157,38 +157,39 @@ pub(super) fn replaced_volume(
             message.push(text![". If its data is lost, ", advice]);
         }
     }
-    Some(lineage.warning(WarningType::VolumeReplaced, message))
+    Some(member_ref.warning(WarningType::VolumeReplaced, message))
 }
 
-pub(super) fn stalled(lineage: &Lineage, ailment: Ailment) -> Warning {
-    let message = format!("{lineage}: {ailment}. `etcd-backup status --verbose` says what to do");
-    lineage.warning(WarningType::MemberStalled, message)
+pub(super) fn stalled(member_ref: &MemberRef, symptom: Symptom) -> Warning {
+    let message =
+        format!("{member_ref}: {symptom}. `etcd-backup status --verbose` says what to do");
+    member_ref.warning(WarningType::MemberStalled, message)
 }
 
 /// The run was asked to pin its point, but another run has taken this snapshot.
-pub(super) fn not_pinned(lineage: &Lineage, snapshot: &SnapshotId) -> Warning {
+pub(super) fn not_pinned(member_ref: &MemberRef, snapshot: &SnapshotId) -> Warning {
     let message = format!(
         "snapshot {snapshot} of this slot already existed and is not pinned. To pin it, add the \
          tag `{}`",
         tags::KEEP
     );
-    lineage.warning(WarningType::SnapshotNotPinned, message)
+    member_ref.warning(WarningType::SnapshotNotPinned, message)
 }
 
-/// Warnings about the volume's labels that do not fit on the snapshot.
-pub(super) fn labels_left_out(prepared: &Prepared) -> Vec<Warning> {
-    let lineage = &prepared.snapshot.lineage;
+/// Warnings about the volume's custom tags that do not fit on the snapshot.
+pub(super) fn custom_tags_left_out(prepared: &Prepared) -> Vec<Warning> {
+    let member_ref = &prepared.snapshot.member_ref;
     let mut warnings = Vec::new();
-    for (labels, what) in [
+    for (custom_tags, what) in [
         (&prepared.left_out, "not copied to the snapshot"),
         (&prepared.lost, "not copied back by a restore"),
     ] {
-        if !labels.is_empty() {
-            let labels = printable::list(labels);
+        if !custom_tags.is_empty() {
+            let custom_tags = printable::list(custom_tags);
             let message = format!(
-                "{lineage}: there are too many tags. These custom tags are {what}: {labels}"
+                "{member_ref}: there are too many tags. These custom tags are {what}: {custom_tags}"
             );
-            warnings.push(lineage.warning(WarningType::LabelsLeftOut, message));
+            warnings.push(member_ref.warning(WarningType::LabelsLeftOut, message));
         }
     }
     warnings

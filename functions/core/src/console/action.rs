@@ -35,7 +35,7 @@ impl ButtonStyle {
 }
 
 impl Viewer {
-    /// A button that calls a function and shows its answer. In a file there are no buttons.
+    /// A button that calls a function and shows its response. In a file there are no buttons.
     pub(crate) fn call(
         &self,
         function: Function,

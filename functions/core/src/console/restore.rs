@@ -19,7 +19,7 @@ use crate::contract::restore::{
 };
 use crate::field;
 
-/// Makes the view of an answer of `plan` or `restore`.
+/// Makes the view of a response of `plan` or `restore`.
 #[must_use]
 pub fn restore(viewer: &Viewer, result: &RestoreResult) -> String {
     shown(viewer, result, &html! {})

@@ -58,15 +58,15 @@ const LANES: [Lane; 4] = [
 
 impl Lane {
     /// The place of something with this age, from the left.
-    fn place(&self, age: i64) -> Option<Place> {
+    fn place(&self, age: i64) -> Option<Offset> {
         if !(self.from..self.to).contains(&age) {
             return None;
         }
         let from_the_right = (age - self.from) * PLACES / (self.to - self.from);
-        Some(Place(PLACES - from_the_right))
+        Some(Offset(PLACES - from_the_right))
     }
 
-    fn ticks(&self) -> impl Iterator<Item = Place> {
+    fn ticks(&self) -> impl Iterator<Item = Offset> {
         let ages = (1..)
             .map(|n| self.from + n * self.tick)
             .take_while(|age| *age < self.to);
@@ -106,9 +106,9 @@ const SMALL: i64 = 8;
 
 /// A place in a lane, from the left.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Place(i64);
+struct Offset(i64);
 
-impl fmt::Display for Place {
+impl fmt::Display for Offset {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let tenths = self.0 * 1000 / PLACES;
         write!(f, "{}.{}%", tenths / 10, tenths % 10)
@@ -131,7 +131,7 @@ struct Dot {
 
 /// A dot that is drawn.
 struct PlacedDot<'a> {
-    place: Place,
+    place: Offset,
     dot: &'a Dot,
 }
 
@@ -196,7 +196,7 @@ pub(crate) fn timeline(viewer: &Viewer, details: &EtcdClusterDetails) -> Markup 
     }
 }
 
-fn drawn(viewer: &Viewer, dot: &Dot, place: Place) -> Markup {
+fn drawn(viewer: &Viewer, dot: &Dot, place: Offset) -> Markup {
     let title = format!(
         "{}: {}{}",
         at(dot.time),

@@ -153,7 +153,7 @@ cluster: k8s.example.com
 ```
 ";
 
-/// The answer to `describe`, in Markdown.
+/// The response to `describe`, in Markdown.
 #[must_use]
 pub fn describe() -> &'static str {
     DESCRIPTION

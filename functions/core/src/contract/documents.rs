@@ -54,7 +54,7 @@ macro_rules! schemas {
     ($($function:ident)+) => {
         [$(
             (concat!(stringify!($function), "-event"), read::<$function::Event>()),
-            (concat!(stringify!($function), "-answer"), written::<$function::Answer>()),
+            (concat!(stringify!($function), "-answer"), written::<$function::Response>()),
         )+]
     };
 }
@@ -67,7 +67,7 @@ macro_rules! fields {
 fn the_schemas_are_those_of_the_types() {
     let others = [
         ("console-event", read::<console::Event>()),
-        ("recover", written::<super::recover::Answer>()),
+        ("recover", written::<super::recover::Response>()),
         ("status", written::<status::Status>()),
         ("notifications", written::<notification::Notification>()),
     ];

@@ -5,7 +5,7 @@
 //! Nothing is decided here. The other modules make these values.
 
 /// Calls a macro with the functions that answer with JSON. Each has a module here, with an `Event`
-/// and an `Answer`.
+/// and an `Response`.
 #[macro_export]
 macro_rules! for_each_function {
     ($macro:ident) => {

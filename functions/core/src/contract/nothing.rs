@@ -1,4 +1,4 @@
-//! The answer of a function that had nothing to do.
+//! The response of a function that had nothing to do.
 
 use serde::{Deserialize, Serialize};
 

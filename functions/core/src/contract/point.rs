@@ -49,7 +49,7 @@ impl Verdict {
 pub struct SetReport {
     /// The order in which the members can start. It is `null` if it is not known how far a member's
     /// raft log goes, or if there are too few members.
-    // With this function, a missing field is an error. So an answer without `set` has no
+    // With this function, a missing field is an error. So a response without `set` has no
     // `SetReport`.
     #[serde(deserialize_with = "Option::deserialize")]
     pub set: Option<SetOrder>,

@@ -23,7 +23,9 @@ pub fn judge(
     allow_degraded: bool,
 ) -> Result<Option<Warning>, Refusal> {
     let Candidate {
-        snapshot, lineage, ..
+        snapshot,
+        member_ref,
+        ..
     } = candidate;
     let why = Text::from_stored(found.reason.as_deref().unwrap_or("no reason was found"));
     match found.verdict {
@@ -36,7 +38,7 @@ pub fn judge(
                 why
             ];
             Ok(Some(
-                lineage.warning(WarningType::RefusalOverridden, message),
+                member_ref.warning(WarningType::RefusalOverridden, message),
             ))
         }
         Verdict::Degraded => Err(Refusal::new(

@@ -18,7 +18,7 @@ mod watch;
 
 pub use crate::contract::export::{
     Event, ExportResult, ListResult, Listed, ListedBackup, ListedPoint, Maker, Mode, Outcome,
-    RestoreAnswer, WatchResult, WatchedStore,
+    RestoreResponse, WatchResult, WatchedStore,
 };
 
 pub use crate::model::ec2::fields::WhichPoint;

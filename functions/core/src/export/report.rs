@@ -1,4 +1,4 @@
-//! The answer after an export.
+//! The response after an export.
 
 use super::request::RestoreRequest;
 use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
@@ -12,7 +12,7 @@ use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::reading::Candidate;
 use crate::text;
 
-/// Makes the answer.
+/// Makes the response.
 #[must_use]
 pub fn report(
     candidate: &Candidate,
@@ -20,7 +20,7 @@ pub fn report(
     exported: &Exported,
     warnings: Vec<Warning>,
 ) -> ExportResult {
-    let etcd_cluster = &candidate.lineage.etcd_cluster;
+    let etcd_cluster = &candidate.member_ref.etcd_cluster;
     let behind = entries_only_in_log(found);
     #[expect(clippy::cast_precision_loss, reason = "milliseconds of an invocation")]
     let seconds = exported.took_ms as f64 / 1000.0;
@@ -29,7 +29,7 @@ pub fn report(
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: candidate.slot.time(),
-        member: candidate.lineage.member.to_string(),
+        member: candidate.member_ref.member.to_string(),
         snapshot: candidate.snapshot.to_string(),
         backup: exported.backup.clone(),
         url: exported.url.clone(),

@@ -9,7 +9,7 @@ use super::steps::{WHAT_IS_LOST, restart_step, restore_event};
 use super::versions::{self, Condition};
 use crate::contract::advice::{Remedy, Shell, Step, Steps, Text, Tool, about};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::contract::export::{Event, Mode, Outcome, RestoreAnswer};
+use crate::contract::export::{Event, Mode, Outcome, RestoreResponse};
 use crate::contract::links;
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::digest::Digest;
@@ -56,7 +56,7 @@ pub struct RestorePlan {
     id: Option<String>,
 }
 
-/// What the answer says about a sound backup.
+/// What the response says about a sound backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Contents {
     etcd_version: String,
@@ -291,9 +291,9 @@ impl RestorePlan {
         }
     }
 
-    /// The answer. `command` is the place of the command, if it was written.
+    /// The response. `command` is the place of the command, if it was written.
     #[must_use]
-    pub fn answer(self, command: Option<String>) -> RestoreAnswer {
+    pub fn into_response(self, command: Option<String>) -> RestoreResponse {
         let next_steps = self.next_steps(command.as_deref());
         let outcome = if command.is_some() {
             Outcome::Commanded
@@ -310,7 +310,7 @@ impl RestorePlan {
             None
         };
         let contents = self.contents.as_ref();
-        RestoreAnswer {
+        RestoreResponse {
             outcome,
             cluster: self.request.etcd_cluster.cluster.to_string(),
             etcd_cluster: self.request.etcd_cluster.name.to_string(),

@@ -43,7 +43,7 @@ pub struct ContentsDue {
 /// The result of a check, and what is left to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WatchReport {
-    /// For the answer.
+    /// For the response.
     pub result: WatchResult,
     /// The backups whose contents are to be read.
     pub due: Vec<ContentsDue>,
@@ -153,7 +153,7 @@ fn made_by_etcd_manager(store: &Store) -> Vec<&Backup> {
     backups
 }
 
-/// A store's entry in the answer.
+/// A store's entry in the response.
 fn watched_store(
     etcd_cluster: &EtcdClusterId,
     newest_first: &[&Backup],

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 
 use crate::model::ec2::ids::{
-    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone,
+    Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone,
 };
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::{Period, Slot};
@@ -39,7 +39,7 @@ pub(crate) fn our_snapshot(slot: &str, member: &str, state: SnapshotState) -> Ou
     let slot = Slot::parse(slot).expect("a slot");
     OurSnapshot {
         id: SnapshotId::parse(&format!("snap-{member}-{slot}")).expect("an id"),
-        lineage: Arc::new(Lineage {
+        member_ref: Arc::new(MemberRef {
             etcd_cluster: main_of_example(),
             member: Member::parse(member).expect("a member"),
         }),
@@ -124,7 +124,7 @@ impl RecoveryPoint {
         for snapshot in self
             .snapshots
             .iter_mut()
-            .filter(|snapshot| snapshot.lineage.member.as_str() == member)
+            .filter(|snapshot| snapshot.member_ref.member.as_str() == member)
         {
             snapshot.verified = Some(verified.to_owned());
         }
@@ -175,7 +175,7 @@ impl RecoveryPoint {
         for snapshot in self
             .snapshots
             .iter_mut()
-            .filter(|snapshot| snapshot.lineage.member.as_str() == member)
+            .filter(|snapshot| snapshot.member_ref.member.as_str() == member)
         {
             Arc::make_mut(&mut snapshot.volume).id = VolumeId::parse(volume).expect("an id");
         }
@@ -216,22 +216,22 @@ impl OurSnapshot {
         self.id = SnapshotId::parse(&format!("{}-{name}-{cluster}", self.id)).expect("an id");
         let volume = Arc::make_mut(&mut self.volume);
         volume.id = VolumeId::parse(&format!("{}-{name}-{cluster}", volume.id)).expect("an id");
-        Arc::make_mut(&mut self.lineage).etcd_cluster = etcd_cluster.clone();
+        Arc::make_mut(&mut self.member_ref).etcd_cluster = etcd_cluster.clone();
         self
     }
 
     /// The snapshot as EC2 lists it.
     pub(crate) fn observed(&self) -> Snapshot {
         let membership = Membership {
-            member: self.lineage.member.clone(),
+            member: self.member_ref.member.clone(),
             members: (*self.members).clone(),
         };
-        let etcd_cluster = &self.lineage.etcd_cluster;
+        let etcd_cluster = &self.member_ref.etcd_cluster;
         let EtcdClusterId { cluster, name } = etcd_cluster;
         let volume = Tags::from([
             (
                 tags::NAME.to_owned(),
-                etcd_cluster.volume_name(self.lineage.member.as_str()),
+                etcd_cluster.volume_name(self.member_ref.member.as_str()),
             ),
             (tags::CLUSTER.to_owned(), cluster.to_string()),
             (etcd_cluster.etcd_key(), membership.to_string()),
@@ -340,7 +340,7 @@ impl Snapshot {
         );
         let mut description = Description::of(&self.description, &self.tags).expect("one of ours");
         let marks = Marks::read(&self.tags).expect("all marks");
-        description.etcd_cluster = etcd_cluster_digest(&marks.lineage.etcd_cluster);
+        description.etcd_cluster = etcd_cluster_digest(&marks.member_ref.etcd_cluster);
         description.marks = digest(&self.tags);
         self.description = description.to_string();
         self

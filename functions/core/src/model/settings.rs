@@ -19,7 +19,8 @@ pub struct RestoreSettings {
     pub foreign: ForeignSnapshots,
     /// `VOLUME_TAGS`: the tags that policies require on every new volume.
     pub required_tags: Tags,
-    /// `COPY_LABELS`: whether the volumes get their labels when they are made, or only at the end.
+    /// `COPY_LABELS`: whether the volumes get their custom tags when they are made, or only at the
+    /// end.
     pub copy_labels: bool,
 }
 
@@ -70,6 +71,6 @@ pub struct BackupSettings {
     pub max_skew: SignedDuration,
     /// `SNAPSHOT_TAGS`: the tags that policies require on every snapshot.
     pub required_tags: Tags,
-    /// `COPY_LABELS`: whether a volume's labels are tags of its snapshots too.
+    /// `COPY_LABELS`: whether a volume's custom tags are tags of its snapshots too.
     pub copy_labels: bool,
 }

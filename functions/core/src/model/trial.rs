@@ -145,7 +145,7 @@ impl Belongings {
         let Provenance::Ours(ours) = provenance(snapshot) else {
             return false;
         };
-        self.has(ours.lineage.etcd_cluster.cluster.as_str())
+        self.has(ours.member_ref.etcd_cluster.cluster.as_str())
     }
 
     /// Adds the volumes that were made from known snapshots, and the snapshots that were taken of

@@ -8,7 +8,7 @@ use crate::model::recovery::record::Size;
 use crate::model::recovery::stored::RecordTags;
 use crate::model::restoration::new_volume::NewVolume;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::retirement::TagChange;
 
 /// The next action of a recovery.
 #[derive(Debug, Clone, PartialEq, Eq)]

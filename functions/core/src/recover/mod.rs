@@ -31,7 +31,7 @@ mod run;
 mod tests;
 
 pub use crate::contract::recover::{
-    Answer, Change, EtcdClusterReport, GroupReport, Outcome, Recover, Way,
+    Change, EtcdClusterReport, GroupReport, Outcome, Recover, Response, Way,
 };
 pub use crate::model::groups::{FailedLaunch, Group, GroupMember, Launch, Lifecycle, group_names};
 pub use action::{Action, Call, NewSnapshot, Next, Phase};
@@ -42,9 +42,9 @@ pub use proposal::by_hand::by_hand;
 pub use proposal::propose::propose;
 pub use proposal::proposed::{Proposal, Proposed, Reading};
 pub use proposal::request::Request;
-pub use report::answer::refused;
 pub use report::ended::{ended, repeated};
 pub use report::planned::warning_of_expiry;
+pub use report::response::refused;
 pub use report::stopped::{Stop, stopped};
 pub use run::giving_up::after_giving_up;
 pub use run::job::{CurrentPhase, HELP_AFTER, Job};

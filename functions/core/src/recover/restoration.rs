@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::contract::error::Refusal;
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::former;
@@ -14,19 +14,19 @@ use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::kops::generation::Generation;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::Continued;
-use crate::model::restoration::blueprint::{Blueprint, Purpose, VolumeTemplate};
 use crate::model::restoration::changed_members::ChangedMembers;
 use crate::model::restoration::encryption::DefaultEncryption;
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberPlans};
 use crate::model::restoration::old_volumes::OldVolumes;
 use crate::model::restoration::overrides::Overrides;
+use crate::model::restoration::planned_volume::{PlannedVolume, Purpose, VolumeTemplate};
 use crate::model::restoration::point::{RecoveryPoints, decided_or_best};
 use crate::model::restoration::size::enlargement_if_full;
 use crate::model::restoration::source::Sources;
 use crate::model::restoration::stages::Stages;
 use crate::model::restoration::{membership, obstacles, warnings};
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::{self, TagChange, placeholder};
+use crate::model::restore_marks::retirement::{self, TagChange, placeholder};
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::{OurSnapshot, Snapshot};
 
@@ -107,7 +107,7 @@ impl Restoration<'_> {
         let point = points.at(self.slot)?;
         let restored = stages.0.concat();
         let mut chosen: Vec<&OurSnapshot> = point.chosen().into_values().collect();
-        chosen.retain(|snapshot| restored.contains(&snapshot.lineage.member));
+        chosen.retain(|snapshot| restored.contains(&snapshot.member_ref.member));
         let mut sources = points.sources(point, &chosen);
         // etcd keeps the members that it has today, so the new volumes list those.
         sources.expected = membership::listed_today(self.volumes, self.etcd_cluster);
@@ -167,12 +167,12 @@ impl Restoration<'_> {
     /// The new volumes of a recovery that has chosen these members, whatever has become of it
     /// since. A member whose snapshot is gone gets none, or one from another snapshot of the point.
     /// The volumes list `all_members`.
-    pub(super) fn blueprints(
+    pub(super) fn planned_volumes(
         &self,
         members: &[RestoredMember],
         all_members: BTreeSet<Member>,
         overrides: &Overrides,
-    ) -> Result<Vec<Blueprint>, Refusal> {
+    ) -> Result<Vec<PlannedVolume>, Refusal> {
         let points = RecoveryPoints::new(self.etcd_cluster, self.snapshots);
         let point = points.at(self.slot)?;
         let mut chosen = Vec::new();
@@ -191,7 +191,7 @@ impl Restoration<'_> {
         sources
             .members
             .iter()
-            .map(|source| template.blueprint(source))
+            .map(|source| template.planned_volume(source))
             .collect()
     }
 
@@ -232,9 +232,9 @@ impl Restoration<'_> {
     ) -> Result<Vec<MemberPlan>, Refusal> {
         let mut plans = Vec::new();
         for source in &sources.members {
-            let blueprint = template.blueprint(source)?;
-            let old = OldVolumes::at_the_start(self.volumes, self.id, &blueprint.lineage);
-            refusals.extend(self.cannot_be_taken_over(&blueprint.lineage, &old));
+            let planned_volume = template.planned_volume(source)?;
+            let old = OldVolumes::at_the_start(self.volumes, self.id, &planned_volume.member_ref);
+            refusals.extend(self.cannot_be_taken_over(&planned_volume.member_ref, &old));
             for volume in &old.to_retire {
                 refusals.extend(obstacles::cannot_be_retired(
                     volume,
@@ -243,9 +243,9 @@ impl Restoration<'_> {
                     template.now,
                 ));
             }
-            refusals.extend(obstacles::too_many_tags(&blueprint, template));
+            refusals.extend(obstacles::too_many_tags(&planned_volume, template));
             plans.push(MemberPlan::new(
-                blueprint,
+                planned_volume,
                 &old,
                 source,
                 sources,
@@ -265,24 +265,24 @@ impl Restoration<'_> {
     ) -> Vec<EmptiedPlan> {
         let mut plans = Vec::new();
         for member in members {
-            let lineage = sources.lineage(&member);
-            let old = OldVolumes::at_the_start(self.volumes, self.id, &lineage);
-            refusals.extend(self.cannot_be_taken_over(&lineage, &old));
+            let member_ref = sources.member_ref(&member);
+            let old = OldVolumes::at_the_start(self.volumes, self.id, &member_ref);
+            refusals.extend(self.cannot_be_taken_over(&member_ref, &old));
             for volume in &old.to_retire {
                 refusals.extend(obstacles::cannot_be_emptied(volume, self.id, None, now));
             }
-            plans.push(EmptiedPlan::new(lineage, &old, sources));
+            plans.push(EmptiedPlan::new(member_ref, &old, sources));
         }
         plans
     }
 
     /// Why the recovery may not touch this member: a restore is at work on it, or the role may not
     /// change one of its volumes.
-    fn cannot_be_taken_over(&self, lineage: &Lineage, old: &OldVolumes<'_>) -> Vec<Refusal> {
+    fn cannot_be_taken_over(&self, member_ref: &MemberRef, old: &OldVolumes<'_>) -> Vec<Refusal> {
         let mut refusals =
-            obstacles::other_restores(lineage, self.id, self.volumes, self.snapshots);
+            obstacles::other_restores(member_ref, self.id, self.volumes, self.snapshots);
         for volume in &old.to_retire {
-            refusals.extend(obstacles::lacks_cluster_tag(volume, lineage));
+            refusals.extend(obstacles::lacks_cluster_tag(volume, member_ref));
         }
         refusals
     }
@@ -296,7 +296,7 @@ impl Restoration<'_> {
         now: Timestamp,
     ) -> Vec<Warning> {
         let MemberPlans { restored, emptied } = plans;
-        let mut all = warnings::labels_left_out(self.etcd_cluster, restored);
+        let mut all = warnings::custom_tags_left_out(self.etcd_cluster, restored);
         all.extend(warnings::changed_encryption(restored, sources, overrides));
         all.extend(warnings::differences_from_the_backup(sources, overrides));
         all.extend(warnings::changes_since_the_backup(
@@ -315,7 +315,7 @@ impl Restoration<'_> {
     fn retirement_to_ask(&self, old: &VolumeId, now: Timestamp) -> Option<TagChange> {
         let volume = self.volumes.iter().find(|volume| volume.id == *old)?;
         let mut change =
-            parking::retire(volume, Some(self.id), placeholder().as_ref(), now).ok()?;
+            retirement::retire(volume, Some(self.id), placeholder().as_ref(), now).ok()?;
         change.write.extend(change.take.clone());
         Some(change)
     }
@@ -324,7 +324,7 @@ impl Restoration<'_> {
 impl RestoredMember {
     fn from_plan(plan: &MemberPlan) -> Self {
         Self {
-            member: plan.lineage.member.clone(),
+            member: plan.member_ref.member.clone(),
             snapshot: plan.new.snapshot.clone(),
             stage: plan.stage,
             old: plan.old.clone(),

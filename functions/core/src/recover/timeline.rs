@@ -59,7 +59,7 @@ impl<'a> Timeline<'a> {
         let Some(volume) = observed.volume(&snapshot.volume.id) else {
             return false;
         };
-        let member = snapshot.lineage.member.as_str();
+        let member = snapshot.member_ref.member.as_str();
         let live = observed.live(self.points.name());
         volume.is_retired()
             && live

@@ -1,6 +1,6 @@
 //! Decides a restore. It makes a plan from what was observed, the request and `now`. Between the
-//! steps it says whether the next one may be taken. In the end it makes the answer. Undo works the
-//! same way in reverse.
+//! steps it says whether the next one may be taken. In the end it makes the response. Undo works
+//! the same way in reverse.
 //!
 //! The folders are in the order of a run, and each imports only from those before it:
 //!
@@ -9,13 +9,13 @@
 //! - `steps` words what the operator has to do herself.
 //! - `plan` decides everything, with the pieces of [`crate::model::restoration`].
 //! - `apply` turns the plan into changes of tags, and `undo` plans the way back.
-//! - `answer` reports.
+//! - `response` reports.
 
-mod answer;
 mod apply;
 mod observed;
 mod plan;
 mod request;
+mod response;
 mod selection;
 mod steps;
 #[cfg(test)]
@@ -31,11 +31,9 @@ pub use crate::model::restoration::member_plan::{
     EmptiedPlan, MemberPlan, MemberState, NewVolumes,
 };
 
-pub use answer::report::UndoOutcome;
-pub use answer::report::{report_applied, report_interrupted, report_plan, report_undo};
 pub use apply::availability::Unlisted;
-pub use apply::clearance::{ApplyPhase, Clearance};
 pub use apply::done::Done;
+pub use apply::step_check::{ApplyPhase, StepCheck};
 pub use observed::{Master, Observed};
 pub use plan::planner::plan;
 pub use plan::restore_plan::RestorePlan;
@@ -44,6 +42,8 @@ pub use request::accepted::{
     Allow, Apply, Described, NamedSet, Pins, Request, RestoreRequest, UndoRequest, WhichPoint,
     WhichSnapshots,
 };
+pub use response::report::UndoOutcome;
+pub use response::report::{report_applied, report_interrupted, report_plan, report_undo};
 pub use selection::select::subject;
 pub use undo::planner::plan_undo;
 pub use undo::undo_plan::MadeFrom;

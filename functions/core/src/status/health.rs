@@ -23,8 +23,8 @@ use crate::model::inventory::member::MemberState;
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::snapshot_tags::too_many_tags;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::point::ailment::last_read;
 use crate::model::point::lost::Lost;
+use crate::model::point::symptom::last_read;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::unfinished::Unfinished;
 use crate::model::restores::finished::{Finished, nodes_with_retired_volumes};
@@ -231,7 +231,7 @@ impl<'a> Examiner<'a> {
             members.insert(name.clone());
             let is_lost = lost.is_some_and(|lost| lost.members.contains(name));
             if !is_lost && let Some(volume) = member.volume {
-                all.extend(signs.trouble(name, volume, member.ailment));
+                all.extend(signs.trouble(name, volume, member.symptom));
             }
         }
         Troubles {
@@ -329,7 +329,7 @@ fn findings<'s>(
     let mut not_ok = NotOk::new();
     for snapshot in snapshots {
         if let Some(found) = snapshot.found_to_show() {
-            not_ok.add(&snapshot.id, &snapshot.lineage.member, &found);
+            not_ok.add(&snapshot.id, &snapshot.member_ref.member, &found);
         }
     }
     let warnings = not_ok.warnings(etcd_cluster);

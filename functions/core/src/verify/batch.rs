@@ -75,7 +75,7 @@ impl Batch {
         }
         let clusters = ours
             .values()
-            .map(|snapshot| snapshot.lineage.etcd_cluster.cluster.clone())
+            .map(|snapshot| snapshot.member_ref.etcd_cluster.cluster.clone())
             .collect();
         let scope = Scope {
             clusters: ClusterSet::Named(clusters),
@@ -101,7 +101,7 @@ impl Batch {
                     Err(why) => plan.passed_over.push(why),
                 },
                 Notice::Completed(_) => {
-                    let etcd_cluster = ours.lineage.etcd_cluster.clone();
+                    let etcd_cluster = ours.member_ref.etcd_cluster.clone();
                     let point = points.entry((etcd_cluster, ours.slot)).or_default();
                     point.snapshots.push(ours);
                     point.messages.extend(messages);

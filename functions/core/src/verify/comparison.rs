@@ -45,7 +45,7 @@ pub(super) fn compare(examination: &Examination, judged: &[Judged<'_>], set: &Se
             warnings: Vec::new(),
         };
     };
-    let etcd_cluster = &examination.lineage.etcd_cluster;
+    let etcd_cluster = &examination.member_ref.etcd_cluster;
     // Nobody has allowed here that live volumes are retired.
     let replace = false;
     let ways = ways_out(etcd_cluster, examination.slot, contradiction, replace);

@@ -34,7 +34,7 @@ impl KnownPoints {
     pub fn of(observed: &Observed, examinations: &[Examination]) -> Self {
         let etcd_clusters: BTreeSet<&EtcdClusterId> = examinations
             .iter()
-            .map(|examination| &examination.lineage.etcd_cluster)
+            .map(|examination| &examination.member_ref.etcd_cluster)
             .collect();
         if etcd_clusters.is_empty() {
             return Self(BTreeMap::new());
@@ -43,7 +43,7 @@ impl KnownPoints {
             .snapshots
             .iter()
             .filter_map(Snapshot::ours)
-            .filter(|ours| etcd_clusters.contains(&ours.lineage.etcd_cluster))
+            .filter(|ours| etcd_clusters.contains(&ours.member_ref.etcd_cluster))
             .collect();
         Self(group(snapshots))
     }
@@ -60,7 +60,7 @@ impl KnownPoints {
         let Some(first) = examinations.first() else {
             return Vec::new();
         };
-        let etcd_cluster = &first.lineage.etcd_cluster;
+        let etcd_cluster = &first.member_ref.etcd_cluster;
         let Some(points) = self.0.get_mut(etcd_cluster) else {
             return Vec::new();
         };

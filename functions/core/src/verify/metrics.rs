@@ -41,7 +41,7 @@ impl VerifyMetrics {
             let Some(findings) = outcome.findings() else {
                 continue;
             };
-            let etcd_cluster = &examination.lineage.etcd_cluster;
+            let etcd_cluster = &examination.member_ref.etcd_cluster;
             let metrics = by_etcd_cluster.entry(etcd_cluster).or_insert_with(|| Self {
                 etcd_cluster: etcd_cluster.clone(),
                 verified: 0,

@@ -20,7 +20,7 @@ mod tests;
 
 pub use crate::contract::findings::{EtcdId, Findings};
 pub use crate::contract::verify::{
-    Answer, Delivery, Event, MemberReport, Notification, NotificationDetail, Outcome, Record,
+    Delivery, Event, MemberReport, Notification, NotificationDetail, Outcome, Record, Response,
     Spread, SweepResult, VerifyResult,
 };
 

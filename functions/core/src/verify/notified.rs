@@ -50,7 +50,7 @@ pub(super) fn our_snapshots(
         .filter(|ours| {
             settings
                 .clusters
-                .contains(&ours.lineage.etcd_cluster.cluster)
+                .contains(&ours.member_ref.etcd_cluster.cluster)
         })
         .map(|ours| (ours.id.clone(), ours))
         .collect()
@@ -92,7 +92,7 @@ impl<'a> BatchContext<'a> {
             ));
         };
         let point = self.point_of(first);
-        let etcd_cluster = &first.lineage.etcd_cluster;
+        let etcd_cluster = &first.member_ref.etcd_cluster;
         let not_now = |why: &str| format!("{}, {etcd_cluster}, is not read now: {why}", first.slot);
         self.check_due(&point).map_err(|why| not_now(&why))?;
 
@@ -160,11 +160,11 @@ impl<'a> BatchContext<'a> {
         let etcd_cluster = point
             .snapshots
             .first()
-            .map(|ours| &ours.lineage.etcd_cluster);
+            .map(|ours| &ours.member_ref.etcd_cluster);
         let snapshots = self
             .ours
             .values()
-            .filter(|ours| Some(&ours.lineage.etcd_cluster) == etcd_cluster)
+            .filter(|ours| Some(&ours.member_ref.etcd_cluster) == etcd_cluster)
             .cloned()
             .collect();
         // All are of one etcd cluster, so there is at most one group.
@@ -183,7 +183,7 @@ impl<'a> BatchContext<'a> {
     /// The snapshot's point, as far as it was observed.
     fn point_of(&self, ours: &OurSnapshot) -> RecoveryPoint {
         let of_point = self.ours.values().filter(|other| {
-            other.lineage.etcd_cluster == ours.lineage.etcd_cluster && other.slot == ours.slot
+            other.member_ref.etcd_cluster == ours.member_ref.etcd_cluster && other.slot == ours.slot
         });
         RecoveryPoint::new(ours.slot, of_point.cloned().collect())
     }
@@ -198,11 +198,14 @@ pub(super) fn backup_failed(
     unreadable: &[Warning],
 ) -> Result<FailedBackup, String> {
     let OurSnapshot {
-        id, slot, lineage, ..
+        id,
+        slot,
+        member_ref,
+        ..
     } = failed;
-    if let Some(other) = point.taken().get(&lineage.member) {
+    if let Some(other) = point.taken().get(&member_ref.member) {
         return Err(format!(
-            "{id} failed, and {slot} has {} of {lineage}",
+            "{id} failed, and {slot} has {} of {member_ref}",
             other.id
         ));
     }
@@ -210,7 +213,7 @@ pub(super) fn backup_failed(
         .or(failed.state_message.as_deref())
         .unwrap_or("EC2 does not say why");
     let error = format!("snapshot {id} failed: {}", printable::sentence(why));
-    let failure = format!("slot {slot}: {lineage}: {error}");
+    let failure = format!("slot {slot}: {member_ref}: {error}");
     Ok(FailedBackup::new(
         *slot,
         vec![point_report(point, failed, error)],
@@ -222,7 +225,7 @@ pub(super) fn backup_failed(
 /// The point as `backup` would report it, with the failed member alone.
 fn point_report(point: &RecoveryPoint, failed: &OurSnapshot, error: String) -> PointReport {
     let member = MemberReport {
-        member: Some(failed.lineage.member.to_string()),
+        member: Some(failed.member_ref.member.to_string()),
         zone: Some(failed.volume.zone.to_string()),
         volume: Some(failed.volume.id.to_string()),
         snapshot: Some(failed.id.to_string()),
@@ -230,8 +233,8 @@ fn point_report(point: &RecoveryPoint, failed: &OurSnapshot, error: String) -> P
         error: Some(error.into()),
     };
     PointReport {
-        cluster: failed.lineage.etcd_cluster.cluster.to_string(),
-        etcd_cluster: failed.lineage.etcd_cluster.name.to_string(),
+        cluster: failed.member_ref.etcd_cluster.cluster.to_string(),
+        etcd_cluster: failed.member_ref.etcd_cluster.name.to_string(),
         state: point.state(),
         skew_ms: point.skew().map(millis),
         members: vec![member],

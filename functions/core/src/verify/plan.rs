@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::{Lineage, Member, SnapshotId};
+use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Position;
 use crate::model::raft::set::PositionUnknown;
@@ -74,7 +74,7 @@ pub struct Examination {
     /// The snapshot.
     pub snapshot: SnapshotId,
     /// The member that it is a snapshot of.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// Its recovery point.
     pub slot: Slot,
     /// Size in GiB of the volume that it was taken of.
@@ -100,6 +100,6 @@ impl Examination {
     /// Whether both belong to the same recovery point.
     #[must_use]
     pub fn is_of_the_point_of(&self, other: &Self) -> bool {
-        self.slot == other.slot && self.lineage.etcd_cluster == other.lineage.etcd_cluster
+        self.slot == other.slot && self.member_ref.etcd_cluster == other.member_ref.etcd_cluster
     }
 }

@@ -72,7 +72,7 @@ fn plan_snapshot(
         return Err(Refusal::new(RefusalKind::NotOurs, message).and(remedy(snapshot)));
     };
     clusters
-        .named(ours.lineage.etcd_cluster.cluster.as_str())
+        .named(ours.member_ref.etcd_cluster.cluster.as_str())
         .map_err(Refusal::invalid)?;
     if let Some(refusal) = snapshot.unready() {
         return Err(refusal);
@@ -83,7 +83,7 @@ fn plan_snapshot(
     examination.deep = deep;
     // The point above lacks the other members only because nobody asked for them.
     for (member, position) in &mut examination.members {
-        if *member != ours.lineage.member {
+        if *member != ours.member_ref.member {
             *position = Err(PositionUnknown::NotLookedAt);
         }
     }
@@ -112,10 +112,10 @@ pub(super) fn examination(point: &RecoveryPoint, snapshot: &OurSnapshot) -> Exam
     for member in point.expected() {
         members.insert(member.clone(), position(chosen.get(member).copied()));
     }
-    let chosen_of_member = chosen.get(&snapshot.lineage.member);
+    let chosen_of_member = chosen.get(&snapshot.member_ref.member);
     Examination {
         snapshot: snapshot.id.clone(),
-        lineage: (*snapshot.lineage).clone(),
+        member_ref: (*snapshot.member_ref).clone(),
         slot: snapshot.slot,
         size_gib: snapshot.volume.size_gib,
         deep: false,
@@ -184,7 +184,7 @@ pub(super) fn in_order(mut list: Vec<Examination>) -> Vec<Examination> {
         (
             examination.is_retry,
             Reverse(examination.slot),
-            examination.lineage.clone(),
+            examination.member_ref.clone(),
             examination.surplus,
             examination.snapshot.clone(),
         )
@@ -295,7 +295,7 @@ fn no_such_point(etcd_cluster: &EtcdClusterId, which: WhichPoint) -> Refusal {
 /// The refusal for a member that has no completed snapshot in the point.
 fn not_completed(point: &RecoveryPoint, member: &Member) -> Refusal {
     let is_pending = |snapshot: &OurSnapshot| {
-        snapshot.lineage.member == *member && snapshot.state == SnapshotState::Pending
+        snapshot.member_ref.member == *member && snapshot.state == SnapshotState::Pending
     };
     let why = if point.snapshots.iter().any(is_pending) {
         "is still pending"

@@ -8,7 +8,7 @@ use crate::contract::advice::Text;
 use crate::contract::findings::Findings;
 use crate::contract::notification::DetailType;
 use crate::contract::point::SetReport;
-use crate::contract::verify::{Answer, MemberReport, Outcome, SweepResult, VerifyResult};
+use crate::contract::verify::{MemberReport, Outcome, Response, SweepResult, VerifyResult};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::ec2::outcomes::with_outcomes;
 use crate::model::ec2::printable;
@@ -23,8 +23,8 @@ const MOST_CAUSES: usize = 3;
 /// A run's report.
 #[derive(Debug, Clone, PartialEq)]
 pub struct VerifyReport {
-    /// The answer. A corrupt member is a result, and not a failure.
-    pub answer: Answer,
+    /// The response. A corrupt member is a result, and not a failure.
+    pub response: Response,
     /// One sentence with the count and the first causes, if something could not be examined.
     /// Snapshots that a sweep left to the next one are no failure.
     pub failure: Option<String>,
@@ -62,17 +62,17 @@ pub fn report(plan: &Examinations, outcomes: &[ExaminationOutcome]) -> VerifyRep
         .collect();
 
     // A request by hand is about a single point.
-    let answer = if !plan.is_sweep
+    let response = if !plan.is_sweep
         && let Some(mut point) = points.pop()
     {
         point.warnings.extend(plan.warnings.iter().cloned());
-        Answer::Point(point)
+        Response::Point(point)
     } else {
         let outcome = outcome_with(&unexamined.recent);
         let mut warnings = plan.warnings.clone();
         warnings.extend(unexamined.recent);
         warnings.extend(unexamined.old);
-        Answer::Sweep(SweepResult {
+        Response::Sweep(SweepResult {
             outcome,
             recovery_points: points,
             left: unexamined.left,
@@ -80,7 +80,7 @@ pub fn report(plan: &Examinations, outcomes: &[ExaminationOutcome]) -> VerifyRep
         })
     };
     VerifyReport {
-        answer,
+        response,
         failure,
         metrics: VerifyMetrics::of(&plan.list, outcomes),
     }
@@ -190,8 +190,8 @@ fn point_result(attempts: &[Attempt<'_>], plan: &Examinations) -> Option<VerifyR
     };
     Some(VerifyResult {
         outcome,
-        cluster: first.lineage.etcd_cluster.cluster.to_string(),
-        etcd_cluster: first.lineage.etcd_cluster.name.to_string(),
+        cluster: first.member_ref.etcd_cluster.cluster.to_string(),
+        etcd_cluster: first.member_ref.etcd_cluster.name.to_string(),
         recovery_point: first.slot.time(),
         members,
         set: SetReport::from(&set),
@@ -227,7 +227,7 @@ impl<'a> Attempt<'a> {
             return None;
         }
         Some(Judged {
-            member: &self.examination.lineage.member,
+            member: &self.examination.member_ref.member,
             findings: self.outcome.findings()?,
         })
     }
@@ -241,12 +241,12 @@ impl<'a> Attempt<'a> {
         };
         let Examination {
             snapshot,
-            lineage,
+            member_ref,
             slot,
             ..
         } = self.examination;
-        let message = format!("{snapshot} ({lineage}, {slot}) was not examined: {why}");
-        Some(lineage.warning(WarningType::NotExamined, message))
+        let message = format!("{snapshot} ({member_ref}, {slot}) was not examined: {why}");
+        Some(member_ref.warning(WarningType::NotExamined, message))
     }
 
     /// A warning if the snapshot's tag does not show the findings.
@@ -260,7 +260,9 @@ impl<'a> Attempt<'a> {
             return None;
         };
         let Examination {
-            snapshot, lineage, ..
+            snapshot,
+            member_ref,
+            ..
         } = self.examination;
         let message = if self.examination.keeps_corrupt(findings) {
             text![
@@ -276,10 +278,10 @@ impl<'a> Attempt<'a> {
                 findings.verdict
             ))
         };
-        Some(lineage.warning(WarningType::VerdictNotWritten, message))
+        Some(member_ref.warning(WarningType::VerdictNotWritten, message))
     }
 
-    /// The member's entry in the answer, if its snapshot was read.
+    /// The member's entry in the response, if its snapshot was read.
     fn member_report(&self) -> Option<MemberReport> {
         let ExaminationOutcome::Found {
             findings,
@@ -292,7 +294,7 @@ impl<'a> Attempt<'a> {
         };
         let tenths_of_a_second = (took.as_secs_f64() * 10.0).round();
         Some(MemberReport {
-            member: self.examination.lineage.member.to_string(),
+            member: self.examination.member_ref.member.to_string(),
             snapshot: self.examination.snapshot.to_string(),
             found: Findings::clone(findings),
             blocks_read: *blocks_read,

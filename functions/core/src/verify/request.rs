@@ -99,7 +99,7 @@ impl Request {
             return ToObserve::Nothing;
         };
         match observed.find(id).and_then(Snapshot::ours) {
-            Some(ours) => ToObserve::Marked(Scope::from(&ours.lineage.etcd_cluster)),
+            Some(ours) => ToObserve::Marked(Scope::from(&ours.member_ref.etcd_cluster)),
             None => ToObserve::Nothing,
         }
     }

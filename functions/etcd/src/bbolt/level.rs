@@ -22,13 +22,13 @@ struct Page {
 }
 
 /// A page to visit.
-pub(super) struct Place<'l> {
+pub(super) struct PageToVisit<'l> {
     pub(super) page: u64,
     from: &'l [u8],
     pub(super) below: Option<&'l [u8]>,
 }
 
-impl Place<'_> {
+impl PageToVisit<'_> {
     /// Whether the keys of a page belong to this place.
     pub(super) fn has(&self, node: &Node) -> bool {
         let Some(last) = node.len().checked_sub(1) else {
@@ -96,14 +96,14 @@ impl Level {
         self.pages[at].id
     }
 
-    pub(super) fn place(&self, at: usize) -> Place<'_> {
+    pub(super) fn place(&self, at: usize) -> PageToVisit<'_> {
         let Page { id, bound } = self.pages[at];
         let below = if self.last == Some(bound) {
             None
         } else {
             Some(self.slice(bound + 1))
         };
-        Place {
+        PageToVisit {
             page: id,
             from: self.slice(bound),
             below,

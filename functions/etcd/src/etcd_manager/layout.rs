@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::etcd_manager::location::Place;
+use crate::etcd_manager::location::StoreLocation;
 use crate::etcd_manager::name::{Name, OURS, seconds};
 
 const DATA: &str = "etcd.backup.gz";
@@ -20,7 +20,7 @@ pub fn is_data(key: &str) -> bool {
     key.rsplit('/').next() == Some(DATA)
 }
 
-impl Place {
+impl StoreLocation {
     /// The key of a backup's data: a gzip of an etcd snapshot file.
     #[must_use]
     pub fn data(&self, name: &Name) -> String {
@@ -112,7 +112,10 @@ impl Listing {
     /// Reads a listing of all keys of a store, each with its object's size. Keys that are not
     /// etcd-manager's are ignored.
     #[must_use]
-    pub fn of<'k>(place: &Place, objects: impl IntoIterator<Item = (&'k str, u64)>) -> Self {
+    pub fn of<'k>(
+        place: &StoreLocation,
+        objects: impl IntoIterator<Item = (&'k str, u64)>,
+    ) -> Self {
         let mut listing = Self::default();
         let mut folders: BTreeMap<Name, FileSizes> = BTreeMap::new();
         for (key, bytes) in objects {
@@ -154,7 +157,7 @@ mod tests {
     use super::*;
     use crate::etcd_manager::location::Template;
 
-    fn place() -> Place {
+    fn place() -> StoreLocation {
         Template::parse("s3://bucket/{cluster}/{etcd_cluster}")
             .expect("a template")
             .of("k8s.example.com", "main")

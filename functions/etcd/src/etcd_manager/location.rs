@@ -20,7 +20,7 @@ pub struct Template {
 
 /// A store: a bucket, and the common prefix of its keys.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Place {
+pub struct StoreLocation {
     /// The bucket.
     pub bucket: String,
     /// Without a `/` at either end.
@@ -107,12 +107,12 @@ impl Template {
 
     /// The store of an etcd cluster.
     #[must_use]
-    pub fn of(&self, cluster: &str, etcd_cluster: &str) -> Place {
+    pub fn of(&self, cluster: &str, etcd_cluster: &str) -> StoreLocation {
         let prefix = self
             .prefix
             .replace(CLUSTER, cluster)
             .replace(ETCD_CLUSTER, etcd_cluster);
-        Place {
+        StoreLocation {
             bucket: self.bucket.clone(),
             prefix,
         }
@@ -121,7 +121,7 @@ impl Template {
     /// Where to look for the stores of which this much is known. `None` if both names are known.
     #[must_use]
     pub fn search(&self, known: &StoreNames) -> Option<FolderSearch> {
-        let Place { prefix, .. } = self.of(
+        let StoreLocation { prefix, .. } = self.of(
             known.cluster.as_deref().unwrap_or(CLUSTER),
             known.etcd_cluster.as_deref().unwrap_or(ETCD_CLUSTER),
         );
@@ -175,7 +175,7 @@ fn check_prefix(prefix: &str) -> Result<(), &'static str> {
     Ok(())
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for StoreLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{SCHEME}{}/{}", self.bucket, self.prefix)
     }

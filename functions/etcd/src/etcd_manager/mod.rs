@@ -14,6 +14,6 @@ mod protobuf_json;
 
 pub use file::{DbDigest, ReadError, Writer, read};
 pub use layout::{BackupFolder, Listing, is_data};
-pub use location::{FolderSearch, InvalidLocation, Place, StoreNames, Template};
+pub use location::{FolderSearch, InvalidLocation, StoreLocation, StoreNames, Template};
 pub use name::{InvalidName, Name};
 pub use protobuf_json::{ClusterSpec, MOST_BYTES, Malformed, Meta, restore_command};

@@ -99,8 +99,8 @@ impl Cluster {
 
     /// Sends a request that etcd must accept.
     pub(crate) fn insist(&self, path: &str, request: &Value) -> Value {
-        let answer = self.gateway(0).call(path, request);
-        answer.unwrap_or_else(|| panic!("etcd has refused {path}: {request}"))
+        let response = self.gateway(0).call(path, request);
+        response.unwrap_or_else(|| panic!("etcd has refused {path}: {request}"))
     }
 
     pub(crate) fn leader(&self) -> usize {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::Value;
 
-/// How long an answer may take on a busy machine.
+/// How long a response may take on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The gateway of a member on this machine.
@@ -17,7 +17,7 @@ pub(crate) struct Gateway {
 }
 
 impl Gateway {
-    /// The answer, unless etcd refuses the request or does not answer.
+    /// The response, unless etcd refuses the request or does not answer.
     pub(crate) fn call(self, path: &str, request: &Value) -> Option<Value> {
         self.call_within(PATIENCE, path, request)
     }

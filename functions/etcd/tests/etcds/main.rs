@@ -91,12 +91,12 @@ impl Trial {
         }
         let put = json!({"key": encoded("k1"), "value": encoded(NEVER_COMMITTED)});
         for _ in 0..3 {
-            let answer = self.cluster.gateway(leader).call_within(
+            let response = self.cluster.gateway(leader).call_within(
                 Duration::from_millis(100),
                 "kv/put",
                 &put,
             );
-            assert!(answer.is_none());
+            assert!(response.is_none());
         }
         self.copy(leader);
         self.cluster.pause(leader);

@@ -36,8 +36,12 @@ impl Recording {
             .gateway(0)
             .stream("watch", &json!({"create_request": all_keys}));
         while self.revision() < present {
-            let answer = answers.next().expect("the watch goes on");
-            for event in answer["result"]["events"].as_array().into_iter().flatten() {
+            let response = answers.next().expect("the watch goes on");
+            for event in response["result"]["events"]
+                .as_array()
+                .into_iter()
+                .flatten()
+            {
                 let is_put = event["type"] != "DELETE";
                 self.events.push(Event {
                     revision: number(&event["kv"]["mod_revision"]),

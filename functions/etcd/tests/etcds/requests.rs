@@ -45,8 +45,8 @@ impl Requests {
             _ => ("kv/txn", self.transaction(NESTING)),
         };
         let gateway = cluster.gateway(self.random.usize(..MEMBERS));
-        if let Some(answer) = gateway.call(path, &request) {
-            self.revision = number(&answer["header"]["revision"]);
+        if let Some(response) = gateway.call(path, &request) {
+            self.revision = number(&response["header"]["revision"]);
         }
     }
 

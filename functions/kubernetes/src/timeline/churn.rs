@@ -1,5 +1,5 @@
-//! Tells the objects that something creates and deletes all day, such as the Secret of each job of a
-//! CI runner. That is a guess, so the screens count what it hides.
+//! Tells the objects that something creates and deletes all day, such as the Secret of each job of
+//! a CI runner. That is a guess, so the screens count what it hides.
 
 use std::collections::HashMap;
 
@@ -130,8 +130,8 @@ impl Churn {
                 }),
             }
         }
-        // Only those with the longest lives decide, but not the object's own. Its time can be the end
-        // of one occasion and the beginning of the next.
+        // Only those with the longest lives decide, but not the object's own. Its time can be the
+        // end of one occasion and the beginning of the next.
         for occasions in by_like.values_mut() {
             occasions.sort_by_key(|occasion| -occasion.longest_life);
             occasions.truncate(OTHER_OCCASIONS + 2);

@@ -27,8 +27,8 @@ pub(super) struct Lives<'w> {
     /// for the beginning of a deletion. A flag in [`Existing`] would make each of its entries a
     /// third larger.
     mere_owners: HashSet<Id>,
-    /// The keys of the existing Pods and the like that a controller keeps. They are written far more
-    /// often than all other objects, and their changes are routine.
+    /// The keys of the existing Pods and the like that a controller keeps. They are written far
+    /// more often than all other objects, and their changes are routine.
     controlled: HashSet<Id>,
     seen: Seen,
 }

@@ -1,4 +1,5 @@
-//! Says whether an object is one that is created, changed or deleted in the normal course of things.
+//! Says whether an object is one that is created, changed or deleted in the normal course of
+//! things.
 
 use serde_json::Value;
 

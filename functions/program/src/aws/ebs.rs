@@ -170,19 +170,19 @@ impl Ebs {
                     .await;
                 listed.map_err(|error| failed(CALL, error, TO_READ_WITH_THE_KEY))
             };
-            let answer = once_found(UNTIL_READABLE, send).await?;
+            let response = once_found(UNTIL_READABLE, send).await?;
             let missing = |what| Failure::unreadable(CALL, what);
-            let size = answer
+            let size = response
                 .block_size()
                 .and_then(|size| usize::try_from(size).ok())
                 .filter(|size| *size > 0);
             list.block_size = size.ok_or_else(|| missing("no block size"))?;
-            let gib = answer
+            let gib = response
                 .volume_size()
                 .and_then(|gib| u64::try_from(gib).ok())
                 .filter(|gib| *gib <= 64 * 1024);
             list.volume_size = gib.ok_or_else(|| missing("no volume size"))? << 30;
-            for block in answer.blocks() {
+            for block in response.blocks() {
                 let index = block
                     .block_index()
                     .and_then(|index| u64::try_from(index).ok());
@@ -191,7 +191,7 @@ impl Ebs {
                 };
                 list.tokens.insert(index, token.to_owned());
             }
-            page = answer
+            page = response
                 .next_token()
                 .filter(|token| !token.is_empty())
                 .map(str::to_owned);
@@ -240,7 +240,7 @@ impl Ebs {
             .get_snapshot_block()
             .snapshot_id(snapshot.as_str())
             .block_index(number);
-        let answer = call.block_token(token).send().await.map_err(|error| {
+        let response = call.block_token(token).send().await.map_err(|error| {
             let is_expired = error.as_service_error().is_some_and(is_expired);
             if is_expired {
                 BlockFailure::Expired
@@ -248,8 +248,8 @@ impl Ebs {
                 BlockFailure::Failed(failed(CALL, error, TO_READ_WITH_THE_KEY))
             }
         })?;
-        let checksum = answer.checksum().map(str::to_owned);
-        let bytes = match received(answer.block_data).await {
+        let checksum = response.checksum().map(str::to_owned);
+        let bytes = match received(response.block_data).await {
             Ok(bytes) => bytes,
             Err(why) => return Ok(Err(unreadable(why))),
         };
@@ -309,7 +309,7 @@ where
             }) if Instant::now() < end => {
                 sleep(Duration::from_secs(3)).await;
             }
-            answer => return answer,
+            response => return response,
         }
     }
 }

@@ -59,12 +59,12 @@ impl Events {
             let message = format!("event `{detail_type}` was not published to {bus}: {why}");
             Warning::new(WarningType::EventNotSent, message)
         };
-        let answer = tokio::time::timeout(within, client.put_events().entries(entry).send())
+        let response = tokio::time::timeout(within, client.put_events().entries(entry).send())
             .await
             .map_err(|_| not_published("no response in time"))?
             .map_err(|error| not_published(&Failure::of(PUT_EVENTS, &error).message))?;
         // A refused entry is reported within a successful answer.
-        let refused = answer
+        let refused = response
             .entries()
             .iter()
             .find(|entry| entry.error_code().is_some());

@@ -70,17 +70,17 @@ impl Failure {
     }
 
     /// A denial that the service's code does not show as one, or that has a remedy of its own.
-    pub(crate) fn denied(call: &str, answer: &ErrorMetadata, remedy: &str) -> Self {
+    pub(crate) fn denied(call: &str, response: &ErrorMetadata, remedy: &str) -> Self {
         Self::answered(
             call,
-            &in_words(answer),
+            &in_words(response),
             Meaning::Denied,
             Some(remedy.into()),
         )
     }
 
-    fn answered(call: &str, answer: &str, meaning: Meaning, remedy: Option<Text>) -> Self {
-        let mut message = about(call, answer);
+    fn answered(call: &str, response: &str, meaning: Meaning, remedy: Option<Text>) -> Self {
+        let mut message = about(call, response);
         if let Some(remedy) = remedy {
             message = text![
                 message,
@@ -97,7 +97,7 @@ impl Failure {
         self.meaning.is_passing()
     }
 
-    /// An answer that was incomplete or too late.
+    /// A response that was incomplete or too late.
     #[must_use]
     pub fn late(call: &'static str, what: &str) -> Self {
         Self {
@@ -106,7 +106,7 @@ impl Failure {
         }
     }
 
-    /// An answer that is too large to be read. Trying again cannot help.
+    /// A response that is too large to be read. Trying again cannot help.
     pub(crate) fn too_large(call: &'static str, what: &str) -> Self {
         Self {
             meaning: Meaning::Refused,
@@ -114,13 +114,13 @@ impl Failure {
         }
     }
 
-    /// No answer before the deadline.
+    /// No response before the deadline.
     #[must_use]
-    pub fn no_answer(call: &'static str) -> Self {
+    pub fn no_response(call: &'static str) -> Self {
         Self::late(call, "no response before the deadline")
     }
 
-    /// An answer that lacks a required value. It counts as a lost answer.
+    /// A response that lacks a required value. It counts as a lost response.
     pub(crate) fn unreadable(call: &'static str, what: impl fmt::Display) -> Self {
         Self {
             meaning: Meaning::Unknown,
@@ -141,13 +141,13 @@ fn lacks_credentials(error: &(dyn std::error::Error + 'static)) -> bool {
     }
 }
 
-/// The error and all its causes. If a service has answered, only its answer counts.
+/// The error and all its causes. If a service has answered, only its response counts.
 pub(crate) fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     let mut sentences = Vec::new();
     for cause in std::iter::successors(Some(error), |error| error.source()) {
         // The SDK would print this one as a Rust struct.
-        if let Some(answer) = cause.downcast_ref::<ErrorMetadata>() {
-            return in_words(answer);
+        if let Some(response) = cause.downcast_ref::<ErrorMetadata>() {
+            return in_words(response);
         }
         sentences.push(cause.to_string());
     }
@@ -155,10 +155,10 @@ pub(crate) fn causes(error: &(dyn std::error::Error + 'static)) -> String {
     sentences.join(": ")
 }
 
-fn in_words(answer: &ErrorMetadata) -> String {
+fn in_words(response: &ErrorMetadata) -> String {
     code_and_message(
-        answer.code().unwrap_or("an error without a code"),
-        answer.message(),
+        response.code().unwrap_or("an error without a code"),
+        response.message(),
     )
 }
 

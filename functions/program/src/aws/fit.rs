@@ -11,13 +11,13 @@ use crate::aws::links::Docs;
 const AROUND_FAILURE: usize = 20;
 
 /// The largest answer, in bytes. Lambda accepts 6 MB.
-pub(crate) const MOST_ANSWER: usize = 6_000_000;
+pub(crate) const MOST_RESPONSE: usize = 6_000_000;
 
-/// The answer to an invocation: the result with full addresses, shortened to the size that Lambda
+/// The response to an invocation: the result with full addresses, shortened to the size that Lambda
 /// accepts.
 #[must_use]
-pub(crate) fn answer(result: &impl Serialize) -> Value {
-    Docs::from_env().in_json_of(|| fit(result, MOST_ANSWER))
+pub(crate) fn response(result: &impl Serialize) -> Value {
+    Docs::from_env().in_json_of(|| fit(result, MOST_RESPONSE))
 }
 
 /// Makes JSON of at most `most` bytes from a result. It leaves out whole entries from the end of
@@ -109,8 +109,8 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "key must be a string")]
-    fn a_result_that_cannot_be_json_fails_and_is_not_an_empty_answer() {
-        let _ = answer(&BTreeMap::from([((1, 2), 3)]));
+    fn a_result_that_cannot_be_json_fails_and_is_not_an_empty_response() {
+        let _ = response(&BTreeMap::from([((1, 2), 3)]));
     }
 
     #[test]

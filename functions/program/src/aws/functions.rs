@@ -17,11 +17,11 @@ use tokio::time::sleep;
 use crate::aws::clients::timeouts;
 use crate::aws::failure::{Failure, Meaning};
 
-/// Lambda's longest invocation, and time for its answer.
+/// Lambda's longest invocation, and time for its response.
 const INVOCATION: Duration = Duration::from_secs(930);
 /// The pauses, in seconds, before an invocation is sent again that Lambda has throttled.
 const PAUSES: [u64; 6] = [1, 2, 4, 8, 15, 30];
-/// The levels of JSON that an answer has around an object of Kubernetes, which may have JSON
+/// The levels of JSON that a response has around an object of Kubernetes, which may have JSON
 /// inside.
 const AROUND: usize = 256;
 
@@ -96,7 +96,7 @@ impl Functions {
         ))
     }
 
-    /// Sends an event, and waits for the answer. A second try could be a second backup, so it is
+    /// Sends an event, and waits for the response. A second try could be a second backup, so it is
     /// only sent again if Lambda has throttled it: then nothing has run. The function gets `custom`
     /// beside the event, in its client context.
     pub async fn invoke(
@@ -110,28 +110,28 @@ impl Functions {
             .timeout_config(timeouts(INVOCATION, INVOCATION));
         let context = aws_smithy_types::base64::encode(json!({"custom": custom}).to_string());
         let mut pauses = PAUSES.into_iter();
-        let answer = loop {
+        let response = loop {
             let call = self
                 .0
                 .invoke()
                 .function_name(name)
                 .client_context(&context)
                 .payload(Blob::new(event.to_string()));
-            let answer = call.customize().config_override(once.clone()).send().await;
-            let refusal = answer.as_ref().err().and_then(SdkError::as_service_error);
+            let response = call.customize().config_override(once.clone()).send().await;
+            let refusal = response.as_ref().err().and_then(SdkError::as_service_error);
             let is_throttled = refusal.is_some_and(InvokeError::is_too_many_requests_exception);
             match pauses.next() {
                 Some(seconds) if is_throttled => sleep(Duration::from_secs(seconds)).await,
-                _ => break answer,
+                _ => break response,
             }
         };
-        let answer = answer.map_err(|error| not_invoked(name, &error))?;
-        let payload = answer.payload.unwrap_or_else(|| Blob::new(""));
+        let response = response.map_err(|error| not_invoked(name, &error))?;
+        let payload = response.payload.unwrap_or_else(|| Blob::new(""));
         let payload = parse_within(payload.as_ref(), DEEPEST + AROUND);
         let payload =
             payload.map_err(|why| format!("{name}: its response cannot be read: {why}"))?;
         let text = |field: &str| payload[field].as_str().unwrap_or_default().to_owned();
-        Ok(if answer.function_error.is_some() {
+        Ok(if response.function_error.is_some() {
             Err(FunctionFailed {
                 error_type: text("errorType"),
                 message: text("errorMessage"),
@@ -142,7 +142,7 @@ impl Functions {
     }
 }
 
-/// The message for an invocation without an answer of the function.
+/// The message for an invocation without a response of the function.
 fn not_invoked(name: &str, error: &SdkError<InvokeError>) -> String {
     let refusal = error.as_service_error();
     if refusal.is_some_and(InvokeError::is_resource_not_found_exception) {

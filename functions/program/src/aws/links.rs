@@ -20,7 +20,7 @@ impl Docs {
         Self(env::var(variable::DOCS.name).unwrap_or_default())
     }
 
-    /// An answer or a notification as JSON, with full addresses.
+    /// A response or a notification as JSON, with full addresses.
     #[must_use]
     pub(crate) fn json(&self, result: &impl Serialize) -> Value {
         self.in_json_of(|| json!(result))
@@ -76,12 +76,12 @@ mod tests {
     fn what_others_wrote_gets_no_address() {
         let docs = Docs("https://example.com/".to_owned());
         let text = "see docs/security.md";
-        let answer = json!({
+        let response = json!({
             "list": {"items": [{"data": {"message": text}}]},
             "steps": [{"tags": {"reason": text}}],
             "apply": {"kms_key": text},
         });
-        assert_eq!(docs.json(&answer), answer);
+        assert_eq!(docs.json(&response), response);
         let view = docs.in_view(&format!(
             "<td>{text}</td><p>{DOCS_ADDRESS}docs/restore.md</p>"
         ));

@@ -42,7 +42,7 @@ pub struct S3 {
 
 /// An object, by its bucket and key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
+pub struct ObjectAddress {
     /// The bucket.
     pub bucket: String,
     /// The key.
@@ -85,7 +85,7 @@ pub struct Part {
 /// An upload in parts that has begun. Its owner must end it with [`S3::complete`] or [`S3::abort`].
 #[derive(Debug)]
 pub struct Upload {
-    place: Place,
+    place: ObjectAddress,
     id: String,
     /// How many steps of [`PATIENCE`] were too short.
     too_short: AtomicUsize,
@@ -100,7 +100,7 @@ pub enum Put {
     Exists,
 }
 
-impl fmt::Display for Place {
+impl fmt::Display for ObjectAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "s3://{}/{}", self.bucket, self.key)
     }
@@ -206,7 +206,7 @@ impl S3 {
     }
 
     /// A complete small object; `None` if it does not exist.
-    pub async fn get(&self, place: &Place, most: u64) -> Result<Option<Vec<u8>>, Failure> {
+    pub async fn get(&self, place: &ObjectAddress, most: u64) -> Result<Option<Vec<u8>>, Failure> {
         let Some((stored, body)) = self.read(place).await? else {
             return Ok(None);
         };
@@ -228,7 +228,10 @@ impl S3 {
     }
 
     /// An object, piece by piece; `None` if it does not exist.
-    pub async fn read(&self, place: &Place) -> Result<Option<(Stored, ByteStream)>, Failure> {
+    pub async fn read(
+        &self,
+        place: &ObjectAddress,
+    ) -> Result<Option<(Stored, ByteStream)>, Failure> {
         const CALL: &str = "GetObject";
         let answer = match self
             .client
@@ -251,7 +254,7 @@ impl S3 {
     }
 
     /// The properties of an object; `None` if it does not exist.
-    pub async fn head(&self, place: &Place) -> Result<Option<Stored>, Failure> {
+    pub async fn head(&self, place: &ObjectAddress) -> Result<Option<Stored>, Failure> {
         const CALL: &str = "HeadObject";
         let call = self
             .client
@@ -271,10 +274,10 @@ impl S3 {
         }
     }
 
-    /// Writes a small object if there is none with its key. If the answer was lost and the SDK
+    /// Writes a small object if there is none with its key. If the response was lost and the SDK
     /// repeated the call, S3 finds the object of the first attempt. If it has the same contents, it
     /// was written by this call.
-    pub async fn put_new(&self, place: &Place, bytes: Vec<u8>) -> Result<Put, Failure> {
+    pub async fn put_new(&self, place: &ObjectAddress, bytes: Vec<u8>) -> Result<Put, Failure> {
         let checksum = base64::encode(digest(&SHA256, &bytes));
         let length = bytes.len() as u64;
         if self.put(place, bytes, Builder::new()).await? == Put::Written {
@@ -296,7 +299,7 @@ impl S3 {
 
     /// Writes a small object if there is none with its key, and never repeats the call. This is for
     /// an object that its reader deletes: a second attempt could write it again.
-    pub async fn put_once(&self, place: &Place, bytes: Vec<u8>) -> Result<Put, Failure> {
+    pub async fn put_once(&self, place: &ObjectAddress, bytes: Vec<u8>) -> Result<Put, Failure> {
         self.put(
             place,
             bytes,
@@ -305,7 +308,12 @@ impl S3 {
         .await
     }
 
-    async fn put(&self, place: &Place, bytes: Vec<u8>, config: Builder) -> Result<Put, Failure> {
+    async fn put(
+        &self,
+        place: &ObjectAddress,
+        bytes: Vec<u8>,
+        config: Builder,
+    ) -> Result<Put, Failure> {
         let call = self
             .client
             .put_object()
@@ -333,7 +341,7 @@ impl S3 {
     }
 
     /// Begins an upload in parts.
-    pub async fn begin(&self, place: &Place) -> Result<Upload, Failure> {
+    pub async fn begin(&self, place: &ObjectAddress) -> Result<Upload, Failure> {
         const CALL: &str = "CreateMultipartUpload";
         let call = self
             .client
@@ -405,7 +413,7 @@ impl S3 {
         })
     }
 
-    /// Makes an object from the parts, and checks whether it is what was sent. If the answer was
+    /// Makes an object from the parts, and checks whether it is what was sent. If the response was
     /// lost and the SDK repeated the call, S3 does not know the upload any more, and the check
     /// shows the result.
     pub async fn complete(&self, upload: &Upload, mut parts: Vec<Part>) -> Result<Stored, Failure> {

@@ -1,14 +1,14 @@
 //! Lists etcd-manager's store, and translates its layout into the types that the core uses.
 
 use etcd_backup_core::model::store::contents::{Backup, Control, Store};
-use etcd_backup_etcd::etcd_manager::{BackupFolder, Listing, Place};
+use etcd_backup_etcd::etcd_manager::{BackupFolder, Listing, StoreLocation};
 
 use super::failure::Failure;
 use super::s3::S3;
 
 impl S3 {
     /// The contents of the store at this place.
-    pub(crate) async fn list_store(&self, place: &Place) -> Result<Store, Failure> {
+    pub(crate) async fn list_store(&self, place: &StoreLocation) -> Result<Store, Failure> {
         let objects = self.list(&place.bucket, &place.keys()).await?;
         let keys_and_sizes = objects
             .iter()

@@ -7,14 +7,14 @@ use etcd_backup_core::contract::advice::{Remedy, Text, valued};
 use etcd_backup_core::contract::defaults;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::fields::{FieldName, flag};
-use etcd_backup_core::contract::restore::{Answer, Event, ListResult, ListedPoint, Mode};
+use etcd_backup_core::contract::restore::{Event, ListResult, ListedPoint, Mode, Response};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::point::at::{is_usable, newest_at};
 use etcd_backup_core::{field, text};
 use jiff::{SignedDuration, Timestamp};
 
 use super::screen::{moment, moment_text};
-use super::session::{Answered, Session};
+use super::session::{ResponseWithJson, Session};
 use super::times::read_time_of;
 use crate::aws::time;
 use crate::operations::Stopped;
@@ -172,7 +172,7 @@ impl Session {
     /// result.
     async fn look(&self, event: Event) -> Result<ListResult, Stopped> {
         match self.list(event).await {
-            Ok(listed) => Ok(listed.answer),
+            Ok(listed) => Ok(listed.response),
             Err(stopped) => Err(Stopped {
                 done: None,
                 ..stopped
@@ -181,15 +181,15 @@ impl Session {
     }
 
     /// The recovery points.
-    pub(super) async fn list(&self, event: Event) -> Result<Answered<ListResult>, Stopped> {
+    pub(super) async fn list(&self, event: Event) -> Result<ResponseWithJson<ListResult>, Stopped> {
         let event = Event {
             mode: Some(Mode::List),
             ..event
         };
-        let Answered { answer, json } = self.ask::<Restore>(event).await?;
-        match answer {
-            Answer::List(answer) => Ok(Answered { answer, json }),
-            Answer::Restore(_) => Err(Stopped::outside("the function returned no list")),
+        let ResponseWithJson { response, json } = self.ask::<Restore>(event).await?;
+        match response {
+            Response::List(response) => Ok(ResponseWithJson { response, json }),
+            Response::Restore(_) => Err(Stopped::outside("the function returned no list")),
         }
     }
 }

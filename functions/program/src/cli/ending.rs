@@ -81,11 +81,11 @@ impl Ending {
             print_error(&unwritten, session);
         }
         if stopped.cause == Cause::Outside
-            && let Some(Done::Other(answer)) = done
+            && let Some(Done::Other(response)) = done
         {
-            // The function has succeeded, and only its answer has another form.
+            // The function has succeeded, and only its response has another form.
             if session.options.format().is_none() {
-                drop(writeln!(io::stdout(), "{answer:#}"));
+                drop(writeln!(io::stdout(), "{response:#}"));
             }
             if !session.must_judge {
                 return SUCCESS;

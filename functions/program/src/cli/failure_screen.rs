@@ -1,4 +1,4 @@
-//! The screen of a command that has no answer.
+//! The screen of a command that has no response.
 
 use etcd_backup_core::contract::error::RefusalKind;
 use etcd_backup_core::text;
@@ -15,7 +15,7 @@ pub(super) fn screen(stopped: &Stopped, asked: &Line) -> Screen {
     match stopped.done.as_deref() {
         Some(Done::Backup(result)) => return backup::failed(result, message, asked),
         Some(Done::Restore(result)) => return restored::interrupted(result, message),
-        Some(Done::Verify(answer)) => return verify::failed(answer, message, asked),
+        Some(Done::Verify(response)) => return verify::failed(response, message, asked),
         Some(Done::Migration(_) | Done::Watch(_) | Done::Other(_)) | None => {}
     }
     let refusal = match stopped.cause {

@@ -58,7 +58,7 @@ pub(super) struct Filter {
 
 #[derive(Debug, Args)]
 #[command(about = None, long_about = None)]
-pub(super) struct Place {
+pub(super) struct SourceFlags {
     #[command(flatten)]
     pub(super) when: When,
     /// Reads the objects as they were at this second, by replaying etcd's log: 14:39:50, '10m ago'.
@@ -96,7 +96,7 @@ pub(super) struct EarlierDb {
 
 impl Filter {
     /// The flags as the fields of an event.
-    pub(super) fn event(&self, place: Option<&Place>) -> Event {
+    pub(super) fn event(&self, place: Option<&SourceFlags>) -> Event {
         let mut event = Event {
             cluster: text(self.which.cluster.as_ref()),
             etcd_cluster: text(self.which.etcd_cluster.as_ref()),

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::contract::backup::{Action, Answer, BackupResult, Event, MemberReport};
+use etcd_backup_core::contract::backup::{Action, BackupResult, Event, MemberReport, Response};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::ec2::slot::Slot;
@@ -82,7 +82,7 @@ impl Session {
                 deadline: patient.deadline.at_most(LONGEST_BACKUP),
                 ..patient
             };
-            let result = with_a_snapshot(backup.answer(event.clone(), run).await)?;
+            let result = with_a_snapshot(backup.respond(event.clone(), run).await)?;
             if !has_action(&result, Action::Existing) {
                 return Ok(result);
             }
@@ -93,12 +93,12 @@ impl Session {
 }
 
 /// The result of a backup, if at least one member has a snapshot.
-fn with_a_snapshot(answer: Result<Answer, Stopped>) -> Result<BackupResult, Stopped> {
+fn with_a_snapshot(response: Result<Response, Stopped>) -> Result<BackupResult, Stopped> {
     let has_snapshot = |result: &BackupResult| {
         has_action(result, Action::Created) || has_action(result, Action::Existing)
     };
-    match answer {
-        Ok(Answer::Backup(result)) if has_snapshot(&result) => Ok(result),
+    match response {
+        Ok(Response::Backup(result)) if has_snapshot(&result) => Ok(result),
         Ok(_) => Err(not_taken("the etcd cluster has no volumes")),
         Err(stopped) => match stopped.done.map(|done| *done) {
             Some(Done::Backup(result)) if has_snapshot(&result) => Ok(result),

@@ -1,4 +1,4 @@
-//! The command line's door: arguments become a request, and an answer becomes a screen.
+//! The command line's door: arguments become a request, and a response becomes a screen.
 
 mod accidents;
 mod arguments;

@@ -44,8 +44,8 @@ pub(super) fn say_routine(screen: &mut Screen, log: &Log, counted: Counted, most
     table_of_changes(screen, listed.into_iter().take(most_listed));
 }
 
-/// `3 Secret deleted, 1 ConfigMap changed`. Deletions come first, and the rarest kinds: they are the
-/// likeliest to be no routine after all.
+/// `3 Secret deleted, 1 ConfigMap changed`. Deletions come first, and the rarest kinds: they are
+/// the likeliest to be no routine after all.
 fn counts(log: &Log, is_churn: bool) -> Option<String> {
     let mut counts: Vec<&Routine> = log.routine.iter().collect();
     counts.retain(|routine| routine.churn == is_churn);

@@ -10,15 +10,15 @@ use std::path::{Path, PathBuf};
 use super::manifests::LIST;
 use super::saved;
 
-/// The answer is written into a file without a name, and copied when it is whole. So a command that
-/// is stopped leaves neither a part of it nor an empty file.
+/// The response is written into a file without a name, and copied when it is whole. So a command
+/// that is stopped leaves neither a part of it nor an empty file.
 pub(super) struct Save {
     path: PathBuf,
     file: File,
 }
 
 impl Save {
-    /// Fails if the answer could not be written later.
+    /// Fails if the response could not be written later.
     pub(super) fn begin(path: &Path) -> io::Result<Self> {
         let file = match fs::metadata(path) {
             // To open a pipe would end it.
@@ -35,7 +35,7 @@ impl Save {
         })
     }
 
-    /// What the answer is written to.
+    /// What the response is written to.
     pub(super) fn file(&self) -> io::Result<File> {
         self.file.try_clone()
     }
@@ -50,7 +50,7 @@ impl Save {
     }
 }
 
-/// An answer may have Secrets.
+/// A response may have Secrets.
 fn private() -> OpenOptions {
     OpenOptions::new().write(true).mode(0o600).clone()
 }

@@ -1,4 +1,4 @@
-//! Files that people have saved: an event, or an answer with the next event in it.
+//! Files that people have saved: an event, or a response with the next event in it.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -125,8 +125,8 @@ fn text(bytes: &[u8]) -> io::Result<String> {
     }
 }
 
-/// The event in an answer, under one of these names, or the file's own event. The message of a
-/// failed call can also contain the answer.
+/// The event in a response, under one of these names, or the file's own event. The message of a
+/// failed call can also contain the response.
 pub(super) fn event(
     mut saved: Map<String, Value>,
     names: &[&str],
@@ -134,9 +134,9 @@ pub(super) fn event(
 ) -> Result<Map<String, Value>, String> {
     if let Some(Value::String(message)) = saved.get("errorMessage")
         && let Some((_sentence, json)) = message.split_once('\n')
-        && let Ok(answer) = serde_json::from_str(json)
+        && let Ok(response) = serde_json::from_str(json)
     {
-        saved = answer;
+        saved = response;
     }
     for name in names {
         if let Some(Value::Object(event)) = saved.remove(*name) {
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_event_is_found_in_every_answer() {
+    fn the_next_event_is_found_in_every_response() {
         let of = |text: &str| {
             let saved = serde_json::from_str(text).expect("an object");
             event(saved, &["apply", "then"], Mode::Apply)

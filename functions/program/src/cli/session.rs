@@ -34,7 +34,7 @@ pub(super) struct Session {
     pub(super) grammar: Grammar,
     pub(super) related: Related,
     pub(super) spinner: Spinner,
-    /// Whether the exit code depends on what the answer says. Then one that cannot be read is a
+    /// Whether the exit code depends on what the response says. Then one that cannot be read is a
     /// failure.
     pub(super) must_judge: bool,
     /// Whether the command vouches that it has changed nothing so far.
@@ -47,18 +47,18 @@ pub(super) struct Session {
     has_stack: Cell<bool>,
 }
 
-/// An answer, and its JSON. That of a deployed function may have fields that this version does not
+/// A response, and its JSON. That of a deployed function may have fields that this version does not
 /// know.
-pub(super) struct Answered<A> {
-    pub(super) answer: A,
+pub(super) struct ResponseWithJson<A> {
+    pub(super) response: A,
     pub(super) json: Value,
 }
 
-impl<A: Serialize> From<A> for Answered<A> {
-    fn from(answer: A) -> Self {
+impl<A: Serialize> From<A> for ResponseWithJson<A> {
+    fn from(response: A) -> Self {
         Self {
-            json: json!(answer),
-            answer,
+            json: json!(response),
+            response,
         }
     }
 }
@@ -109,9 +109,12 @@ impl Session {
 
     /// Has an operation answer the event: here, or with `--invoke` in the function that the event
     /// belongs to.
-    pub(super) async fn ask<O>(&self, event: O::Event) -> Result<Answered<O::Answer>, Stopped>
+    pub(super) async fn ask<O>(
+        &self,
+        event: O::Event,
+    ) -> Result<ResponseWithJson<O::Response>, Stopped>
     where
-        O: Operation<Event: Clone + Into<Request>, Answer: DeserializeOwned>,
+        O: Operation<Event: Clone + Into<Request>, Response: DeserializeOwned>,
     {
         let request: Request = event.clone().into();
         if self.options.invoke {
@@ -131,18 +134,18 @@ impl Session {
                        alarms learn of the verdicts: add --invoke, and ";
             return Err(Stopped::invalid(text![why, Remedy::again()]));
         }
-        Ok(operation.answer(event, self.run()).await?.into())
+        Ok(operation.respond(event, self.run()).await?.into())
     }
 
-    /// The answer of a deployed function.
+    /// The response of a deployed function.
     pub(super) async fn invoked<A: DeserializeOwned>(
         &self,
         function: &str,
         event: &impl Serialize,
-    ) -> Result<Answered<A>, Stopped> {
+    ) -> Result<ResponseWithJson<A>, Stopped> {
         let json = self.invoke(function, event).await?;
-        Ok(Answered {
-            answer: lambda::read_answer(&json)?,
+        Ok(ResponseWithJson {
+            response: lambda::read_response(&json)?,
             json,
         })
     }
@@ -168,9 +171,9 @@ impl Session {
         let name = self.deployed_name(function);
         self.spinner
             .progress(Progress::Waiting(&format!("the function {name} works")));
-        let (_introduced, answer) =
+        let (_introduced, response) =
             tokio::join!(self.introduce(), lambda::invoke(&functions, &name, event));
-        answer
+        response
     }
 
     /// The whole name of one of the stack's functions.

@@ -48,7 +48,8 @@ fn local_zone() -> Option<TimeZone> {
 }
 
 impl Session {
-    /// Reads a time. All screens print UTC, so it tells a person how it has read one without a zone.
+    /// Reads a time. All screens print UTC, so it tells a person how it has read one without a
+    /// zone.
     pub(super) fn read_time(
         &self,
         flag: FieldName,

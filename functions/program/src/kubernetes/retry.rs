@@ -1,13 +1,13 @@
 //! Which failures of an API server pass, and how long each is waited out. Every call can be
-//! repeated: a create whose answer was lost meets its own object.
+//! repeated: a create whose response was lost meets its own object.
 
 use std::time::Duration;
 
 use etcd_backup_kubernetes::undelete::Refused;
 use kube::core::response::reason;
 
-/// The accident may have deleted the very binding that gave the person her permissions. kops signs a
-/// certificate for the group `system:masters`, which needs none.
+/// The accident may have deleted the very binding that gave the person her permissions. kops signs
+/// a certificate for the group `system:masters`, which needs none.
 pub(crate) const AS_ADMINISTRATOR: &str =
     "If you are locked out, `kops export kubeconfig --admin` gives you all permissions";
 

@@ -2,7 +2,7 @@
 
 use etcd_backup_core::backup::Request;
 use etcd_backup_core::contract::advice::about;
-use etcd_backup_core::contract::backup::{Answer, Event, ScheduledTime};
+use etcd_backup_core::contract::backup::{Event, Response, ScheduledTime};
 use etcd_backup_core::contract::fields::FieldName;
 use etcd_backup_core::contract::fields::schedule::{SCHEDULED_TIME, TIME};
 use jiff::Timestamp;
@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::event::{accepted, is_scheduled, read};
 use super::run::{Call, Function};
-use crate::aws::fit::{MOST_ANSWER, answer};
+use crate::aws::fit::{MOST_RESPONSE, response};
 use crate::aws::links::Docs;
 use crate::aws::time;
 use crate::operations::Operation;
@@ -48,8 +48,10 @@ impl Function for Backup {
         };
         let asked = asked.map_err(Stopped::invalid)?;
         match self.run(asked, run).await? {
-            Answer::Backup(result) => Ok(Docs::from_env().in_json_of(|| fit(&result, MOST_ANSWER))),
-            Answer::Migration(result) => Ok(answer(&result)),
+            Response::Backup(result) => {
+                Ok(Docs::from_env().in_json_of(|| fit(&result, MOST_RESPONSE)))
+            }
+            Response::Migration(result) => Ok(response(&result)),
         }
     }
 }

@@ -13,7 +13,7 @@ use super::event::{accepted, read};
 use super::run::{Call, Function};
 use crate::aws::ec2::Ec2;
 use crate::aws::failure::Failure;
-use crate::aws::fit::answer;
+use crate::aws::fit::response;
 use crate::aws::time;
 use crate::operations::status::{Overview, observe};
 use crate::operations::{Operation, Run, Stopped};
@@ -31,7 +31,7 @@ impl Function for Overview {
         let shown = match read::<Event>(event) {
             Ok(event) if event.describe == Some(true) => Ok(describe().to_owned()),
             Ok(event) if event.status == Some(true) => {
-                return Ok(answer(&self.answer(event, call.run).await?));
+                return Ok(response(&self.respond(event, call.run).await?));
             }
             Ok(event) => show(self, &event, &viewer, call.run).await,
             Err(invalid) => Err(invalid),
@@ -57,7 +57,7 @@ async fn show(
     let scope = view.scope();
     let tagged = async {
         let tagged = timeout_at(run.deadline.stop_waiting, with_tags(ec2, &view, &scope)).await;
-        let tagged = tagged.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots")));
+        let tagged = tagged.unwrap_or_else(|_| Err(Failure::no_response("DescribeSnapshots")));
         tagged.map_err(|failure| Stopped::outside(failure.message))
     };
     let (listing, with_tags) =

@@ -2,7 +2,7 @@
 //! point is sound.
 
 use etcd_backup_core::contract::advice::{Text, about};
-use etcd_backup_core::contract::export::Answer;
+use etcd_backup_core::contract::export::Response;
 use etcd_backup_core::contract::fields::schedule::TIME;
 use etcd_backup_core::contract::notification::{DetailType, SOURCE};
 use etcd_backup_core::export::{Event, Exports, Request, Settings};
@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::event::{accepted, is_scheduled, read};
 use super::run::{Call, Function};
-use crate::aws::fit::answer;
+use crate::aws::fit::response;
 use crate::operations::Operation;
 use crate::operations::Stopped;
 use crate::operations::export::Export;
@@ -50,16 +50,16 @@ impl Function for Export {
         };
         let answered = self.run(request.map_err(Stopped::invalid)?, run).await?;
         let warnings = match &answered {
-            Answer::Export(result) => &result.warnings,
-            Answer::Restore(result) => &result.warnings,
-            Answer::List(result) => &result.warnings,
-            Answer::Watch(result) => &result.warnings,
-            Answer::Nothing(result) => &result.warnings,
+            Response::Export(result) => &result.warnings,
+            Response::Restore(result) => &result.warnings,
+            Response::List(result) => &result.warnings,
+            Response::Watch(result) => &result.warnings,
+            Response::Nothing(result) => &result.warnings,
         };
         for warning in warnings {
             tracing::warn!("{warning}");
         }
-        Ok(answer(&answered))
+        Ok(response(&answered))
     }
 }
 

@@ -8,7 +8,7 @@ use super::error::{ASKS_FOR_ADVICE, received};
 use crate::aws::functions::Functions;
 use crate::operations::{Done, Stopped};
 
-/// Sends the event to the function with this name, and waits for its answer.
+/// Sends the event to the function with this name, and waits for its response.
 pub(crate) async fn invoke(
     functions: &Functions,
     name: &str,
@@ -22,10 +22,10 @@ pub(crate) async fn invoke(
         .map_err(|failed| received(&failed.error_type, &failed.message))
 }
 
-/// Reads a function's answer. That of a much older or newer version may have another form.
-pub(crate) fn read_answer<A: DeserializeOwned>(answer: &Value) -> Result<A, Stopped> {
-    A::deserialize(answer).map_err(|_| {
+/// Reads a function's response. That of a much older or newer version may have another form.
+pub(crate) fn read_response<A: DeserializeOwned>(response: &Value) -> Result<A, Stopped> {
+    A::deserialize(response).map_err(|_| {
         let why = "the stack has another version than this program, which cannot read its response";
-        Stopped::outside(why).after(Done::Other(answer.clone()))
+        Stopped::outside(why).after(Done::Other(response.clone()))
     })
 }

@@ -35,10 +35,10 @@ pub(super) fn start_log() {
 }
 
 /// Writes how an invocation ended, and how long it took.
-pub(super) fn log_end(answer: &Result<Value, Diagnostic>, took: Duration) {
+pub(super) fn log_end(response: &Result<Value, Diagnostic>, took: Duration) {
     let took_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
-    match answer {
-        Ok(answer) => info!(outcome = answer["outcome"].as_str(), took_ms, "Done"),
+    match response {
+        Ok(response) => info!(outcome = response["outcome"].as_str(), took_ms, "Done"),
         Err(Diagnostic {
             error_type,
             error_message,

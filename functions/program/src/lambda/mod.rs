@@ -1,4 +1,4 @@
-//! Lambda's door: an event becomes a request, and an answer becomes JSON or a view, with metrics,
+//! Lambda's door: an event becomes a request, and a response becomes JSON or a view, with metrics,
 //! links and a log.
 
 /// Evaluates `$do` with `$F` as the type of the function that has this name. `None` if there is no
@@ -39,7 +39,7 @@ use std::env;
 use etcd_backup_core::contract::variable::MODES;
 use lambda_runtime::Error;
 
-pub(crate) use self::invoke::{invoke, read_answer};
+pub(crate) use self::invoke::{invoke, read_response};
 use crate::aws::config::{Configuration as _, InvalidConfiguration, Modes, from_env};
 use crate::operations::Operation;
 

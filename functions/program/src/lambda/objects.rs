@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::event::{accepted, read};
 use super::run::{Call, Function};
-use crate::aws::fit::MOST_ANSWER;
+use crate::aws::fit::MOST_RESPONSE;
 use crate::aws::links::Docs;
 use crate::operations::objects::{Objects, too_long};
 use crate::operations::{Operation, Stopped};
@@ -16,15 +16,15 @@ impl Function for Objects {
     }
 
     async fn handle(&self, event: Value, call: Call<'_>) -> Result<Value, Stopped> {
-        let answer = self.answer(read(event)?, call.run).await?;
-        fitting(Docs::from_env().json(&answer))
+        let response = self.respond(read(event)?, call.run).await?;
+        fitting(Docs::from_env().json(&response))
     }
 }
 
-/// The answer, if Lambda takes it.
-fn fitting(answer: Value) -> Result<Value, Stopped> {
-    if answer.to_string().len() <= MOST_ANSWER {
-        Ok(answer)
+/// The response, if Lambda takes it.
+fn fitting(response: Value) -> Result<Value, Stopped> {
+    if response.to_string().len() <= MOST_RESPONSE {
+        Ok(response)
     } else {
         Err(too_long().into())
     }
@@ -38,8 +38,8 @@ mod tests {
 
     #[test]
     fn an_answer_that_lambda_would_not_take_says_how_to_ask_for_less() {
-        assert!(fitting(json!("x".repeat(MOST_ANSWER - 2))).is_ok());
-        let refused = fitting(json!("x".repeat(MOST_ANSWER - 1))).unwrap_err();
+        assert!(fitting(json!("x".repeat(MOST_RESPONSE - 2))).is_ok());
+        let refused = fitting(json!("x".repeat(MOST_RESPONSE - 1))).unwrap_err();
         assert!(
             refused.cause.name() == "AnswerTooLong"
                 && refused.message.contains("Ask for one `namespace`")

@@ -1,7 +1,7 @@
 //! The functions `restore` and `plan`.
 
 use etcd_backup_core::contract::fields::Field;
-use etcd_backup_core::contract::restore::{Answer, Event, Mode};
+use etcd_backup_core::contract::restore::{Event, Mode, Response};
 use etcd_backup_core::restore::accepts;
 use etcd_backup_core::{console, field};
 use serde_json::Value;
@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::event::{accepted, read};
 use super::run::{Call, Function};
 use crate::aws::config::Modes;
-use crate::aws::fit::answer;
+use crate::aws::fit::response;
 use crate::operations::restore::Restore;
 use crate::operations::{Done, Operation, Stopped};
 
@@ -40,18 +40,18 @@ impl Function for Restore {
         )
     }
 
-    /// If a dashboard has sent the event, the answer is a view, also for an error, because a
+    /// If a dashboard has sent the event, the response is a view, also for an error, because a
     /// dashboard has no other place for it. Only `list` always answers with JSON: no button sends
     /// it.
     async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
         let viewer = call.viewer(&mut event);
-        let answered = async { self.answer(read(event)?, call.run).await }.await;
+        let result = async { self.respond(read(event)?, call.run).await }.await;
         let Some(viewer) = viewer else {
-            return answered.map(|result| answer(&result));
+            return result.map(|result| response(&result));
         };
-        match answered {
-            Ok(Answer::Restore(result)) => Ok(console::restore(&viewer, &result).into()),
-            Ok(list) => Ok(answer(&list)),
+        match result {
+            Ok(Response::Restore(result)) => Ok(console::restore(&viewer, &result).into()),
+            Ok(list) => Ok(response(&list)),
             Err(stopped) => {
                 // The error is logged, whichever view shows it.
                 let sentence = self.logged(&stopped);

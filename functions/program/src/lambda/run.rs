@@ -82,7 +82,7 @@ pub(super) async fn serve<F: Function>(
     let docs = &Docs::from_env();
     lambda_runtime::run(service_fn(|event: LambdaEvent<Value>| async move {
         let started = Instant::now();
-        let answer = match function {
+        let response = match function {
             Ok(function) => respond(function, event, docs).await,
             Err(invalid) => Err(reported(
                 &invalid.message,
@@ -91,13 +91,13 @@ pub(super) async fn serve<F: Function>(
                 wanted(&event.context),
             )),
         };
-        log_end(&answer, started.elapsed());
-        answer
+        log_end(&response, started.elapsed());
+        response
     }))
     .await
 }
 
-/// Has the function handle one event, and puts its answer or its error into Lambda's form.
+/// Has the function handle one event, and puts its response or its error into Lambda's form.
 async fn respond(
     function: &impl Function,
     event: LambdaEvent<Value>,
@@ -112,7 +112,7 @@ async fn respond(
     match Box::pin(function.handle(event.payload, Call { run, context })).await {
         // Only a view is a bare string.
         Ok(Value::String(view)) => Ok(docs.in_view(&view).into()),
-        Ok(answer) => Ok(answer),
+        Ok(response) => Ok(response),
         Err(stopped) => {
             let sentence = function.sentence(&stopped);
             Err(reported(&sentence, &stopped, docs, wanted(context)))

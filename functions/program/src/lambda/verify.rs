@@ -1,12 +1,14 @@
 //! The function `verify`. Its event is a batch of notifications, a scheduled one, or one by hand.
 
 use etcd_backup_core::console;
-use etcd_backup_core::verify::{Answer, Batch, Delivery, Event, Message, Notice, Record, Request};
+use etcd_backup_core::verify::{
+    Batch, Delivery, Event, Message, Notice, Record, Request, Response,
+};
 use serde_json::{Value, json};
 
 use super::event::{accepted, is_scheduled, read};
 use super::run::{Call, Function};
-use crate::aws::fit::answer;
+use crate::aws::fit::response;
 use crate::operations::verify::{Verify, failed};
 use crate::operations::{Done, Operation, Run, Stopped};
 
@@ -19,7 +21,7 @@ impl Function for Verify {
         accepted(Event::FIELDS, from_aws)
     }
 
-    /// If a dashboard has sent the event, the answer is a view, also for an error. If only some
+    /// If a dashboard has sent the event, the response is a view, also for an error. If only some
     /// snapshots could be examined, the view shows the failure and what was found.
     async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
         let viewer = call.viewer(&mut event);
@@ -34,19 +36,19 @@ impl Function for Verify {
             self.run(Request::Sweep, run).await
         } else {
             match read(event) {
-                Ok(event) => self.answer(event, run).await,
+                Ok(event) => self.respond(event, run).await,
                 Err(stopped) => Err(stopped),
             }
         };
         let Some(viewer) = viewer else {
-            return Ok(answer(&answered?));
+            return Ok(response(&answered?));
         };
         match answered {
-            Ok(Answer::Point(point)) => Ok(console::verified(&viewer, &point, None).into()),
-            Ok(other) => Ok(answer(&other)),
+            Ok(Response::Point(point)) => Ok(console::verified(&viewer, &point, None).into()),
+            Ok(other) => Ok(response(&other)),
             Err(stopped) => {
                 let sentence = self.logged(&stopped);
-                if let Some(Done::Verify(Answer::Point(point))) = stopped.done.as_deref()
+                if let Some(Done::Verify(Response::Point(point))) = stopped.done.as_deref()
                     && !point.members.is_empty()
                 {
                     return Ok(console::verified(&viewer, point, Some(&sentence)).into());
@@ -83,7 +85,7 @@ async fn handle_notification(
     Ok(delivered_again(&again))
 }
 
-/// The answer that Lambda expects. The queue deletes all other messages. Source: its developer
+/// The response that Lambda expects. The queue deletes all other messages. Source: its developer
 /// guide, "Handling errors for an SQS event source in Lambda".
 fn delivered_again(messages: &[String]) -> Value {
     let failures: Value = messages

@@ -14,7 +14,7 @@ const A_MOMENT: Duration = Duration::from_millis(50);
 pub(crate) struct Deadline {
     /// After this, nothing new is started.
     pub(crate) stop_starting: Instant,
-    /// After this, the function waits for no answer.
+    /// After this, the function waits for no response.
     pub(crate) stop_waiting: Instant,
     /// The run must have answered by then.
     pub(crate) end: Instant,

@@ -32,7 +32,7 @@ pub(crate) trait Operation: Sized {
     /// The same when it has been checked.
     type Request;
     /// Its result.
-    type Answer: Serialize;
+    type Response: Serialize;
 
     /// Makes everything that its runs need.
     fn new(config: Self::Config, sdk: &SdkConfig) -> Self;
@@ -41,10 +41,10 @@ pub(crate) trait Operation: Sized {
     fn accept(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Request, Text>;
 
     /// Does it.
-    async fn run(&self, request: Self::Request, run: Run<'_>) -> Result<Self::Answer, Stopped>;
+    async fn run(&self, request: Self::Request, run: Run<'_>) -> Result<Self::Response, Stopped>;
 
     /// Checks the event, and does what it asks for.
-    async fn answer(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Answer, Stopped> {
+    async fn respond(&self, event: Self::Event, run: Run<'_>) -> Result<Self::Response, Stopped> {
         let request = self.accept(event, run).map_err(Stopped::invalid)?;
         Box::pin(self.run(request, run)).await
     }

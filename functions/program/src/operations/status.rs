@@ -33,7 +33,7 @@ impl Operation for Overview {
     type Config = BackupConfig;
     type Event = Event;
     type Request = Scope;
-    type Answer = Status;
+    type Response = Status;
 
     fn new(config: BackupConfig, sdk: &SdkConfig) -> Self {
         Self {
@@ -93,5 +93,5 @@ pub(crate) async fn observe(
 async fn groups(auto_scaling: &AutoScaling) -> Result<Vec<Group>, Failure> {
     timeout(GROUPS_WITHIN, auto_scaling.groups_with_etcd())
         .await
-        .unwrap_or_else(|_| Err(Failure::no_answer("DescribeAutoScalingGroups")))
+        .unwrap_or_else(|_| Err(Failure::no_response("DescribeAutoScalingGroups")))
 }

@@ -1,4 +1,4 @@
-//! Why an operation has no answer.
+//! Why an operation has no response.
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::{FailureKind, Refusal, RefusalKind};
@@ -34,9 +34,9 @@ pub(crate) enum Cause {
 #[expect(clippy::large_enum_variant, reason = "an error has it in a box")]
 pub(crate) enum Done {
     Backup(backup::BackupResult),
-    Migration(backup::MigrationAnswer),
+    Migration(backup::MigrationResponse),
     Restore(restore::RestoreResult),
-    Verify(verify::Answer),
+    Verify(verify::Response),
     Watch(export::WatchResult),
     /// A result that says only that nothing was done, or one of another version.
     Other(Value),

@@ -19,8 +19,8 @@ const LOSE_THE_BEGINNING: &str =
     "mv member/wal/*.wal member/wal/0000000000000001-0000000000100000.wal";
 
 async fn three_members(account: &Account) -> Kops<'_> {
-    let blueprint = Kops::cluster("k8s.example.com").etcd(["main"]);
-    blueprint.create(account).await
+    let new_cluster = Kops::cluster("k8s.example.com").etcd(["main"]);
+    new_cluster.create(account).await
 }
 
 /// Runs a command that takes a recovery point, and completes its snapshots with these disks of the

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 
 use crate::contract::point::PointState;
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};
 use crate::model::ec2::volume::Volume;
@@ -27,11 +27,11 @@ pub(super) struct History<'a> {
     /// The slot of each run.
     slots: BTreeMap<&'a str, Slot>,
     /// The member that each volume belongs to. Newer snapshots decide before those of version 0.1.
-    members: BTreeMap<&'a VolumeId, &'a Lineage>,
+    members: BTreeMap<&'a VolumeId, &'a MemberRef>,
     /// The zone of each volume, which never changes. The volumes themselves decide first.
     zones: BTreeMap<&'a VolumeId, &'a Zone>,
     /// The first and the last snapshot of each volume, by member.
-    spans: BTreeMap<&'a Lineage, BTreeMap<&'a VolumeId, Span>>,
+    spans: BTreeMap<&'a MemberRef, BTreeMap<&'a VolumeId, Span>>,
     /// Volumes that certainly are the member's own: those of newer snapshots, and live ones without
     /// a rival.
     believed: BTreeSet<&'a VolumeId>,
@@ -40,11 +40,11 @@ pub(super) struct History<'a> {
 impl<'a> History<'a> {
     /// `all` are our snapshots as they would be after the migration.
     pub(super) fn of(all: &'a [OurSnapshot], listing: &'a Listing) -> Self {
-        let mut spans: BTreeMap<&Lineage, BTreeMap<&VolumeId, Span>> = BTreeMap::new();
+        let mut spans: BTreeMap<&MemberRef, BTreeMap<&VolumeId, Span>> = BTreeMap::new();
         for snapshot in all {
             let started = snapshot.started;
             let span = spans
-                .entry(&snapshot.lineage)
+                .entry(&snapshot.member_ref)
                 .or_default()
                 .entry(&snapshot.volume.id)
                 .or_insert(Span {
@@ -58,7 +58,7 @@ impl<'a> History<'a> {
         let members = |of: &'a [OurSnapshot]| {
             agreed(
                 of.iter()
-                    .map(|snapshot| (&snapshot.volume.id, &*snapshot.lineage)),
+                    .map(|snapshot| (&snapshot.volume.id, &*snapshot.member_ref)),
             )
         };
         let zones = |of: &'a [OurSnapshot]| {
@@ -137,7 +137,7 @@ impl<'a> History<'a> {
         let OurSnapshot {
             id,
             slot,
-            lineage,
+            member_ref,
             volume,
             ..
         } = snapshot;
@@ -147,9 +147,9 @@ impl<'a> History<'a> {
                 tags::RECOVERY_POINT
             ));
         }
-        if self.members.get(&volume.id) != Some(&&**lineage) {
+        if self.members.get(&volume.id) != Some(&&**member_ref) {
             return Some(format!(
-                "{id} says that {} belongs to {lineage}, but other snapshots of that volume \
+                "{id} says that {} belongs to {member_ref}, but other snapshots of that volume \
                  disagree",
                 volume.id
             ));
@@ -161,9 +161,9 @@ impl<'a> History<'a> {
                 volume.id
             ));
         }
-        let other = self.volume_in_use_before(lineage, &volume.id)?;
+        let other = self.volume_in_use_before(member_ref, &volume.id)?;
         Some(format!(
-            "{id} is a snapshot of {}, but {lineage} was still using {other} when the first \
+            "{id} is a snapshot of {}, but {member_ref} was still using {other} when the first \
              snapshot of that volume was taken",
             volume.id
         ))
@@ -171,11 +171,15 @@ impl<'a> History<'a> {
 
     /// Another volume that the member still had when this one got its first snapshot. `None` also
     /// if this one certainly is the member's own.
-    fn volume_in_use_before(&self, lineage: &Lineage, volume: &VolumeId) -> Option<&'a VolumeId> {
+    fn volume_in_use_before(
+        &self,
+        member_ref: &MemberRef,
+        volume: &VolumeId,
+    ) -> Option<&'a VolumeId> {
         if self.believed.contains(volume) {
             return None;
         }
-        let spans = self.spans.get(lineage)?;
+        let spans = self.spans.get(member_ref)?;
         let appeared = spans.get(volume)?.first;
         for (&other, span) in spans {
             let went_on = appeared < span.last || self.believed.contains(other);
@@ -190,8 +194,8 @@ impl<'a> History<'a> {
     /// that the later ones are genuine.
     pub(super) fn replacements(&self, etcd_clusters: &BTreeSet<&EtcdClusterId>) -> Vec<Warning> {
         let mut warnings = Vec::new();
-        for (lineage, volumes) in &self.spans {
-            if !etcd_clusters.contains(&lineage.etcd_cluster) {
+        for (member_ref, volumes) in &self.spans {
+            if !etcd_clusters.contains(&member_ref.etcd_cluster) {
                 continue;
             }
             let Some(oldest) = volumes.values().map(|span| span.first).min() else {
@@ -202,11 +206,11 @@ impl<'a> History<'a> {
                     continue;
                 }
                 let message = format!(
-                    "{lineage} has snapshots of {volume} since {first}, and of another volume \
+                    "{member_ref} has snapshots of {volume} since {first}, and of another volume \
                      before. If nobody replaced its volume then, somebody has forged the newer \
                      snapshots: do not restore them"
                 );
-                warnings.push(lineage.warning(WarningType::VolumeReplaced, message));
+                warnings.push(member_ref.warning(WarningType::VolumeReplaced, message));
             }
         }
         warnings
@@ -236,7 +240,7 @@ fn agreed<K: Ord, V: Ord>(said: impl Iterator<Item = (K, V)>) -> BTreeMap<K, V> 
 
 /// The volumes that alone claim their member.
 fn without_rival(volumes: &[Volume]) -> Vec<&VolumeId> {
-    let mut claims: BTreeMap<Lineage, Vec<&VolumeId>> = BTreeMap::new();
+    let mut claims: BTreeMap<MemberRef, Vec<&VolumeId>> = BTreeMap::new();
     for volume in volumes.iter().filter(|volume| !volume.is_leaving()) {
         let Some(named) = Named::by(&volume.tags) else {
             continue;
@@ -248,7 +252,7 @@ fn without_rival(volumes: &[Volume]) -> Vec<&VolumeId> {
             continue;
         };
         claims
-            .entry(Lineage {
+            .entry(MemberRef {
                 etcd_cluster,
                 member,
             })

@@ -78,12 +78,12 @@ fn todays_marks(snapshot: &Snapshot) -> Result<Tags, String> {
             marks.insert(key.to_owned(), value.clone());
         }
     }
-    let lineage = Marks::read(&marks)
+    let member_ref = Marks::read(&marks)
         .map_err(|unmarked| unmarked.to_string())?
-        .lineage;
+        .member_ref;
     let description = Description {
         request: String::new(),
-        etcd_cluster: etcd_cluster_digest(&lineage.etcd_cluster),
+        etcd_cluster: etcd_cluster_digest(&member_ref.etcd_cluster),
         marks: digest(&marks),
         accepts_members: false,
     };

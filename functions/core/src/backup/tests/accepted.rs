@@ -104,7 +104,8 @@ fn time(hour: i64) -> Timestamp {
 
 fn completed(new: &NewSnapshot, started: Timestamp) -> Snapshot {
     Snapshot {
-        id: SnapshotId::parse(&format!("snap-{}-{}", new.lineage.member, new.slot)).expect("an id"),
+        id: SnapshotId::parse(&format!("snap-{}-{}", new.member_ref.member, new.slot))
+            .expect("an id"),
         volume: new.volume.clone(),
         started,
         description: new.description.to_string(),

@@ -20,10 +20,10 @@ fn all_sets(point: &RecoveryPoint) -> Vec<Vec<Timestamp>> {
             .filter(|snapshot| snapshot.state == Completed)
     };
     let members: BTreeSet<&Member> = completed()
-        .map(|snapshot| &snapshot.lineage.member)
+        .map(|snapshot| &snapshot.member_ref.member)
         .collect();
     members.into_iter().fold(vec![Vec::new()], |sets, member| {
-        let of_member = || completed().filter(|snapshot| snapshot.lineage.member == *member);
+        let of_member = || completed().filter(|snapshot| snapshot.member_ref.member == *member);
         let with = |set: Vec<Timestamp>| {
             of_member().map(move |snapshot| [&set[..], &[snapshot.started]].concat())
         };

@@ -135,7 +135,7 @@ fn snapshots(
     }
     for (snapshot, verified) in snapshots.iter_mut().zip(hour.verified.iter().cycle()) {
         snapshot.verified = verified.map(|verified| match verified {
-            "ok" => stood(snapshot.lineage.member.as_str(), revision, revision)
+            "ok" => stood(snapshot.member_ref.member.as_str(), revision, revision)
                 .replace("cluster=c1", &format!("cluster=c{cluster}")),
             other => other.to_owned(),
         });
@@ -171,7 +171,7 @@ impl fmt::Debug for Run {
                 write!(
                     f,
                     " {} of {} {:?}+{late}{pinned} {verified},",
-                    snapshot.lineage.member, snapshot.volume.id, snapshot.state
+                    snapshot.member_ref.member, snapshot.volume.id, snapshot.state
                 )?;
             }
             writeln!(f)?;

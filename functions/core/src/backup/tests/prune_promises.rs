@@ -32,7 +32,7 @@ fn complete(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {
             .iter()
             .filter(|snapshot| snapshot.state == Completed);
         completed
-            .map(|snapshot| snapshot.lineage.member.clone())
+            .map(|snapshot| snapshot.member_ref.member.clone())
             .collect::<BTreeSet<_>>()
             == members
     };
@@ -120,7 +120,7 @@ proptest! {
         for deletion in &plan.deletions {
             let point = find(&points, deletion.slot).expect("the point");
             let snapshot = point.snapshots.iter().find(|one| one.id == deletion.snapshot).expect("the snapshot");
-            prop_assert_eq!(&snapshot.lineage.member, &deletion.member);
+            prop_assert_eq!(&snapshot.member_ref.member, &deletion.member);
             prop_assert!(matches!(snapshot.state, Completed | Error));
         }
     }

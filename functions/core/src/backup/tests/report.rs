@@ -1,4 +1,4 @@
-//! The answer of a run: outcome, points, members and the sentence of a failure.
+//! The response of a run: outcome, points, members and the sentence of a failure.
 
 use jiff::SignedDuration;
 

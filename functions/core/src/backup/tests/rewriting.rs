@@ -173,7 +173,7 @@ fn shrink(points: &mut [RecoveryPoint], first: Index) {
     for point in points[..=first].iter_mut().rev() {
         point
             .snapshots
-            .retain(|one| one.lineage.member.as_str() == "a");
+            .retain(|one| one.member_ref.member.as_str() == "a");
         for one in &mut point.snapshots {
             Arc::make_mut(&mut one.members).retain(|member| member.as_str() == "a");
             one.accepts_members = !is_accepted;

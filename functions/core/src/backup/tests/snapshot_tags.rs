@@ -28,9 +28,9 @@ fn volumes_with_a(change: impl FnOnce(Volume) -> Volume) -> Vec<Volume> {
     volumes
 }
 
-/// A volume with the two tags that every volume here has, and with labels up to this total number
-/// of tags.
-fn with_labels_up_to(most: usize) -> impl FnOnce(Volume) -> Volume {
+/// A volume with the two tags that every volume here has, and with custom tags up to this total
+/// number of tags.
+fn with_custom_tags_up_to(most: usize) -> impl FnOnce(Volume) -> Volume {
     move |volume| {
         (volume.tags.len()..most).fold(volume, |volume, n| {
             volume.tagged(&format!("label-{n:02}"), "x")
@@ -39,7 +39,7 @@ fn with_labels_up_to(most: usize) -> impl FnOnce(Volume) -> Volume {
 }
 
 #[test]
-fn a_snapshot_bears_marks_and_labels_and_no_tag_of_kops_or_aws() {
+fn a_snapshot_bears_marks_and_custom_tags_and_no_tag_of_kops_or_aws() {
     let labelled = |volume: Volume| {
         [
             ("Name", " a.etcd-main "),
@@ -132,13 +132,13 @@ fn what_iam_takes_for_a_tag_of_kops_or_ours_is_packed_alone() {
     }
 }
 
-/// Besides the labels, a snapshot has six marks, and one or two values with the packed tags.
+/// Besides the custom tags, a snapshot has six marks, and one or two values with the packed tags.
 #[test]
-fn the_first_labels_are_left_out_if_there_is_no_room_for_a_pin_and_a_verdict() {
+fn the_first_custom_tags_are_left_out_if_there_is_no_room_for_a_pin_and_a_verdict() {
     let awss =
         |volume: Volume| (0..20).fold(volume, |volume, n| volume.tagged(&format!("aws:x-{n}"), ""));
     let plan = scheduled(
-        volumes_with_a(|volume| awss(with_labels_up_to(42)(volume))),
+        volumes_with_a(|volume| awss(with_custom_tags_up_to(42)(volume))),
         Vec::new(),
     );
     assert_eq!(
@@ -147,7 +147,7 @@ fn the_first_labels_are_left_out_if_there_is_no_room_for_a_pin_and_a_verdict() {
         "AWS's tags take no room"
     );
 
-    let full = || volumes_with_a(with_labels_up_to(50));
+    let full = || volumes_with_a(with_custom_tags_up_to(50));
     let plan = scheduled(full(), Vec::new());
     assert_eq!(tags_of_a(&plan).len(), 48);
     let expected = "LabelsLeftOut: member a of main of k8s.example.com: there are too many tags. \
@@ -172,12 +172,12 @@ fn the_first_labels_are_left_out_if_there_is_no_room_for_a_pin_and_a_verdict() {
 }
 
 /// A volume whose tags are as long as EC2 allows.
-fn with_long_tags(kops: usize, labels: usize) -> impl FnOnce(Volume) -> Volume {
+fn with_long_tags(kops: usize, custom_tags: usize) -> impl FnOnce(Volume) -> Volume {
     let long = |text: &str, most: usize| format!("{text:x<most$}");
     move |volume| {
         let keys = (0..kops)
             .map(|n| format!("k8s.io/{n:02}"))
-            .chain((0..labels).map(|n| format!("label-{n:02}")));
+            .chain((0..custom_tags).map(|n| format!("label-{n:02}")));
         keys.fold(volume, |volume, key| {
             volume.tagged(&long(&key, 128), &long("", 256))
         })
@@ -230,7 +230,7 @@ fn with_required(required: &str, copy_labels: bool, volumes: Vec<Volume>) -> Bac
 }
 
 #[test]
-fn required_tags_take_the_place_of_labels_that_iam_does_not_tell_from_them() {
+fn required_tags_take_the_place_of_custom_tags_that_iam_does_not_tell_from_them() {
     let labelled = |volume: Volume| {
         volume
             .tagged("team", "etcd")
@@ -256,19 +256,22 @@ fn required_tags_take_the_place_of_labels_that_iam_does_not_tell_from_them() {
     let Step::Create(new) = &plan.etcd_clusters[0].members[0].step else {
         panic!("no snapshot")
     };
-    let without_labels = new.tags_without_labels();
-    assert!(without_labels.contains_key("CostCenter") && !without_labels.contains_key("stage"));
+    let without_custom_tags = new.needed_tags();
+    assert!(
+        without_custom_tags.contains_key("CostCenter")
+            && !without_custom_tags.contains_key("stage")
+    );
 }
 
 #[test]
-fn required_tags_count_and_labels_give_way_to_them() {
+fn required_tags_count_and_custom_tags_give_way_to_them() {
     let required = |tags: usize| {
         (0..tags)
             .map(|n| format!("required-{n:02}=x"))
             .collect::<Vec<_>>()
             .join(",")
     };
-    let full = || volumes_with_a(with_labels_up_to(42));
+    let full = || volumes_with_a(with_custom_tags_up_to(42));
     let plan = with_required(&required(3), true, full());
     assert_eq!(
         tags_of_a(&plan).len(),

@@ -155,7 +155,7 @@ fn everything() -> Scope {
 }
 
 fn taken(new: &NewSnapshot, id: &str, started: Timestamp, ahead: u64) -> Snapshot {
-    let member = new.lineage.member.as_str();
+    let member = new.member_ref.member.as_str();
     let last = 100 + if member == "a" { ahead } else { 0 };
     let taken = Snapshot {
         id: SnapshotId::parse(id).expect("an id"),

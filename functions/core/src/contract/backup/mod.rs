@@ -38,11 +38,11 @@ names! {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
-pub enum Answer {
+pub enum Response {
     /// The response to a backup.
     Backup(BackupResult),
     /// The response to an event with `migrate`.
-    Migration(MigrationAnswer),
+    Migration(MigrationResponse),
 }
 
 /// The response to a backup.
@@ -69,7 +69,7 @@ pub struct BackupResult {
 /// The response to an event with `migrate`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct MigrationAnswer {
+pub struct MigrationResponse {
     /// `migrated`, or `planned` for a dry run.
     pub outcome: Outcome,
     /// The recovery points that were taken over, or would be.

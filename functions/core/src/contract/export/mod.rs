@@ -35,11 +35,11 @@ names! {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
-pub enum Answer {
+pub enum Response {
     /// The response to an export.
     Export(Box<ExportResult>),
     /// The response to `restore` and `apply`.
-    Restore(Box<RestoreAnswer>),
+    Restore(Box<RestoreResponse>),
     /// The response to `list`.
     List(ListResult),
     /// The response to a scheduled event.
@@ -92,7 +92,7 @@ pub struct ExportResult {
 /// The response to a plan of a restore, or to its apply.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct RestoreAnswer {
+pub struct RestoreResponse {
     /// `planned`, or `commanded`.
     pub outcome: Outcome,
     /// The kops cluster.

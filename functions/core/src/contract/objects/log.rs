@@ -15,9 +15,9 @@ use crate::contract::warning::Warning;
 pub struct Log {
     /// The deletions, except routine. The list is empty if the event has a `name`.
     pub deletions: Vec<Deletion>,
-    /// The creations and the changes, except routine. If the event has a `kind`, the routine of that
-    /// kind is listed too. If it has a `name`, the list has all that happened to that object. A
-    /// change of the status alone is never listed.
+    /// The creations and the changes, except routine. If the event has a `kind`, the routine of
+    /// that kind is listed too. If it has a `name`, the list has all that happened to that object.
+    /// A change of the status alone is never listed.
     pub changes: Vec<Change>,
     /// How many deletions and changes were routine.
     #[serde(default)]

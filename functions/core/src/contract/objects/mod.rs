@@ -17,7 +17,7 @@ pub use log::{Change, Deletion, Gap, Log, Routine, What};
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
-pub enum Answer {
+pub enum Response {
     /// The response to `get`.
     Get(Objects),
     /// The response to `diff`.

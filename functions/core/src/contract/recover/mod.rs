@@ -24,7 +24,7 @@ names! {
 /// The result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct Answer {
+pub struct Response {
     /// How the command ended.
     pub outcome: Outcome,
     /// The kops cluster.
@@ -145,7 +145,7 @@ pub struct GroupReport {
     pub starts: u32,
 }
 
-impl Answer {
+impl Response {
     /// Whether all went well: nothing is in the way, or every member runs.
     #[must_use]
     pub fn is_success(&self) -> bool {

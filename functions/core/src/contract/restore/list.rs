@@ -1,4 +1,4 @@
-//! The answer to `list`.
+//! The response to `list`.
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};

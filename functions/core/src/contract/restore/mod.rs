@@ -17,7 +17,7 @@ pub use result::{
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
-pub enum Answer {
+pub enum Response {
     /// The response to `plan`, `apply` and `undo`.
     Restore(Box<RestoreResult>),
     /// The response to `list`.

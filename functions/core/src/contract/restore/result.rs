@@ -1,4 +1,4 @@
-//! The answer to a plan, an apply and an undo.
+//! The response to a plan, an apply and an undo.
 
 use std::collections::BTreeMap;
 

@@ -69,7 +69,7 @@ names! {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(untagged)]
-pub enum Answer {
+pub enum Response {
     /// The response to an event that was sent by hand.
     Point(VerifyResult),
     /// The response to a scheduled event.
@@ -78,7 +78,7 @@ pub enum Answer {
     Nothing(NothingResult),
 }
 
-impl Answer {
+impl Response {
     /// Nothing was done, for this reason.
     #[must_use]
     pub fn nothing(reason: String) -> Self {

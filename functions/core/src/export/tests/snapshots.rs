@@ -31,7 +31,7 @@ fn chosen(event: &Value, snapshots: Vec<Snapshot>) -> Result<Vec<String>, Refusa
     Ok(choice
         .candidates
         .iter()
-        .map(|one| one.lineage.member.to_string())
+        .map(|one| one.member_ref.member.to_string())
         .collect())
 }
 
@@ -231,14 +231,14 @@ fn a_named_snapshot_must_be_ours_and_as_it_was() {
 fn only_a_sound_etcd_is_exported_and_a_degraded_one_where_it_is_allowed() {
     let OurSnapshot {
         id,
-        lineage,
+        member_ref,
         slot,
         started,
         ..
     } = our_snapshot(SLOT, "a", SnapshotState::Completed);
     let candidate = Candidate {
         snapshot: id,
-        lineage: (*lineage).clone(),
+        member_ref: (*member_ref).clone(),
         slot,
         started,
         position: None,

@@ -191,8 +191,8 @@ fn a_command_is_for_a_sound_backup_in_a_store_of_etcd_managers_alone() {
     assert_eq!(refusals(&unsound), ["UnsoundBackup"]);
     assert_eq!(
         (
-            unsound.clone().answer(None).apply,
-            unsound.answer(None).next_steps.sentences().len()
+            unsound.clone().into_response(None).apply,
+            unsound.into_response(None).next_steps.sentences().len()
         ),
         (None, 0)
     );
@@ -248,7 +248,7 @@ fn an_apply_is_of_what_its_plan_showed() {
             )
         };
     let apply = plan(&restore_of_b(), b"spec", "f", None, 0)
-        .answer(None)
+        .into_response(None)
         .apply
         .expect("an event");
     let Ok(Request::Apply {
@@ -269,7 +269,8 @@ fn an_apply_is_of_what_its_plan_showed() {
             refused
         );
     }
-    let written = plan(&request, b"spec", "f", Some(&shown), 0).answer(Some("s3://x/y".to_owned()));
+    let written =
+        plan(&request, b"spec", "f", Some(&shown), 0).into_response(Some("s3://x/y".to_owned()));
     assert_eq!((written.outcome, written.apply), (Outcome::Commanded, None));
     assert!(
         written
@@ -300,7 +301,7 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
     let refused = plan(&restore_of_b(), None);
 
     assert_eq!(refusals(&refused), ["EtcdManagerUnknown"]);
-    let refused = refused.answer(None);
+    let refused = refused.into_response(None);
     assert_eq!(refused.apply, None);
     let told = &refused.refusals[0].message;
     for words in [
@@ -334,7 +335,7 @@ fn where_not_every_etcd_manager_can_restore_it_the_operator_says_that_this_one_c
         planned.warnings
     );
 
-    let apply = planned.answer(None).apply.expect("an event");
+    let apply = planned.into_response(None).apply.expect("an event");
 
     let Ok(Request::Apply {
         request,

@@ -141,14 +141,14 @@ impl fmt::Display for EtcdClusterId {
 
 /// The member that a snapshot belongs to, independent of the volume's id.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Lineage {
+pub struct MemberRef {
     /// The etcd cluster.
     pub etcd_cluster: EtcdClusterId,
     /// Its member.
     pub member: Member,
 }
 
-impl fmt::Display for Lineage {
+impl fmt::Display for MemberRef {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "member {} of {}", self.member, self.etcd_cluster)
     }

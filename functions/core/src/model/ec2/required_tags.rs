@@ -57,12 +57,14 @@ fn check(key: &str, value: &str) -> Result<(), &'static str> {
     }
 }
 
-/// The volume's labels that can be sent in the same create call as the required tags. It leaves out
-/// every label that IAM could mistake for a required tag, or for a tag of kops or of this tool.
-pub(crate) fn labels_beside(required: &Tags, mut labels: Tags) -> Tags {
+/// The volume's custom tags that can be sent in the same create call as the required tags. It
+/// leaves out every custom tag that IAM could mistake for a required tag, or for a tag of kops or
+/// of this tool.
+pub(crate) fn custom_tags_beside(required: &Tags, mut custom_tags: Tags) -> Tags {
     let is_alike = |key: &str| required.keys().any(|other| tags::are_alike(other, key));
-    labels.retain(|key, _| !tags::gives_rights(key) && !tags::is_like_ours(key) && !is_alike(key));
-    labels
+    custom_tags
+        .retain(|key, _| !tags::gives_rights(key) && !tags::is_like_ours(key) && !is_alike(key));
+    custom_tags
 }
 
 /// A tag that cannot be required.

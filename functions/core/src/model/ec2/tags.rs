@@ -95,7 +95,7 @@ pub const MOST_VALUE: usize = 256;
 pub const MOST: usize = 50;
 
 /// Whether kops (or a tool that finds its volumes) reads this tag. All other tags of a volume are
-/// cost labels.
+/// cost tags.
 #[must_use]
 pub fn is_kops(key: &str) -> bool {
     key == NAME || key == CLUSTER || is_kubernetes(key)
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn cost_labels_are_what_nothing_of_kops_reads() {
+    fn cost_custom_tags_are_what_nothing_of_kops_reads() {
         for kops in [
             "Name",
             "KubernetesCluster",
@@ -353,8 +353,8 @@ mod tests {
         ] {
             assert!(is_kops(kops), "{kops}");
         }
-        for label in ["team", "Owner", "example.com/k8s.io", "xk8s.io/y", "name"] {
-            assert!(!is_kops(label), "{label}");
+        for custom_tag in ["team", "Owner", "example.com/k8s.io", "xk8s.io/y", "name"] {
+            assert!(!is_kops(custom_tag), "{custom_tag}");
         }
     }
 

@@ -1,6 +1,6 @@
 //! Makes warnings and events about a cluster, an etcd cluster or a member.
 
-use super::ids::{Cluster, EtcdClusterId, Lineage};
+use super::ids::{Cluster, EtcdClusterId, MemberRef};
 use super::scope::{ClusterSet, Scope};
 use crate::contract::advice::Text;
 use crate::contract::restore::{Event, Mode};
@@ -53,7 +53,7 @@ impl EtcdClusterId {
     }
 }
 
-impl Lineage {
+impl MemberRef {
     /// A warning about this member.
     pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
         Warning {

@@ -77,7 +77,7 @@ impl<'a> Inventory<'a> {
         // First the doubts: our snapshots outside the scope show which doubtful ones are outside
         // it too.
         let doubts = Doubts::sort(doubtful, &ours, scope);
-        ours.retain(|snapshot| scope.contains(&snapshot.lineage.etcd_cluster));
+        ours.retain(|snapshot| scope.contains(&snapshot.member_ref.etcd_cluster));
 
         let mut recoveries = unfinished(&records, volumes);
         recoveries.retain(|etcd_cluster, _| scope.contains(etcd_cluster));

@@ -42,7 +42,7 @@ pub(crate) struct FoundEtcdCluster<'a> {
 pub(crate) struct FoundMember<'a> {
     /// `None` if the volume's tag cannot be read.
     pub member: Option<Member>,
-    /// The volume that the answer names.
+    /// The volume that the response names.
     pub volume: Option<&'a Volume>,
     /// Whether to snapshot the volume, even if there is a problem.
     take_snapshot: bool,
@@ -291,7 +291,7 @@ fn volumes_of_member<'a>(member: &Member, claims: &[Claim<'a>]) -> Vec<FoundMemb
         }];
     }
 
-    let shared = shared_lineage(&live);
+    let shared = shared_member(&live);
     let mut found = Vec::new();
     for claim in live {
         let is_ready = claim.volume.state.can_be_snapshotted();
@@ -332,7 +332,7 @@ fn several_etcd_tags(volume: &Volume) -> MemberProblem {
 }
 
 /// The problem, if there are several claims of one member.
-fn shared_lineage(claims: &[&Claim<'_>]) -> Option<MemberProblem> {
+fn shared_member(claims: &[&Claim<'_>]) -> Option<MemberProblem> {
     if claims.len() < 2 {
         return None;
     }
@@ -340,7 +340,7 @@ fn shared_lineage(claims: &[&Claim<'_>]) -> Option<MemberProblem> {
         .iter()
         .map(|claim| with_instance(claim.volume))
         .collect();
-    Some(MemberProblem::SharedLineage {
+    Some(MemberProblem::SharedMember {
         volumes: printable::list(&volumes),
     })
 }

@@ -54,7 +54,7 @@ impl Doubts {
 fn etcd_clusters_by_digest(ours: &[OurSnapshot]) -> BTreeMap<String, &EtcdClusterId> {
     let etcd_clusters: BTreeSet<&EtcdClusterId> = ours
         .iter()
-        .map(|snapshot| &snapshot.lineage.etcd_cluster)
+        .map(|snapshot| &snapshot.member_ref.etcd_cluster)
         .collect();
     etcd_clusters
         .into_iter()
@@ -109,9 +109,9 @@ fn members_without_snapshot(
         let members = missing
             .entry(snapshot.slot)
             .or_default()
-            .entry(&snapshot.lineage.etcd_cluster)
+            .entry(&snapshot.member_ref.etcd_cluster)
             .or_insert_with(|| snapshot.members.iter().collect());
-        members.remove(&snapshot.lineage.member);
+        members.remove(&snapshot.member_ref.member);
     }
     missing
 }

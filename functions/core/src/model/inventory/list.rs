@@ -120,7 +120,7 @@ fn stand_in<'a>(point: &'a RecoveryPoint, member: &Member) -> Option<&'a OurSnap
         point
             .snapshots
             .iter()
-            .filter(|snapshot| snapshot.lineage.member == *member)
+            .filter(|snapshot| snapshot.member_ref.member == *member)
     };
     let pending = snapshots().find(|snapshot| snapshot.state == SnapshotState::Pending);
     pending.or_else(|| snapshots().next())

@@ -5,9 +5,9 @@ use super::problem::MemberProblem;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::point::ailment::{Ailment, ailment};
 use crate::model::point::lost::{Lost, with_data};
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::point::symptom::{Symptom, symptom};
 use crate::model::recovery::record::Record;
 use crate::model::restores::under_way::UnderWay;
 
@@ -22,7 +22,7 @@ pub(crate) struct MemberState<'a> {
     /// Whether a recovery point has this member. If not, only a volume's tag names it.
     pub is_known: bool,
     /// What the recovery points show to be wrong with its etcd.
-    pub ailment: Option<Ailment>,
+    pub symptom: Option<Symptom>,
     /// What is wrong with its volume or its tags.
     pub problem: Option<MemberProblem>,
     /// The volume that it had before, unless a restore explains the new one.
@@ -45,7 +45,7 @@ impl MemberState<'_> {
             volume: None,
             to_snapshot: None,
             is_known: true,
-            ailment: None,
+            symptom: None,
             problem: Some(MemberProblem::VolumesGone),
             replaced: None,
         }
@@ -69,7 +69,7 @@ impl MemberHistory<'_> {
             member: found.member,
             volume: found.volume,
             is_known: false,
-            ailment: None,
+            symptom: None,
             problem: found.problem,
             replaced: None,
         };
@@ -85,7 +85,7 @@ impl MemberHistory<'_> {
             state.problem = Some(being_restored);
         }
         if let Some(volume) = state.volume {
-            state.ailment = ailment(self.points, member, &volume.id);
+            state.symptom = symptom(self.points, member, &volume.id);
             state.replaced = self.replaced_volume(member, volume);
         }
         state
@@ -134,7 +134,7 @@ impl MemberHistory<'_> {
             .points
             .iter()
             .flat_map(|point| &point.snapshots)
-            .filter(|snapshot| snapshot.lineage.member == *member)
+            .filter(|snapshot| snapshot.member_ref.member == *member)
             .any(|snapshot| volume.snapshot.as_ref() == Some(&snapshot.id));
         is_from_own_snapshot
             || self

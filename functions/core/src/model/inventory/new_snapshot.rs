@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::discovery::MemberVolume;
 use super::problem::MemberProblem;
 use super::snapshot_tags::snapshot_tags;
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
@@ -46,30 +46,30 @@ pub struct NewSnapshot {
     /// slot.
     pub until: Timestamp,
     /// The member that it is a snapshot of.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// It names the invocation, and contains the marks' digest.
     pub description: Description,
     /// All tags of the create call.
     pub tags: Tags,
-    /// The keys of the volume's labels among them.
-    pub labels: BTreeSet<String>,
+    /// The keys of the volume's custom tags among them.
+    pub custom_tags: BTreeSet<String>,
 }
 
 impl NewSnapshot {
-    /// The volume's labels among its tags.
+    /// The volume's custom tags among its tags.
     #[must_use]
-    pub fn labels(&self) -> Tags {
-        let mut labels = self.tags.clone();
-        labels.retain(|key, _| self.labels.contains(key));
-        labels
+    pub fn custom_tags(&self) -> Tags {
+        let mut custom_tags = self.tags.clone();
+        custom_tags.retain(|key, _| self.custom_tags.contains(key));
+        custom_tags
     }
 
-    /// Its tags without the volume's labels: the marks, and the tags that policies require. The
-    /// marks contain the packed labels, so that a restore gives them back.
+    /// Its tags without the volume's custom tags: the marks, and the tags that policies require.
+    /// The marks contain the packed custom tags, so that a restore gives them back.
     #[must_use]
-    pub fn tags_without_labels(&self) -> Tags {
+    pub fn needed_tags(&self) -> Tags {
         let mut needed = self.tags.clone();
-        needed.retain(|key, _| !self.labels.contains(key));
+        needed.retain(|key, _| !self.custom_tags.contains(key));
         needed
     }
 }
@@ -87,13 +87,13 @@ pub(crate) struct Occasion<'a> {
     pub accepts_members: bool,
 }
 
-/// A snapshot to take, and the labels of its volume that do not fit on it.
+/// A snapshot to take, and the custom tags of its volume that do not fit on it.
 #[derive(Debug)]
 pub(crate) struct Prepared {
     pub snapshot: NewSnapshot,
-    /// Labels that are only packed in the marks. A restore gives them back too.
+    /// Custom tags that are only packed in the marks. A restore gives them back too.
     pub left_out: Vec<String>,
-    /// Labels that a restore cannot give back.
+    /// Custom tags that a restore cannot give back.
     pub lost: Vec<String>,
 }
 
@@ -117,7 +117,7 @@ impl Occasion<'_> {
             volume: source.volume.id.clone(),
             slot: self.slot,
             until,
-            lineage: Lineage {
+            member_ref: MemberRef {
                 etcd_cluster: etcd_cluster.clone(),
                 member: source.member.clone(),
             },
@@ -128,7 +128,7 @@ impl Occasion<'_> {
                 accepts_members: self.accepts_members,
             },
             tags: fitted.tags,
-            labels: fitted.labels,
+            custom_tags: fitted.custom_tags,
         };
         Ok(Prepared {
             snapshot,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};
@@ -70,7 +70,7 @@ impl OwnAndDoubtful {
             .sort_unstable_by(|a, b| a.snapshot.cmp(&b.snapshot));
         self.others.dedup_by(|a, b| a.snapshot == b.snapshot);
         self.recoveries.extend(other.recoveries);
-        self.common.lineages.extend(other.common.lineages);
+        self.common.member_refs.extend(other.common.member_refs);
     }
 
     /// All etcd clusters of which there is a snapshot, whether it counts or not.
@@ -78,9 +78,9 @@ impl OwnAndDoubtful {
     pub fn etcd_clusters(&self) -> BTreeSet<&EtcdClusterId> {
         let ours = self
             .common
-            .lineages
+            .member_refs
             .iter()
-            .map(|lineage| &lineage.etcd_cluster);
+            .map(|member_ref| &member_ref.etcd_cluster);
         let doubtful = self
             .doubtful
             .iter()
@@ -98,7 +98,7 @@ impl OwnAndDoubtful {
     ) -> (Vec<OurSnapshot>, Vec<Warning>) {
         let warnings = self.doubtful_warnings(&is_meant);
         let mut ours = self.ours;
-        ours.retain(|snapshot| is_meant(&snapshot.lineage.etcd_cluster));
+        ours.retain(|snapshot| is_meant(&snapshot.member_ref.etcd_cluster));
         (ours, warnings)
     }
 
@@ -178,7 +178,7 @@ impl<S: Borrow<Snapshot>> FromIterator<S> for OwnAndDoubtful {
 /// The values that several snapshots share.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 struct Common {
-    lineages: BTreeSet<Arc<Lineage>>,
+    member_refs: BTreeSet<Arc<MemberRef>>,
     members: BTreeSet<Arc<BTreeSet<Member>>>,
     volumes: BTreeSet<Arc<RecordedVolume>>,
     etcd_clusters: BTreeSet<Arc<EtcdClusterId>>,
@@ -187,7 +187,7 @@ struct Common {
 
 impl Common {
     fn share(&mut self, snapshot: &mut OurSnapshot) {
-        share(&mut self.lineages, &mut snapshot.lineage);
+        share(&mut self.member_refs, &mut snapshot.member_ref);
         share(&mut self.members, &mut snapshot.members);
         share(&mut self.volumes, &mut snapshot.volume);
     }
@@ -219,7 +219,7 @@ mod tests {
             panic!("{sorted:?}")
         };
         assert_eq!(Some(one), at(1).ours().as_ref());
-        assert!(Arc::ptr_eq(&one.lineage, &other.lineage));
+        assert!(Arc::ptr_eq(&one.member_ref, &other.member_ref));
         assert!(Arc::ptr_eq(&one.members, &other.members));
         assert!(Arc::ptr_eq(&one.volume, &other.volume));
     }

@@ -44,7 +44,7 @@ pub enum MemberProblem {
         over: usize,
     },
     /// Several volumes claim the member.
-    SharedLineage {
+    SharedMember {
         /// Their ids.
         volumes: String,
     },
@@ -134,7 +134,7 @@ impl MemberProblem {
                      many. Remove some from the stack's parameter SnapshotTags, or from the volume"
                 ]
             }
-            Self::SharedLineage { volumes } => {
+            Self::SharedMember { volumes } => {
                 text![
                     "volumes {volumes} all have this member's tag, so each gets a snapshot. \
                      Remove the etcd tags from all but one"

@@ -305,7 +305,7 @@ fn due_snapshots(
         due.push(Deletion {
             snapshot: snapshot.id.clone(),
             slot: point.slot,
-            member: snapshot.lineage.member.clone(),
+            member: snapshot.member_ref.member.clone(),
             reason,
         });
     }

@@ -83,5 +83,5 @@ fn good_snapshots<'a>(
     point
         .snapshots
         .iter()
-        .filter(move |snapshot| snapshot.lineage.member == *member && snapshot.state.is_good())
+        .filter(move |snapshot| snapshot.member_ref.member == *member && snapshot.state.is_good())
 }

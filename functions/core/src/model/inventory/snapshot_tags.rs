@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::problem::MemberProblem;
-use crate::model::ec2::required_tags::labels_beside;
+use crate::model::ec2::required_tags::custom_tags_beside;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::settings::BackupSettings;
@@ -22,21 +22,21 @@ const MARKS: [&str; 6] = [
 /// `verify` and an operator write these later, so there must be room.
 const LATER: [&str; 2] = [tags::KEEP, tags::VERIFIED];
 
-/// A snapshot's tags, and the labels of the volume that did not fit.
+/// A snapshot's tags, and the custom tags of the volume that did not fit.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct SnapshotTags {
     pub tags: Tags,
-    /// The keys of those tags that are labels of the volume.
-    pub labels: BTreeSet<String>,
-    /// Labels that are only packed in the marks. A restore gives them back too.
+    /// The keys of those tags that are custom tags of the volume.
+    pub custom_tags: BTreeSet<String>,
+    /// Custom tags that are only packed in the marks. A restore gives them back too.
     pub left_out: Vec<String>,
-    /// Labels that a restore cannot give back.
+    /// Custom tags that a restore cannot give back.
     pub lost: Vec<String>,
 }
 
 /// Adds to the marks the tags that policies require, and all tags of the volume in packed form. The
-/// volume's labels become tags of their own too, because cost reports need them. If there are too
-/// many, some are left out, in the order of their keys.
+/// volume's custom tags become tags of their own too, because cost reports need them. If there are
+/// too many, some are left out, in the order of their keys.
 pub(super) fn snapshot_tags(
     marks: Tags,
     volume: &Volume,
@@ -48,19 +48,19 @@ pub(super) fn snapshot_tags(
     tags.extend(settings.required_tags.clone());
     tags.extend(packed.tags);
 
-    let labels = if settings.copy_labels {
-        labels_beside(&settings.required_tags, packed.labels)
+    let custom_tags = if settings.copy_labels {
+        custom_tags_beside(&settings.required_tags, packed.custom_tags)
     } else {
         Tags::new()
     };
     let later = LATER.iter().filter(|key| !tags.contains_key(**key)).count();
-    let over = (tags.len() + later + labels.len()).saturating_sub(tags::MOST);
-    let left_out = labels.keys().take(over).cloned().collect();
-    let copied = labels.keys().skip(over).cloned().collect();
-    tags.extend(labels.into_iter().skip(over));
+    let over = (tags.len() + later + custom_tags.len()).saturating_sub(tags::MOST);
+    let left_out = custom_tags.keys().take(over).cloned().collect();
+    let copied = custom_tags.keys().skip(over).cloned().collect();
+    tags.extend(custom_tags.into_iter().skip(over));
     Ok(SnapshotTags {
         tags,
-        labels: copied,
+        custom_tags: copied,
         left_out,
         lost: packed.lost,
     })
@@ -74,18 +74,18 @@ pub(crate) fn too_many_tags(volume: &Volume, required_tags: &Tags) -> Option<Mem
 /// A volume's tags, packed for its snapshot.
 struct Packed {
     tags: Tags,
-    /// The labels that are packed in them.
-    labels: Tags,
-    /// The keys of the labels that are not.
+    /// The custom tags that are packed in them.
+    custom_tags: Tags,
+    /// The keys of the custom tags that are not.
     lost: Vec<String>,
 }
 
-/// Packs the volume's tags, and drops labels until they fit. It never drops a tag of kops'.
+/// Packs the volume's tags, and drops custom tags until they fit. It never drops a tag of kops'.
 fn pack_what_fits(volume: &Volume, required_tags: &Tags) -> Result<Packed, MemberProblem> {
     let reserved = reserved_places(volume, required_tags);
     let mut originals = tags::originals(&volume.tags);
-    let mut labels = originals.clone();
-    labels.retain(|key, _| !tags::is_kops(key));
+    let mut custom_tags = originals.clone();
+    custom_tags.retain(|key, _| !tags::is_kops(key));
     let mut lost = Vec::new();
     loop {
         let packed = pack(&originals);
@@ -93,19 +93,19 @@ fn pack_what_fits(volume: &Volume, required_tags: &Tags) -> Result<Packed, Membe
         if over == 0 {
             return Ok(Packed {
                 tags: packed,
-                labels,
+                custom_tags,
                 lost,
             });
         }
-        let Some((label, _)) = labels.pop_first() else {
+        let Some((custom_tag, _)) = custom_tags.pop_first() else {
             return Err(MemberProblem::TooManyTags { over });
         };
-        originals.remove(&label);
-        lost.push(label);
+        originals.remove(&custom_tag);
+        lost.push(custom_tag);
     }
 }
 
-/// How many tags a snapshot of this volume has without the packed ones and the labels.
+/// How many tags a snapshot of this volume has without the packed ones and the custom tags.
 fn reserved_places(volume: &Volume, required_tags: &Tags) -> usize {
     let mut keys: BTreeSet<&str> = MARKS.into_iter().chain(LATER).collect();
     if volume.tags.contains_key(tags::NAME) {

@@ -1,7 +1,7 @@
 //! Whether protokube, etcd-manager and kops would find the right volume for each member.
 
 use crate::contract::restore::Acceptance;
-use crate::model::ec2::ids::{Lineage, VolumeId, Zone};
+use crate::model::ec2::ids::{MemberRef, VolumeId, Zone};
 use crate::model::ec2::printable;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
@@ -12,7 +12,7 @@ use crate::model::kops::generation::Generation;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Expected {
     /// The member.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// Its volume.
     pub volume: VolumeId,
     /// Its zone, in which the member's master looks for it.
@@ -98,7 +98,7 @@ impl Search<'_> {
             }
             Generation::From1_26 => return None,
         };
-        let etcd_cluster = &self.expected.lineage.etcd_cluster;
+        let etcd_cluster = &self.expected.member_ref.etcd_cluster;
         let finds = |tags: &Tags| protokube(tags, etcd_cluster) == Some(self.member());
         let complaint = self
             .not_found_alone(finds, PICKS_ANY)
@@ -112,7 +112,7 @@ impl Search<'_> {
         if !has_etcd_manager {
             return None;
         }
-        let etcd_cluster = &self.expected.lineage.etcd_cluster;
+        let etcd_cluster = &self.expected.member_ref.etcd_cluster;
         // kops may have started it with any of these tags, so it must work with each.
         for role in roles {
             let finds = |tags: &Tags| etcd_manager(tags, etcd_cluster, role) == Some(self.member());
@@ -124,7 +124,7 @@ impl Search<'_> {
     }
 
     fn kops_complaint(&self) -> Option<String> {
-        let finds = |tags: &Tags| kops(tags, &self.expected.lineage);
+        let finds = |tags: &Tags| kops(tags, &self.expected.member_ref);
         self.not_found_alone(finds, KOPS_STOPS)
             .or_else(|| self.encryption_differs())
     }
@@ -160,7 +160,7 @@ impl Search<'_> {
     /// starts etcd on that one, and etcd-manager takes it for a peer
     /// (`pkg/volumes/aws/discovery.go`).
     fn unlisted_member(&self) -> Option<String> {
-        let etcd_cluster = &self.expected.lineage.etcd_cluster;
+        let etcd_cluster = &self.expected.member_ref.etcd_cluster;
         let volume = self.expected_volume()?;
         let members = listed(&volume.tags, etcd_cluster)?;
         let (other, name) = live(self.volumes.iter().copied(), etcd_cluster)
@@ -197,7 +197,7 @@ impl Search<'_> {
     /// not attach it (kops `pkg/model/iam/iam_builder.go`, since 1.22).
     fn cannot_attach(&self) -> Option<String> {
         let volume = self.expected_volume()?;
-        let cluster = self.expected.lineage.etcd_cluster.cluster.as_str();
+        let cluster = self.expected.member_ref.etcd_cluster.cluster.as_str();
         if tags::is(&volume.tags, tags::ROLE_MASTER, tags::ROLE)
             && tags::is(&volume.tags, tags::CLUSTER, cluster)
         {
@@ -215,7 +215,7 @@ impl Search<'_> {
         if let Some(generation) = self.expected.generation {
             return generation;
         }
-        let cluster = &self.expected.lineage.etcd_cluster.cluster;
+        let cluster = &self.expected.member_ref.etcd_cluster.cluster;
         self.expected_volume()
             .and_then(|volume| Generation::of_tags(&volume.tags, cluster))
             .unwrap_or(Generation::From1_26)
@@ -229,6 +229,6 @@ impl Search<'_> {
     }
 
     fn member(&self) -> &str {
-        self.expected.lineage.member.as_str()
+        self.expected.member_ref.member.as_str()
     }
 }

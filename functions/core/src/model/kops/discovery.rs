@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef};
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::ec2::volume::Volume;
 
@@ -45,19 +45,19 @@ pub(crate) fn etcd_manager<'a>(
 
 /// Whether kops uses the volume for the member. It looks at `Name` and `KubernetesCluster`, in any
 /// state and zone (`upup/pkg/fi/cloudup/awstasks/ebsvolume.go`, `Find`).
-pub(crate) fn kops(tags: &Tags, lineage: &Lineage) -> bool {
-    let Lineage {
+pub(crate) fn kops(tags: &Tags, member_ref: &MemberRef) -> bool {
+    let MemberRef {
         etcd_cluster,
         member,
-    } = lineage;
+    } = member_ref;
     tags::is(tags, tags::CLUSTER, etcd_cluster.cluster.as_str())
         && tags::is(tags, tags::NAME, &etcd_cluster.volume_name(member.as_str()))
 }
 
 /// Whether a volume with these tags claims the member: protokube or etcd-manager would use it, with
 /// any role tag.
-pub(crate) fn claims(tags: &Tags, lineage: &Lineage) -> bool {
-    members(tags, &lineage.etcd_cluster).any(|found| found == lineage.member.as_str())
+pub(crate) fn claims(tags: &Tags, member_ref: &MemberRef) -> bool {
+    members(tags, &member_ref.etcd_cluster).any(|found| found == member_ref.member.as_str())
 }
 
 /// The members of the etcd cluster for which protokube or etcd-manager would use a volume with
@@ -77,11 +77,11 @@ pub(crate) fn members<'a>(
 /// The volumes that claim a member. A volume that is being deleted claims nothing.
 pub(crate) fn claimants<'a>(
     volumes: &'a [Volume],
-    lineage: &Lineage,
+    member_ref: &MemberRef,
 ) -> impl Iterator<Item = &'a Volume> {
     volumes
         .iter()
-        .filter(move |volume| !volume.is_leaving() && claims(&volume.tags, lineage))
+        .filter(move |volume| !volume.is_leaving() && claims(&volume.tags, member_ref))
 }
 
 /// The live volumes of an etcd cluster, each with the name of the member for which a master would

@@ -4,7 +4,7 @@ use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::ROLES;
-use crate::model::restore_marks::parking::originals;
+use crate::model::restore_marks::retirement::originals;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::marks::unpack;
 
@@ -72,7 +72,7 @@ impl Generation {
 
     /// The generation by the tags that a volume has, or had before it was retired.
     fn of_volume(volume: &Volume, cluster: &Cluster) -> Option<Self> {
-        let before = originals(&volume.tags).and_then(|parked| Self::of_tags(&parked, cluster));
+        let before = originals(&volume.tags).and_then(|saved| Self::of_tags(&saved, cluster));
         let generation = Self::of_tags(&volume.tags, cluster).max(before)?;
         // kops never makes a volume from a snapshot: a person did, and may have left out tags. So
         // such a volume counts only if it has those of the newest generation.

@@ -1,7 +1,7 @@
 //! The volumes in the state of Terraform, for clusters that kops makes with it.
 
 use crate::contract::advice::{Shell, Text, Tool};
-use crate::model::ec2::ids::Lineage;
+use crate::model::ec2::ids::MemberRef;
 use crate::model::ec2::tags::Tags;
 use crate::text;
 
@@ -14,8 +14,8 @@ pub(crate) fn is_named_in(tags: &Tags) -> bool {
 
 /// The commands that put these volumes into its state, in the place of the members' former
 /// ones.
-pub(crate) fn learns<'a>(volumes: impl Iterator<Item = (Lineage, &'a str)>) -> Text {
-    before_terraform(volumes.flat_map(|(lineage, volume)| exchange(&lineage, volume)))
+pub(crate) fn learns<'a>(volumes: impl Iterator<Item = (MemberRef, &'a str)>) -> Text {
+    before_terraform(volumes.flat_map(|(member_ref, volume)| exchange(&member_ref, volume)))
 }
 
 /// The advice to run these commands before Terraform changes anything.
@@ -27,23 +27,23 @@ pub(crate) fn before_terraform(commands: impl Iterator<Item = Shell>) -> Text {
 }
 
 /// The commands that put this volume into the state, in the place of the member's former one.
-pub(crate) fn exchange(lineage: &Lineage, volume: &str) -> [Shell; 2] {
-    let import = Shell::new(Tool::Terraform, ["import", &address(lineage), volume]);
-    [forget(lineage), import]
+pub(crate) fn exchange(member_ref: &MemberRef, volume: &str) -> [Shell; 2] {
+    let import = Shell::new(Tool::Terraform, ["import", &address(member_ref), volume]);
+    [forget(member_ref), import]
 }
 
 /// The command that removes the member's volume from the state.
-pub(crate) fn forget(lineage: &Lineage) -> Shell {
-    Shell::new(Tool::Terraform, ["state", "rm", &address(lineage)])
+pub(crate) fn forget(member_ref: &MemberRef) -> Shell {
+    Shell::new(Tool::Terraform, ["state", "rm", &address(member_ref)])
 }
 
 /// The volume's address in kops' output: its `Name`, reduced to the characters that Terraform
 /// allows (kops `awstasks/ebsvolume.go`, `TerraformName`, and `terraformWriter/writer.go`,
 /// `sanitizeName`). Before kops 1.18.3 it had no prefix.
-fn address(lineage: &Lineage) -> String {
-    let name = lineage
+fn address(member_ref: &MemberRef) -> String {
+    let name = member_ref
         .etcd_cluster
-        .volume_name(lineage.member.as_str())
+        .volume_name(member_ref.member.as_str())
         .replace('.', "-")
         .replace('/', "--")
         .replace(':', "_");

@@ -9,7 +9,7 @@ use crate::model::ec2::slot::Slot;
 /// The detail of the event `Etcd Backup Failed`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedBackup {
-    /// The answer that a run would have given.
+    /// The response that a run would have given.
     pub result: BackupResult,
     /// Why it failed, in one sentence.
     pub failure: Text,

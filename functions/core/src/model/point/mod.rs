@@ -2,7 +2,6 @@
 //! what they show about the etcd cluster.
 
 pub(crate) mod advice;
-pub mod ailment;
 pub mod at;
 pub mod failed_backup;
 pub mod fresh;
@@ -10,4 +9,5 @@ pub mod lost;
 pub mod recovery_point;
 pub mod replaced_data;
 pub mod retention;
+pub mod symptom;
 pub(crate) mod usable;

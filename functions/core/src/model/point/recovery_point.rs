@@ -53,7 +53,7 @@ pub fn group(snapshots: Vec<OurSnapshot>) -> BTreeMap<EtcdClusterId, Vec<Recover
         BTreeMap::new();
     for snapshot in snapshots {
         let by_slot = by_etcd_cluster
-            .entry(snapshot.lineage.etcd_cluster.clone())
+            .entry(snapshot.member_ref.etcd_cluster.clone())
             .or_default();
         by_slot.entry(snapshot.slot).or_default().push(snapshot);
     }
@@ -145,7 +145,7 @@ impl RecoveryPoint {
     fn has_snapshot(&self, member: &Member, state: SnapshotState) -> bool {
         self.snapshots
             .iter()
-            .any(|snapshot| snapshot.lineage.member == *member && snapshot.state == state)
+            .any(|snapshot| snapshot.member_ref.member == *member && snapshot.state == state)
     }
 
     /// Whether a person or a backup by hand pinned it, by a tag on any of its snapshots.
@@ -267,7 +267,7 @@ impl RecoveryPoint {
             if !snapshot.state.is_good() {
                 continue;
             }
-            let member = &snapshot.lineage.member;
+            let member = &snapshot.member_ref.member;
             let first_volume = *first_volumes.entry(member).or_insert(&snapshot.volume.id);
             if *first_volume != snapshot.volume.id {
                 contested.insert(member);
@@ -301,7 +301,7 @@ impl RecoveryPoint {
         counted.sort_by_key(|snapshot| (snapshot.started, &snapshot.id));
         let mut set = BTreeMap::new();
         for snapshot in &counted[shortest_span(&counted)..] {
-            set.entry(&snapshot.lineage.member).or_insert(*snapshot);
+            set.entry(&snapshot.member_ref.member).or_insert(*snapshot);
         }
         set
     }
@@ -318,16 +318,16 @@ impl RecoveryPoint {
 fn shortest_span(sorted: &[&OurSnapshot]) -> usize {
     let members: BTreeSet<&Member> = sorted
         .iter()
-        .map(|snapshot| &snapshot.lineage.member)
+        .map(|snapshot| &snapshot.member_ref.member)
         .collect();
     // A window slides over the snapshots. This counts each member's snapshots in it.
     let mut in_window: BTreeMap<&Member, usize> = BTreeMap::new();
     let mut first = 0;
     let mut shortest: Option<Span> = None;
     for last in sorted {
-        *in_window.entry(&last.lineage.member).or_default() += 1;
+        *in_window.entry(&last.member_ref.member).or_default() += 1;
         // The first snapshot can be dropped while the window has another one of the same member.
-        while let Some(count) = in_window.get_mut(&sorted[first].lineage.member)
+        while let Some(count) = in_window.get_mut(&sorted[first].member_ref.member)
             && *count > 1
         {
             *count -= 1;

@@ -330,7 +330,7 @@ mod tests {
             for one in now
                 .snapshots
                 .iter_mut()
-                .filter(|one| members.contains(&one.lineage.member.as_str()))
+                .filter(|one| members.contains(&one.member_ref.member.as_str()))
             {
                 Arc::make_mut(&mut one.volume).made_blank = true;
             }

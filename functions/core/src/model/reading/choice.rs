@@ -8,7 +8,7 @@ use super::members::{PassedOver, Readable};
 use crate::contract::advice::Text;
 use crate::contract::error::Refusal;
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::{Lineage, Member, SnapshotId};
+use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::DbPosition;
 use crate::text;
@@ -19,7 +19,7 @@ pub struct Candidate {
     /// The snapshot.
     pub snapshot: SnapshotId,
     /// Of which member.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// Of which point.
     pub slot: Slot,
     /// The moment that it captured.
@@ -34,7 +34,7 @@ impl From<Readable<'_>> for Candidate {
     fn from(Readable { snapshot, position }: Readable<'_>) -> Self {
         Self {
             snapshot: snapshot.id.clone(),
-            lineage: (*snapshot.lineage).clone(),
+            member_ref: (*snapshot.member_ref).clone(),
             slot: snapshot.slot,
             started: snapshot.started,
             position,

@@ -185,7 +185,7 @@ impl<'a> Readable<'a> {
             logged: verified.map(|position| position.last.index),
             verdict: self.snapshot.verdict().map(Reverse),
             applied: self.position.map(|position| position.index),
-            member: Reverse(&self.snapshot.lineage.member),
+            member: Reverse(&self.snapshot.member_ref.member),
         }
     }
 }

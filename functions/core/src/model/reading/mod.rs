@@ -54,8 +54,8 @@ impl Observed {
         let snapshots: OwnAndDoubtful = self.snapshots.iter().collect();
         let mut etcd_clusters = BTreeSet::new();
         for ours in &snapshots.ours {
-            if scope.contains(&ours.lineage.etcd_cluster) {
-                etcd_clusters.insert(ours.lineage.etcd_cluster.clone());
+            if scope.contains(&ours.member_ref.etcd_cluster) {
+                etcd_clusters.insert(ours.member_ref.etcd_cluster.clone());
             }
         }
         if let ClusterSet::Named(clusters) = &scope.clusters
@@ -79,7 +79,7 @@ impl Observed {
         for ours in snapshots.ours {
             let time = ours.slot.time();
             let span = points
-                .entry(ours.lineage.etcd_cluster.clone())
+                .entry(ours.member_ref.etcd_cluster.clone())
                 .or_insert(time..=time);
             *span = time.min(*span.start())..=time.max(*span.end());
         }
@@ -162,7 +162,7 @@ fn choose_by_id(
         }
     };
     clusters
-        .named(ours.lineage.etcd_cluster.cluster.as_str())
+        .named(ours.member_ref.etcd_cluster.cluster.as_str())
         .map_err(Refusal::invalid)?;
     if let Some(refusal) = snapshot.unready() {
         return Err(refusal);

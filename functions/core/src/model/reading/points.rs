@@ -153,7 +153,7 @@ impl Points {
     ) -> Result<Choice, NoChoice<Refusal>> {
         let mut members = self.members(place, looks)?;
         let is_wanted = |readable: &Readable<'_>| match named {
-            Named::Member(member) => readable.snapshot.lineage.member == *member,
+            Named::Member(member) => readable.snapshot.member_ref.member == *member,
             Named::Nothing | Named::Point => true,
         };
         if !members.readable.iter().any(is_wanted) {
@@ -178,7 +178,7 @@ impl Points {
             doubt = doubt_without_a_quorum(best, &members, looks);
         }
         for (readable, why) in outdated {
-            let member = &readable.snapshot.lineage.member;
+            let member = &readable.snapshot.member_ref.member;
             if current.is_empty() && !matches!(named, Named::Nothing) {
                 doubt = Some(text![
                     format!("{} does not have the newest data: ", members.point.slot),
@@ -305,14 +305,14 @@ fn doubt_without_a_quorum(
         if let Some(Look::Unclear(why)) = looks.get(&snapshot.id)
             && snapshot.id != best.snapshot.id
         {
-            let member = &snapshot.lineage.member;
+            let member = &snapshot.member_ref.member;
             reasons.push(text!["member {member}: {why}"]);
         }
     }
     if reasons.is_empty() || members.has_seen_a_quorum() {
         return None;
     }
-    let (slot, member) = (members.point.slot, &best.snapshot.lineage.member);
+    let (slot, member) = (members.point.slot, &best.snapshot.member_ref.member);
     Some(text![
         "the data are those of member {member} in {slot}. If its etcd had stopped, they are older \
          than that time. Too few members can be read to check that: ",

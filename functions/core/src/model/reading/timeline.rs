@@ -29,12 +29,12 @@ impl Volumes {
         let has_joined_survivors = |snapshot: &OurSnapshot| {
             records.iter().any(|record| {
                 record.is_new_volume(&snapshot.volume.id)
-                    && !record.takes_back(&snapshot.lineage.etcd_cluster.name)
+                    && !record.takes_back(&snapshot.member_ref.etcd_cluster.name)
             })
         };
         let mut volumes = BTreeMap::new();
         for snapshot in &next.snapshots {
-            volumes.insert(&snapshot.lineage.member, snapshot);
+            volumes.insert(&snapshot.member_ref.member, snapshot);
         }
         let (mut kept, mut blank, mut restored) = (0, 0, 0);
         for (member, snapshot) in &volumes {

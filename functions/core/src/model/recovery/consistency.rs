@@ -142,13 +142,13 @@ impl Record {
     /// What shows that somebody else has given these members of one etcd cluster their volumes.
     fn why_overtaken(&self, members: &[RecordedMember<'_>], volumes: &[Volume]) -> Option<String> {
         for member in members {
-            for volume in claimants(volumes, &member.lineage) {
+            for volume in claimants(volumes, &member.member_ref) {
                 // kops makes no volume from a snapshot.
                 let is_restored = volume.snapshot.is_some();
                 if is_restored && !self.volumes().any(|known| *known == volume.id) {
                     return Some(format!(
                         "{} now has {}, which another restore made",
-                        member.lineage, volume.id
+                        member.member_ref, volume.id
                     ));
                 }
             }
@@ -177,7 +177,7 @@ impl Record {
             return false;
         }
         let finds_old_volume = |member: &&RecordedMember<'_>| {
-            claimants(volumes, &member.lineage).any(|volume| member.old.contains(&volume.id))
+            claimants(volumes, &member.member_ref).any(|volume| member.old.contains(&volume.id))
         };
         members.iter().filter(finds_old_volume).count() >= quorum(members.len())
             && members
@@ -195,15 +195,15 @@ impl Record {
     ) -> Option<String> {
         let mut kept = 0;
         for (member, survivor) in restored.kept() {
-            let lineage = self.lineage(name, member);
+            let member_ref = self.member_ref(name, member);
             let volume = usable(volumes, &survivor.volume);
-            if volume.is_some_and(|volume| claims(&volume.tags, &lineage)) {
+            if volume.is_some_and(|volume| claims(&volume.tags, &member_ref)) {
                 kept += 1;
             } else if !self.has(Milestone::Quorum) {
                 // Until then, nobody else is known to have its data.
                 let id = &survivor.volume;
                 return Some(format!(
-                    "{lineage}: the surviving volume {id} has failed, is gone, or has lost its tags"
+                    "{member_ref}: the surviving volume {id} has failed, is gone, or has lost its tags"
                 ));
             }
         }
@@ -231,7 +231,7 @@ impl Record {
                     .to_owned()
             }
         };
-        Some(format!("{}: {what}", member.lineage))
+        Some(format!("{}: {what}", member.member_ref))
     }
 }
 

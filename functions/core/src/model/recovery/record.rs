@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::contract::recover::{Recover, Way};
 use crate::model::ec2::ids::{
-    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId,
+    Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId,
 };
 use crate::model::restore_marks::id::RestoreId;
 
@@ -243,7 +243,7 @@ pub(crate) struct UnprovenMember {
 /// All that a record says of one member of a restored etcd cluster.
 #[derive(Debug, Clone)]
 pub(crate) struct RecordedMember<'a> {
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     pub snapshot: &'a SnapshotId,
     pub stage: usize,
     /// The volumes that it had before the recovery.
@@ -260,7 +260,7 @@ impl Record {
         for (name, restored) in &self.intent.etcd {
             for (member, intent) in &restored.members {
                 members.push(RecordedMember {
-                    lineage: self.lineage(name, member),
+                    member_ref: self.member_ref(name, member),
                     snapshot: &intent.snapshot,
                     stage: intent.stage,
                     old: &intent.old,
@@ -274,7 +274,7 @@ impl Record {
     /// The members of one etcd cluster. There are none if the recovery does not restore it.
     pub(crate) fn members_of(&self, name: &EtcdCluster) -> Vec<RecordedMember<'_>> {
         let mut members = self.members();
-        members.retain(|member| member.lineage.etcd_cluster.name == *name);
+        members.retain(|member| member.member_ref.etcd_cluster.name == *name);
         members
     }
 
@@ -309,8 +309,8 @@ impl Record {
     }
 
     /// The full name of a member.
-    pub(crate) fn lineage(&self, name: &EtcdCluster, member: &Member) -> Lineage {
-        Lineage {
+    pub(crate) fn member_ref(&self, name: &EtcdCluster, member: &Member) -> MemberRef {
+        MemberRef {
             etcd_cluster: EtcdClusterId {
                 cluster: self.cluster.clone(),
                 name: name.clone(),

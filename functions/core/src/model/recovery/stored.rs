@@ -92,7 +92,7 @@ impl Record {
         let ours = snapshot.ours()?;
         let tags = &snapshot.tags;
         let mut record = Self {
-            cluster: ours.lineage.etcd_cluster.cluster.clone(),
+            cluster: ours.member_ref.etcd_cluster.cluster.clone(),
             anchor: snapshot.id.clone(),
             intent: read_json(tags, &key(&id, INTENT))?,
             made: read_json(tags, &key(&id, VOLUMES)),

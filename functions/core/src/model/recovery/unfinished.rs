@@ -47,7 +47,7 @@ pub(crate) fn unfinished(
         }
         let recovery = Unfinished::of(record, volumes);
         for member in record.members() {
-            recoveries.insert(member.lineage.etcd_cluster, recovery.clone());
+            recoveries.insert(member.member_ref.etcd_cluster, recovery.clone());
         }
     }
     recoveries

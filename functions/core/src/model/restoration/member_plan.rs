@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::blueprint::Blueprint;
 use super::encryption::Encryption;
 use super::new_volume::NewVolume;
 use super::old_volumes::OldVolumes;
+use super::planned_volume::PlannedVolume;
 use super::source::{Source, Sources};
-use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::acceptance::Expected;
@@ -20,7 +20,7 @@ pub type NewVolumes = BTreeMap<Member, VolumeId>;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EmptiedPlan {
     /// The member.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// Whether it is to join empty. If not, the restored etcd does not know it.
     pub joins: bool,
     /// The volumes to retire.
@@ -33,14 +33,14 @@ pub struct EmptiedPlan {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberPlan {
     /// The member.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// The account that owns its snapshot.
     pub owner: String,
     /// The volume to make.
     pub new: NewVolume,
     /// Its tags when the member has it.
     pub full: Tags,
-    /// The labels for which the volume has no room.
+    /// The custom tags for which the volume has no room.
     pub left_out: Vec<String>,
     /// The new volume, if an earlier try has made it.
     pub made: Option<VolumeId>,
@@ -73,20 +73,20 @@ impl MemberPlan {
     /// The plan of a member for which no volume has been made yet. `volumes` are all that EC2
     /// lists.
     pub(crate) fn new(
-        blueprint: Blueprint,
+        planned_volume: PlannedVolume,
         old: &OldVolumes<'_>,
         source: &Source<'_>,
         sources: &Sources<'_>,
         volumes: &[Volume],
     ) -> Self {
         Self {
-            lineage: blueprint.lineage,
+            member_ref: planned_volume.member_ref,
             owner: source.snapshot.owner.clone(),
-            new: blueprint.new,
-            full: blueprint.full,
-            left_out: blueprint.left_out,
+            new: planned_volume.new,
+            full: planned_volume.full,
+            left_out: planned_volume.left_out,
             made: None,
-            stage: blueprint.stage,
+            stage: planned_volume.stage,
             state: MemberState::New,
             encryption: Encryption::before_restore(old.first(), volumes, sources, source),
             old: ids(&old.to_retire),
@@ -107,21 +107,21 @@ impl MemberPlan {
     /// What the programs should find if the member has this volume.
     pub(crate) fn expected(&self, volume: VolumeId) -> Expected {
         Expected {
-            lineage: self.lineage.clone(),
+            member_ref: self.member_ref.clone(),
             volume,
             zone: self.new.zone.clone(),
             encrypted: self.encryption.as_ref().map(|old| old.is_encrypted),
-            generation: Generation::of_tags(&self.full, &self.lineage.etcd_cluster.cluster),
+            generation: Generation::of_tags(&self.full, &self.member_ref.etcd_cluster.cluster),
         }
     }
 }
 
 impl EmptiedPlan {
     /// The plan of a member that loses these volumes, and gets no new one.
-    pub(crate) fn new(lineage: Lineage, old: &OldVolumes<'_>, sources: &Sources<'_>) -> Self {
+    pub(crate) fn new(member_ref: MemberRef, old: &OldVolumes<'_>, sources: &Sources<'_>) -> Self {
         Self {
-            joins: sources.emptied.contains(&lineage.member),
-            lineage,
+            joins: sources.emptied.contains(&member_ref.member),
+            member_ref,
             old: ids(&old.to_retire),
             retired: ids(&old.retired),
         }

@@ -17,7 +17,7 @@ use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::{is_among, listed, live, members};
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::originals;
+use crate::model::restore_marks::retirement::originals;
 use crate::model::restores::under_way::under_way;
 use crate::{field, text};
 

@@ -3,12 +3,12 @@
 //!
 //! 1. `source` and `point` say which member is restored from which snapshot, and `stages` in which
 //!    order the members start.
-//! 2. `blueprint` describes each new volume, with `size`, `volume_settings` and [`encryption`].
+//! 2. `planned_volume` describes each new volume, with `size`, `volume_settings` and
+//!    [`encryption`].
 //! 3. `old_volumes` finds the volumes that have to make way, and [`member_plan`] puts it together.
 //! 4. `obstacles` and `membership` give the reasons against it, and `warnings` what the operator
 //!    should know.
 
-pub(crate) mod blueprint;
 pub(crate) mod changed_members;
 pub mod encryption;
 pub mod member_plan;
@@ -17,6 +17,7 @@ pub mod new_volume;
 pub(crate) mod obstacles;
 pub(crate) mod old_volumes;
 pub mod overrides;
+pub(crate) mod planned_volume;
 pub(crate) mod point;
 pub(crate) mod size;
 pub(crate) mod source;

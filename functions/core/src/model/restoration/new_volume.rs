@@ -31,10 +31,10 @@ pub struct NewVolume {
     /// volumes and stops, instead of making a blank one. protokube and etcd-manager do not find the
     /// volume yet.
     pub tags: Tags,
-    /// The labels of the member's volume, for costs and the like. They are in the create call too,
-    /// because a policy of the organisation may require them there. Labels are left out if IAM
-    /// could mistake them for tags of kops or of this tool, or for required tags.
-    pub labels: Tags,
+    /// The custom tags of the member's volume, for costs and the like. They are in the create call
+    /// too, because a policy of the organisation may require them there. Custom tags are left out
+    /// if IAM could mistake them for tags of kops or of this tool, or for required tags.
+    pub custom_tags: Tags,
     /// The tags that policies require in the create call (`VOLUME_TAGS`). They are removed when the
     /// member gets the volume, because `kops update cluster` would remove them too.
     pub required: Tags,
@@ -44,17 +44,21 @@ impl NewVolume {
     /// All tags of the create call.
     #[must_use]
     pub fn all_tags(&self) -> Tags {
-        let all = self.labels.iter().chain(&self.required).chain(&self.tags);
+        let all = self
+            .custom_tags
+            .iter()
+            .chain(&self.required)
+            .chain(&self.tags);
         all.map(|(key, value)| (key.clone(), value.clone()))
             .collect()
     }
 
-    /// The same volume without labels, for a policy that refuses one of them. This is another call,
-    /// so it has another token.
+    /// The same volume without custom tags, for a policy that refuses one of them. This is another
+    /// call, so it has another token.
     #[must_use]
-    pub fn without_labels(&self) -> Self {
+    pub fn without_custom_tags(&self) -> Self {
         Self {
-            labels: Tags::new(),
+            custom_tags: Tags::new(),
             client_token: format!("{}-b", self.client_token),
             ..self.clone()
         }

@@ -2,14 +2,14 @@
 
 use jiff::Timestamp;
 
-use super::blueprint::{Blueprint, VolumeTemplate};
+use super::planned_volume::{PlannedVolume, VolumeTemplate};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::model::ec2::ids::{Lineage, VolumeId};
+use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
 use crate::model::inventory::own_and_doubtful::OwnAndDoubtful;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::{self, placeholder};
+use crate::model::restore_marks::retirement::{self, placeholder};
 use crate::model::restores::under_way::{rivals, under_way};
 use crate::model::snapshot::Snapshot;
 use crate::text;
@@ -17,24 +17,23 @@ use crate::text;
 /// A refusal for each volume that another restore than `id` is making for the member. It says how
 /// to finish or undo that restore.
 pub(crate) fn other_restores(
-    lineage: &Lineage,
+    member_ref: &MemberRef,
     id: &RestoreId,
     volumes: &[Volume],
     snapshots: &[Snapshot],
 ) -> Vec<Refusal> {
     let unfinished = under_way(volumes);
     let mut refusals = Vec::new();
-    for (other_id, volume) in rivals(volumes, lineage, Some(id)) {
-        let Some(other) = unfinished
-            .iter()
-            .find(|restore| restore.id == other_id && restore.etcd_cluster == lineage.etcd_cluster)
-        else {
+    for (other_id, volume) in rivals(volumes, member_ref, Some(id)) {
+        let Some(other) = unfinished.iter().find(|restore| {
+            restore.id == other_id && restore.etcd_cluster == member_ref.etcd_cluster
+        }) else {
             continue;
         };
         let sorted: OwnAndDoubtful = snapshots.iter().collect();
         let message = text![
             format!(
-                "restore {} is making {} for {lineage}: ",
+                "restore {} is making {} for {member_ref}: ",
                 printable::value(other_id),
                 volume.id
             ),
@@ -46,16 +45,16 @@ pub(crate) fn other_restores(
 }
 
 /// Refuses an old volume that the stack's role may not retire, because it lacks the cluster's tag.
-pub(crate) fn lacks_cluster_tag(old: &Volume, lineage: &Lineage) -> Option<Refusal> {
+pub(crate) fn lacks_cluster_tag(old: &Volume, member_ref: &MemberRef) -> Option<Refusal> {
     if tags::is(
         &old.tags,
         tags::CLUSTER,
-        lineage.etcd_cluster.cluster.as_str(),
+        member_ref.etcd_cluster.cluster.as_str(),
     ) {
         return None;
     }
     let message = format!(
-        "etcd-manager would use {} for {lineage}, but the volume lacks the tag `{}`, without \
+        "etcd-manager would use {} for {member_ref}, but the volume lacks the tag `{}`, without \
          which the stack's role may not change it. Add that tag, or remove the volume's etcd tag",
         old.id,
         tags::CLUSTER
@@ -63,7 +62,7 @@ pub(crate) fn lacks_cluster_tag(old: &Volume, lineage: &Lineage) -> Option<Refus
     Some(Refusal::new(RefusalKind::MemberClaimed, message))
 }
 
-/// Refuses the old volume of a restored member if its tags cannot be parked. `new` is the volume
+/// Refuses the old volume of a restored member if its tags cannot be saved. `new` is the volume
 /// that takes its place, if that exists already.
 pub(crate) fn cannot_be_retired(
     old: &Volume,
@@ -72,7 +71,7 @@ pub(crate) fn cannot_be_retired(
     now: Timestamp,
 ) -> Option<Refusal> {
     let placeholder = placeholder();
-    let error = parking::retire(old, Some(id), new.or(placeholder.as_ref()), now).err()?;
+    let error = retirement::retire(old, Some(id), new.or(placeholder.as_ref()), now).err()?;
     Some(error.refusal(format!("the old volume {}", old.id)))
 }
 
@@ -85,18 +84,18 @@ pub(crate) fn cannot_be_emptied(
     now: Timestamp,
 ) -> Option<Refusal> {
     let placeholder = placeholder();
-    let error = parking::retire_emptied(old, id, heir.or(placeholder.as_ref()), now).err()?;
+    let error = retirement::retire_emptied(old, id, heir.or(placeholder.as_ref()), now).err()?;
     Some(error.refusal(format!("the old volume {}", old.id)))
 }
 
-/// Refuses a new volume that has too many tags even without custom tags. Its blueprint has already
+/// Refuses a new volume that has too many tags even without custom tags. Its plan has already
 /// left those out.
 pub(crate) fn too_many_tags(
-    blueprint: &Blueprint,
+    planned_volume: &PlannedVolume,
     template: &VolumeTemplate<'_>,
 ) -> Option<Refusal> {
-    let excess = template.excess_tags(blueprint)?;
-    let remedy = if blueprint.new.required.is_empty() {
+    let excess = template.excess_tags(planned_volume)?;
+    let remedy = if planned_volume.new.required.is_empty() {
         String::new()
     } else {
         format!(". Remove {excess} tags from the stack's parameter VolumeTags")
@@ -104,7 +103,7 @@ pub(crate) fn too_many_tags(
     let message = format!(
         "the new volume of {} would need {} tags, even without custom tags, and EC2 allows \
          {}{remedy}",
-        blueprint.lineage,
+        planned_volume.member_ref,
         tags::MOST + excess,
         tags::MOST
     );

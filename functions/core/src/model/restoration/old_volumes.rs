@@ -1,10 +1,10 @@
 //! The volumes that have to make way for a member's new one.
 
-use crate::model::ec2::ids::{Lineage, VolumeId};
+use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::{claimants, claims};
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::{discovery, is_retired_for, originals};
+use crate::model::restore_marks::retirement::{discovery, is_retired_for, originals};
 use crate::model::restores::under_way::rivals;
 
 /// The volumes that a restore takes away from one member.
@@ -19,12 +19,16 @@ pub(crate) struct OldVolumes<'a> {
 impl<'a> OldVolumes<'a> {
     /// The old volumes before the restore has made any new one: those that claim the member. A
     /// volume that another restore is making is not among them. It is an obstacle.
-    pub(crate) fn at_the_start(volumes: &'a [Volume], id: &RestoreId, lineage: &Lineage) -> Self {
+    pub(crate) fn at_the_start(
+        volumes: &'a [Volume],
+        id: &RestoreId,
+        member_ref: &MemberRef,
+    ) -> Self {
         let is_of_another_restore = |volume: &Volume| {
-            rivals(volumes, lineage, Some(id)).any(|(_, rival)| rival.id == volume.id)
+            rivals(volumes, member_ref, Some(id)).any(|(_, rival)| rival.id == volume.id)
         };
         Self {
-            to_retire: claimants(volumes, lineage)
+            to_retire: claimants(volumes, member_ref)
                 .filter(|volume| !is_of_another_restore(volume))
                 .collect(),
             retired: Vec::new(),
@@ -36,9 +40,9 @@ impl<'a> OldVolumes<'a> {
         new: &VolumeId,
         volumes: &'a [Volume],
         id: &RestoreId,
-        lineage: &Lineage,
+        member_ref: &MemberRef,
     ) -> Self {
-        let mut old = Self::at_the_start(volumes, id, lineage);
+        let mut old = Self::at_the_start(volumes, id, member_ref);
         old.to_retire.retain(|volume| volume.id != *new);
         for volume in volumes {
             if !is_retired_for(&volume.tags, Some(id), Some(new)) {
@@ -46,7 +50,7 @@ impl<'a> OldVolumes<'a> {
             }
             // The volumes of members that join empty name the same replacement as another member's.
             let was_of_another =
-                originals(&volume.tags).is_some_and(|tags| !claims(&tags, lineage));
+                originals(&volume.tags).is_some_and(|tags| !claims(&tags, member_ref));
             if was_of_another {
                 continue;
             }

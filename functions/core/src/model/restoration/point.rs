@@ -28,7 +28,7 @@ impl<'a> RecoveryPoints<'a> {
         let ours = listed
             .iter()
             .filter_map(Snapshot::ours)
-            .filter(|snapshot| snapshot.lineage.etcd_cluster == *etcd_cluster)
+            .filter(|snapshot| snapshot.member_ref.etcd_cluster == *etcd_cluster)
             .collect();
         Self {
             etcd_cluster: etcd_cluster.clone(),
@@ -117,7 +117,7 @@ pub(crate) fn decided_or_best<'p>(
     };
     let still_usable = point.snapshots.iter().find(|snapshot| {
         snapshot.id == *decided
-            && snapshot.lineage == best.lineage
+            && snapshot.member_ref == best.member_ref
             && snapshot.state == SnapshotState::Completed
     });
     still_usable.unwrap_or(best)

@@ -83,7 +83,7 @@ fn largest_backed_up(sources: &Sources<'_>) -> u32 {
 fn largest_live(sources: &Sources<'_>, volumes: &[Volume]) -> u32 {
     let mut largest = 0;
     for member in sources.restored() {
-        for volume in claimants(volumes, &sources.lineage(member)) {
+        for volume in claimants(volumes, &sources.member_ref(member)) {
             largest = largest.max(volume.size_gib);
         }
     }

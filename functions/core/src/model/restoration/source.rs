@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::contract::advice::join;
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, Zone};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::tags::{self, Membership, Tags};
 use crate::model::raft::verdict::Verified;
@@ -32,7 +32,7 @@ impl<'a> Source<'a> {
         let snapshot = listed.iter().find(|snapshot| snapshot.id == ours.id)?;
         Some(Self {
             membership: Membership {
-                member: ours.lineage.member.clone(),
+                member: ours.member_ref.member.clone(),
                 members: (*ours.members).clone(),
             },
             etcd_value: snapshot.tags.get(tags::SNAPSHOT_MEMBER)?.clone(),
@@ -120,8 +120,8 @@ impl<'a> Sources<'a> {
     }
 
     /// The full name of a member of this etcd cluster.
-    pub(crate) fn lineage(&self, member: &Member) -> Lineage {
-        Lineage {
+    pub(crate) fn member_ref(&self, member: &Member) -> MemberRef {
+        MemberRef {
             etcd_cluster: self.etcd_cluster.clone(),
             member: member.clone(),
         }

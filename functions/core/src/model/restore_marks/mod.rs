@@ -2,5 +2,5 @@
 
 pub mod id;
 mod packing;
-pub mod parking;
+pub mod retirement;
 pub mod role;

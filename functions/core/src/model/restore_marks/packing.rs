@@ -1,4 +1,4 @@
-//! The format of parked tags: packed into numbered tags of the volume itself.
+//! The format of saved tags: packed into numbered tags of the volume itself.
 //!
 //! The text starts with their number and `;`. Each tag follows as
 //! `<length of the key>:<length of the value>:<key><value>`, with lengths in characters. The text
@@ -6,7 +6,7 @@
 
 use crate::model::ec2::tags::{self, Tags};
 
-/// The numbered tags in which these are parked.
+/// The numbered tags in which these are saved.
 pub(super) fn pack(originals: &Tags) -> Tags {
     let mut text = format!("{};", originals.len());
     for (key, value) in originals {
@@ -18,8 +18,8 @@ pub(super) fn pack(originals: &Tags) -> Tags {
     tags::cut(&text, tags::WAS_PREFIX)
 }
 
-/// The tags that were removed from a retired volume. `None` if it has parked none, or if somebody
-/// has changed the parked tags.
+/// The tags that were removed from a retired volume. `None` if it has saved none, or if somebody
+/// has changed the saved tags.
 pub(crate) fn originals(tags: &Tags) -> Option<Tags> {
     let text = tags::joined(tags, tags::WAS_PREFIX)?;
     let mut reader = Reader { rest: &text };

@@ -1,6 +1,6 @@
 //! What a volume is to a restore. No other module reads the marks of restores.
 
-use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, VolumeId};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
@@ -111,9 +111,9 @@ impl<'a> Made<'a> {
     }
 
     /// Whether the marks name this member and its etcd cluster. They do not name the kops cluster.
-    pub(crate) fn is_for(self, lineage: &Lineage) -> bool {
-        self.etcd_cluster == lineage.etcd_cluster.name.as_str()
-            && self.member == lineage.member.as_str()
+    pub(crate) fn is_for(self, member_ref: &MemberRef) -> bool {
+        self.etcd_cluster == member_ref.etcd_cluster.name.as_str()
+            && self.member == member_ref.member.as_str()
     }
 
     /// All volumes of its restore. They are named from the time when the first member gets its
@@ -146,7 +146,7 @@ impl Volume {
 
     /// The member for which it waits, if a restore is making it. A volume for inspection names no
     /// cluster, and waits for nobody.
-    pub(crate) fn waits_for(&self) -> Option<(Lineage, Made<'_>)> {
+    pub(crate) fn waits_for(&self) -> Option<(MemberRef, Made<'_>)> {
         let Role::New(made) = self.role() else {
             return None;
         };
@@ -157,10 +157,10 @@ impl Volume {
             cluster: Cluster::parse(self.tags.get(tags::CLUSTER)?).ok()?,
             name: EtcdCluster::parse(made.etcd_cluster).ok()?,
         };
-        let lineage = Lineage {
+        let member_ref = MemberRef {
             etcd_cluster,
             member: Member::parse(made.member).ok()?,
         };
-        Some((lineage, made))
+        Some((member_ref, made))
     }
 }

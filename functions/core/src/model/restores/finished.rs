@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::made::{undo_event, volumes_of_restore};
 use crate::contract::restore::Event;
-use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Lineage, Member};
+use crate::model::ec2::ids::{EtcdClusterId, InstanceId, Member, MemberRef};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claims;
-use crate::model::restore_marks::parking::originals;
+use crate::model::restore_marks::retirement::originals;
 use crate::model::restore_marks::role::Role;
 
 /// A restore whose volumes are in use by the members, while the old volumes still exist.
@@ -88,17 +88,17 @@ fn retirement_times<'v>(
 
 /// Whether a retired volume was one of the etcd cluster's.
 fn was_of(retired: &Volume, etcd_cluster: &EtcdClusterId) -> bool {
-    let Some(parked) = originals(&retired.tags) else {
+    let Some(saved) = originals(&retired.tags) else {
         return false;
     };
-    parked.contains_key(&etcd_cluster.etcd_key())
-        && tags::is(&parked, tags::CLUSTER, etcd_cluster.cluster.as_str())
+    saved.contains_key(&etcd_cluster.etcd_key())
+        && tags::is(&saved, tags::CLUSTER, etcd_cluster.cluster.as_str())
 }
 
 /// The member that a retired volume belonged to.
 fn former_member(retired: &Volume, etcd_cluster: &EtcdClusterId) -> Option<Member> {
-    let parked = originals(&retired.tags)?;
-    let membership = Membership::parse(parked.get(&etcd_cluster.etcd_key())?).ok()?;
+    let saved = originals(&retired.tags)?;
+    let membership = Membership::parse(saved.get(&etcd_cluster.etcd_key())?).ok()?;
     Some(membership.member)
 }
 
@@ -107,12 +107,12 @@ fn is_live(etcd_cluster: &EtcdClusterId, member: &str, id: &str, volumes: &[Volu
     let Ok(member) = Member::parse(member) else {
         return false;
     };
-    let lineage = Lineage {
+    let member_ref = MemberRef {
         etcd_cluster: etcd_cluster.clone(),
         member,
     };
     volumes.iter().any(|volume| {
-        volume.id.as_str() == id && !volume.is_retired() && claims(&volume.tags, &lineage)
+        volume.id.as_str() == id && !volume.is_retired() && claims(&volume.tags, &member_ref)
     })
 }
 

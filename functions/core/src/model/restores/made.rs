@@ -10,7 +10,7 @@ use crate::model::ec2::printable;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::originals;
+use crate::model::restore_marks::retirement::originals;
 use crate::model::restore_marks::role::{Made, Role};
 use crate::model::restores::events::undo_of;
 
@@ -116,9 +116,9 @@ pub(crate) fn member_of(tags: &Tags, etcd_cluster: &EtcdClusterId) -> Option<Str
         return Some(marks.member.to_owned());
     }
     let key = etcd_cluster.etcd_key();
-    let parked = originals(tags).unwrap_or_default();
+    let saved = originals(tags).unwrap_or_default();
     // The etcd tag is `<member>/<all members>`.
-    let value = tags.get(&key).or_else(|| parked.get(&key))?;
+    let value = tags.get(&key).or_else(|| saved.get(&key))?;
     Some(value.split('/').next()?.to_owned())
 }
 

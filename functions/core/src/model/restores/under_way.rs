@@ -6,7 +6,7 @@ use super::made::{old_volumes, undo_event, volumes_of_restore};
 use crate::contract::advice::{Remedy, Text, join};
 use crate::contract::restore::{Event, Mode};
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
 use crate::model::ec2::printable;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimants;
@@ -66,13 +66,13 @@ impl NextEvents {
 pub fn under_way(volumes: &[Volume]) -> Vec<UnderWay> {
     let mut restores: BTreeMap<(EtcdClusterId, &str), UnderWay> = BTreeMap::new();
     for volume in volumes {
-        let Some((lineage, marks)) = volume.waits_for() else {
+        let Some((member_ref, marks)) = volume.waits_for() else {
             continue;
         };
-        let Lineage {
+        let MemberRef {
             etcd_cluster,
             member,
-        } = lineage;
+        } = member_ref;
         let restore = restores
             .entry((etcd_cluster.clone(), marks.restore))
             .or_insert_with(|| UnderWay {
@@ -212,11 +212,11 @@ impl UnderWay {
             return None;
         }
         let id = made.get(member.as_str())?;
-        let lineage = Lineage {
+        let member_ref = MemberRef {
             etcd_cluster: self.etcd_cluster.clone(),
             member: member.clone(),
         };
-        claimants(volumes, &lineage).find(|volume| volume.id.as_str() == id)
+        claimants(volumes, &member_ref).find(|volume| volume.id.as_str() == id)
     }
 }
 
@@ -224,13 +224,13 @@ impl UnderWay {
 /// Without an `id`, those of all restores.
 pub(crate) fn rivals<'a>(
     volumes: &'a [Volume],
-    lineage: &Lineage,
+    member_ref: &MemberRef,
     id: Option<&RestoreId>,
 ) -> impl Iterator<Item = (&'a str, &'a Volume)> {
     volumes.iter().filter_map(move |volume| {
         let (waits_for, marks) = volume.waits_for()?;
         let is_own = id.is_some_and(|id| marks.restore == id.as_str());
-        if waits_for != *lineage || is_own {
+        if waits_for != *member_ref || is_own {
             return None;
         }
         Some((marks.restore, volume))

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::listed::SnapshotState;
-use crate::model::ec2::ids::{Lineage, Member, SnapshotId};
+use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::Position;
@@ -19,7 +19,7 @@ pub struct OurSnapshot {
     /// Its id.
     pub id: SnapshotId,
     /// The member that it is a snapshot of.
-    pub lineage: Arc<Lineage>,
+    pub member_ref: Arc<MemberRef>,
     /// The etcd cluster's members at the time.
     pub members: Arc<BTreeSet<Member>>,
     /// Its recovery point's time.

@@ -268,7 +268,7 @@ fn read_ours(snapshot: &Snapshot, description: Option<&Description>) -> Result<O
     }
     Ok(OurSnapshot {
         id: snapshot.id.clone(),
-        lineage: Arc::new(marks.lineage),
+        member_ref: Arc::new(marks.member_ref),
         members: Arc::new(marks.members),
         slot: marks.slot,
         volume: Arc::new(marks.volume),
@@ -312,7 +312,7 @@ mod tests {
     #[test]
     fn what_this_tool_wrote_is_ours_and_says_what_it_is_of() {
         assert_eq!(ours().ours(), Some(our_snapshot(SLOT, "a", Completed)));
-        // Labels, pins and verdicts are written later.
+        // Custom tags, pins and verdicts are written later.
         for value in ["true", "", "2026", "False", "false"] {
             let pinned = ours().tagged("team", "x").tagged(tags::KEEP, value);
             assert_eq!(

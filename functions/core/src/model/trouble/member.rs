@@ -5,7 +5,7 @@ use crate::model::ec2::ids::{Cluster, InstanceId, Member};
 use crate::model::ec2::status_checks::{Impairment, StatusChecks, VolumeFault};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
-use crate::model::point::ailment::Ailment;
+use crate::model::point::symptom::Symptom;
 
 /// One member in trouble.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub(super) enum Cause {
     /// No node has its volume, and these groups of its zone have no instance.
     Stopped(Vec<Group>),
     /// The member's snapshots show it.
-    Ailing(Ailment),
+    Ailing(Symptom),
 }
 
 /// What AWS shows of a cluster's members at this moment.
@@ -38,13 +38,13 @@ pub(crate) struct Signs<'a> {
 }
 
 impl Signs<'_> {
-    /// The trouble of the member on this volume. What AWS shows comes before its ailment: it is
+    /// The trouble of the member on this volume. What AWS shows comes before its symptom: it is
     /// newer, and it explains a log that stands still.
     pub(crate) fn trouble(
         self,
         member: &Member,
         volume: &Volume,
-        ailment: Option<Ailment>,
+        symptom: Option<Symptom>,
     ) -> Option<Trouble> {
         let empty_groups = self.empty_groups_for(volume);
         let cause = if let Some(impairment) = self.status_checks.of_member(volume, self.volumes) {
@@ -52,7 +52,7 @@ impl Signs<'_> {
         } else if !empty_groups.is_empty() {
             Cause::Stopped(empty_groups)
         } else {
-            Cause::Ailing(ailment?)
+            Cause::Ailing(symptom?)
         };
         Some(Trouble {
             member: member.clone(),
@@ -94,12 +94,12 @@ impl Trouble {
     pub fn kind(&self) -> TroubleKind {
         match self.cause {
             Cause::Impaired(_) => TroubleKind::Impaired,
-            Cause::Ailing(Ailment::Full { .. }) => TroubleKind::Full,
+            Cause::Ailing(Symptom::Full { .. }) => TroubleKind::Full,
             Cause::Stopped(_) => TroubleKind::Stopped,
-            Cause::Ailing(Ailment::DatabaseFull) => TroubleKind::DatabaseFull,
-            Cause::Ailing(Ailment::Unstartable { .. }) => TroubleKind::Unstartable,
-            Cause::Ailing(Ailment::Damaged { .. }) => TroubleKind::Damaged,
-            Cause::Ailing(Ailment::Stalled { .. }) => TroubleKind::Stalled,
+            Cause::Ailing(Symptom::DatabaseFull) => TroubleKind::DatabaseFull,
+            Cause::Ailing(Symptom::Unstartable { .. }) => TroubleKind::Unstartable,
+            Cause::Ailing(Symptom::Damaged { .. }) => TroubleKind::Damaged,
+            Cause::Ailing(Symptom::Stalled { .. }) => TroubleKind::Stalled,
         }
     }
 
@@ -131,7 +131,7 @@ impl Trouble {
                 format!("EC2 finds {node} in {zone} impaired")
             }
             Cause::Stopped(_) => format!("no node runs with its volume in {zone}"),
-            Cause::Ailing(ailment) => ailment.to_string(),
+            Cause::Ailing(symptom) => symptom.to_string(),
         }
     }
 }

@@ -13,8 +13,8 @@ use crate::model::ec2::status_checks::{Impairment, VolumeFault};
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::Group;
 use crate::model::point::advice::verify_newest;
-use crate::model::point::ailment::Ailment;
 use crate::model::point::lost::{Leftovers, Lost, join_empty};
+use crate::model::point::symptom::Symptom;
 use crate::text;
 
 /// etcd-manager does not sync these files, so they reach the disk late (`writeState`).
@@ -281,7 +281,7 @@ fn to_enlarge(etcd_cluster: &EtcdClusterId, troubles: &[&Trouble]) -> Vec<Text> 
 /// The size at which the volume was full, unless somebody has enlarged it since.
 fn size_if_not_enlarged(trouble: &Trouble) -> Option<u32> {
     match trouble.cause {
-        Cause::Ailing(Ailment::Full { size_gib }) if trouble.volume.size_gib <= size_gib => {
+        Cause::Ailing(Symptom::Full { size_gib }) if trouble.volume.size_gib <= size_gib => {
             Some(size_gib)
         }
         _ => None,
@@ -369,7 +369,7 @@ fn look_at_etcd() -> Text {
     ]
 }
 
-/// Only a newer snapshot can show that an ailment has ended. One from the first minute of a member
+/// Only a newer snapshot can show that a symptom has ended. One from the first minute of a member
 /// can have its files empty.
 pub(crate) fn read_a_new_point(etcd_cluster: &EtcdClusterId) -> Text {
     let take = backup::Event {

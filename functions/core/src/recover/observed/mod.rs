@@ -152,7 +152,7 @@ impl Observed {
     pub fn etcd_clusters(&self) -> BTreeSet<EtcdCluster> {
         let mut names = self.live_etcd_clusters();
         for snapshot in self.snapshots.iter().filter_map(Snapshot::ours) {
-            let etcd_cluster = &snapshot.lineage.etcd_cluster;
+            let etcd_cluster = &snapshot.member_ref.etcd_cluster;
             if etcd_cluster.cluster == self.cluster {
                 names.insert(etcd_cluster.name.clone());
             }

@@ -47,16 +47,16 @@ pub(super) fn anchored(proposer: &Proposer<'_>, intent: Intent) -> Result<Record
 
 /// The refusal, with the command that removes this many tags from the snapshot.
 fn no_room(anchor: &Snapshot, too_many: usize) -> Refusal {
-    // The snapshot's marks have the volume's labels too, so a restore does not need these. Only
-    // then come the records of earlier recoveries.
-    let is_label =
+    // The snapshot's marks have the volume's custom tags too, so a restore does not need these.
+    // Only then come the records of earlier recoveries.
+    let is_custom_tag =
         |key: &&String| !key.starts_with(tags::OURS_PREFIX) && !key.starts_with(tags::AWS_PREFIX);
-    let labels = anchor.tags.keys().filter(is_label);
+    let custom_tags = anchor.tags.keys().filter(is_custom_tag);
     let of_earlier_records = anchor
         .tags
         .keys()
         .filter(|key| key.starts_with(tags::RECOVERY_PREFIX));
-    let keys: Value = labels
+    let keys: Value = custom_tags
         .chain(of_earlier_records)
         .take(too_many)
         .map(|key| json!({"Key": key}))

@@ -115,7 +115,7 @@ fn is_superseded(
     records: &[Record],
 ) -> bool {
     let mut snapshots = timeline.points().flat_map(|point| &point.snapshots);
-    let Some(newest) = snapshots.find(|snapshot| snapshot.lineage.member == *member) else {
+    let Some(newest) = snapshots.find(|snapshot| snapshot.member_ref.member == *member) else {
         return false;
     };
     // A recovery makes its volumes some time before the members get them.

@@ -246,7 +246,7 @@ impl Points<'_> {
             if let Some(findings) = self.observed.found.get(&snapshot.id) {
                 not_ok.add(
                     &snapshot.id,
-                    &snapshot.lineage.member,
+                    &snapshot.member_ref.member,
                     &findings.verified(now),
                 );
             }

@@ -44,7 +44,7 @@ impl Loss {
             snapshots_before
                 .values()
                 .copied()
-                .find(|snapshot| snapshot.lineage.member.as_str() == member)
+                .find(|snapshot| snapshot.member_ref.member.as_str() == member)
         };
 
         let mut with_data = observed.live(points.name());
@@ -110,9 +110,10 @@ fn expected_members(points: &Points<'_>) -> BTreeSet<Member> {
 /// newer data.
 fn refusal_if_only_untagged(points: &Points<'_>, snapshot: &OurSnapshot) -> Option<Refusal> {
     let observed = points.observed;
-    let lineage = &snapshot.lineage;
+    let member_ref = &snapshot.member_ref;
     let volume = observed.volume(&snapshot.volume.id)?;
-    if volume.is_retired() || volume.state == VolumeState::Error || claims(&volume.tags, lineage) {
+    if volume.is_retired() || volume.state == VolumeState::Error || claims(&volume.tags, member_ref)
+    {
         return None;
     }
     let former_tags = unpack(&observed.snapshot(&snapshot.id)?.tags)?;
@@ -123,13 +124,13 @@ fn refusal_if_only_untagged(points: &Points<'_>, snapshot: &OurSnapshot) -> Opti
 
     let id = &volume.id;
     let mut message = text![
-        "{id} of {lineage} is not lost: it has only lost its tags. If its data are bad, delete \
+        "{id} of {member_ref} is not lost: it has only lost its tags. If its data are bad, delete \
          it. Otherwise tag it again"
     ];
     let live = observed.live(points.name());
     if let Some(blank) = live
         .iter()
-        .find(|live| live.member == lineage.member.as_str())
+        .find(|live| live.member == member_ref.member.as_str())
     {
         message.push(format!(
             ", and delete {}, which kops has made in its place",

@@ -57,7 +57,7 @@ fn last_before_blank_volumes<'p>(
 ) -> Option<&'p RecoveryPoint> {
     let snapshots = point.chosen();
     let was_replaced_by_a_blank = |older: &&OurSnapshot| {
-        let Some(newer) = snapshots.get(&older.lineage.member) else {
+        let Some(newer) = snapshots.get(&older.member_ref.member) else {
             return false;
         };
         newer.volume.made_blank && newer.volume.id != older.volume.id

@@ -19,7 +19,7 @@ use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::{MemberIntent, Record, RestoredEtcdCluster};
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::retirement::TagChange;
 use crate::model::snapshot::OurSnapshot;
 use crate::recover::restoration::{BesideSurvivors, Checked, Restoration, RestoredMember};
 use crate::recover::timeline::Timeline;

@@ -1,7 +1,7 @@
 //! What can be said about a request.
 
 use crate::contract::error::Refusal;
-use crate::contract::recover::Answer;
+use crate::contract::recover::Response;
 use crate::model::continuation::Comparison;
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::recovery::record::Record;
@@ -38,7 +38,7 @@ pub struct Proposal {
     /// The recovery.
     pub record: Record,
     /// For the operator, who has to confirm it.
-    pub answer: Answer,
+    pub response: Response,
     /// Calls like those that it will make. AWS must allow them.
     pub asked: Vec<Call>,
     /// The calls that begin it, one after the other.

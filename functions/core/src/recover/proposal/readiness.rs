@@ -111,25 +111,25 @@ pub(super) fn check_readiness(
     }
 
     if record.way() == Way::Forward && record.made.is_none() {
-        let blueprints = volumes
-            .blueprints()
+        let planned_volumes = volumes
+            .planned_volumes()
             .map_err(|why| Refusal::new(RefusalKind::NoSuchRecoveryPoint, why))?;
-        for blueprint in blueprints.into_values() {
-            asked.push(Call::Create(Box::new(blueprint.new)));
+        for planned_volume in planned_volumes.into_values() {
+            asked.push(Call::Create(Box::new(planned_volume.new)));
         }
     }
     // Any milestone would do: it only shows that the record may be written.
     asked.push(Call::Record(record.milestone_tags(Milestone::Ended, now)));
 
-    let mut answer = planned::answer(observed, &record, effect, warnings);
+    let mut response = planned::response(observed, &record, effect, warnings);
     if let Some(unjudged) = &unjudged {
         let volumes = join(unjudged.volumes.values().flatten());
         let unchecked = format!("whether etcd can continue from {volumes}");
-        answer.unchecked.insert(0, unchecked);
+        response.unchecked.insert(0, unchecked);
     }
     Ok(Proposed::Ready(Box::new(Proposal {
         record,
-        answer,
+        response,
         asked,
         begin,
         unjudged,

@@ -7,7 +7,7 @@ use super::targets::Target;
 use crate::contract::advice::Text;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::status::Need;
-use crate::model::point::ailment::ailment;
+use crate::model::point::symptom::symptom;
 use crate::model::trouble::{Signs, Trouble, Troubles};
 use crate::text;
 
@@ -63,8 +63,8 @@ fn troubles_of<'a>(target: &'a Target<'_>) -> Troubles<'a> {
         if let Some(member) = member
             && loss.with_data.contains(&live.volume.id)
         {
-            let ailment = ailment(&points.all, member, &live.volume.id);
-            all.extend(signs.trouble(member, live.volume, ailment));
+            let symptom = symptom(&points.all, member, &live.volume.id);
+            all.extend(signs.trouble(member, live.volume, symptom));
         }
     }
     // EC2 lists volumes in any order.

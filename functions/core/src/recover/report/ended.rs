@@ -1,40 +1,40 @@
 //! The result of a recovery or an undo that has ended.
 
-use super::answer::of_record;
+use super::response::of_record;
 use super::{follow_up, undo_limits};
-use crate::contract::recover::{Answer, Outcome, Way};
+use crate::contract::recover::{Outcome, Response, Way};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::recover::observed::Observed;
 
 /// The result of a recovery or an undo that has ended.
 #[must_use]
-pub fn ended(observed: &Observed, record: &Record) -> Answer {
+pub fn ended(observed: &Observed, record: &Record) -> Response {
     let outcome = outcome(record);
-    let mut answer = of_record(outcome, observed, record);
+    let mut response = of_record(outcome, observed, record);
     let steps = if outcome == Outcome::Withdrawn {
         follow_up::after_withdrawal(observed, record)
     } else {
         follow_up::after_restart(observed, record)
     };
-    answer.next_steps = steps.into_iter().collect();
+    response.next_steps = steps.into_iter().collect();
     if outcome == Outcome::Undone {
-        answer
+        response
             .warnings
             .extend(undo_limits::earlier_recovery(observed, record));
     }
-    answer
+    response
 }
 
 /// The same for a run that came after the end.
 #[must_use]
-pub fn repeated(observed: &Observed, record: &Record) -> Answer {
-    let mut answer = ended(observed, record);
+pub fn repeated(observed: &Observed, record: &Record) -> Response {
+    let mut response = ended(observed, record);
     let message = "this had already ended before you ran the command, so this run changed nothing";
-    answer
+    response
         .warnings
         .insert(0, Warning::new(WarningType::AlreadyEnded, message));
-    answer
+    response
 }
 
 fn outcome(record: &Record) -> Outcome {

@@ -101,8 +101,8 @@ fn look_into_survivors(observed: &Observed, record: &Record) -> Vec<Step> {
             snapshot: Some(snapshot.id.to_string()),
             ..objects::Event::default()
         };
-        let member = &snapshot.lineage.member;
-        let name = &snapshot.lineage.etcd_cluster.name;
+        let member = &snapshot.member_ref.member;
+        let name = &snapshot.member_ref.etcd_cluster.name;
         let outcome = match survivors::revisions(observed, record, &snapshot) {
             Some(Revisions { survivor, point }) if survivor <= point => {
                 steps.push(Step::new(format!(
@@ -141,11 +141,11 @@ fn enlarge_in_spec(observed: &Observed, record: &Record) -> Vec<Step> {
 fn update_terraform(observed: &Observed, record: &Record) -> Step {
     let mut volumes = Vec::new();
     let mut is_managed = false;
-    for RecordedMember { lineage, .. } in record.members() {
-        let live = claimants(&observed.volumes, &lineage).next();
+    for RecordedMember { member_ref, .. } in record.members() {
+        let live = claimants(&observed.volumes, &member_ref).next();
         if let Some(volume) = live {
             is_managed |= terraform::is_named_in(&volume.tags);
-            volumes.push((lineage, volume.id.as_str()));
+            volumes.push((member_ref, volume.id.as_str()));
         }
     }
     let commands = terraform::learns(volumes.into_iter());
@@ -168,11 +168,13 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
     let unproven = record.unproven().unwrap_or_default();
     let mut steps = Vec::new();
     for RecordedMember {
-        lineage, snapshot, ..
+        member_ref,
+        snapshot,
+        ..
     } in record.members()
     {
-        let member = &lineage.member;
-        let name = &lineage.etcd_cluster.name;
+        let member = &member_ref.member;
+        let name = &member_ref.etcd_cluster.name;
         let is_unproven = unproven
             .iter()
             .any(|unproven| unproven.etcd_cluster == *name && unproven.member == *member);
@@ -183,7 +185,12 @@ fn replace_unstartable_members(observed: &Observed, record: &Record) -> Vec<Step
             continue;
         }
         let members = [member.clone()].into();
-        let leftovers = Leftovers::of(&observed.volumes, &lineage.etcd_cluster, &members, |_| true);
+        let leftovers = Leftovers::of(
+            &observed.volumes,
+            &member_ref.etcd_cluster,
+            &members,
+            |_| true,
+        );
         steps.push(Step::new(text![
             "Replace member {member} of {name}, which cannot start. Do not repair its files: its \
              log may no longer fit the logs of the other members. ",

@@ -1,9 +1,9 @@
 //! The result of `recover`, with the steps that are left for this cluster.
 
-pub(super) mod answer;
 pub(super) mod ended;
 mod follow_up;
 pub(super) mod planned;
+pub(super) mod response;
 pub(super) mod stopped;
 mod undo_limits;
 mod workers;

@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 
-use super::answer::of_record;
+use super::response::of_record;
 use super::undo_limits;
 use crate::contract::advice::join;
-use crate::contract::recover::{Answer, Outcome, Recover, Way};
+use crate::contract::recover::{Outcome, Recover, Response, Way};
 use crate::contract::warning::{Warning, WarningType};
 use crate::model::recovery::record::{Milestone, Record};
 use crate::recover::nodes::ControlPlane;
@@ -26,40 +26,40 @@ pub(crate) enum NodeEffect {
 }
 
 /// What would happen. `record` is as it will be when the run has begun.
-pub(crate) fn answer(
+pub(crate) fn response(
     observed: &Observed,
     record: &Record,
     effect: NodeEffect,
     warnings: Vec<Warning>,
-) -> Answer {
-    let mut answer = of_record(Outcome::Planned, observed, record);
-    answer.warnings = warnings;
+) -> Response {
+    let mut response = of_record(Outcome::Planned, observed, record);
+    response.warnings = warnings;
 
     let has_begun = observed.has_begun(record);
     if has_begun {
-        answer
+        response
             .warnings
             .extend(warning_of_stopped_nodes(observed, record));
     } else {
-        answer
+        response
             .warnings
             .extend(undo_limits::before_beginning(observed, record));
-        answer.began = None;
+        response.began = None;
         // A new recovery gets another id with each proposal. An undo has that of its recovery.
         if record.way() == Way::Forward {
-            answer.id = None;
+            response.id = None;
         }
     }
 
     match effect {
-        NodeEffect::None => answer.groups.clear(),
+        NodeEffect::None => response.groups.clear(),
         NodeEffect::SizesGivenBack => {}
-        NodeEffect::Replaced => answer.stops_nodes = !answer.groups.is_empty(),
+        NodeEffect::Replaced => response.stops_nodes = !response.groups.is_empty(),
     }
     if effect != NodeEffect::None {
-        answer.unchecked = unchecked(observed, record, effect);
+        response.unchecked = unchecked(observed, record, effect);
     }
-    answer
+    response
 }
 
 /// What only a run can check, because that takes a probe or an update.
@@ -110,7 +110,7 @@ fn warning_of_stopped_nodes(observed: &Observed, record: &Record) -> Option<Warn
 /// The warning that the operator's credentials may expire before the planned run has started the
 /// nodes again. It waits for the new volumes, and then for the nodes to stop.
 #[must_use]
-pub fn warning_of_expiry(planned: &Answer, expiry: Timestamp, now: Timestamp) -> Option<Warning> {
+pub fn warning_of_expiry(planned: &Response, expiry: Timestamp, now: Timestamp) -> Option<Warning> {
     let left = expiry.duration_since(now);
     if !planned.stops_nodes || left >= PATIENCE * 2 {
         return None;

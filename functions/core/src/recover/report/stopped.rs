@@ -3,10 +3,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::answer::{of_record, without_record};
 use super::follow_up;
+use super::response::{of_record, without_record};
 use crate::contract::advice::{Remedy, Step, Text};
-use crate::contract::recover::{Answer, Outcome, Recover, Way};
+use crate::contract::recover::{Outcome, Recover, Response, Way};
 use crate::model::recovery::record::{FIRST_STAGE, Milestone, Record};
 use crate::recover::observed::{Observed, Settings};
 use crate::recover::points::Points;
@@ -43,10 +43,10 @@ pub fn stopped(
     stop: Stop,
     settings: &Settings,
     now: Timestamp,
-) -> Answer {
+) -> Response {
     let records = observed.records();
     let Some(record) = records.iter().find(|record| record.id == job.id) else {
-        return Answer {
+        return Response {
             stopped: Some(stop.why),
             ..without_record(Outcome::Stopped, &observed.cluster, job.way)
         };
@@ -68,7 +68,7 @@ pub fn stopped(
         steps.extend(state_of_the_nodes(run, stop.nodes_stay_down));
         steps.extend(commands_that_can_follow(run));
     }
-    Answer {
+    Response {
         stopped: Some(stop.why),
         way: job.way,
         next_steps: steps.into_iter().collect(),

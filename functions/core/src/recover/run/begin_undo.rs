@@ -5,7 +5,7 @@ use jiff::SignedDuration;
 
 use super::context::Run;
 use crate::contract::recover::Way;
-use crate::model::ec2::ids::{EtcdCluster, Lineage, SnapshotId};
+use crate::model::ec2::ids::{EtcdCluster, MemberRef, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::quorum;
 use crate::model::recovery::record::{Milestone, RecordedMember, Undo};
@@ -34,7 +34,7 @@ pub(super) enum Initiator {
 
 /// A retired old volume, which an undo reads before it begins.
 struct OldVolume<'a> {
-    lineage: Lineage,
+    member_ref: MemberRef,
     /// `None` if EC2 took no snapshot of it.
     probe: Option<&'a Snapshot>,
 }
@@ -107,7 +107,7 @@ fn check_old_volumes(run: Run<'_>) -> Due {
     for name in run.record.intent.etcd.keys() {
         let own: Vec<&OldVolume<'_>> = old_volumes
             .iter()
-            .filter(|old| old.lineage.etcd_cluster.name == *name)
+            .filter(|old| old.member_ref.etcd_cluster.name == *name)
             .collect();
         check_etcd_cluster(run, name, &own)?;
     }
@@ -130,7 +130,7 @@ fn check_etcd_cluster(run: Run<'_>, name: &EtcdCluster, old_volumes: &[&OldVolum
         // A volume that was never retired is not among them, and needs no check.
         let mut own = old_volumes
             .iter()
-            .filter(|old| old.lineage == member.lineage);
+            .filter(|old| old.member_ref == member.member_ref);
         has_old_volume && own.all(|old| old.is_sound(observed))
     };
     if members.iter().filter(is_sound).count() >= quorum(members.len()) {
@@ -204,7 +204,7 @@ fn probe_old_volumes(run: Run<'_>) -> Due<Vec<OldVolume<'_>>> {
             to_take.push(probes.new_probe(id, settings));
         }
         old_volumes.push(OldVolume {
-            lineage: old.member.lineage,
+            member_ref: old.member.member_ref,
             probe: newest,
         });
     }

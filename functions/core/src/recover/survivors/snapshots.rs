@@ -59,7 +59,7 @@ pub(crate) fn taken(observed: &Observed, record: &Record) -> Vec<OurSnapshot> {
 /// Those of the etcd clusters that have gone back to a point all the same.
 pub(crate) fn not_continued(observed: &Observed, record: &Record) -> Vec<OurSnapshot> {
     let mut snapshots = taken(observed, record);
-    snapshots.retain(|snapshot| record.takes_back(&snapshot.lineage.etcd_cluster.name));
+    snapshots.retain(|snapshot| record.takes_back(&snapshot.member_ref.etcd_cluster.name));
     snapshots
 }
 
@@ -111,7 +111,10 @@ fn of_point<'r>(
     record: &'r Record,
     survivor: &OurSnapshot,
 ) -> impl Iterator<Item = &'r SnapshotId> + use<'r> {
-    let restored = record.intent.etcd.get(&survivor.lineage.etcd_cluster.name);
+    let restored = record
+        .intent
+        .etcd
+        .get(&survivor.member_ref.etcd_cluster.name);
     restored
         .into_iter()
         .flat_map(|restored| restored.members.values())

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 
-use super::super::{Answer, Outcome, Request};
+use super::super::{Outcome, Request, Response};
 use super::operator::{roll_back, undo};
 use super::world::{Never, Pace, World};
 use crate::contract::advice::{Part, Remedy};
@@ -12,20 +12,20 @@ use crate::model::recovery::record::Size;
 const OLD_OF_B_AND_C: [&str; 2] = ["vol-old-main-b", "vol-old-main-c"];
 
 /// All that a run says at its end.
-pub(super) fn words(answer: &Answer) -> String {
-    let stopped = answer
+pub(super) fn words(response: &Response) -> String {
+    let stopped = response
         .stopped
         .iter()
-        .chain(answer.refusals.iter().map(|refusal| &refusal.message));
-    let said = stopped.chain(answer.warnings.iter().map(|warning| &warning.message));
+        .chain(response.refusals.iter().map(|refusal| &refusal.message));
+    let said = stopped.chain(response.warnings.iter().map(|warning| &warning.message));
     said.map(|text| text.as_str().to_owned())
-        .chain(answer.next_steps.sentences())
+        .chain(response.next_steps.sentences())
         .collect::<Vec<_>>()
         .join(" | ")
 }
 
-fn unproven(answer: &Answer) -> Vec<String> {
-    answer.etcd_clusters[0].unproven.clone().unwrap()
+fn unproven(response: &Response) -> Vec<String> {
+    response.etcd_clusters[0].unproven.clone().unwrap()
 }
 
 #[test]
@@ -33,16 +33,16 @@ fn a_run_that_gives_up_before_the_cut_gives_the_groups_their_sizes_back() {
     for never in [Never::NodeEnds, Never::VolumeIsDetached] {
         let mut world = World::of_three();
         world.never(never, "a");
-        let answer = world.recover(&roll_back());
+        let response = world.recover(&roll_back());
         assert_eq!(
-            (answer.outcome, world.sizes()),
+            (response.outcome, world.sizes()),
             (Outcome::Stopped, vec![1, 1, 1]),
             "{never:?}"
         );
         assert!(
-            words(&answer).contains("So the recovery was withdrawn"),
+            words(&response).contains("So the recovery was withdrawn"),
             "{}",
-            words(&answer)
+            words(&response)
         );
         world.pass_minutes(5);
         assert_eq!(world.served("main"), OLD_OF_B_AND_C);
@@ -65,12 +65,12 @@ fn a_group_that_was_found_at_zero_stays_there_unless_the_operator_asks_for_the_u
     found.never(Never::NodeEnds, "a");
 
     let mut world = found.clone();
-    let answer = world.recover(&roll_back());
+    let response = world.recover(&roll_back());
     assert_eq!(world.sizes(), [1, 1, 0]);
     assert!(
-        words(&answer).contains("had size 0 before, and stay at 0: c.masters"),
+        words(&response).contains("had size 0 before, and stay at 0: c.masters"),
         "{}",
-        words(&answer)
+        words(&response)
     );
 
     let mut world = found;
@@ -111,14 +111,14 @@ fn a_run_that_gives_up_starts_no_node_unless_that_is_safe() {
         world.never(Never::NodeEnds, "a");
         let mut run = world.run_until(&roll_back(), "terminate");
         change(&mut world);
-        let answer = run.finish(&mut world);
+        let response = run.finish(&mut world);
         assert_eq!(world.sizes(), [0, 0, 0], "{why}");
         assert!(
-            words(&answer).contains(&format!("nodes stay down, because {why}")),
+            words(&response).contains(&format!("nodes stay down, because {why}")),
             "{}",
-            words(&answer)
+            words(&response)
         );
-        assert!(words(&answer).contains("--undo"), "{}", words(&answer));
+        assert!(words(&response).contains("--undo"), "{}", words(&response));
     }
 }
 
@@ -131,12 +131,12 @@ fn an_undo_before_the_cut_waits_for_no_old_node_and_no_probe() {
         world.pace.snapshot = 3600;
         world.run_until(&roll_back(), "terminate");
         let began = world.now;
-        let answer = world.recover(&undo());
+        let response = world.recover(&undo());
         assert_eq!(
-            (answer.outcome, world.sizes()),
+            (response.outcome, world.sizes()),
             (Outcome::Withdrawn, vec![1, 1, 1]),
             "{}",
-            words(&answer)
+            words(&response)
         );
         assert!(world.now.duration_since(began).as_secs() < 15);
     }
@@ -177,14 +177,14 @@ fn an_undo_ends_without_the_member_that_has_stopped_the_recovery() {
             Outcome::Stopped,
             "{never:?}"
         );
-        let answer = world.recover(&undo());
+        let response = world.recover(&undo());
         assert_eq!(
-            answer.outcome,
+            response.outcome,
             Outcome::Undone,
             "{never:?}: {}",
-            words(&answer)
+            words(&response)
         );
-        assert_eq!(unproven(&answer), ["c"], "{never:?}");
+        assert_eq!(unproven(&response), ["c"], "{never:?}");
     }
 }
 
@@ -194,7 +194,7 @@ fn a_node_that_is_slow_to_end_keeps_the_others_running() {
     world.never(Never::NodeEnds, "a");
     world.shut_down(&InstanceId::parse("i-a1").unwrap());
     let mut run = world.begin(&roll_back());
-    let answer = run.finish(&mut world);
+    let response = run.finish(&mut world);
     assert!(
         !run.log
             .iter()
@@ -205,7 +205,7 @@ fn a_node_that_is_slow_to_end_keeps_the_others_running() {
     assert_eq!(world.served("main"), OLD_OF_B_AND_C);
     let force = "may damage vol-old-main-a, which an undo would need: `aws ec2 \
                  terminate-instances --instance-ids i-a1 --force`";
-    assert!(words(&answer).contains(force), "{}", words(&answer));
+    assert!(words(&response).contains(force), "{}", words(&response));
 }
 
 /// AWS promises no time for a snapshot.
@@ -467,8 +467,11 @@ impl Day {
     }
 }
 
-fn suggests_a_command(answer: &Answer) -> bool {
-    let mut parts = answer.next_steps.iter().flat_map(|step| step.what.parts());
+fn suggests_a_command(response: &Response) -> bool {
+    let mut parts = response
+        .next_steps
+        .iter()
+        .flat_map(|step| step.what.parts());
     parts.any(|part| matches!(part, Part::Do(Remedy::Recover(_) | Remedy::Again(_))))
 }
 
@@ -486,9 +489,9 @@ proptest! {
         }
 
         if !day.is_killed {
-            let answer = run.finish(&mut world);
-            let has_advice = answer.outcome == Outcome::Stopped && suggests_a_command(&answer);
-            prop_assert!(answer.outcome == Outcome::Recovered || has_advice, "{}", words(&answer));
+            let response = run.finish(&mut world);
+            let has_advice = response.outcome == Outcome::Stopped && suggests_a_command(&response);
+            prop_assert!(response.outcome == Outcome::Recovered || has_advice, "{}", words(&response));
         }
         let undone = world.recover(&undo());
         prop_assert!(undone.outcome != Outcome::Stopped || suggests_a_command(&undone), "{}", words(&undone));

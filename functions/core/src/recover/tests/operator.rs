@@ -10,7 +10,7 @@ use crate::model::restore_marks::id::RestoreId;
 use crate::model::settings::ForeignSnapshots;
 use crate::model::settings::{BackupSettings, RestoreSettings};
 use crate::recover::{
-    self, Action, Answer, Call, Job, Next, Observed, Proposal, Proposed, Request, Settings, Stop,
+    self, Action, Call, Job, Next, Observed, Proposal, Proposed, Request, Response, Settings, Stop,
 };
 
 /// No run needs so many actions. A loop that gets there would never end.
@@ -114,7 +114,7 @@ impl World {
     }
 
     /// Runs the whole command, and returns its result.
-    pub(super) fn recover(&mut self, request: &Request) -> Answer {
+    pub(super) fn recover(&mut self, request: &Request) -> Response {
         match self.propose(request) {
             Proposed::Ready(_) => self.begin(request).finish(self),
             Proposed::Refused(refusals) => {
@@ -150,7 +150,7 @@ impl Run {
         Self {
             job: Job {
                 id: proposal.record.id.clone(),
-                way: proposal.answer.way,
+                way: proposal.response.way,
                 since: now,
                 current: None,
             },
@@ -221,7 +221,7 @@ impl Run {
     }
 
     /// Goes on until it has ended or has to stop.
-    pub(super) fn finish(&mut self, world: &mut World) -> Answer {
+    pub(super) fn finish(&mut self, world: &mut World) -> Response {
         match self.drive(world, &recover::next) {
             Action::Refuse { refusals, .. } => {
                 recover::refused(&world.aws.cluster, self.job.way, refusals)

@@ -17,9 +17,13 @@ fn no_recovery_begins_while_a_zone_is_down() {
         let mut world = World::of_three();
         world.darken("a");
         world.lose("main", lost);
-        let answer = world.recover(&request);
-        let said = words(&answer);
-        assert_eq!(answer.refusals[0].kind, RefusalKind::ZoneImpaired, "{said}");
+        let response = world.recover(&request);
+        let said = words(&response);
+        assert_eq!(
+            response.refusals[0].kind,
+            RefusalKind::ZoneImpaired,
+            "{said}"
+        );
         for named in [
             "eu-central-1a may be down",
             "terminate-instances --instance-ids i-a1`",
@@ -116,7 +120,7 @@ fn without_the_status_checks_a_recovery_says_what_it_cannot_see() {
     let mut world = World::of_three();
     world.aws.status_checks.unknown = Some("Allow it".to_owned());
     assert_eq!(
-        world.proposal(&roll_back()).answer.warnings[0].kind,
+        world.proposal(&roll_back()).response.warnings[0].kind,
         WarningType::StatusChecksUnknown
     );
 }

@@ -11,17 +11,17 @@ use crate::model::raft::verdict::Verdict;
 fn in_words(proposed: &Proposed) -> String {
     match proposed {
         Proposed::Ready(proposal) => {
-            let answer = &proposal.answer;
+            let response = &proposal.response;
             let mut words = format!(
                 "{} {}",
-                if answer.began.is_some() {
+                if response.began.is_some() {
                     "go on with"
                 } else {
                     "begin"
                 },
-                answer.way
+                response.way
             );
-            for one in &answer.etcd_clusters {
+            for one in &response.etcd_clusters {
                 let point = one
                     .recovery_point
                     .map(|point| point.strftime(" to %H:%M").to_string());

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::super::{Answer, Outcome, Proposed, Request};
+use super::super::{Outcome, Proposed, Request, Response};
 use super::bad_days::words;
 use super::operator::{roll_back, undo};
 use super::world::{Never, POINT, World};
@@ -30,8 +30,8 @@ fn only_c_survives() -> World {
     world
 }
 
-fn continued_from(answer: &Answer) -> String {
-    answer.etcd_clusters[0].continued_from.concat()
+fn continued_from(response: &Response) -> String {
+    response.etcd_clusters[0].continued_from.concat()
 }
 
 fn probes(world: &World) -> usize {
@@ -41,15 +41,15 @@ fn probes(world: &World) -> usize {
         .count()
 }
 
-/// The request of the first `recover` that an answer suggests, and that goes back to a point.
-fn way_back(answer: &Answer) -> Request {
-    let refusals = answer.refusals.iter().map(|refusal| &refusal.message);
-    let texts = refusals.chain(answer.next_steps.iter().map(|step| &step.what));
+/// The request of the first `recover` that a response suggests, and that goes back to a point.
+fn way_back(response: &Response) -> Request {
+    let refusals = response.refusals.iter().map(|refusal| &refusal.message);
+    let texts = refusals.chain(response.next_steps.iter().map(|step| &step.what));
     let suggested = texts.flat_map(Text::parts).find_map(|part| match part {
         Part::Do(Remedy::Recover(command)) if command.at.is_some() => Some(command),
         _ => None,
     });
-    let command = suggested.unwrap_or_else(|| panic!("{}", words(answer)));
+    let command = suggested.unwrap_or_else(|| panic!("{}", words(response)));
     let names = command
         .etcd_cluster
         .iter()
@@ -117,11 +117,11 @@ fn the_survivor_keeps_its_volume_and_starts_with_one_other_member() {
             .len(),
         2
     );
-    let answer = run.finish(&mut world);
+    let response = run.finish(&mut world);
 
-    assert!(answer.is_success(), "{}", words(&answer));
-    assert_eq!(continued_from(&answer), "c");
-    assert_eq!(answer.etcd_clusters[0].as_of, Some(at("02:29")));
+    assert!(response.is_success(), "{}", words(&response));
+    assert_eq!(continued_from(&response), "c");
+    assert_eq!(response.etcd_clusters[0].as_of, Some(at("02:29")));
     let served = [SURVIVOR, "vol-new-main-a", "vol-new-main-b"];
     assert_eq!((world.served("main"), probes(&world)), (served.into(), 0));
     let of_survivor = run.log.iter().filter(|words| words.contains(SURVIVOR));
@@ -134,7 +134,7 @@ fn the_survivor_keeps_its_volume_and_starts_with_one_other_member() {
     assert!(place("snapshot vol-old-main-c") < place("tag vol-new-main-b"));
     let workers =
         "can stay, unless the Kubernetes API still took writes after 2026-11-23T02:29:00Z";
-    assert!(words(&answer).contains(workers), "{}", words(&answer));
+    assert!(words(&response).contains(workers), "{}", words(&response));
 }
 
 #[test]
@@ -144,14 +144,21 @@ fn a_dry_run_takes_no_probe_and_says_what_happens_otherwise() {
     let Proposed::Ready(proposal) = world.dry_run(&Request::default()) else {
         panic!("it is refused")
     };
-    let answer = proposal.answer;
-    assert_eq!((continued_from(&answer).as_str(), probes(&world)), ("c", 0));
+    let response = proposal.response;
     assert_eq!(
-        answer.unchecked[0],
+        (continued_from(&response).as_str(), probes(&world)),
+        ("c", 0)
+    );
+    assert_eq!(
+        response.unchecked[0],
         format!("whether etcd can continue from vol-blank-main-a, {SURVIVOR}")
     );
     let otherwise = format!("If it cannot, it goes back to the recovery point of {POINT}");
-    assert!(words(&answer).contains(&otherwise), "{}", words(&answer));
+    assert!(
+        words(&response).contains(&otherwise),
+        "{}",
+        words(&response)
+    );
 }
 
 /// Without its marker, etcd-manager moves the survivor's data to `data-trashcan/`.
@@ -159,8 +166,8 @@ fn a_dry_run_takes_no_probe_and_says_what_happens_otherwise() {
 fn a_store_that_would_destroy_the_data_forbids_before_any_probe() {
     let mut world = only_c_survives();
     world.store("main").control.has_created = false;
-    let answer = world.recover(&Request::default());
-    assert_eq!((answer.outcome, world.probes), (Outcome::Refused, 0));
+    let response = world.recover(&Request::default());
+    assert_eq!((response.outcome, world.probes), (Outcome::Refused, 0));
 }
 
 #[test]
@@ -171,8 +178,8 @@ fn whoever_names_a_time_or_replaces_gets_the_point() {
     };
     for request in [named, roll_back()] {
         let mut world = only_c_survives();
-        let answer = world.proposal(&request).answer;
-        assert_eq!((continued_from(&answer).as_str(), world.probes), ("", 0));
+        let response = world.proposal(&request).response;
+        assert_eq!((continued_from(&response).as_str(), world.probes), ("", 0));
     }
 }
 
@@ -180,7 +187,7 @@ fn whoever_names_a_time_or_replaces_gets_the_point() {
 fn if_the_survivor_fails_all_go_back_to_the_point_and_the_proposal_says_why() {
     let mut world = World::of_three();
     world.lose("main", &["b", "c"]);
-    let said = words(&world.proposal(&Request::default()).answer);
+    let said = words(&world.proposal(&Request::default()).response);
     let why = "main cannot continue from a survivor: member a has less data than member b";
     assert!(said.contains(why), "{said}");
     let mut run = world.begin(&Request::default());
@@ -208,9 +215,9 @@ fn older_points_are_tried_and_one_that_serves_every_member_is_preferred() {
                 .ancestries
                 .insert(snapshot, Ancestry::Differs { index: 9 });
         }
-        let answer = world.proposal(&Request::default()).answer;
-        assert_eq!(continued_from(&answer), "c");
-        assert_eq!(answer.etcd_clusters[0].recovery_point, Some(at("02:00")));
+        let response = world.proposal(&Request::default()).response;
+        assert_eq!(continued_from(&response), "c");
+        assert_eq!(response.etcd_clusters[0].recovery_point, Some(at("02:00")));
     }
 }
 
@@ -219,17 +226,20 @@ fn a_member_that_no_point_has_gets_no_volume_and_is_replaced_afterwards() {
     let mut world = only_c_survives();
     let blank = world.make_blank("b");
     world.content("snap-main-b-02:00").member_id = Some(EtcdId(0x99));
-    let said = words(&world.proposal(&Request::default()).answer);
+    let said = words(&world.proposal(&Request::default()).response);
     assert!(
         said.contains("member b has been removed from etcd"),
         "{said}"
     );
 
-    let answer = world.recover(&Request::default());
-    assert_eq!(answer.etcd_clusters[0].unproven, Some(vec!["b".to_owned()]));
+    let response = world.recover(&Request::default());
+    assert_eq!(
+        response.etcd_clusters[0].unproven,
+        Some(vec!["b".to_owned()])
+    );
     assert_eq!(world.served("main"), [SURVIVOR, "vol-new-main-a"]);
     assert!(world.volume(blank.as_str()).is_retired());
-    assert!(words(&answer).contains("Replace b of main, which got no volume"));
+    assert!(words(&response).contains("Replace b of main, which got no volume"));
 }
 
 #[test]
@@ -246,11 +256,11 @@ fn a_member_that_has_joined_on_a_blank_volume_since_the_last_point_is_a_survivor
         world.disks.insert(blank, joined);
         world.pass_minutes(5);
         world.lose("main", lost);
-        let answer = world.recover(&Request::default());
-        assert_eq!(answer.outcome, outcome, "{}", words(&answer));
+        let response = world.recover(&Request::default());
+        assert_eq!(response.outcome, outcome, "{}", words(&response));
         match outcome {
-            Outcome::Recovered => assert_eq!(continued_from(&answer), "a"),
-            _ => assert!(words(&answer).contains("has not lost its quorum")),
+            Outcome::Recovered => assert_eq!(continued_from(&response), "a"),
+            _ => assert!(words(&response).contains("has not lost its quorum")),
         }
     }
 }
@@ -260,8 +270,8 @@ fn blank_volumes_that_kops_made_together_get_no_probe() {
     let mut world = only_c_survives();
     world.make_blank("a");
     world.make_blank("b");
-    let answer = world.proposal(&Request::default()).answer;
-    assert_eq!((continued_from(&answer).as_str(), world.probes), ("c", 1));
+    let response = world.proposal(&Request::default()).response;
+    assert_eq!((continued_from(&response).as_str(), world.probes), ("c", 1));
 }
 
 #[test]
@@ -270,10 +280,10 @@ fn a_probe_that_never_completes_leaves_the_choice_to_the_operator() {
     // The probe of this one completes, and shows no etcd.
     world.make_blank("a");
     world.never(Never::ProbeCompletes, "c");
-    let answer = world.recover(&Request::default());
-    assert!(words(&answer).contains("may have survived, but has no completed probe"));
+    let response = world.recover(&Request::default());
+    assert!(words(&response).contains("may have survived, but has no completed probe"));
     assert_eq!(world.sizes(), [1, 1, 1]);
-    let back = world.proposal(&way_back(&answer)).answer;
+    let back = world.proposal(&way_back(&response)).response;
     assert_eq!(continued_from(&back), "");
 }
 
@@ -284,9 +294,12 @@ fn if_the_first_stage_gets_no_leader_the_way_back_to_the_point_works() {
     let stopped = world.recover(&Request::default());
     assert_eq!(stopped.outcome, Outcome::Stopped);
     world.never.clear();
-    let answer = world.recover(&way_back(&stopped));
-    assert!(answer.is_success(), "{}", words(&answer));
-    assert_eq!((continued_from(&answer).as_str(), probes(&world)), ("", 0));
+    let response = world.recover(&way_back(&stopped));
+    assert!(response.is_success(), "{}", words(&response));
+    assert_eq!(
+        (continued_from(&response).as_str(), probes(&world)),
+        ("", 0)
+    );
     assert!(world.volume(SURVIVOR).is_retired());
 }
 
@@ -342,12 +355,12 @@ fn a_member_that_dies_after_the_election_is_not_called_running() {
     let mut world = only_c_survives();
     let mut run = world.run_until(&Request::default(), "record recover-quorum");
     world.never(Never::EtcdStarts, "b");
-    let answer = run.finish(&mut world);
-    assert_eq!(answer.outcome, Outcome::Stopped);
+    let response = run.finish(&mut world);
+    assert_eq!(response.outcome, Outcome::Stopped);
     assert!(
-        words(&answer).contains("member b of main has"),
+        words(&response).contains("member b of main has"),
         "{}",
-        words(&answer)
+        words(&response)
     );
 }
 
@@ -358,18 +371,18 @@ fn the_undo_withdraws_until_there_is_a_quorum_and_never_retires_the_survivor() {
         world
             .begin(&Request::default())
             .take_steps(&mut world, steps);
-        let answer = world.recover(&undo());
+        let response = world.recover(&undo());
         assert!(!world.volume(SURVIVOR).is_retired(), "{steps}");
-        if answer.outcome == Outcome::Refused {
-            assert!(words(&answer).contains("An undo could only lose that quorum"));
+        if response.outcome == Outcome::Refused {
+            assert!(words(&response).contains("An undo could only lose that quorum"));
             assert!(steps > 15, "{steps}");
             return;
         }
         assert_eq!(
-            answer.outcome,
+            response.outcome,
             Outcome::Withdrawn,
             "{steps}: {}",
-            words(&answer)
+            words(&response)
         );
         world.pass_minutes(10);
         assert_eq!(world.served("main"), [SURVIVOR], "{steps}");
@@ -381,8 +394,8 @@ fn if_the_survivor_is_lost_too_the_second_stage_never_starts() {
     let mut world = only_c_survives();
     let mut run = world.run_until(&Request::default(), "record recover-started");
     world.lose("main", &["c"]);
-    let answer = run.finish(&mut world);
-    assert!(words(&answer).contains("the surviving volume vol-old-main-c has failed, is gone"));
+    let response = run.finish(&mut world);
+    assert!(words(&response).contains("the surviving volume vol-old-main-c has failed, is gone"));
     assert!(world.volume("vol-new-main-a").waits_for().is_some());
 }
 
@@ -424,9 +437,9 @@ fn delete(world: &mut World, volumes: &[&str]) {
 fn a_point_that_a_roll_back_has_abandoned_is_not_newer_than_the_survivor() {
     let mut world = with_an_abandoned_point();
     delete(&mut world, &["vol-new-main-a", "vol-new-main-b"]);
-    let answer = world.proposal(&Request::default()).answer;
-    assert_eq!(continued_from(&answer), "c");
-    assert_eq!(answer.etcd_clusters[0].recovery_point, Some(at("02:00")));
+    let response = world.proposal(&Request::default()).response;
+    assert_eq!(continued_from(&response), "c");
+    assert_eq!(response.etcd_clusters[0].recovery_point, Some(at("02:00")));
 }
 
 #[test]
@@ -462,7 +475,7 @@ fn after_an_undo_by_hand_that_volume_is_a_survivor_again() {
     world.back_up();
     world.lose("main", &["a", "b"]);
     assert_eq!(
-        continued_from(&world.proposal(&Request::default()).answer),
+        continued_from(&world.proposal(&Request::default()).response),
         "c"
     );
 }
@@ -476,7 +489,7 @@ fn after_a_total_loss_the_last_backup_from_before_any_blank_volume_is_named() {
     }
     world.pass_minutes(20);
     world.has_backups(&["01:55", "02:10", "02:25", "02:40"]);
-    let proposed = world.proposal(&Request::default()).answer;
+    let proposed = world.proposal(&Request::default()).response;
     let name = "2026-11-23T02:25:00Z-000001";
     assert_eq!(
         proposed.etcd_clusters[0].newer_backup.as_deref(),
@@ -505,9 +518,9 @@ fn a_backup_that_is_older_than_the_point_or_of_discarded_data_is_not_named() {
         (&["02:25", "02:45"], true),
     ] {
         world.has_backups(times);
-        let answer = world.proposal(&Request::default()).answer;
+        let response = world.proposal(&Request::default()).response;
         assert_eq!(
-            answer.etcd_clusters[0].newer_backup.is_some(),
+            response.etcd_clusters[0].newer_backup.is_some(),
             named,
             "{times:?}"
         );
@@ -519,7 +532,7 @@ fn a_backup_that_is_later_than_the_survivors_data_shows_that_the_workers_must_go
     let mut world = only_c_survives();
     world.last_write = Some(at("02:10"));
     world.has_backups(&["02:25"]);
-    let said = words(&world.proposal(&Request::default()).answer);
+    let said = words(&world.proposal(&Request::default()).response);
     assert!(said.contains("had probably fallen behind"), "{said}");
     let said = words(&world.recover(&Request::default()));
     assert!(

@@ -9,9 +9,13 @@ use crate::model::raft::verdict::Verdict;
 
 /// The refusal, which must not suggest going back in time.
 fn remedy(world: &mut World) -> String {
-    let answer = world.recover(&Request::default());
-    let said = words(&answer);
-    assert_eq!(answer.refusals[0].kind, RefusalKind::NothingLost, "{said}");
+    let response = world.recover(&Request::default());
+    let said = words(&response);
+    assert_eq!(
+        response.refusals[0].kind,
+        RefusalKind::NothingLost,
+        "{said}"
+    );
     assert!(!said.contains("--replace"), "{said}");
     said
 }

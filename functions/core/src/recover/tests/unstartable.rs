@@ -37,12 +37,12 @@ fn a_newer_point_with_only_a_sound_quorum_is_named_with_its_plan() {
         .snapshots
         .retain(|snapshot| snapshot.id.as_str() != "snap-main-c-02:30");
     for mut world in [with_unstartable(&["c"]), lacks_a_member] {
-        let answer = world.proposal(&roll_back()).answer;
+        let response = world.proposal(&roll_back()).response;
         assert_eq!(
-            answer.etcd_clusters[0].recovery_point,
+            response.etcd_clusters[0].recovery_point,
             Some(super::world::POINT.parse().unwrap())
         );
-        let said = words(&answer);
+        let said = words(&response);
         assert!(
             said.contains(&format!(
                 "In the point of {NEWEST}, the members a, b are a sound quorum"
@@ -54,7 +54,11 @@ fn a_newer_point_with_only_a_sound_quorum_is_named_with_its_plan() {
             "{said}"
         );
     }
-    let said = words(&with_unstartable(&["b", "c"]).proposal(&roll_back()).answer);
+    let said = words(
+        &with_unstartable(&["b", "c"])
+            .proposal(&roll_back())
+            .response,
+    );
     assert!(
         said.contains("1 newer recovery point") && !said.contains("sound quorum"),
         "{said}"
@@ -64,7 +68,7 @@ fn a_newer_point_with_only_a_sound_quorum_is_named_with_its_plan() {
 #[test]
 fn a_member_that_cannot_start_is_in_the_last_stage_and_nobody_waits_for_it() {
     let mut world = with_unstartable(&["c"]);
-    let said = words(&world.proposal(&exactly_the_newest()).answer);
+    let said = words(&world.proposal(&exactly_the_newest()).response);
     assert!(
         said.starts_with("etcd-manager cannot start member c of main from snap-main-c-02:30"),
         "{said}"
@@ -72,7 +76,7 @@ fn a_member_that_cannot_start_is_in_the_last_stage_and_nobody_waits_for_it() {
 
     let began = world.now;
     let mut run = world.begin(&exactly_the_newest());
-    let answer = run.finish(&mut world);
+    let response = run.finish(&mut world);
     assert!(
         run.log
             .contains(&"tag vol-new-main-a, tag vol-new-main-b".to_owned()),
@@ -80,14 +84,14 @@ fn a_member_that_cannot_start_is_in_the_last_stage_and_nobody_waits_for_it() {
         run.log
     );
     assert_eq!(
-        (answer.outcome, &answer.etcd_clusters[0].unproven),
+        (response.outcome, &response.etcd_clusters[0].unproven),
         (Outcome::Recovered, &Some(vec!["c".to_owned()]))
     );
     assert!(world.now.duration_since(began).as_mins() < 5);
     assert!(
-        words(&answer).contains("delete-tags --resources vol-new-main-c"),
+        words(&response).contains("delete-tags --resources vol-new-main-c"),
         "{}",
-        words(&answer)
+        words(&response)
     );
 }
 

@@ -45,7 +45,7 @@ fn set_back(world: &mut World) {
 
 #[test]
 fn the_operator_sees_both_versions_before_etcd_manager_upgrades_the_restored_data() {
-    let said = words(&upgraded().proposal(&roll_back()).answer);
+    let said = words(&upgraded().proposal(&roll_back()).response);
     assert!(
         said.contains(
             "main has etcd 3.5, and its store's spec names 3.6.12. etcd-manager will upgrade"
@@ -66,12 +66,12 @@ fn an_undo_is_refused_while_the_spec_is_older_than_the_old_volumes() {
         assert_eq!(world.recover(&all_back()).outcome, Outcome::Recovered);
         let (restored, probes) = (world.served("main").join(" "), world.probes);
 
-        let answer = world.recover(&undo());
-        assert_eq!(answer.outcome, Outcome::Refused, "{}", words(&answer));
+        let response = world.recover(&undo());
+        assert_eq!(response.outcome, Outcome::Refused, "{}", words(&response));
         assert!(
-            words(&answer).contains("names etcd 3.5.16, and the old volumes have 3.6"),
+            words(&response).contains("names etcd 3.5.16, and the old volumes have 3.6"),
             "{}",
-            words(&answer)
+            words(&response)
         );
         assert_eq!(world.served("main").join(" "), restored);
         assert_eq!(
@@ -93,12 +93,12 @@ fn an_undo_before_the_cut_starts_no_node_on_volumes_that_are_newer_than_the_spec
     world.stop_all_nodes();
     set_back(&mut world);
     world.run_until(&all_back(), "record recover-down");
-    let answer = world.recover(&undo());
+    let response = world.recover(&undo());
     assert_eq!(
-        (answer.outcome, world.sizes()),
+        (response.outcome, world.sizes()),
         (Outcome::Refused, vec![0, 0, 0]),
         "{}",
-        words(&answer)
+        words(&response)
     );
 }
 
@@ -110,20 +110,20 @@ fn an_etcd_cluster_that_only_starts_again_must_fit_its_spec_too() {
             world.back_up();
         }
         set_back(&mut world);
-        let answer = world.recover(&Request {
+        let response = world.recover(&Request {
             etcd_clusters: [].into(),
             ..all_back()
         });
         assert_eq!(
-            (answer.outcome, world.sizes()),
+            (response.outcome, world.sizes()),
             (outcome, vec![1, 1, 1]),
             "{}",
-            words(&answer)
+            words(&response)
         );
         assert!(
-            words(&answer).contains("names etcd 3.5.16, and the volumes of events have 3.6"),
+            words(&response).contains("names etcd 3.5.16, and the volumes of events have 3.6"),
             "{}",
-            words(&answer)
+            words(&response)
         );
     }
 }
@@ -153,13 +153,13 @@ fn the_advice_to_restore_another_etcd_cluster_too_works_after_a_stop_and_after_a
             world.back_up();
         }
         set_back(&mut world);
-        let answer = world.recover(&Request {
+        let response = world.recover(&Request {
             etcd_clusters: [].into(),
             ..all_back()
         });
-        let why = match &answer.stopped {
+        let why = match &response.stopped {
             Some(why) => why,
-            None => &answer.refusals[0].message,
+            None => &response.refusals[0].message,
         };
         world.pass_minutes(1);
         let followed = world.recover(&advised(why).unwrap());
@@ -173,12 +173,12 @@ fn no_recovery_is_advised_whose_point_does_not_fit_the_spec_either() {
     world.back_up();
     world.pass_minutes(1);
     world.write_spec("events", "3.5.16");
-    let answer = world.recover(&roll_back());
+    let response = world.recover(&roll_back());
     assert_eq!(
-        advised(&answer.refusals[0].message),
+        advised(&response.refusals[0].message),
         None,
         "{}",
-        words(&answer)
+        words(&response)
     );
 }
 
@@ -186,7 +186,7 @@ fn no_recovery_is_advised_whose_point_does_not_fit_the_spec_either() {
 fn a_dry_run_names_the_spec_that_no_snapshot_can_check() {
     let mut world = upgraded();
     let names_events = |world: &mut World| {
-        let unchecked = world.proposal(&roll_back()).answer.unchecked;
+        let unchecked = world.proposal(&roll_back()).response.unchecked;
         unchecked
             .iter()
             .any(|what| what.ends_with("the data of events"))

@@ -29,7 +29,7 @@ use crate::model::raft::quorum;
 use crate::model::recovery::record::{Record, Size};
 use crate::model::recovery::stored::RecordTags;
 use crate::model::restoration::new_volume::NewVolume;
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::retirement::TagChange;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::model::store::contents::Control;
 use crate::recover::StoreSpec;
@@ -241,7 +241,7 @@ impl World {
             .unwrap();
             ours.members = Arc::new(members.clone());
             ours.volume = Arc::new(volume.recorded());
-            Arc::make_mut(&mut ours.lineage).etcd_cluster = etcd_cluster(CLUSTER, etcd);
+            Arc::make_mut(&mut ours.member_ref).etcd_cluster = etcd_cluster(CLUSTER, etcd);
             self.contents
                 .insert(ours.id.clone(), self.disks[&volume.id].clone());
             self.aws.snapshots.push(ours.observed());
@@ -451,14 +451,14 @@ impl World {
 
     /// The id is like `vol-new-main-a`. A later recovery's volume has one more `new`.
     fn create_volume(&mut self, new: &NewVolume) {
-        let lineage = new.tags[tags::LINEAGE].replace('/', "-");
+        let member_ref = new.tags[tags::LINEAGE].replace('/', "-");
         let has_token =
             |volume: &&Volume| volume.tags.get(tags::RESTORE) == new.tags.get(tags::RESTORE);
         let of_member: Vec<&Volume> = self
             .aws
             .volumes
             .iter()
-            .filter(|one| one.id.as_str().ends_with(&lineage))
+            .filter(|one| one.id.as_str().ends_with(&member_ref))
             .collect();
         if let Some(made) = of_member.iter().copied().find(has_token) {
             self.aws
@@ -470,7 +470,7 @@ impl World {
             .iter()
             .filter(|volume| volume.snapshot.is_some())
             .count();
-        let id = format!("vol-{}{lineage}", "new-".repeat(earlier + 1));
+        let id = format!("vol-{}{member_ref}", "new-".repeat(earlier + 1));
         let volume = Volume {
             state: VolumeState::Creating,
             created: self.now,

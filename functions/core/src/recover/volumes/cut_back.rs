@@ -8,7 +8,7 @@ use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::recovery::record::Milestone;
-use crate::model::restore_marks::parking::{TagChange, discovery, give_back};
+use crate::model::restore_marks::retirement::{TagChange, discovery, give_back};
 use crate::recover::action::{Action, Call, Due, call_all};
 use crate::text;
 

@@ -8,7 +8,7 @@ use crate::contract::advice::Shell;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::kops::discovery::claimants;
 use crate::model::recovery::record::{FIRST_STAGE, RecordedMember};
-use crate::model::restore_marks::parking::discovery;
+use crate::model::restore_marks::retirement::discovery;
 use crate::recover::action::{Action, Call, Due};
 use crate::text;
 
@@ -16,12 +16,12 @@ impl Volumes<'_> {
     /// Calls like those of the cut-over, to ask EC2 whether it would allow them. Policies treat the
     /// members alike, so one new volume and one old one are enough.
     pub(crate) fn cut_over_calls_to_ask(self) -> Due<Vec<Call>> {
-        let blueprints = self.blueprints().map_err(Action::stop)?;
+        let planned_volumes = self.planned_volumes().map_err(Action::stop)?;
         let mut calls = Vec::new();
         if let Some(new) = self.new_volumes().first()
-            && let Some(blueprint) = blueprints.get(new.member.snapshot)
+            && let Some(planned_volume) = planned_volumes.get(new.member.snapshot)
         {
-            calls.push(Call::Retag(blueprint.tagging(new.volume)));
+            calls.push(Call::Retag(planned_volume.tagging(new.volume)));
         }
         if let Some(old) = self.old_volumes().first() {
             calls.push(Call::Retag(self.retirement(&replaced(old))?));
@@ -32,7 +32,8 @@ impl Volumes<'_> {
     /// Whether the members of the first stage find their new volumes, and nobody finds an old one.
     pub(crate) fn is_cut_over(self) -> bool {
         let finds_only_its_new_volume = |member: &RecordedMember<'_>| {
-            let found = claimants(&self.observed.volumes, &member.lineage).map(|volume| &volume.id);
+            let found =
+                claimants(&self.observed.volumes, &member.member_ref).map(|volume| &volume.id);
             found.eq(member.new)
         };
         let members = self.record.members();
@@ -58,7 +59,7 @@ impl Volumes<'_> {
                 // member's new volume.
                 let own = members
                     .iter()
-                    .find(|member| member.lineage.member.as_str() == live.member);
+                    .find(|member| member.member_ref.member.as_str() == live.member);
                 let replaced_by = own.or(members.first()).and_then(|member| member.new);
                 retirees.insert(
                     &live.volume.id,
@@ -89,9 +90,9 @@ impl Volumes<'_> {
                 && let Some(node) = volume.attached_to.first()
             {
                 let id = &volume.id;
-                let lineage = &member.lineage;
+                let member_ref = &member.member_ref;
                 return Err(Action::stop(text![
-                    "{id}, the old volume of {lineage}, is attached to {node}. An etcd that runs \
+                    "{id}, the old volume of {member_ref}, is attached to {node}. An etcd that runs \
                      on this volume must not connect to the restored members. Terminate that \
                      instance at once: ",
                     Shell::terminate([node]),
@@ -123,22 +124,22 @@ impl Volumes<'_> {
             return Ok(());
         }
 
-        let blueprints = self.blueprints().map_err(Action::stop)?;
+        let planned_volumes = self.planned_volumes().map_err(Action::stop)?;
         let mut taggings = Vec::new();
         let mut labellings = Vec::new();
         for MemberVolume { member, volume } in to_tag {
-            let Some(blueprint) = blueprints.get(member.snapshot) else {
+            let Some(planned_volume) = planned_volumes.get(member.snapshot) else {
                 continue;
             };
-            taggings.push(blueprint.tagging(volume));
-            let labelling = blueprint.labelling(volume);
+            taggings.push(planned_volume.tagging(volume));
+            let labelling = planned_volume.labelling(volume);
             if !labelling.write.is_empty() || !labelling.take.is_empty() {
                 labellings.push(Call::Retag(labelling));
             }
         }
         write_first(&taggings)?;
-        // The labels are tried before the recovery's marks are removed, because only the marks lead
-        // a later run here. A policy may refuse a label, and no program needs one.
+        // The custom tags are tried before the recovery's marks are removed, because only the marks
+        // lead a later run here. A policy may refuse a custom tag, and no program needs one.
         Err(Action::Call {
             asked: Vec::new(),
             optional: labellings,
@@ -148,7 +149,7 @@ impl Volumes<'_> {
 
     /// Whether the member would find a volume that is not its new one.
     fn finds_another_volume(self, member: &RecordedMember<'_>) -> bool {
-        claimants(&self.observed.volumes, &member.lineage)
+        claimants(&self.observed.volumes, &member.member_ref)
             .any(|volume| member.new != Some(&volume.id))
     }
 }

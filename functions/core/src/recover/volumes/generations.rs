@@ -27,7 +27,7 @@ pub(crate) struct MemberVolume<'a> {
 impl MemberVolume<'_> {
     /// Whether it has the tags by which its member finds it.
     pub(super) fn is_found_by_its_member(&self) -> bool {
-        claims(&self.volume.tags, &self.member.lineage)
+        claims(&self.volume.tags, &self.member.member_ref)
     }
 }
 
@@ -106,9 +106,9 @@ impl<'a> Volumes<'a> {
             } else {
                 continue;
             };
-            let lineage = &new.member.lineage;
+            let member_ref = &new.member.member_ref;
             return Some(text![
-                "somebody else has {what}, the new volume of {lineage}. The volume cannot be \
+                "somebody else has {what}, the new volume of {member_ref}. The volume cannot be \
                  trusted any more: undo this recovery, and begin another"
             ]);
         }

@@ -9,8 +9,8 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::recovery::record::RestoredEtcdCluster;
-use crate::model::restoration::blueprint::Blueprint;
 use crate::model::restoration::overrides::Overrides;
+use crate::model::restoration::planned_volume::PlannedVolume;
 use crate::model::snapshot::Snapshot;
 use crate::recover::action::{Action, Call, Due, NewSnapshot, call_all, try_all};
 use crate::recover::restoration::{Restoration, RestoredMember};
@@ -54,8 +54,8 @@ impl Volumes<'_> {
             &settings.backup,
             now,
         ) {
-            let mut tags = new.tags_without_labels();
-            tags.insert(record.survivor_key(), new.lineage.member.to_string());
+            let mut tags = new.needed_tags();
+            tags.insert(record.survivor_key(), new.member_ref.member.to_string());
             snapshots.push(NewSnapshot {
                 description: new.description.to_string(),
                 volume: new.volume,
@@ -84,9 +84,9 @@ impl Volumes<'_> {
             // Only EC2's responses say which volumes are ours. So a new run repeats the calls of
             // one that has died, and the client tokens lead to the same volumes.
             let mut calls = Vec::new();
-            for (snapshot, blueprint) in self.blueprints().map_err(Action::stop)? {
+            for (snapshot, planned_volume) in self.planned_volumes().map_err(Action::stop)? {
                 if !observed.created.contains_key(&snapshot) {
-                    calls.push(Call::Create(Box::new(blueprint.new)));
+                    calls.push(Call::Create(Box::new(planned_volume.new)));
                 }
             }
             call_all(calls)?;
@@ -109,31 +109,31 @@ impl Volumes<'_> {
     }
 
     /// The new volumes, by their snapshots. The error says why one cannot be made.
-    pub(crate) fn blueprints(self) -> Result<BTreeMap<SnapshotId, Blueprint>, Text> {
-        let mut blueprints = BTreeMap::new();
+    pub(crate) fn planned_volumes(self) -> Result<BTreeMap<SnapshotId, PlannedVolume>, Text> {
+        let mut planned_volumes = BTreeMap::new();
         for (name, restored) in &self.record.intent.etcd {
-            for mut blueprint in self.blueprints_of(name, restored)? {
-                hide_from_kops(&mut blueprint);
-                blueprints.insert(blueprint.new.snapshot.clone(), blueprint);
+            for mut planned_volume in self.planned_volumes_of(name, restored)? {
+                hide_from_kops(&mut planned_volume);
+                planned_volumes.insert(planned_volume.new.snapshot.clone(), planned_volume);
             }
         }
         for member in self.record.members() {
-            if !blueprints.contains_key(member.snapshot) {
+            if !planned_volumes.contains_key(member.snapshot) {
                 return Err(format!(
                     "{} of {} is gone, or no longer counts",
-                    member.snapshot, member.lineage
+                    member.snapshot, member.member_ref
                 )
                 .into());
             }
         }
-        Ok(blueprints)
+        Ok(planned_volumes)
     }
 
-    fn blueprints_of(
+    fn planned_volumes_of(
         self,
         name: &EtcdCluster,
         restored: &RestoredEtcdCluster,
-    ) -> Result<Vec<Blueprint>, Text> {
+    ) -> Result<Vec<PlannedVolume>, Text> {
         let Self {
             observed,
             record,
@@ -164,7 +164,7 @@ impl Volumes<'_> {
             ..Overrides::default()
         };
         restoration
-            .blueprints(&members, restored.all_members(), &overrides)
+            .planned_volumes(&members, restored.all_members(), &overrides)
             .map_err(|refusal| refusal.message)
     }
 }
@@ -172,8 +172,8 @@ impl Volumes<'_> {
 /// Gives a new volume another `Name` than its member's, until the cut-over. Otherwise kops would
 /// take it for a lost one, and give it all tags, beside a surviving member and before its stage.
 /// Now kops makes a blank one, which does no harm.
-fn hide_from_kops(blueprint: &mut Blueprint) {
-    if let Some(name) = blueprint.new.tags.get_mut(tags::NAME) {
+fn hide_from_kops(planned_volume: &mut PlannedVolume) {
+    if let Some(name) = planned_volume.new.tags.get_mut(tags::NAME) {
         *name = format!("recovery of {name}")
             .chars()
             .take(tags::MOST_VALUE)

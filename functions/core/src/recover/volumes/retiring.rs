@@ -1,11 +1,11 @@
-//! Retires volumes: it parks the tags by which a member would find them.
+//! Retires volumes: it saves the tags by which a member would find them.
 
 use super::generations::Volumes;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::recovery::record::Record;
-use crate::model::restore_marks::parking::{TagChange, discovery, retire};
+use crate::model::restore_marks::retirement::{TagChange, discovery, retire};
 use crate::recover::action::{Action, Call, Due, call_all};
 
 /// A volume that no member may find.

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use super::lookup::find;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::volume::Volume;
-use crate::model::restore_marks::parking::{self, TagChange, placeholder};
+use crate::model::restore_marks::retirement::{self, TagChange, placeholder};
 use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
@@ -13,21 +13,28 @@ impl RestorePlan {
     /// whether it would allow them.
     #[must_use]
     pub fn would_retire(&self, volumes: &[Volume], now: Timestamp) -> Vec<(Member, TagChange)> {
-        let replaced = self.members.iter().map(|plan| (&plan.lineage, &plan.old));
-        let emptied = self.emptied.iter().map(|plan| (&plan.lineage, &plan.old));
+        let replaced = self
+            .members
+            .iter()
+            .map(|plan| (&plan.member_ref, &plan.old));
+        let emptied = self
+            .emptied
+            .iter()
+            .map(|plan| (&plan.member_ref, &plan.old));
         // A plan asks too, before any new volume exists.
         let replacement = placeholder();
 
         let mut changes = Vec::new();
-        for (lineage, old) in replaced.chain(emptied) {
+        for (member_ref, old) in replaced.chain(emptied) {
             for volume in old.iter().filter_map(|id| find(volumes, id)) {
-                let retirement = parking::retire(volume, Some(&self.id), replacement.as_ref(), now);
+                let retirement =
+                    retirement::retire(volume, Some(&self.id), replacement.as_ref(), now);
                 let Ok(mut change) = retirement else {
                     continue;
                 };
                 // An undo writes the removed tags again, so EC2 must allow that too.
                 change.write.extend(change.take.clone());
-                changes.push((lineage.member.clone(), change));
+                changes.push((member_ref.member.clone(), change));
             }
         }
         changes

@@ -1,7 +1,7 @@
 //! After an apply has made its volumes: whether they can be used.
 
-use super::clearance::Clearance;
 use super::lookup::{find, has_work_for};
+use super::step_check::StepCheck;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
 use crate::model::restoration::member_plan::NewVolumes;
@@ -24,45 +24,45 @@ impl RestorePlan {
         made: &NewVolumes,
         volumes: &[Volume],
         unlisted: Unlisted,
-    ) -> Clearance {
-        let mut clearance = Clearance::Clear;
+    ) -> StepCheck {
+        let mut step_check = StepCheck::Clear;
         for (member, id) in made {
             // A volume that is live may be attached, and this run has nothing to do with it any
             // more.
             if !has_work_for(self, member) {
                 continue;
             }
-            clearance = clearance.or_worse(match (find(volumes, id), unlisted) {
+            step_check = step_check.or_worse(match (find(volumes, id), unlisted) {
                 (Some(volume), _) => usable(member, volume),
-                (None, Unlisted::MayBeLate) => Clearance::Wait(format!("{id} is not listed yet")),
+                (None, Unlisted::MayBeLate) => StepCheck::Wait(format!("{id} is not listed yet")),
                 (None, Unlisted::IsGone) => vanished(self, member, id),
             });
         }
-        clearance
+        step_check
     }
 }
 
 /// Whether a member's new volume, which EC2 lists, can be used.
-fn usable(member: &Member, volume: &Volume) -> Clearance {
+fn usable(member: &Member, volume: &Volume) -> StepCheck {
     if volume.is_retired() {
-        return Clearance::undone(member, &volume.id);
+        return StepCheck::undone(member, &volume.id);
     }
     match volume.state {
-        VolumeState::Available | VolumeState::InUse => Clearance::Clear,
-        VolumeState::Creating => Clearance::Wait(format!("{} is still `creating`", volume.id)),
-        _ => Clearance::Withdraw(format!("member {member}: {}", failed(volume))),
+        VolumeState::Available | VolumeState::InUse => StepCheck::Clear,
+        VolumeState::Creating => StepCheck::Wait(format!("{} is still `creating`", volume.id)),
+        _ => StepCheck::Withdraw(format!("member {member}: {}", failed(volume))),
     }
 }
 
 /// A new volume is gone. If it had a KMS key, the message names that as the likely reason.
-fn vanished(plan: &RestorePlan, member: &Member, id: &VolumeId) -> Clearance {
+fn vanished(plan: &RestorePlan, member: &Member, id: &VolumeId) -> StepCheck {
     let why = format!("member {member}: its volume {id} has vanished");
     let planned = plan
         .members
         .iter()
-        .find(|planned| planned.lineage.member == *member);
+        .find(|planned| planned.member_ref.member == *member);
     let key = planned.and_then(|planned| planned.new.settings.kms_key.as_ref());
-    Clearance::Withdraw(match key {
+    StepCheck::Withdraw(match key {
         Some(key) => {
             format!("{why}: EC2 deletes a new volume if it may not use its KMS key ({key})")
         }

@@ -4,18 +4,18 @@
 use jiff::Timestamp;
 
 use super::lookup::new_volume_of;
-use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::kops::discovery::claims;
 use crate::model::restoration::member_plan::{MemberPlan, MemberState, NewVolumes};
 use crate::model::restoration::new_volume::PRIVATE;
-use crate::model::restore_marks::parking::{self, TagChange, discovery, is_retired_for};
+use crate::model::restore_marks::retirement::{self, TagChange, discovery, is_retired_for};
 use crate::restore::plan::restore_plan::RestorePlan;
 
 /// The old volumes of one member, and what replaces them.
 struct Replacement<'a> {
-    lineage: &'a Lineage,
+    member_ref: &'a MemberRef,
     old: &'a [VolumeId],
     /// The member's new volume. If it has no volume of its own, that of another member.
     new: Option<&'a VolumeId>,
@@ -35,13 +35,13 @@ impl RestorePlan {
         self.taggings(made, volumes)?;
 
         let replaced = self.members.iter().map(|plan| Replacement {
-            lineage: &plan.lineage,
+            member_ref: &plan.member_ref,
             old: &plan.old,
-            new: made.get(&plan.lineage.member),
+            new: made.get(&plan.member_ref.member),
             joins_empty: false,
         });
         let emptied = self.emptied.iter().map(|plan| Replacement {
-            lineage: &plan.lineage,
+            member_ref: &plan.member_ref,
             old: &plan.old,
             new: self.heir(made),
             joins_empty: true,
@@ -51,7 +51,7 @@ impl RestorePlan {
             for volume in volumes {
                 if replacement.must_retire(self, volume) {
                     let change = replacement.retirement(self, volume, now)?;
-                    retirements.push((replacement.lineage.member.clone(), change));
+                    retirements.push((replacement.member_ref.member.clone(), change));
                 }
             }
         }
@@ -71,7 +71,7 @@ impl RestorePlan {
                 continue;
             }
             if let Some(volume) = new_volume_of(plan, made, volumes) {
-                taggings.push((plan.lineage.member.clone(), tagging(plan, volume, made)?));
+                taggings.push((plan.member_ref.member.clone(), tagging(plan, volume, made)?));
             }
         }
         Ok(taggings)
@@ -84,7 +84,7 @@ impl RestorePlan {
         let mut marks = Vec::new();
         for plan in &self.members {
             if plan.stage > self.stage
-                && let Some(volume) = made.get(&plan.lineage.member)
+                && let Some(volume) = made.get(&plan.member_ref.member)
             {
                 marks.push(TagChange {
                     volume: volume.clone(),
@@ -109,7 +109,7 @@ impl Replacement<'_> {
             return false;
         }
         let has_begun = is_retired_for(&volume.tags, Some(&restore.id), self.new);
-        has_begun || claims(&volume.tags, self.lineage)
+        has_begun || claims(&volume.tags, self.member_ref)
     }
 
     fn retirement(
@@ -126,9 +126,9 @@ impl Replacement<'_> {
             ));
         }
         let retirement = if self.joins_empty {
-            parking::retire_emptied(volume, &restore.id, self.new, now)
+            retirement::retire_emptied(volume, &restore.id, self.new, now)
         } else {
-            parking::retire(volume, Some(&restore.id), self.new, now)
+            retirement::retire(volume, Some(&restore.id), self.new, now)
         };
         retirement.map_err(|error| format!("{}: {error}", volume.id))
     }

@@ -33,7 +33,10 @@ fn unforeseen_key(plan: &MemberPlan, volume: &Volume) -> Option<Warning> {
         "member {}: EC2 has encrypted {} with the key {key}, which is not that of the old volume. \
          kops cannot change a volume's key: if the cluster's spec has `kmsKeyId` for this member, \
          set it to this key (`kops edit cluster`)",
-        plan.lineage.member, volume.id
+        plan.member_ref.member, volume.id
     );
-    Some(plan.lineage.warning(WarningType::NewVolumeDiffers, message))
+    Some(
+        plan.member_ref
+            .warning(WarningType::NewVolumeDiffers, message),
+    )
 }

@@ -15,7 +15,7 @@ pub(super) fn new_volume_of<'v>(
     made: &NewVolumes,
     volumes: &'v [Volume],
 ) -> Option<&'v Volume> {
-    find(volumes, made.get(&plan.lineage.member)?)
+    find(volumes, made.get(&plan.member_ref.member)?)
 }
 
 /// Whether this run has work to do for the member: after the first stage, only if its volume still
@@ -25,7 +25,7 @@ pub(super) fn has_work_for(plan: &RestorePlan, member: &Member) -> bool {
         return true;
     }
     plan.members.iter().any(|planned| {
-        planned.lineage.member == *member
+        planned.member_ref.member == *member
             && planned.stage == plan.stage
             && planned.state != MemberState::Live
     })

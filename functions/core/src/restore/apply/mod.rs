@@ -2,10 +2,10 @@
 
 pub(crate) mod asking;
 pub(crate) mod availability;
-pub(crate) mod clearance;
+pub(crate) mod custom_tags;
 pub(crate) mod cut_over;
 pub(crate) mod done;
 pub(crate) mod keys;
-pub(crate) mod labels;
 mod lookup;
+pub(crate) mod step_check;
 pub(crate) mod withdrawal;

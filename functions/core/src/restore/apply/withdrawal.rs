@@ -6,7 +6,7 @@ use super::lookup::{find, has_work_for};
 use crate::model::ec2::tags::Tags;
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::member_plan::NewVolumes;
-use crate::model::restore_marks::parking::{self, TagChange, discovery};
+use crate::model::restore_marks::retirement::{self, TagChange, discovery};
 use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
@@ -38,10 +38,10 @@ impl RestorePlan {
     }
 }
 
-/// Retires a new volume. If it has no room to park its tags, they are removed without parking: the
+/// Retires a new volume. If it has no room to save its tags, they are removed without saving: the
 /// snapshot has them too.
 fn withdrawal(volume: &Volume, now: Timestamp) -> TagChange {
-    parking::retire(volume, None, None, now).unwrap_or_else(|_| TagChange {
+    retirement::retire(volume, None, None, now).unwrap_or_else(|_| TagChange {
         volume: volume.id.clone(),
         write: Tags::new(),
         take: discovery(&volume.tags),

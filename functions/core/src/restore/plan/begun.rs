@@ -102,13 +102,13 @@ fn new_volume_is_gone(members: &[MemberPlan]) -> Option<Refusal> {
         format!(
             "member {} has a volume from its snapshot, but {} has none. If another restore from \
              this recovery point was applied after this plan, ",
-            live.lineage.member, gone.lineage
+            live.member_ref.member, gone.member_ref
         ),
         Remedy::plan_again(),
         format!(
             ". If the volume of {} was lost, do not restore that member alone, because it would \
              go back in time: replace the member (",
-            gone.lineage.member
+            gone.member_ref.member
         ),
         links::ONE_OF_THREE_MEMBERS_IS_LOST,
         "), or undo the whole restore",

@@ -5,7 +5,7 @@ use super::situation::Situation;
 use crate::contract::advice::join;
 use crate::contract::error::Refusal;
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{Lineage, VolumeId};
+use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::shared_warning::SharedWarnings;
 use crate::model::kops::discovery::claimants;
 use crate::model::point::lost::{Lost, is_blank};
@@ -87,10 +87,10 @@ fn blank_volumes(situation: &Situation<'_>) -> Vec<Warning> {
     }
     let mut blank = SharedWarnings::new();
     for source in &situation.sources.members {
-        let lineage = situation.sources.lineage(source.member());
-        for volume in claimants(situation.volumes, &lineage) {
+        let member_ref = situation.sources.member_ref(source.member());
+        for volume in claimants(situation.volumes, &member_ref) {
             if is_blank(volume, source.snapshot.started) {
-                blank.add((), &lineage.member, &volume.id);
+                blank.add((), &member_ref.member, &volume.id);
             }
         }
     }
@@ -114,7 +114,7 @@ fn retired_while_attached(situation: &Situation<'_>, plans: &MemberPlans) -> Vec
         .iter()
         .filter(|volume| volume.is_attached())
     {
-        let Some(lineage) = member_that_retires(&volume.id, plans) else {
+        let Some(member_ref) = member_that_retires(&volume.id, plans) else {
             continue;
         };
         let what_to_do = if left_behind.has(volume) {
@@ -125,7 +125,7 @@ fn retired_while_attached(situation: &Situation<'_>, plans: &MemberPlans) -> Vec
              connects to one that went back in time"
         };
         let subject = format!("{} (on {})", volume.id, join(&volume.attached_to));
-        attached.add(what_to_do, &lineage.member, subject);
+        attached.add(what_to_do, &member_ref.member, subject);
     }
     let etcd_cluster = &situation.sources.etcd_cluster;
     let kind = WarningType::RefusalOverridden;
@@ -141,17 +141,17 @@ fn retired_while_attached(situation: &Situation<'_>, plans: &MemberPlans) -> Vec
 }
 
 /// The member whose plan has this volume still to retire. If several have, it is the last one.
-fn member_that_retires<'p>(volume: &VolumeId, plans: &'p MemberPlans) -> Option<&'p Lineage> {
+fn member_that_retires<'p>(volume: &VolumeId, plans: &'p MemberPlans) -> Option<&'p MemberRef> {
     if let Some(member) = plans
         .emptied
         .iter()
         .rfind(|member| member.old.contains(volume))
     {
-        return Some(&member.lineage);
+        return Some(&member.member_ref);
     }
     let member = plans
         .restored
         .iter()
         .rfind(|member| member.old.contains(volume))?;
-    Some(&member.lineage)
+    Some(&member.member_ref)
 }

@@ -54,9 +54,9 @@ pub(super) fn refusals(situation: &Situation<'_>, members: &[MemberPlan]) -> Vec
 }
 
 fn no_volume_waits(id: &RestoreId, member: &MemberPlan) -> Refusal {
-    let lineage = &member.lineage;
+    let member_ref = &member.member_ref;
     let why = text![
-        "the restore {id} has no volume waiting for {lineage}. Replace the member; or ",
+        "the restore {id} has no volume waiting for {member_ref}. Replace the member; or ",
         Remedy::Undo,
         ", and ",
         Remedy::plan_again(),
@@ -96,10 +96,10 @@ fn retired_but_attached(situation: &Situation<'_>) -> Vec<Refusal> {
 
 /// Why a member of an earlier stage cannot be running yet, as far as its volume shows it.
 fn why_not_running(situation: &Situation<'_>, member: &MemberPlan) -> Option<String> {
-    let lineage = &member.lineage;
+    let member_ref = &member.member_ref;
     if member.state != MemberState::Live {
         return Some(format!(
-            "{lineage} has no volume of this restore yet: apply the first stage"
+            "{member_ref} has no volume of this restore yet: apply the first stage"
         ));
     }
     let made = member.made.as_ref()?;
@@ -111,7 +111,7 @@ fn why_not_running(situation: &Situation<'_>, member: &MemberPlan) -> Option<Str
         return None;
     }
     Some(format!(
-        "{made} of {lineage} has not been attached for {} s",
+        "{made} of {member_ref} has not been attached for {} s",
         UP_FOR.as_secs()
     ))
 }

@@ -4,14 +4,14 @@ use super::progress::{Progress, is_younger_than_plan, progress};
 use super::situation::Situation;
 use crate::contract::advice::{Remedy, Text, about, switch};
 use crate::contract::error::{Refusal, RefusalKind};
-use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
-use crate::model::restoration::blueprint::{Blueprint, VolumeTemplate};
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState};
 use crate::model::restoration::membership::unknown_members;
 use crate::model::restoration::obstacles;
 use crate::model::restoration::old_volumes::OldVolumes;
-use crate::model::restore_marks::parking::is_retired_for;
+use crate::model::restoration::planned_volume::{PlannedVolume, VolumeTemplate};
+use crate::model::restore_marks::retirement::is_retired_for;
 use crate::restore::request::accepted::Allow;
 use crate::{field, text};
 
@@ -30,14 +30,14 @@ pub(super) fn plan_restored_members(
     } = *situation;
     let mut plans = Vec::new();
     for source in &sources.members {
-        let blueprint = template.blueprint(source)?;
-        let EarlierTry { made, state } = earlier_try(situation, &blueprint)?;
+        let planned_volume = template.planned_volume(source)?;
+        let EarlierTry { made, state } = earlier_try(situation, &planned_volume)?;
         let mut old = OldVolumes::default();
         if request.cut_over {
-            old = old_volumes(situation, &blueprint.lineage, made);
+            old = old_volumes(situation, &planned_volume.member_ref, made);
             refusals.extend(cannot_be_taken_over(
                 situation,
-                &blueprint.lineage,
+                &planned_volume.member_ref,
                 &old,
                 made,
             ));
@@ -46,12 +46,12 @@ pub(super) fn plan_restored_members(
             }
         }
         if state != MemberState::Live {
-            refusals.extend(obstacles::too_many_tags(&blueprint, template));
+            refusals.extend(obstacles::too_many_tags(&planned_volume, template));
         }
         plans.push(MemberPlan {
             made: made.cloned(),
             state,
-            ..MemberPlan::new(blueprint, &old, source, sources, volumes)
+            ..MemberPlan::new(planned_volume, &old, source, sources, volumes)
         });
     }
     Ok(plans)
@@ -73,8 +73,8 @@ pub(super) fn plan_emptied_members(
     let heir = restored.first().and_then(|member| member.made.as_ref());
     let mut plans = Vec::new();
     for member in members_to_empty(situation) {
-        let lineage = sources.lineage(&member);
-        let mut old = old_volumes(situation, &lineage, heir);
+        let member_ref = sources.member_ref(&member);
+        let mut old = old_volumes(situation, &member_ref, heir);
         if heir.is_some() {
             // The restore has begun. A blank volume that was made since the plan is the one that
             // kops made for the member.
@@ -83,11 +83,11 @@ pub(super) fn plan_emptied_members(
             };
             old.to_retire.retain(|volume| !is_new_and_blank(volume));
         }
-        refusals.extend(cannot_be_taken_over(situation, &lineage, &old, heir));
+        refusals.extend(cannot_be_taken_over(situation, &member_ref, &old, heir));
         for volume in &old.to_retire {
             refusals.extend(obstacles::cannot_be_emptied(volume, &request.id, heir, now));
         }
-        plans.push(EmptiedPlan::new(lineage, &old, sources));
+        plans.push(EmptiedPlan::new(member_ref, &old, sources));
     }
     plans
 }
@@ -117,10 +117,10 @@ struct EarlierTry<'a> {
 /// It is an error if the restore cannot continue with this member.
 fn earlier_try<'a>(
     situation: &Situation<'a>,
-    blueprint: &Blueprint,
+    planned_volume: &PlannedVolume,
 ) -> Result<EarlierTry<'a>, Refusal> {
     let id = &situation.request.id;
-    let lineage = &blueprint.lineage;
+    let member_ref = &planned_volume.member_ref;
     let has_made = |volume: &'a Volume, state| {
         Ok(EarlierTry {
             made: Some(&volume.id),
@@ -131,8 +131,8 @@ fn earlier_try<'a>(
     match progress(
         situation.volumes,
         situation.request,
-        lineage,
-        &blueprint.new,
+        member_ref,
+        &planned_volume.new,
     ) {
         Progress::None => Ok(EarlierTry {
             made: None,
@@ -144,13 +144,13 @@ fn earlier_try<'a>(
         Progress::Created(volume) => has_made(volume, MemberState::Available),
         Progress::Live(volume) => has_made(volume, MemberState::Live),
         Progress::Over(why) => cannot_continue(text![
-            "the restore {id} cannot go on with {lineage}: {why}; ",
+            "the restore {id} cannot go on with {member_ref}: {why}; ",
             Remedy::plan_again()
         ]),
         Progress::Unclear(first, second) => cannot_continue(text![
             format!(
                 "{} and {} both have the marks of the restore {id}, which makes only one volume \
-                 for {lineage}. Find in CloudTrail which of them its CreateVolume call made, \
+                 for {member_ref}. Find in CloudTrail which of them its CreateVolume call made, \
                  delete the other, and ",
                 first.id, second.id
             ),
@@ -163,13 +163,13 @@ fn earlier_try<'a>(
 /// if it exists already.
 fn old_volumes<'a>(
     situation: &Situation<'a>,
-    lineage: &Lineage,
+    member_ref: &MemberRef,
     replacement: Option<&VolumeId>,
 ) -> OldVolumes<'a> {
     let id = &situation.request.id;
     match replacement {
-        Some(new) => OldVolumes::replaced_by(new, situation.volumes, id, lineage),
-        None => OldVolumes::at_the_start(situation.volumes, id, lineage),
+        Some(new) => OldVolumes::replaced_by(new, situation.volumes, id, member_ref),
+        None => OldVolumes::at_the_start(situation.volumes, id, member_ref),
     }
 }
 
@@ -177,7 +177,7 @@ fn old_volumes<'a>(
 /// volumes must stay as it is.
 fn cannot_be_taken_over(
     situation: &Situation<'_>,
-    lineage: &Lineage,
+    member_ref: &MemberRef,
     old: &OldVolumes<'_>,
     replacement: Option<&VolumeId>,
 ) -> Vec<Refusal> {
@@ -187,26 +187,30 @@ fn cannot_be_taken_over(
         snapshots,
         ..
     } = *situation;
-    let mut refusals = obstacles::other_restores(lineage, &request.id, volumes, snapshots);
+    let mut refusals = obstacles::other_restores(member_ref, &request.id, volumes, snapshots);
     for volume in &old.to_retire {
         // If an earlier try has begun to retire the volume, it has passed these two checks.
         let has_begun =
             replacement.is_some() && is_retired_for(&volume.tags, Some(&request.id), replacement);
         if !has_begun {
             if !request.replace {
-                refusals.push(already_has_a_volume(situation, lineage, volume));
+                refusals.push(already_has_a_volume(situation, member_ref, volume));
             }
-            refusals.extend(obstacles::lacks_cluster_tag(volume, lineage));
+            refusals.extend(obstacles::lacks_cluster_tag(volume, member_ref));
         }
         if volume.is_attached() && !request.allows(Allow::Attached) {
-            refusals.push(still_attached(lineage, volume));
+            refusals.push(still_attached(member_ref, volume));
         }
     }
     refusals
 }
 
 /// The refusal for a request that does not say `replace`.
-fn already_has_a_volume(situation: &Situation<'_>, lineage: &Lineage, volume: &Volume) -> Refusal {
+fn already_has_a_volume(
+    situation: &Situation<'_>,
+    member_ref: &MemberRef,
+    volume: &Volume,
+) -> Refusal {
     let has_lost_quorum = situation
         .lost
         .as_ref()
@@ -239,7 +243,7 @@ fn already_has_a_volume(situation: &Situation<'_>, lineage: &Lineage, volume: &V
     };
     let message = text![
         format!(
-            "{lineage} already has a volume, {} ({}). ",
+            "{member_ref} already has a volume, {} ({}). ",
             volume.id,
             state_in_words(volume)
         ),
@@ -248,10 +252,10 @@ fn already_has_a_volume(situation: &Situation<'_>, lineage: &Lineage, volume: &V
     Refusal::new(RefusalKind::MemberClaimed, message)
 }
 
-fn still_attached(lineage: &Lineage, volume: &Volume) -> Refusal {
+fn still_attached(member_ref: &MemberRef, volume: &Volume) -> Refusal {
     let message = text![
         format!(
-            "{} has the tags of {lineage} and is {}: etcd may be running on it. Set its \
+            "{} has the tags of {member_ref} and is {}: etcd may be running on it. Set its \
              control-plane node's Auto Scaling group to 0 and wait until the volume is \
              `available`, or set ",
             volume.id,

@@ -25,7 +25,12 @@ pub(super) fn pins(plan: &RestorePlan) -> Pins {
         snapshots: plan
             .members
             .iter()
-            .map(|member| (member.lineage.member.clone(), member.new.snapshot.clone()))
+            .map(|member| {
+                (
+                    member.member_ref.member.clone(),
+                    member.new.snapshot.clone(),
+                )
+            })
             .collect(),
         retire: plan.retire.clone(),
         digest: Some(digest(plan, &plan.retire)),
@@ -96,7 +101,7 @@ fn has_begun(plan: &RestorePlan) -> bool {
 
 fn other_snapshot(plan: &RestorePlan, pinned: &Pins) -> Option<String> {
     for member in &plan.members {
-        let name = &member.lineage.member;
+        let name = &member.member_ref.member;
         let snapshot = &member.new.snapshot;
         let shown = pinned.snapshots.get(name);
         if shown != Some(snapshot) {
@@ -145,19 +150,19 @@ fn digest(plan: &RestorePlan, retire: &BTreeSet<VolumeId>) -> String {
     digest.text(&plan.cut_over);
     for member in &plan.members {
         let new = &member.new;
-        digest.text(&member.lineage);
+        digest.text(&member.member_ref);
         digest.text(&member.stage);
         digest.text(&new.snapshot);
         digest.text(&new.zone);
         add_settings(&mut digest, &new.settings);
         digest.text(&new.kms_key.as_deref().unwrap_or_default());
         add_tags(&mut digest, &member.full);
-        add_tags(&mut digest, &new.labels);
+        add_tags(&mut digest, &new.custom_tags);
         add_tags(&mut digest, &new.required);
     }
     // Only its volumes show a member that does not join, and they follow.
     for emptied in plan.emptied.iter().filter(|member| member.joins) {
-        digest.text(&emptied.lineage);
+        digest.text(&emptied.member_ref);
     }
     for volume in retire {
         digest.text(volume);

@@ -19,12 +19,12 @@ use crate::contract::warning::Warning;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::Generation;
-use crate::model::restoration::blueprint::{Purpose, VolumeTemplate};
 use crate::model::restoration::member_plan::{MemberPlan, MemberPlans};
+use crate::model::restoration::planned_volume::{Purpose, VolumeTemplate};
 use crate::model::restoration::size::{enlargement_if_full, larger_than_the_spec};
 use crate::model::restoration::source::Sources;
 use crate::model::restoration::stages::Stages;
-use crate::model::restoration::warnings::{forecast, labels_left_out, not_accepted};
+use crate::model::restoration::warnings::{custom_tags_left_out, forecast, not_accepted};
 use crate::model::settings::RestoreSettings;
 use crate::restore::observed::Observed;
 use crate::restore::request::accepted::{Allow, RestoreRequest, WhichSnapshots};
@@ -55,7 +55,7 @@ pub fn plan(
     let restored = plan_restored_members(&situation, &template, &mut refusals)?;
     let phase = Phase::find(&request, &restored);
     check_may_make_volumes(&situation, phase, &restored)?;
-    check_parked_tags_are_readable(&refusals)?;
+    check_saved_tags_are_readable(&refusals)?;
     let emptied = plan_emptied_members(&situation, &restored, &mut refusals);
     let plans = MemberPlans { restored, emptied };
     refusals.extend(refusals_of_phase(
@@ -71,7 +71,7 @@ pub fn plan(
     warnings.extend(size_warning);
     warnings.extend(staging.warning);
     if phase != Phase::LaterStage {
-        warnings.extend(labels_left_out(&sources.etcd_cluster, &plans.restored));
+        warnings.extend(custom_tags_left_out(&sources.etcd_cluster, &plans.restored));
         warnings.extend(cut_over::warnings(&situation, &plans));
     }
     let forecast = forecast_acceptance(&situation, &plans);
@@ -182,9 +182,9 @@ fn volume_template<'a>(
     }
 }
 
-/// Nothing can be planned if somebody has changed the tags that an earlier try has parked on an old
+/// Nothing can be planned if somebody has changed the tags that an earlier try has saved on an old
 /// volume. Among the refusals of members, only that one is of the kind `NotOurs`.
-fn check_parked_tags_are_readable(refusals_of_members: &[Refusal]) -> Result<(), Refusal> {
+fn check_saved_tags_are_readable(refusals_of_members: &[Refusal]) -> Result<(), Refusal> {
     match refusals_of_members
         .iter()
         .find(|refusal| refusal.kind == RefusalKind::NotOurs)
@@ -213,8 +213,11 @@ fn refusals_of_phase(
         Phase::VolumesMade => cut_over::refusals(situation),
         Phase::LaterStage => {
             // The same holds here, unless it explains why a member has no snapshot any more.
-            let is_planned =
-                |name: &Member| members.iter().any(|member| member.lineage.member == *name);
+            let is_planned = |name: &Member| {
+                members
+                    .iter()
+                    .any(|member| member.member_ref.member == *name)
+            };
             let mut staged = staging.stages.0.iter().flatten();
             let mut refusals = Vec::new();
             if members.is_empty() || !staged.all(is_planned) {

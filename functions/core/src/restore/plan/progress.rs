@@ -1,12 +1,12 @@
 //! Reads from the volumes how far a restore has come with a member, so that the same event
 //! continues where it stopped.
 
-use crate::model::ec2::ids::Lineage;
+use crate::model::ec2::ids::MemberRef;
 use crate::model::ec2::volume::{Volume, VolumeState, failed};
 use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::claims;
 use crate::model::restoration::new_volume::NewVolume;
-use crate::model::restore_marks::parking::originals;
+use crate::model::restore_marks::retirement::originals;
 use crate::model::restores::made::is_of_another;
 use crate::restore::request::accepted::RestoreRequest;
 
@@ -31,13 +31,13 @@ pub(crate) enum Progress<'a> {
 pub(crate) fn progress<'a>(
     volumes: &'a [Volume],
     request: &RestoreRequest,
-    lineage: &Lineage,
+    member_ref: &MemberRef,
     planned: &NewVolume,
 ) -> Progress<'a> {
     let search = Search {
         volumes,
         request,
-        lineage,
+        member_ref,
         planned,
     };
     search
@@ -63,7 +63,7 @@ pub(super) fn is_younger_than_plan(volume: &Volume, request: &RestoreRequest) ->
 struct Search<'a, 'p> {
     volumes: &'a [Volume],
     request: &'p RestoreRequest,
-    lineage: &'p Lineage,
+    member_ref: &'p MemberRef,
     planned: &'p NewVolume,
 }
 
@@ -114,7 +114,7 @@ impl<'a> Search<'a, '_> {
     fn has_our_marks(&self, volume: &Volume) -> bool {
         let marks = volume.role().made();
         marks.is_some_and(|made| {
-            made.restore == self.request.id.as_str() && made.is_for(self.lineage)
+            made.restore == self.request.id.as_str() && made.is_for(self.member_ref)
         })
     }
 
@@ -137,7 +137,7 @@ impl<'a> Search<'a, '_> {
                 "its volume {new_id} is gone, or its tags were changed"
             )));
         };
-        Some(if claims(&new.tags, self.lineage) && !new.is_retired() {
+        Some(if claims(&new.tags, self.member_ref) && !new.is_retired() {
             Progress::Live(new)
         } else {
             Progress::Over(format!(
@@ -185,13 +185,13 @@ impl<'a> Search<'a, '_> {
     }
 
     fn is_or_was_of_member(&self, volume: &Volume) -> bool {
-        claims(&volume.tags, self.lineage)
+        claims(&volume.tags, self.member_ref)
             || (volume.is_retired() && self.claimed_before_retirement(volume))
     }
 
-    /// Whether the volume's parked tags claim the member.
+    /// Whether the volume's saved tags claim the member.
     fn claimed_before_retirement(&self, volume: &Volume) -> bool {
-        originals(&volume.tags).is_some_and(|tags| claims(&tags, self.lineage))
+        originals(&volume.tags).is_some_and(|tags| claims(&tags, self.member_ref))
     }
 
     /// Whether a volume has the properties that a new one would have now.

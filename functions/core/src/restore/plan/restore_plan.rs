@@ -70,7 +70,7 @@ impl RestorePlan {
         let mut made = NewVolumes::new();
         for member in &self.members {
             if let Some(volume) = &member.made {
-                made.insert(member.lineage.member.clone(), volume.clone());
+                made.insert(member.member_ref.member.clone(), volume.clone());
             }
         }
         made
@@ -117,7 +117,7 @@ impl RestorePlan {
     /// The volume that replaces those of the members that join empty: that of the first restored
     /// member. Every retired volume names a replacement, by which undo finds it.
     pub(crate) fn heir<'m>(&self, made: &'m NewVolumes) -> Option<&'m VolumeId> {
-        made.get(&self.members.first()?.lineage.member)
+        made.get(&self.members.first()?.member_ref.member)
     }
 
     /// The members whose new volumes could not be used yet when this was planned.
@@ -125,7 +125,7 @@ impl RestorePlan {
         self.members
             .iter()
             .filter(|member| member.state < MemberState::Available)
-            .map(|member| &member.lineage.member)
+            .map(|member| &member.member_ref.member)
     }
 
     /// What protokube, etcd-manager and kops should find when this stage is tagged.
@@ -133,7 +133,7 @@ impl RestorePlan {
     pub fn expected(&self, made: &NewVolumes) -> Vec<Expected> {
         let mut expected = Vec::new();
         for member in self.tagged_by_now() {
-            if let Some(volume) = made.get(&member.lineage.member) {
+            if let Some(volume) = made.get(&member.member_ref.member) {
                 expected.push(member.expected(volume.clone()));
             }
         }

@@ -58,7 +58,7 @@ fn lost_members(
     }
     let still_has_data = |member: &Member| {
         let snapshot = sources.with_data.get(member);
-        claimants(volumes, &sources.lineage(member)).any(|volume| has_data(volume, snapshot))
+        claimants(volumes, &sources.member_ref(member)).any(|volume| has_data(volume, snapshot))
     };
     let lost = Lost::among(&listed_today(volumes, etcd_cluster), still_has_data)?;
     Some(lost.with_leftovers(volumes, etcd_cluster))

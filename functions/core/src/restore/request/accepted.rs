@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::ec2::ids::{
-    Cluster, EtcdCluster, EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone,
+    Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone,
 };
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -182,8 +182,8 @@ impl UndoRequest {
     }
 
     /// This member of its etcd cluster.
-    pub(crate) fn lineage(&self, member: &Member) -> Lineage {
-        Lineage {
+    pub(crate) fn member_ref(&self, member: &Member) -> MemberRef {
+        MemberRef {
             etcd_cluster: self.etcd_cluster.clone(),
             member: member.clone(),
         }

@@ -94,7 +94,7 @@ part_of_event! {
 }
 
 part_of_event! {
-    /// The fields that only an apply has. The answer to its plan gives them.
+    /// The fields that only an apply has. The response to its plan gives them.
     struct PinnedFields {
         retire: Vec<String>,
         stages: Vec<Vec<String>>,

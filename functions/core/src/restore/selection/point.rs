@@ -216,7 +216,7 @@ fn has_snapshot(point: &RecoveryPoint, member: &Member, state: SnapshotState) ->
     point
         .snapshots
         .iter()
-        .any(|snapshot| snapshot.lineage.member == *member && snapshot.state == state)
+        .any(|snapshot| snapshot.member_ref.member == *member && snapshot.state == state)
 }
 
 /// The member's snapshots are of several volumes, and this tool does not choose between them.
@@ -224,7 +224,7 @@ fn contested(point: &RecoveryPoint, member: &Member) -> Refusal {
     let candidates: Vec<String> = point
         .snapshots
         .iter()
-        .filter(|snapshot| snapshot.lineage.member == *member && snapshot.state.is_good())
+        .filter(|snapshot| snapshot.member_ref.member == *member && snapshot.state.is_good())
         .map(|snapshot| format!("{} of {}", snapshot.id, snapshot.volume.id))
         .collect();
     let message = text![
@@ -247,7 +247,7 @@ fn how_they_start(chosen: &[&OurSnapshot], expected: usize) -> Option<Set> {
     }
     let positions = chosen
         .iter()
-        .map(|snapshot| (&snapshot.lineage.member, position(Some(snapshot))));
+        .map(|snapshot| (&snapshot.member_ref.member, position(Some(snapshot))));
     Some(Set::of(expected, positions))
 }
 

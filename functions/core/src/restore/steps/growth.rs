@@ -31,7 +31,7 @@ impl Growth {
         let mut size_gib = 0;
         let mut growing = Vec::new();
         for member in members {
-            let name = &member.lineage.member;
+            let name = &member.member_ref.member;
             let new_size = new_size(member, volumes);
             if sources
                 .find(name)

@@ -47,7 +47,7 @@ impl<'a> LeftBehind<'a> {
                 .find(|member| member.joins && member.gives_up(&volume.id));
             let moving = restored.iter().find(|member| member.gives_up(&volume.id));
             if let Some(member) = joining {
-                left_behind.emptied.insert(&member.lineage.member);
+                left_behind.emptied.insert(&member.member_ref.member);
                 left_behind.volumes.push(volume);
             } else if let Some(member) = moving {
                 left_behind.moves_to.insert(&member.new.zone);

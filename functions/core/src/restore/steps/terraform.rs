@@ -3,7 +3,7 @@
 
 use super::placeholder::new_volume_or_placeholder;
 use crate::contract::advice::{Step, join};
-use crate::model::ec2::ids::Lineage;
+use crate::model::ec2::ids::MemberRef;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::terraform::{before_terraform, exchange, forget, is_named_in};
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberPlans, NewVolumes};
@@ -14,7 +14,7 @@ use crate::text;
 pub(crate) struct Terraform {
     /// Whether a tag shows that the cluster uses Terraform.
     is_certainly_used: bool,
-    restored: Vec<Lineage>,
+    restored: Vec<MemberRef>,
     emptied: Vec<EmptiedPlan>,
 }
 
@@ -28,7 +28,7 @@ impl Terraform {
             restored: plans
                 .restored
                 .iter()
-                .map(|member| member.lineage.clone())
+                .map(|member| member.member_ref.clone())
                 .collect(),
             emptied: plans.emptied.clone(),
         }
@@ -37,14 +37,14 @@ impl Terraform {
     /// The step that exchanges the volumes in the state.
     pub(super) fn update_state(&self, made: &NewVolumes) -> Step {
         let mut commands = Vec::new();
-        for lineage in &self.restored {
+        for member_ref in &self.restored {
             commands.extend(exchange(
-                lineage,
-                &new_volume_or_placeholder(&lineage.member, made),
+                member_ref,
+                &new_volume_or_placeholder(&member_ref.member, made),
             ));
         }
         for member in &self.emptied {
-            commands.push(forget(&member.lineage));
+            commands.push(forget(&member.member_ref));
         }
         let run = before_terraform(commands.into_iter());
         let check = self.how_to_check();
@@ -60,7 +60,7 @@ impl Terraform {
 
     fn how_to_check(&self) -> String {
         let joining = self.emptied.iter().filter(|member| member.joins);
-        let joining = join(joining.map(|member| &member.lineage.member));
+        let joining = join(joining.map(|member| &member.member_ref.member));
         let blank = if joining.is_empty() {
             String::new()
         } else {

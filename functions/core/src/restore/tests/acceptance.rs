@@ -192,7 +192,7 @@ fn volume_sets() -> impl Strategy<Value = Vec<Volume>> {
 
 fn expected_of_a(volume: &str, generation: Generation) -> Expected {
     Expected {
-        lineage: lineage("a"),
+        member_ref: member_ref("a"),
         volume: volume_id(volume),
         zone: Zone::parse(ZONES[0]).expect("a zone"),
         encrypted: None,
@@ -271,7 +271,7 @@ proptest! {
                 && (protokube_finds(volume, zone, "a")
                     || ROLES.iter().any(|role| etcd_manager_finds(volume, zone, "a", role)))
         };
-        let found: Vec<&Volume> = claimants(&volumes, &lineage("a")).collect();
+        let found: Vec<&Volume> = claimants(&volumes, &member_ref("a")).collect();
         prop_assert_eq!(found, volumes.iter().filter(truth).collect::<Vec<_>>());
     }
 }

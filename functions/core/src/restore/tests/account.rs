@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::model::ec2::ids::Lineage;
+use crate::model::ec2::ids::MemberRef;
 use crate::model::kops::acceptance::acceptance;
 use crate::model::kops::discovery::{claimants, claims, listed};
 use crate::model::restoration::new_volume::NewVolume;
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::retirement::TagChange;
 use crate::restore::apply::availability::Unlisted;
 
 /// The beginning of the ids of new volumes. The member follows.
@@ -56,7 +56,7 @@ impl Account {
         self.restored = plan
             .members
             .iter()
-            .map(|member| member.lineage.member.clone())
+            .map(|member| member.member_ref.member.clone())
             .collect();
         let mut made = plan.made();
         if plan.is_done() {
@@ -64,8 +64,8 @@ impl Account {
         }
         for member in plan.members.iter().filter(|member| member.made.is_none()) {
             made.insert(
-                member.lineage.member.clone(),
-                self.create(&member.new, &member.lineage.member)?,
+                member.member_ref.member.clone(),
+                self.create(&member.new, &member.member_ref.member)?,
             );
         }
         for volume in &mut self.volumes {
@@ -75,7 +75,7 @@ impl Account {
         }
         assert_eq!(
             plan.available(&made, &self.volumes, Unlisted::MayBeLate),
-            Clearance::Clear
+            StepCheck::Clear
         );
         if plan.cut_over {
             self.cut_over(&plan, &made)?;
@@ -101,7 +101,10 @@ impl Account {
 
     #[track_caller]
     fn assert_clear(&self, plan: &RestorePlan, made: &NewVolumes, phase: ApplyPhase) {
-        assert_eq!(plan.clearance(made, &self.volumes, phase), Clearance::Clear);
+        assert_eq!(
+            plan.step_check(made, &self.volumes, phase),
+            StepCheck::Clear
+        );
     }
 
     pub(super) fn plan_undo(&self, made: NewVolumes) -> UndoPlan {
@@ -128,8 +131,11 @@ impl Account {
             .iter()
             .filter_map(|old| listed(&old.tags, &self.etcd_cluster))
             .collect();
-        let are_several =
-            |member: &UndoMember| claimants(&self.volumes, &member.lineage).nth(1).is_some();
+        let are_several = |member: &UndoMember| {
+            claimants(&self.volumes, &member.member_ref)
+                .nth(1)
+                .is_some()
+        };
         let found = acceptance(&self.volumes, &plan.expected());
         assert!(
             found.is_ok() || lists.len() > 1 || plan.members.iter().any(are_several),
@@ -231,12 +237,12 @@ impl Account {
     /// The restored member that would find this volume, if one would.
     fn claimed_member(&self, volume: &Volume) -> Option<Member> {
         for member in &self.restored {
-            let lineage = Lineage {
+            let member_ref = MemberRef {
                 etcd_cluster: self.etcd_cluster.clone(),
                 member: member.clone(),
             };
-            if claims(&volume.tags, &lineage) {
-                return Some(lineage.member);
+            if claims(&volume.tags, &member_ref) {
+                return Some(member_ref.member);
             }
         }
         None

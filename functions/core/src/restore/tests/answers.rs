@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::model::kops::acceptance::acceptance;
-use crate::model::restore_marks::parking::give_back;
-use crate::restore::answer::report::UndoOutcome;
+use crate::model::restore_marks::retirement::give_back;
+use crate::restore::response::report::UndoOutcome;
 
 /// All steps: `retire a vol-a planned, tag a - planned`.
 fn steps(result: &RestoreResult) -> String {

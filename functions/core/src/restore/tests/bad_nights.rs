@@ -32,8 +32,8 @@ fn a_volume_to_which_the_client_token_led_is_not_retired_for_itself() {
     assert_eq!(plan.members[0].old, [volume_id("vol-new-a")]);
     let all = made(&MEMBERS);
     assert_eq!(
-        plan.clearance(&all, &volumes, ApplyPhase::Created),
-        Clearance::Clear
+        plan.step_check(&all, &volumes, ApplyPhase::Created),
+        StepCheck::Clear
     );
     assert_eq!(plan.retirements(&all, &volumes, now()), Ok(Vec::new()));
     let taggings = plan.taggings(&all, &volumes).expect("it can");

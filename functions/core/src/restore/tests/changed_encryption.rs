@@ -223,8 +223,8 @@ fn a_key_that_ec2_chose_is_named_after_the_restore() {
         "{}",
         warnings[0]
     );
-    // The default key of AWS has only an alias in EC2's answer. It may be the key that the volumes
-    // have already.
+    // The default key of AWS has only an alias in EC2's response. It may be the key that the
+    // volumes have already.
     let encrypted: Vec<Volume> = old_volumes()
         .into_iter()
         .map(with_key(Some("arn:chosen")))

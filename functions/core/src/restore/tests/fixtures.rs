@@ -8,7 +8,7 @@ use super::super::{
     Allow, Apply, Described, Master, NewVolumes, Observed, Pins, Refusal, RefusalKind, Request,
     RestorePlan, RestoreRequest, UndoPlan, UndoRequest, WhichPoint, WhichSnapshots, plan_undo,
 };
-use crate::model::ec2::ids::{InstanceId, Lineage, Member, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::ids::{InstanceId, Member, MemberRef, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Tags};
@@ -17,7 +17,7 @@ use crate::model::fixtures::{MEMBERS, main_of_example, point};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::restoration::overrides::Overrides;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::{self, TagChange};
+use crate::model::restore_marks::retirement::{self, TagChange};
 use crate::model::settings::ForeignSnapshots;
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::{Snapshot, SnapshotState};
@@ -53,8 +53,8 @@ pub(super) fn volume_id(id: &str) -> VolumeId {
     VolumeId::parse(id).expect("an id")
 }
 
-pub(super) fn lineage(name: &str) -> Lineage {
-    Lineage {
+pub(super) fn member_ref(name: &str) -> MemberRef {
+    MemberRef {
         etcd_cluster: main_of_example(),
         member: member(name),
     }
@@ -220,7 +220,7 @@ impl Volume {
 
     /// Retired by that restore in favour of that volume.
     pub(crate) fn replaced_by(self, new: &str, restore: &str) -> Self {
-        let retirement = parking::retire(
+        let retirement = retirement::retire(
             &self,
             Some(&restore_id(restore)),
             Some(&volume_id(new)),
@@ -231,7 +231,7 @@ impl Volume {
 
     /// Retired by an undo, or by the restore that made it and withdrew.
     pub(super) fn undone(self) -> Self {
-        let retirement = parking::retire(&self, None, None, now()).expect("it fits");
+        let retirement = retirement::retire(&self, None, None, now()).expect("it fits");
         self.changed(&retirement)
     }
 
@@ -454,7 +454,7 @@ pub(super) fn carried_out(plan: &UndoPlan, volumes: Vec<Volume>) -> Vec<Volume> 
 pub(super) fn nobodys(volumes: &[Volume]) -> bool {
     volumes
         .iter()
-        .all(|volume| parking::discovery(&volume.tags).is_empty())
+        .all(|volume| retirement::discovery(&volume.tags).is_empty())
 }
 
 impl UndoRequest {

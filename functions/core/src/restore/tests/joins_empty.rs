@@ -2,7 +2,7 @@
 //! empty.
 
 use super::*;
-use crate::model::restore_marks::parking::retire_emptied;
+use crate::model::restore_marks::retirement::retire_emptied;
 
 /// The point with one member's snapshot failed.
 fn without_a() -> Vec<Snapshot> {
@@ -37,7 +37,7 @@ fn a_point_that_lacks_a_member_is_restored_where_that_one_joins_empty() {
             panic!("{:?}", plan.emptied)
         };
         assert_eq!(
-            (emptied.lineage.member.as_str(), &emptied.old),
+            (emptied.member_ref.member.as_str(), &emptied.old),
             ("a", &vec![volume_id("vol-a")])
         );
         assert!(plan.forecast.is_ok(), "{:?}", plan.forecast);
@@ -155,20 +155,20 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
         [old_volumes(), new_of_b_and_c()].concat(),
         without_a(),
     );
-    let clearance = |phase, of_a: &[Volume]| {
+    let step_check = |phase, of_a: &[Volume]| {
         let volumes = [of_a, &[retired("b"), retired("c")], &new_of_b_and_c()].concat();
-        plan.clearance(&plan.made(), &volumes, phase)
+        plan.step_check(&plan.made(), &volumes, phase)
     };
     let blank = old_volume("a")
         .named("vol-blank")
         .created_at("2026-11-23T02:25:00Z");
     assert_eq!(
-        clearance(ApplyPhase::Retired, &[emptied(), blank]),
-        Clearance::Clear
+        step_check(ApplyPhase::Retired, &[emptied(), blank]),
+        StepCheck::Clear
     );
-    let attached = clearance(ApplyPhase::Retired, &[emptied().attached_to("i-1")]);
+    let attached = step_check(ApplyPhase::Retired, &[emptied().attached_to("i-1")]);
     assert!(
-        matches!(&attached, Clearance::Wait(why) if why.starts_with("vol-a, which is retired")),
+        matches!(&attached, StepCheck::Wait(why) if why.starts_with("vol-a, which is retired")),
         "{attached:?}"
     );
     // The run has died there, and the same event is sent again.
@@ -179,7 +179,7 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
     .concat();
     let again = planned(&emptying_a(), volumes.clone(), without_a());
     assert_eq!(
-        again.clearance(&again.made(), &volumes, ApplyPhase::Created),
+        again.step_check(&again.made(), &volumes, ApplyPhase::Created),
         attached
     );
     let has_data = "member a of main of k8s.example.com must be replaced by a blank member, but \
@@ -190,10 +190,10 @@ fn nothing_is_tagged_while_an_emptied_members_volume_is_attached_or_another_rest
         (live_volume("a"), has_data),
     ] {
         for phase in [ApplyPhase::Created, ApplyPhase::Retired] {
-            let clearance = clearance(phase, &[emptied(), of_a.clone()]);
+            let step_check = step_check(phase, &[emptied(), of_a.clone()]);
             assert!(
-                matches!(&clearance, Clearance::Withdraw(why) if why.starts_with(said)),
-                "{clearance:?}"
+                matches!(&step_check, StepCheck::Withdraw(why) if why.starts_with(said)),
+                "{step_check:?}"
             );
         }
     }

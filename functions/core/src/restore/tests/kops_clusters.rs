@@ -146,7 +146,7 @@ impl TestCluster {
         );
     }
 
-    /// Applies the request to this etcd cluster, and does what the answer says about Terraform.
+    /// Applies the request to this etcd cluster, and does what the response says about Terraform.
     fn restore(&mut self, request: RestoreRequest) {
         let mut request = request.allowing(Allow::Unordered).allowing(Allow::Rollback);
         if let WhichSnapshots::Point { etcd_cluster, .. } = &mut request.which {

@@ -1,4 +1,4 @@
-//! The answer to `list`.
+//! The response to `list`.
 
 use super::SnapshotState::{Completed, Error, Pending};
 use super::*;

@@ -229,14 +229,14 @@ fn old_data_of_an_unknown_member_stop_the_apply_and_are_never_accepted() {
     let with = |other: Volume| [old_volumes(), new_volumes(), vec![other]].concat();
     let blank = cluster(&FIVE).remove(3);
     assert_eq!(
-        plan.clearance(&plan.made(), &with(blank.clone()), ApplyPhase::Created),
-        Clearance::Clear
+        plan.step_check(&plan.made(), &with(blank.clone()), ApplyPhase::Created),
+        StepCheck::Clear
     );
     for other in [blank.clone().made_from("snap-d"), new_volume("d", LATER_ID)] {
-        let clearance = plan.clearance(&plan.made(), &with(other), ApplyPhase::Created);
+        let step_check = plan.step_check(&plan.made(), &with(other), ApplyPhase::Created);
         assert!(
-            matches!(&clearance, Clearance::Withdraw(why) if why.contains("member d")),
-            "{clearance:?}"
+            matches!(&step_check, StepCheck::Withdraw(why) if why.contains("member d")),
+            "{step_check:?}"
         );
     }
     let found = acceptance(

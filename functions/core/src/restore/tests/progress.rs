@@ -1,14 +1,14 @@
 //! The progress of an earlier try, as the volumes show it, and what the same event then does.
 
 use super::*;
-use crate::model::restore_marks::parking::{discovery, retire};
+use crate::model::restore_marks::retirement::{discovery, retire};
 use crate::restore::plan::progress::{Progress, progress};
 
 /// The progress in one word, with the volume or the reason.
 fn found(volumes: &[Volume]) -> String {
     let request = RestoreRequest::of_slot(SLOT);
     let plan = planned(&request, Vec::new(), snapshots());
-    match progress(volumes, &request, &lineage("a"), &plan.members[0].new) {
+    match progress(volumes, &request, &member_ref("a"), &plan.members[0].new) {
         Progress::None => "none".to_owned(),
         Progress::Created(volume) => format!("made {}", volume.id),
         Progress::Live(volume) => format!("live {}", volume.id),

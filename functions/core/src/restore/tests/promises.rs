@@ -9,7 +9,7 @@ use super::*;
 /// More calls than any run here makes.
 const MANY: usize = 40;
 
-/// Each member has no old volume, one, or several, with as many labels as can fit.
+/// Each member has no old volume, one, or several, with as many custom tags as can fit.
 fn accounts() -> impl Strategy<Value = Account> {
     let old = (
         prop_oneof![1 => Just(0), 4 => Just(1), 1 => Just(2)],
@@ -19,10 +19,10 @@ fn accounts() -> impl Strategy<Value = Account> {
         let volumes = MEMBERS
             .iter()
             .zip(old)
-            .flat_map(|(member, (volumes, labels))| {
+            .flat_map(|(member, (volumes, custom_tags))| {
                 (0..volumes).map(move |n| {
                     let volume = old_volume(member).named(&format!("vol-{member}{n}"));
-                    (0..labels).fold(volume, |volume, n| {
+                    (0..custom_tags).fold(volume, |volume, n| {
                         volume.tagged(&format!("label-{n}"), "x")
                     })
                 })

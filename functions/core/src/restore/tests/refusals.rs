@@ -332,7 +332,7 @@ fn a_restore_that_is_under_way_is_refused_and_named_with_the_way_back() {
 #[test]
 fn tags_that_do_not_fit_are_refused_before_anything_is_changed() {
     // In addition to its own tags, an old volume has `retired-at`, `replaced-by`, `restore` and one
-    // tag with the parked ones.
+    // tag with the saved ones.
     let (volume, snapshot) = of_one();
     let full = |up_to| {
         vec![
@@ -353,24 +353,31 @@ fn tags_that_do_not_fit_are_refused_before_anything_is_changed() {
 }
 
 #[test]
-fn labels_for_which_a_new_volume_has_no_room_are_left_out() {
-    // A new volume has three private tags. Later it has the tags that an undo parks, with or
+fn custom_tags_for_which_a_new_volume_has_no_room_are_left_out() {
+    // A new volume has three private tags. Later it has the tags that an undo saves, with or
     // without the private ones.
-    for (request, labels, left_out) in [
+    for (request, custom_tags, left_out) in [
         (of_slot(), 39, ""),
         (of_slot(), 42, "l-00, l-01, l-02"),
         // A volume for inspection does not get a member's tags.
         (of_slot().for_inspection(), 43, ""),
     ] {
-        let labelled = of_one()
-            .1
-            .of_volume_with(&tags_of((0..labels).map(|n| (format!("l-{n:02}"), ""))));
+        let labelled = of_one().1.of_volume_with(&tags_of(
+            (0..custom_tags).map(|n| (format!("l-{n:02}"), "")),
+        ));
         let plan = planned(&request, Vec::new(), vec![labelled]);
         assert_eq!(in_the_way(&plan), NOTHING);
         let member = &plan.members[0];
-        let all: BTreeSet<&String> = member.full.keys().chain(member.new.labels.keys()).collect();
+        let all: BTreeSet<&String> = member
+            .full
+            .keys()
+            .chain(member.new.custom_tags.keys())
+            .collect();
         assert!(
-            member.left_out.iter().all(|label| !all.contains(label)),
+            member
+                .left_out
+                .iter()
+                .all(|custom_tag| !all.contains(custom_tag)),
             "{all:?}"
         );
         assert_eq!(member.left_out.join(", "), left_out);

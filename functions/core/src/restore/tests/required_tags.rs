@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::ec2::required_tags;
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::retirement::TagChange;
 use crate::model::settings::RestoreSettings;
 
 /// Settings with which policies require these tags.
@@ -13,7 +13,7 @@ fn requiring(required: &str) -> RestoreSettings {
     }
 }
 
-/// The plan of a single member, whose volume had the labels `team=etcd` and `stage=live`.
+/// The plan of a single member, whose volume had the custom tags `team=etcd` and `stage=live`.
 fn planned(settings: &RestoreSettings, volumes: Vec<Volume>) -> RestorePlan {
     let (_, snapshot) = of_one();
     let snapshot = snapshot.of_volume_with(&tags_of([("team", "etcd"), ("stage", "live")]));
@@ -27,7 +27,7 @@ fn planned(settings: &RestoreSettings, volumes: Vec<Volume>) -> RestorePlan {
 }
 
 #[test]
-fn they_are_in_the_create_call_whatever_becomes_of_the_labels() {
+fn they_are_in_the_create_call_whatever_becomes_of_the_custom_tags() {
     let new = &planned(&requiring("CostCenter=42,Team=platform"), Vec::new()).members[0].new;
     let all = new.all_tags();
     assert_eq!(
@@ -39,8 +39,11 @@ fn they_are_in_the_create_call_whatever_becomes_of_the_labels() {
         ("platform", None),
         "IAM takes both for one"
     );
-    let without_labels = new.without_labels().all_tags();
-    assert!(without_labels.contains_key("CostCenter") && !without_labels.contains_key("stage"));
+    let without_custom_tags = new.without_custom_tags().all_tags();
+    assert!(
+        without_custom_tags.contains_key("CostCenter")
+            && !without_custom_tags.contains_key("stage")
+    );
     let not_copying = RestoreSettings {
         copy_labels: false,
         ..requiring("CostCenter=42")

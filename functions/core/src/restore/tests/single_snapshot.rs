@@ -227,7 +227,7 @@ fn a_copy_and_a_snapshot_in_whatever_state_are_told_apart_by_their_tags() {
     let of_copy = of_snapshot(copy.id.as_str(), Described::default()).allowing(Allow::Foreign);
     let plan = planned(&of_copy, Vec::new(), vec![copy.clone()]);
     assert_eq!(
-        (&plan.members[0].lineage.member, plan.members.len()),
+        (&plan.members[0].member_ref.member, plan.members.len()),
         (&member("a"), 1)
     );
     assert_eq!(plan.slot, Slot::parse(SLOT));

@@ -276,7 +276,7 @@ fn a_zone_is_one_members() {
 }
 
 #[test]
-fn a_new_volume_bears_all_that_kops_gives_and_the_labels_of_the_old_one() {
+fn a_new_volume_bears_all_that_kops_gives_and_the_custom_tags_of_the_old_one() {
     let had = tags_of([
         ("Name", "another"),
         ("team", "x"),
@@ -289,7 +289,7 @@ fn a_new_volume_bears_all_that_kops_gives_and_the_labels_of_the_old_one() {
         .collect();
     let plan = planned(&RestoreRequest::of_slot(SLOT), Vec::new(), labelled);
     for one in &plan.members {
-        let mut expected = kops_tags(one.lineage.member.as_str());
+        let mut expected = kops_tags(one.member_ref.member.as_str());
         expected.insert("team".to_owned(), "x".to_owned());
         assert_eq!(one.full, expected);
     }

@@ -1,7 +1,7 @@
 //! Members tagged in stages.
 
 use super::*;
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::retirement::TagChange;
 use crate::restore::apply::availability::Unlisted;
 
 const STAGES: [&[&str]; 2] = [&["a", "c"], &["b"]];
@@ -229,8 +229,8 @@ fn the_first_stage_retires_all_old_volumes_and_tags_its_own_alone() {
     );
     let after = after_the_first_stage(5);
     assert_eq!(
-        plan.clearance(&plan.made(), &after, ApplyPhase::Tagged),
-        Clearance::Clear
+        plan.step_check(&plan.made(), &after, ApplyPhase::Tagged),
+        StepCheck::Clear
     );
     let expected: Vec<VolumeId> = plan
         .expected(&plan.made())
@@ -406,14 +406,14 @@ fn whatever_ends_the_second_stage_only_its_own_volume_is_withdrawn() {
     let plan = planned(&second(), volumes.clone(), staged());
     let with_rival = [volumes.clone(), vec![old_volume("b").named("vol-rival")]].concat();
     assert!(matches!(
-        plan.clearance(&plan.made(), &with_rival, ApplyPhase::Created),
-        Clearance::Withdraw(_)
+        plan.step_check(&plan.made(), &with_rival, ApplyPhase::Created),
+        StepCheck::Withdraw(_)
     ));
     let mut failed = volumes;
     failed[5].state = VolumeState::Error;
     assert!(matches!(
         plan.available(&plan.made(), &failed, Unlisted::MayBeLate),
-        Clearance::Withdraw(_)
+        StepCheck::Withdraw(_)
     ));
     for volumes in [with_rival, failed] {
         let withdrawn = plan

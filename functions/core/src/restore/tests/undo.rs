@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::model::kops::acceptance::acceptance;
-use crate::model::restore_marks::parking::{give_back, retire};
+use crate::model::restore_marks::retirement::{give_back, retire};
 
 fn undone(request: &UndoRequest, volumes: &[Volume]) -> Vec<Volume> {
     carried_out(

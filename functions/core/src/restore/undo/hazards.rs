@@ -27,7 +27,7 @@ pub(super) fn hazards(
     let without_volume: Vec<&Member> = members
         .iter()
         .filter(|member| member.old.is_empty() && !member.has_other_than_new(volumes))
-        .map(|member| &member.lineage.member)
+        .map(|member| &member.member_ref.member)
         .collect();
     if !without_volume.is_empty() {
         let message = format!(
@@ -45,9 +45,9 @@ fn several_old_volumes(member: &UndoMember) -> Warning {
         "{} all had the tags of {} before the restore, and have them again. A control-plane node \
          may pick any of them: remove the etcd tag from all but one",
         join(member.old_ids()),
-        member.lineage
+        member.member_ref
     );
     member
-        .lineage
+        .member_ref
         .warning(WarningType::VolumeTagsUnclear, message)
 }

@@ -6,11 +6,11 @@ use super::undo_plan::{MadeFrom, UndoMember};
 use crate::contract::advice::about;
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::field;
-use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::{claimants, claims};
-use crate::model::restore_marks::parking::{TagsError, discovery, originals};
+use crate::model::restore_marks::retirement::{TagsError, discovery, originals};
 use crate::model::restores::made::member_of;
 
 /// The undo of one restored volume.
@@ -31,7 +31,7 @@ impl VolumeUndo {
 /// been deleted: its old volumes then still get their tags back.
 pub(super) fn plan_member(
     volumes: &[Volume],
-    lineage: &Lineage,
+    member_ref: &MemberRef,
     new: &VolumeId,
     named_old: &BTreeSet<VolumeId>,
 ) -> Result<VolumeUndo, Refusal> {
@@ -43,10 +43,10 @@ pub(super) fn plan_member(
         .filter(|volume| named_old.contains(&volume.id) && volume.is_replaced_by(new))
         .collect();
 
-    let mut restored = without_changes(lineage.clone());
+    let mut restored = without_changes(member_ref.clone());
     restored.new = Some(new.clone());
     if let Some(volume) = new_volume {
-        check_belongs_to(lineage, volume, &replaced)?;
+        check_belongs_to(member_ref, volume, &replaced)?;
         // kops makes no volume from a snapshot. So this check keeps a mistaken event from retiring
         // a healthy volume.
         let Some(snapshot) = &volume.snapshot else {
@@ -62,16 +62,16 @@ pub(super) fn plan_member(
         restored.retire = !volume.is_retired() || !discovery(&volume.tags).is_empty();
     } else if replaced.is_empty() {
         let why = format!(
-            "does not belong to {lineage}, and did not replace one of its volumes in this account \
+            "does not belong to {member_ref}, and did not replace one of its volumes in this account \
              and region"
         );
         return Err(not_ours(new, &why));
     }
 
-    let mut emptied: BTreeMap<Lineage, UndoMember> = BTreeMap::new();
+    let mut emptied: BTreeMap<MemberRef, UndoMember> = BTreeMap::new();
     for old in replaced {
-        let owner = former_owner(old, lineage, new)?;
-        let member = if owner == *lineage {
+        let owner = former_owner(old, member_ref, new)?;
+        let member = if owner == *member_ref {
             &mut restored
         } else {
             emptied
@@ -87,9 +87,9 @@ pub(super) fn plan_member(
 }
 
 /// A member with no volume to retire, and none to give back.
-fn without_changes(lineage: Lineage) -> UndoMember {
+fn without_changes(member_ref: MemberRef) -> UndoMember {
     UndoMember {
-        lineage,
+        member_ref,
         new: None,
         made_from: None,
         retire: false,
@@ -100,22 +100,22 @@ fn without_changes(lineage: Lineage) -> UndoMember {
 /// Refuses a restored volume that is not the member's, and was not before it was retired.
 /// `replaced`: the old volumes that name it.
 fn check_belongs_to(
-    lineage: &Lineage,
+    member_ref: &MemberRef,
     volume: &Volume,
     replaced: &[&Volume],
 ) -> Result<(), Refusal> {
     let id = &volume.id;
-    let cluster = lineage.etcd_cluster.cluster.as_str();
+    let cluster = member_ref.etcd_cluster.cluster.as_str();
     let is_marked_for_member = volume
         .role()
         .made()
-        .is_some_and(|made| made.is_for(lineage));
+        .is_some_and(|made| made.is_for(member_ref));
     // The marks do not name the kops cluster. A volume that waits for its member has it in a tag.
     let show_the_member = |tags: &Tags| {
-        claims(tags, lineage) || (is_marked_for_member && tags::is(tags, tags::CLUSTER, cluster))
+        claims(tags, member_ref) || (is_marked_for_member && tags::is(tags, tags::CLUSTER, cluster))
     };
-    let parked = originals(&volume.tags);
-    if show_the_member(&volume.tags) || parked.as_ref().is_some_and(show_the_member) {
+    let saved = originals(&volume.tags);
+    if show_the_member(&volume.tags) || saved.as_ref().is_some_and(show_the_member) {
         return Ok(());
     }
 
@@ -126,7 +126,7 @@ fn check_belongs_to(
         );
         return Err(Refusal::new(RefusalKind::NothingToUndo, message));
     }
-    if volume.is_retired() && parked.is_none() {
+    if volume.is_retired() && saved.is_none() {
         let why = format!(
             "is retired, and its tags `{}<n>` cannot be read: were they changed? Leave it \
              retired, and check that the old volume has kops' tags",
@@ -134,39 +134,43 @@ fn check_belongs_to(
         );
         return Err(not_ours(id, &why));
     }
-    Err(not_ours(id, &format!("does not belong to {lineage}")))
+    Err(not_ours(id, &format!("does not belong to {member_ref}")))
 }
 
 /// The member that had an old volume before `new` replaced it. That is the restored member
-/// (`lineage`), or one that was to join empty.
-fn former_owner(old: &Volume, lineage: &Lineage, new: &VolumeId) -> Result<Lineage, Refusal> {
-    let Some(parked) = originals(&old.tags) else {
+/// (`etcd-backup/lineage`), or one that was to join empty.
+fn former_owner(
+    old: &Volume,
+    member_ref: &MemberRef,
+    new: &VolumeId,
+) -> Result<MemberRef, Refusal> {
+    let Some(saved) = originals(&old.tags) else {
         return Err(
             TagsError::Unreadable.refusal(about(field!(restore.volumes), old.id.to_string()))
         );
     };
-    if claims(&parked, lineage) {
-        return Ok(lineage.clone());
+    if claims(&saved, member_ref) {
+        return Ok(member_ref.clone());
     }
     let joins_empty = old.role().replaced().is_some_and(|marks| marks.joins_empty);
-    if joins_empty && let Some(other) = claimed_member(&parked, lineage) {
+    if joins_empty && let Some(other) = claimed_member(&saved, member_ref) {
         return Ok(other);
     }
     Err(not_ours(
         new,
-        &format!("replaced {}, which was not of {lineage}", old.id),
+        &format!("replaced {}, which was not of {member_ref}", old.id),
     ))
 }
 
 /// The member that these tags claim in the etcd cluster of `beside`.
-fn claimed_member(tags: &Tags, beside: &Lineage) -> Option<Lineage> {
+fn claimed_member(tags: &Tags, beside: &MemberRef) -> Option<MemberRef> {
     let etcd_cluster = &beside.etcd_cluster;
-    let lineage = Lineage {
+    let member_ref = MemberRef {
         etcd_cluster: etcd_cluster.clone(),
         member: Member::parse(&member_of(tags, etcd_cluster)?).ok()?,
     };
-    if claims(tags, &lineage) {
-        Some(lineage)
+    if claims(tags, &member_ref) {
+        Some(member_ref)
     } else {
         None
     }
@@ -181,11 +185,11 @@ fn not_ours(new: &VolumeId, why: &str) -> Refusal {
 
 /// Whether nothing is left of a restored volume: it has replaced no volume, and its member has no
 /// other one now.
-pub(super) fn is_lost(volumes: &[Volume], lineage: &Lineage, new: &VolumeId) -> bool {
+pub(super) fn is_lost(volumes: &[Volume], member_ref: &MemberRef, new: &VolumeId) -> bool {
     let exists = volumes
         .iter()
         .any(|volume| volume.id == *new && !volume.is_leaving());
     let has_replaced_one = volumes.iter().any(|volume| volume.is_replaced_by(new));
-    let member_has_a_volume = claimants(volumes, lineage).next().is_some();
+    let member_has_a_volume = claimants(volumes, member_ref).next().is_some();
     !exists && !has_replaced_one && !member_has_a_volume
 }

@@ -11,7 +11,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::{claimants, claims, is_among, listed, live};
-use crate::model::restore_marks::parking::{could_be_retired, fits_with, originals};
+use crate::model::restore_marks::retirement::{could_be_retired, fits_with, originals};
 use crate::model::restores::made::{undo_event, volumes_of_restore};
 use crate::restore::request::accepted::UndoRequest;
 use crate::{field, text};
@@ -134,7 +134,7 @@ fn old_volume_gone(
                 "{gone} is gone, or has lost its tags. So {} would be left without a volume, and \
                  kops would make a blank one. Keep the restored volumes; or, if you want that, \
                  remove {gone} from `old_volumes`, and ",
-                member.lineage
+                member.member_ref
             ),
             Remedy::again(),
         ],
@@ -143,7 +143,7 @@ fn old_volume_gone(
 
 /// Whether the member has the restored volume and no other, and gets no old one back.
 fn loses_its_only_volume(volumes: &[Volume], member: &UndoMember) -> bool {
-    let has_a_volume = claimants(volumes, &member.lineage).next().is_some();
+    let has_a_volume = claimants(volumes, &member.member_ref).next().is_some();
     member.old.is_empty() && has_a_volume && !member.has_other_than_new(volumes)
 }
 
@@ -155,7 +155,7 @@ fn old_volume_not_named(volumes: &[Volume], member: &UndoMember) -> Option<Refus
     let new = member.new.as_ref()?;
     let unnamed = volumes.iter().find(|volume| {
         volume.is_replaced_by(new)
-            && originals(&volume.tags).is_some_and(|parked| claims(&parked, &member.lineage))
+            && originals(&volume.tags).is_some_and(|saved| claims(&saved, &member.member_ref))
     })?;
     Some(Refusal::invalid(about(
         field!(restore.old_volumes),
@@ -163,7 +163,7 @@ fn old_volume_not_named(volumes: &[Volume], member: &UndoMember) -> Option<Refus
             format!(
                 "{} would be left without a volume. {} has the marks of the volume that {new} \
                  replaced. If it is that volume, name it; if not, remove its tag `{}`. Then ",
-                member.lineage,
+                member.member_ref,
                 unnamed.id,
                 tags::REPLACED_BY
             ),
@@ -172,7 +172,7 @@ fn old_volume_not_named(volumes: &[Volume], member: &UndoMember) -> Option<Refus
     )))
 }
 
-/// Refuses the volumes that would have too many tags for a while. Both giving tags back and parking
+/// Refuses the volumes that would have too many tags for a while. Both giving tags back and saving
 /// them write tags before they remove others.
 fn no_room_for_tags(volumes: &[Volume], member: &UndoMember) -> Vec<Refusal> {
     let mut refusals = Vec::new();
@@ -180,8 +180,8 @@ fn no_room_for_tags(volumes: &[Volume], member: &UndoMember) -> Vec<Refusal> {
         let Some(old) = volumes.iter().find(|volume| volume.id == *id) else {
             continue;
         };
-        let parked = originals(&old.tags).unwrap_or_default();
-        if let Err(error) = fits_with(&old.tags, &parked) {
+        let saved = originals(&old.tags).unwrap_or_default();
+        if let Err(error) = fits_with(&old.tags, &saved) {
             refusals.push(error.refusal(old.id.as_str()));
         }
     }

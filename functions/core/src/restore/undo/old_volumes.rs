@@ -35,7 +35,8 @@ pub(super) fn proven_old_volumes(
 ) -> Option<BTreeSet<VolumeId>> {
     let volumes = &observed.volumes;
     for (member, new) in &request.volumes {
-        let is_live = claimants(volumes, &request.lineage(member)).any(|volume| volume.id == *new);
+        let is_live =
+            claimants(volumes, &request.member_ref(member)).any(|volume| volume.id == *new);
         let has_old_volume = volumes.iter().any(|old| old.is_replaced_by(new));
         // Without any old volume, the member had none, or it is gone. Only the operator knows.
         if is_live && !has_old_volume {

@@ -83,17 +83,17 @@ fn sort_members(
     let mut sorted = SortedMembers::default();
     let mut lost = Vec::new();
     for (member, new) in &request.volumes {
-        let lineage = request.lineage(member);
-        match plan_member(volumes, &lineage, new, named_old) {
+        let member_ref = request.member_ref(member);
+        match plan_member(volumes, &member_ref, new, named_old) {
             Ok(undo) if undo.changes_nothing() => sorted.nothing_to_undo.push(format!(
-                "{new} of {lineage} has already been undone: it is retired, and there is no old \
+                "{new} of {member_ref} has already been undone: it is retired, and there is no old \
                  volume to give its tags back to"
             )),
             Ok(undo) => {
                 sorted.to_undo.push(undo.restored);
                 sorted.to_undo.extend(undo.emptied);
             }
-            Err(refusal) if is_lost(volumes, &lineage, new) => lost.push(LostVolume {
+            Err(refusal) if is_lost(volumes, &member_ref, new) => lost.push(LostVolume {
                 refusal,
                 message: format!(
                     "{new} of member {member} is gone, and there is no old volume to give its \

@@ -34,8 +34,8 @@ fn terraform_step(members: &[UndoMember]) -> Step {
     let mut commands = Vec::new();
     for member in members {
         match member.old_ids().next() {
-            Some(old) => commands.extend(exchange(&member.lineage, old.as_str())),
-            None => commands.push(forget(&member.lineage)),
+            Some(old) => commands.extend(exchange(&member.member_ref, old.as_str())),
+            None => commands.push(forget(&member.member_ref)),
         }
     }
     Step::new(

@@ -7,12 +7,12 @@ use jiff::Timestamp;
 use crate::contract::advice::{Remedy, Steps, Text, join};
 use crate::contract::error::{Refusal, RefusalKind};
 use crate::contract::warning::Warning;
-use crate::model::ec2::ids::{EtcdClusterId, Lineage, Member, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::acceptance::Expected;
 use crate::model::kops::discovery::{claimants, claims};
-use crate::model::restore_marks::parking::{self, TagChange, originals};
+use crate::model::restore_marks::retirement::{self, TagChange, originals};
 use crate::model::restores::under_way::rivals;
 use crate::text;
 
@@ -37,7 +37,7 @@ pub struct UndoPlan {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct UndoMember {
     /// The member.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// The volume that the restore made; `None` for a member that was to join empty.
     pub new: Option<VolumeId>,
     /// What that volume was made from, and where, if it still exists.
@@ -78,29 +78,29 @@ impl UndoMember {
 
     /// The refusal if another volume or restore is in the way of giving the old volume back.
     pub(super) fn rival(&self, volumes: &[Volume]) -> Option<Refusal> {
-        let lineage = &self.lineage;
+        let member_ref = &self.member_ref;
         // If the restore stopped before it removed the old volume's tags, there is nothing to give
         // back and no conflict.
         let gives_tags_back = volumes
             .iter()
-            .any(|volume| self.is_old(&volume.id) && !claims(&volume.tags, lineage));
+            .any(|volume| self.is_old(&volume.id) && !claims(&volume.tags, member_ref));
         if !gives_tags_back {
             return None;
         }
 
         let is_another = |volume: &Volume| !self.is_new(&volume.id) && !self.is_old(&volume.id);
-        if let Some(volume) = claimants(volumes, lineage).find(|volume| is_another(volume)) {
+        if let Some(volume) = claimants(volumes, member_ref).find(|volume| is_another(volume)) {
             let message = format!(
-                "{} now has the tags of {lineage}: undo the restore that made it, or remove its \
+                "{} now has the tags of {member_ref}: undo the restore that made it, or remove its \
                  tags",
                 volume.id
             );
             return Some(Refusal::new(RefusalKind::MemberClaimed, message));
         }
         let (restore, volume) =
-            rivals(volumes, lineage, None).find(|(_, volume)| is_another(volume))?;
+            rivals(volumes, member_ref, None).find(|(_, volume)| is_another(volume))?;
         let message = format!(
-            "restore {restore} is making {} for {lineage}: finish or undo that one first",
+            "restore {restore} is making {} for {member_ref}: finish or undo that one first",
             volume.id
         );
         Some(Refusal::new(RefusalKind::RestoreInProgress, message))
@@ -123,7 +123,7 @@ impl UndoMember {
 
     /// Whether another volume than the restored one claims the member.
     pub(super) fn has_other_than_new(&self, volumes: &[Volume]) -> bool {
-        claimants(volumes, &self.lineage).any(|volume| !self.is_new(&volume.id))
+        claimants(volumes, &self.member_ref).any(|volume| !self.is_new(&volume.id))
     }
 
     pub(crate) fn old_ids(&self) -> impl Iterator<Item = &VolumeId> {
@@ -156,12 +156,12 @@ impl UndoPlan {
     pub fn announcements(&self, volumes: &[Volume]) -> Vec<TagChange> {
         let mut announcements = Vec::new();
         for old in old_volumes_of(&self.members, volumes) {
-            let Some(parked) = originals(&old.tags) else {
+            let Some(saved) = originals(&old.tags) else {
                 continue;
             };
             let mut write = Tags::new();
             for key in [tags::NAME, tags::CLUSTER] {
-                if let Some(value) = parked.get(key)
+                if let Some(value) = saved.get(key)
                     && !old.tags.contains_key(key)
                 {
                     write.insert(key.to_owned(), value.clone());
@@ -182,7 +182,7 @@ impl UndoPlan {
     pub fn would_give_back(&self, volumes: &[Volume]) -> Option<TagChange> {
         old_volumes_of(&self.members, volumes)
             .filter(|old| old.is_retired())
-            .find_map(parking::give_back)
+            .find_map(retirement::give_back)
     }
 
     /// The tag changes that retire the restored volumes, each with its member. All of them are
@@ -197,9 +197,9 @@ impl UndoPlan {
             if member.retire
                 && let Some(new) = member.new_volume(volumes)
             {
-                let change = parking::retire(new, None, None, now)
+                let change = retirement::retire(new, None, None, now)
                     .map_err(|error| format!("{}: {error}", new.id))?;
-                retirements.push((member.lineage.member.clone(), change));
+                retirements.push((member.member_ref.member.clone(), change));
             }
         }
         Ok(retirements)
@@ -221,8 +221,9 @@ impl UndoPlan {
     pub fn give_backs(&self, volumes: &[Volume]) -> Result<Vec<(Member, TagChange)>, Text> {
         let mut give_backs = Vec::new();
         for member in &self.members {
-            let lineage = &member.lineage;
-            if let Some(new) = claimants(volumes, lineage).find(|volume| member.is_new(&volume.id))
+            let member_ref = &member.member_ref;
+            if let Some(new) =
+                claimants(volumes, member_ref).find(|volume| member.is_new(&volume.id))
             {
                 return Err(format!("EC2 still shows tags of {} that were removed", new.id).into());
             }
@@ -233,11 +234,11 @@ impl UndoPlan {
                 if !member.is_old(&old.id) || !old.is_retired() {
                     continue;
                 }
-                let Some(change) = parking::give_back(old) else {
+                let Some(change) = retirement::give_back(old) else {
                     let why = format!("the old tags that were saved on {} cannot be read", old.id);
                     return Err(why.into());
                 };
-                give_backs.push((lineage.member.clone(), change));
+                give_backs.push((member_ref.member.clone(), change));
             }
         }
         Ok(give_backs)
@@ -250,7 +251,7 @@ impl UndoPlan {
         for member in &self.members {
             if let [(volume, zone)] = member.old.as_slice() {
                 expected.push(Expected {
-                    lineage: member.lineage.clone(),
+                    member_ref: member.member_ref.clone(),
                     volume: volume.clone(),
                     zone: zone.clone(),
                     encrypted: None,

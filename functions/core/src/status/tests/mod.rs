@@ -141,9 +141,9 @@ fn a_backup_of_blank_volumes_hides_no_loss_until_they_are_found_to_have_an_etcd(
         for one in next
             .snapshots
             .iter_mut()
-            .filter(|one| lost.contains(&one.lineage.member.as_str()))
+            .filter(|one| lost.contains(&one.member_ref.member.as_str()))
         {
-            one.volume = blank(one.lineage.member.as_str()).recorded().into();
+            one.volume = blank(one.member_ref.member.as_str()).recorded().into();
         }
         next
     };

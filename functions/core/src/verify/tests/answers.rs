@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::super::{
-    Answer, ExaminationOutcome, Findings, Request, VerifyReport, detail_type, report,
+    ExaminationOutcome, Findings, Request, Response, VerifyReport, detail_type, report,
 };
 use super::fixtures::{Found, OLDER_SLOT, SLOT, examined, id, latest, of_events, snapshots};
 use crate::contract::notification::DetailType;
@@ -21,7 +21,7 @@ fn told(outcomes: &[ExaminationOutcome; 3]) -> VerifyReport {
 }
 
 fn in_json(report: &VerifyReport) -> Value {
-    serde_json::to_value(&report.answer).expect("JSON")
+    serde_json::to_value(&report.response).expect("JSON")
 }
 
 fn sound(member: &str) -> Findings {
@@ -43,8 +43,8 @@ fn an_answer_is_what_the_contract_says() {
         sound("b").told(),
         Findings::unreadable().told(),
     ]);
-    let mut answer = in_json(&report);
-    let members = answer["members"].take();
+    let mut response = in_json(&report);
+    let members = response["members"].take();
     let first = json!({
         "member": "a", "snapshot": format!("snap-a-{SLOT}"), "verdict": "ok", "reason": null, "etcd_version": "3.5",
         "cluster_id": "cdf8181e32774e16", "member_id": "8e9e05c52164694d", "revision": 119_160,
@@ -71,7 +71,7 @@ fn an_answer_is_what_the_contract_says() {
         "members": null, "set": null, "set_reason": "c was found unsupported",
         "spread": {"revisions": 12, "indexes": 12}, "best_member": "b", "warnings": [],
     });
-    assert_eq!((answer, report.failure), (point, None));
+    assert_eq!((response, report.failure), (point, None));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_corrupt_member_is_a_result_and_an_event_of_its_own() {
     ] {
         let report = told(&[sound("a").told(), sound("b").told(), third]);
         assert_eq!(
-            (report.failure, detail_type(&report.answer.points()[0])),
+            (report.failure, detail_type(&report.response.points()[0])),
             (None, event)
         );
     }
@@ -94,9 +94,9 @@ fn a_corrupt_member_is_a_result_and_an_event_of_its_own() {
         Findings::unreadable().told(),
         ExaminationOutcome::Left,
     ];
-    assert_eq!(detail_type(&told(&unsaid).answer.points()[0]), None);
+    assert_eq!(detail_type(&told(&unsaid).response.points()[0]), None);
     assert_eq!(
-        detail_type(&told(&[failed(), failed(), failed()]).answer.points()[0]),
+        detail_type(&told(&[failed(), failed(), failed()]).response.points()[0]),
         None
     );
 }
@@ -104,12 +104,12 @@ fn a_corrupt_member_is_a_result_and_an_event_of_its_own() {
 #[test]
 fn what_was_asked_for_and_not_read_is_a_failure_and_no_verdict() {
     let report = told(&[sound("a").told(), failed(), ExaminationOutcome::Left]);
-    let answer = in_json(&report);
+    let response = in_json(&report);
     assert_eq!(
-        (&answer["outcome"], &answer["members"][1]),
+        (&response["outcome"], &response["members"][1]),
         (&json!("incomplete"), &Value::Null)
     );
-    assert_eq!(answer["warnings"].as_array().map(Vec::len), Some(2));
+    assert_eq!(response["warnings"].as_array().map(Vec::len), Some(2));
     let of = "of main of k8s.example.com";
     let expected = format!(
         "2 of 3 snapshots were not examined: snap-b-{SLOT} (member b {of}, {SLOT}) was not \
@@ -150,12 +150,12 @@ fn a_sweep_that_its_deadline_ends_is_whole() {
             ExaminationOutcome::Left,
         ],
     );
-    let answer = in_json(&report);
+    let response = in_json(&report);
     assert_eq!(
-        (report.failure, &answer["outcome"], &answer["left"]),
+        (report.failure, &response["outcome"], &response["left"]),
         (None, &json!("verified"), &json!(2))
     );
-    let points = answer["recovery_points"].as_array().expect("points");
+    let points = response["recovery_points"].as_array().expect("points");
     assert_eq!(points[0]["outcome"], "verified");
     assert_eq!(
         (&points[1]["outcome"], &points[1]["best_member"]),
@@ -176,13 +176,16 @@ fn a_sweep_that_its_deadline_ends_is_whole() {
 fn a_sweep_tells_what_it_could_not_read() {
     let none = || [failed(), failed(), failed()];
     let report = swept(all_sound(), none());
-    let answer = in_json(&report);
+    let response = in_json(&report);
     assert_eq!(
-        (&answer["outcome"], &answer["left"]),
+        (&response["outcome"], &response["left"]),
         (&json!("incomplete"), &json!(0))
     );
-    assert_eq!(answer["recovery_points"].as_array().map(Vec::len), Some(1));
-    assert_eq!(answer["warnings"].as_array().map(Vec::len), Some(3));
+    assert_eq!(
+        response["recovery_points"].as_array().map(Vec::len),
+        Some(1)
+    );
+    assert_eq!(response["warnings"].as_array().map(Vec::len), Some(3));
     assert!(
         report.failure.is_some_and(
             |failure| failure.starts_with("3 of 6 snapshots were not examined: snap-a-")
@@ -217,13 +220,13 @@ fn what_a_sweep_cannot_read_is_a_failure_for_seven_days_and_then_a_warning() {
             &[&all_sound()[..], &[failed()]].concat(),
         );
         assert_eq!(swept.failure.is_some(), fails, "{slot}");
-        let answer = in_json(&swept);
+        let response = in_json(&swept);
         assert_eq!(
-            answer["outcome"],
+            response["outcome"],
             if fails { "incomplete" } else { "verified" }
         );
         assert_eq!(
-            answer["warnings"].as_array().map(Vec::len),
+            response["warnings"].as_array().map(Vec::len),
             Some(1),
             "it is told all the same"
         );
@@ -245,10 +248,10 @@ fn where_there_is_nothing_to_do_the_answer_says_so() {
     let report = report(&examined(&Request::Sweep, Vec::new()), &[]);
     let expected = json!({"outcome": "verified", "recovery_points": [], "left": 0, "warnings": []});
     assert_eq!((in_json(&report), report.failure), (expected, None));
-    let answer = Answer::nothing("snap-1 is not this tool's own snapshot".to_owned());
+    let response = Response::nothing("snap-1 is not this tool's own snapshot".to_owned());
     let expected = json!({"outcome": "nothing-to-do", "reason": "snap-1 is not this tool's own snapshot", "warnings": []});
-    assert_eq!(serde_json::to_value(&answer).expect("JSON"), expected);
-    assert_eq!(answer.points(), []);
+    assert_eq!(serde_json::to_value(&response).expect("JSON"), expected);
+    assert_eq!(response.points(), []);
 }
 
 #[test]
@@ -261,7 +264,7 @@ fn what_the_operator_should_know_is_said_where_it_belongs() {
     let all = || snapshots().into_iter().chain([strange.clone()]).collect();
     for request in [latest(), Request::Sweep] {
         let mut report = report(&examined(&request, all()), &all_sound());
-        report.answer.warn(Warning::new(
+        report.response.warn(Warning::new(
             WarningType::EventNotSent,
             "the event was not published",
         ));
@@ -292,7 +295,7 @@ fn a_verdict_that_the_snapshot_does_not_bear_is_told() {
         .map(|one| one.tagged(tags::VERIFIED, "corrupt"))
         .collect();
     let unwritten = super::super::report(&examined(&latest(), corrupt), &all_sound());
-    let warnings = &unwritten.answer.points()[0].warnings;
+    let warnings = &unwritten.response.points()[0].warnings;
     assert!(
         warns(
             warnings,
@@ -341,15 +344,15 @@ fn metrics_count_what_was_judged() {
         .chain(snapshots().into_iter().map(of_events))
         .collect();
     let VerifyReport {
-        answer, metrics, ..
+        response, metrics, ..
     } = report(&examined(&Request::Sweep, all), &vec![sound("a").told(); 6]);
-    let points = answer
+    let points = response
         .points()
         .iter()
         .map(|one| (one.etcd_cluster.as_str(), one.members.len()));
     assert!(
         points.eq([("events", 3), ("main", 3)]),
-        "of one slot, and two points: {answer:?}"
+        "of one slot, and two points: {response:?}"
     );
     let counted = metrics
         .iter()

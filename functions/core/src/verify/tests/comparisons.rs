@@ -16,7 +16,7 @@ use crate::model::snapshot::SnapshotState::Completed;
 fn compared(findings: [Findings; 3]) -> VerifyResult {
     let plan = examined(&Request::Sweep, snapshots());
     let outcomes: Vec<ExaminationOutcome> = findings.map(Findings::told).into();
-    report(&plan, &outcomes).answer.points()[0].clone()
+    report(&plan, &outcomes).response.points()[0].clone()
 }
 
 /// Why the members contradict each other, if they do.
@@ -223,8 +223,8 @@ fn a_surplus_snapshot_is_judged_and_not_compared() {
     let outcomes: Vec<ExaminationOutcome> = found
         .map(|(member, revision)| Findings::sound(member, revision).told())
         .into();
-    let answer = report(&plan, &outcomes).answer;
-    let result = &answer.points()[0];
+    let response = report(&plan, &outcomes).response;
+    let result = &response.points()[0];
     assert_eq!(
         (result.members.len(), result.warnings.len()),
         (4, 0),
@@ -245,13 +245,16 @@ fn a_surplus_snapshot_is_judged_and_not_compared() {
 #[test]
 fn a_member_and_its_own_surplus_are_not_compared() {
     let plan = examined(&Request::Sweep, vec![snapshots().remove(0), surplus()]);
-    let answer = report(
+    let response = report(
         &plan,
         &[1, 2].map(|revision| Findings::sound("a", revision).told()),
     )
-    .answer;
+    .response;
     assert_eq!(
-        (answer.points()[0].members.len(), best(&answer.points()[0])),
+        (
+            response.points()[0].members.len(),
+            best(&response.points()[0])
+        ),
         (2, None)
     );
 }
@@ -265,17 +268,17 @@ fn one_of_several_members_is_not_called_the_best() {
         },
         snapshots(),
     );
-    let answer = report(&plan, &[Findings::sound("a", 10).told()]).answer;
+    let response = report(&plan, &[Findings::sound("a", 10).told()]).response;
     assert_eq!(
-        (answer.points()[0].spread, best(&answer.points()[0])),
+        (response.points()[0].spread, best(&response.points()[0])),
         (None, None)
     );
     let mut lone = our_snapshot(SLOT, "a", Completed);
     Arc::make_mut(&mut lone.members).retain(|member| member.as_str() == "a");
     let plan = examined(&Request::Sweep, vec![lone.observed()]);
-    let answer = report(&plan, &[Findings::sound("a", 10).told()]).answer;
+    let response = report(&plan, &[Findings::sound("a", 10).told()]).response;
     assert_eq!(
-        (answer.points()[0].spread, best(&answer.points()[0])),
+        (response.points()[0].spread, best(&response.points()[0])),
         (None, Some("a"))
     );
 }

@@ -76,7 +76,7 @@ fn what_is_never_to_be_complete_is_not_waited_for() {
         let Reading { list, warnings, .. } = read(&[of("a")], others);
         let list: Vec<String> = list
             .iter()
-            .map(|one| one.lineage.member.to_string())
+            .map(|one| one.member_ref.member.to_string())
             .collect();
         (list.join(" "), warnings.len())
     };

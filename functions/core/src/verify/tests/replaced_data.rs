@@ -44,12 +44,12 @@ impl Run {
     ) -> Vec<String> {
         let is_meant = |one: &&Examination| {
             one.slot.to_string().contains(&format!("T{hour}"))
-                && members.contains(&one.lineage.member.as_str())
+                && members.contains(&one.member_ref.member.as_str())
         };
         let list: Vec<Examination> = self.list.iter().filter(is_meant).cloned().collect();
         let outcomes: Vec<ExaminationOutcome> = list
             .iter()
-            .map(|one| found(one.lineage.member.as_str()).told())
+            .map(|one| found(one.member_ref.member.as_str()).told())
             .collect();
         assert_eq!(list.len(), members.len());
         let mut hours = Vec::new();

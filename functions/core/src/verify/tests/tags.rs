@@ -144,7 +144,7 @@ fn what_was_found_corrupt_meanwhile_stays_so() {
         );
         plan.list = vec![examination];
         let report = report(&plan, &[sound().told()]);
-        let warnings = &report.answer.points()[0].warnings;
+        let warnings = &report.response.points()[0].warnings;
         assert_eq!(warnings.is_empty(), is_written, "{warnings:?}");
         assert_eq!((report.failure, report.metrics[0].corrupt), (None, 0));
     }

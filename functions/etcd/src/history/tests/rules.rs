@@ -224,7 +224,7 @@ fn a_tail_is_not_used_if_the_database_may_have_lost_its_alarm_within_it() {
 }
 
 #[test]
-fn a_tail_ends_before_a_request_that_etcds_answer_differently() {
+fn a_tail_ends_before_a_request_that_etcds_response_differently() {
     let uncertain = NoReplay::UncertainRequest { index: BASE + 3 };
     let nested_put = all_of(&[all_of(&[put("c", "1")])]);
     assert_stops(&[raise(NO_SPACE, 1), nested_put.request()], &uncertain);

@@ -10,8 +10,8 @@ use crate::kinds::identity::Kind;
 const SHORTEST_HIDDEN: usize = 4;
 const HIDDEN: &str = "(hidden)";
 
-/// The message without the data and annotations of this object, if it is a Secret: neither in base64, nor any of
-/// their lines in plain.
+/// The message without the data and annotations of this object, if it is a Secret: neither in
+/// base64, nor any of their lines in plain.
 pub(super) fn without_secrets(message: &str, kind: &Kind, object: &Value) -> String {
     let mut message = message.to_owned();
     if kind.built_in() != "Secret" {

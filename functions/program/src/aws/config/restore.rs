@@ -139,8 +139,12 @@ mod tests {
                 .unwrap_err()
                 .starts_with("VOLUME_TAGS: ")
         );
-        let labels = |value| read("COPY_LABELS", value).map(|config| config.settings.copy_labels);
-        assert_eq!((labels(None), labels(Some("off"))), (Ok(true), Ok(false)));
+        let custom_tags =
+            |value| read("COPY_LABELS", value).map(|config| config.settings.copy_labels);
+        assert_eq!(
+            (custom_tags(None), custom_tags(Some("off"))),
+            (Ok(true), Ok(false))
+        );
     }
 
     #[test]

@@ -10,13 +10,13 @@ impl Ec2 {
     pub async fn default_encryption(&self) -> Result<DefaultEncryption, Failure> {
         let is_on = async {
             let _permit = self.permit().await;
-            let answer = self.client.get_ebs_encryption_by_default().send().await;
-            answer.map_err(|error| Failure::of("GetEbsEncryptionByDefault", &error))
+            let response = self.client.get_ebs_encryption_by_default().send().await;
+            response.map_err(|error| Failure::of("GetEbsEncryptionByDefault", &error))
         };
         let key = async {
             let _permit = self.permit().await;
-            let answer = self.client.get_ebs_default_kms_key_id().send().await;
-            answer.map_err(|error| Failure::of("GetEbsDefaultKmsKeyId", &error))
+            let response = self.client.get_ebs_default_kms_key_id().send().await;
+            response.map_err(|error| Failure::of("GetEbsDefaultKmsKeyId", &error))
         };
         let (is_on, key) = tokio::try_join!(is_on, key)?;
         let is_on = is_on.ebs_encryption_by_default().unwrap_or(false);

@@ -179,12 +179,12 @@ fn of_cluster(cluster: &Cluster) -> Filter {
     filter(&format!("tag:{}", tags::CLUSTER), [cluster.to_string()])
 }
 
-fn found<T>(answer: Result<T, Failure>) -> Result<Option<T>, Failure> {
-    match answer {
+fn found<T>(response: Result<T, Failure>) -> Result<Option<T>, Failure> {
+    match response {
         Err(Failure {
             meaning: Meaning::NotFound,
             ..
         }) => Ok(None),
-        answer => answer.map(Some),
+        response => response.map(Some),
     }
 }

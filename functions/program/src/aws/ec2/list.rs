@@ -37,7 +37,7 @@ impl Ec2 {
         }
         let listed = timeout_at(until, Box::pin(self.etcd_snapshots())).await;
         refusal.and(
-            match listed.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots"))) {
+            match listed.unwrap_or_else(|_| Err(Failure::no_response("DescribeSnapshots"))) {
                 Ok((snapshots, _)) => Existing::of(&snapshots).instead(etcd_cluster),
                 Err(failure) => Some(text![
                     "The search for snapshots that do not count has failed: {failure}"

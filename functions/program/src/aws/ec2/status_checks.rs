@@ -112,7 +112,7 @@ async fn in_time<T>(
 ) -> Result<T, Failure> {
     timeout(ANSWERED_WITHIN, listing)
         .await
-        .unwrap_or_else(|_| Err(Failure::no_answer(call)))
+        .unwrap_or_else(|_| Err(Failure::no_response(call)))
 }
 
 fn fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {

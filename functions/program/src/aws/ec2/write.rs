@@ -44,18 +44,18 @@ impl Ec2 {
             .snapshot_of(volume, description, tags)
             .customize()
             .config_override(one_attempt());
-        let answer = call
+        let response = call
             .send()
             .await
             .map_err(|error| Failure::of(CREATE_SNAPSHOT, &error))?;
         let missing = |what| Failure::unreadable(CREATE_SNAPSHOT, what);
         Ok(Taken {
-            snapshot: answer
+            snapshot: response
                 .snapshot_id()
                 .and_then(|id| SnapshotId::parse(id).ok())
                 .ok_or_else(|| missing("no snapshot id"))?,
-            state: convert::snapshot_state(answer.state()),
-            started: answer
+            state: convert::snapshot_state(response.state()),
+            started: response
                 .start_time()
                 .and_then(convert::time)
                 .ok_or_else(|| missing("no start time"))?,
@@ -145,25 +145,25 @@ impl Ec2 {
         new: &NewVolume,
         _permit: &Permit,
     ) -> Result<VolumeId, Failure> {
-        let answer = self
+        let response = self
             .creation_of(new)
             .send()
             .await
             .map_err(|error| Failure::of(CREATE_VOLUME, &error))?;
-        let id = answer.volume_id().and_then(|id| VolumeId::parse(id).ok());
+        let id = response.volume_id().and_then(|id| VolumeId::parse(id).ok());
         id.ok_or_else(|| Failure::unreadable(CREATE_VOLUME, "no volume id"))
     }
 
-    /// The same, but without the volume's labels if a policy of the organisation refuses one. The
-    /// volume matters more.
+    /// The same, but without the volume's custom tags if a policy of the organisation refuses one.
+    /// The volume matters more.
     pub async fn create_volume_anyhow(
         &self,
         new: &NewVolume,
         permit: &Permit,
     ) -> Result<VolumeId, Failure> {
         match self.create_volume(new, permit).await {
-            Err(denied) if denied.meaning == Meaning::Denied && !new.labels.is_empty() => {
-                self.create_volume(&new.without_labels(), permit).await
+            Err(denied) if denied.meaning == Meaning::Denied && !new.custom_tags.is_empty() => {
+                self.create_volume(&new.without_custom_tags(), permit).await
             }
             created => created,
         }

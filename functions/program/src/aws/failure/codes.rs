@@ -15,7 +15,7 @@ use etcd_backup_core::text;
 
 use super::meaning::Meaning;
 
-/// What an answer with this code and HTTP status means for the caller. If the call was refused for
+/// What a response with this code and HTTP status means for the caller. If the call was refused for
 /// good and somebody must act, the result also says what helps.
 pub(super) fn judge(call: &str, code: Option<&str>, status: u16) -> (Meaning, Option<Text>) {
     let Some(code) = code else {
@@ -264,7 +264,7 @@ fn remedy(code: &str) -> Option<&'static str> {
 mod tests {
     use super::*;
 
-    /// A call, the code and the HTTP status of the answer, and their meaning.
+    /// A call, the code and the HTTP status of the response, and their meaning.
     type Row = (&'static str, &'static str, u16, Meaning);
 
     const EC2: &[Row] = &[

@@ -14,7 +14,7 @@ pub enum Meaning {
     NotFound,
     /// The new resource already exists.
     Exists,
-    /// The answer was lost. The call may have succeeded or not.
+    /// The response was lost. The call may have succeeded or not.
     Unknown,
     /// It was refused for now, and nothing happened. The same call succeeds when something else has
     /// ended.

@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::Args;
 use etcd_backup_core::contract::advice::{Remedy, Text, switch};
 use etcd_backup_core::contract::backup::{
-    Action, Answer, BackupResult, Event, MigrationAnswer, Outcome, PointReport,
+    Action, BackupResult, Event, MigrationResponse, Outcome, PointReport, Response,
 };
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::warning::{Warning, WarningType};
@@ -22,7 +22,7 @@ use crate::cli::output::Shown;
 use crate::cli::saved::{Saved, typed};
 use crate::cli::screen::moment_text;
 use crate::cli::screen::{Screen, Tone, age, count};
-use crate::cli::session::{Answered, Session};
+use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Done, Stopped};
 
@@ -116,16 +116,16 @@ impl Command for Backup {
                 Remedy::Again(switch(field!(backup.dry_run)))
             ]));
         }
-        let Answered { answer, json } = session
+        let ResponseWithJson { response, json } = session
             .ask::<operations::backup::Backup>(event.clone())
             .await?;
         let for_real = Line::of(Event {
             dry_run: None,
             ..event.clone()
         });
-        let (screen, is_trouble) = match &answer {
-            Answer::Migration(result) => (migrated(result, for_real), false),
-            Answer::Backup(result) => {
+        let (screen, is_trouble) = match &response {
+            Response::Migration(result) => (migrated(result, for_real), false),
+            Response::Backup(result) => {
                 // A script must not go on after a mistyped name.
                 if event.cluster.is_some()
                     && let Some(not_found) = only_not_found(result)
@@ -362,7 +362,7 @@ fn points(screen: &mut Screen, result: &BackupResult) {
 }
 
 /// The screen of a migration.
-fn migrated(result: &MigrationAnswer, for_real: Line) -> Screen {
+fn migrated(result: &MigrationResponse, for_real: Line) -> Screen {
     let is_dry = result.outcome == Outcome::Planned;
     let points = count(result.recovery_points.len(), "recovery point");
     let verdict = if is_dry {

@@ -6,8 +6,8 @@ use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use etcd_backup_core::contract::advice::Remedy;
 use etcd_backup_core::contract::export::{
-    Answer, BackupData, Event, ExportResult, ListResult, Listed, ListedBackup, Mode, Outcome,
-    RestoreAnswer,
+    BackupData, Event, ExportResult, ListResult, Listed, ListedBackup, Mode, Outcome, Response,
+    RestoreResponse,
 };
 use etcd_backup_core::model::ec2::ids::{Member, SnapshotId};
 use etcd_backup_core::text;
@@ -26,7 +26,7 @@ use crate::cli::output::Shown;
 use crate::cli::saved::{Saved, typed};
 use crate::cli::screen::moment_text;
 use crate::cli::screen::{Screen, Tone, age, count};
-use crate::cli::session::{Answered, Session};
+use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Stopped};
 
@@ -143,18 +143,21 @@ impl Command for Export {
     }
 }
 
-/// What is shown for an answer of `export`.
-pub(super) fn shown(Answered { answer, json }: Answered<Answer>, session: &Session) -> Shown {
+/// What is shown for a response of `export`.
+pub(super) fn shown(
+    ResponseWithJson { response, json }: ResponseWithJson<Response>,
+    session: &Session,
+) -> Shown {
     let in_full = session.options.verbose;
-    let screen = match &answer {
-        Answer::Export(result) => exported(result, in_full),
-        Answer::Restore(result) => restore(result, &session.related.asked, in_full),
-        Answer::List(result) => listed(result),
-        Answer::Nothing(nothing) => Screen::new(
+    let screen = match &response {
+        Response::Export(result) => exported(result, in_full),
+        Response::Restore(result) => restore(result, &session.related.asked, in_full),
+        Response::List(result) => listed(result),
+        Response::Nothing(nothing) => Screen::new(
             Tone::Good,
             text!["There is nothing to do: ", &*nothing.reason],
         ),
-        Answer::Watch(_) => Screen::new(Tone::Good, "The stores were checked"),
+        Response::Watch(_) => Screen::new(Tone::Good, "The stores were checked"),
     };
     Shown::Result {
         screen,
@@ -204,8 +207,8 @@ fn exported(result: &ExportResult, in_full: bool) -> Screen {
 }
 
 /// The screen of a restore by etcd-manager: its plan, or its written command.
-fn restore(result: &RestoreAnswer, asked: &Line, in_full: bool) -> Screen {
-    let RestoreAnswer {
+fn restore(result: &RestoreResponse, asked: &Line, in_full: bool) -> Screen {
+    let RestoreResponse {
         cluster,
         etcd_cluster,
         backup,

@@ -23,7 +23,7 @@ use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::saved::{Saved, typed};
 use crate::cli::screen::{Screen, Tone, age, count};
-use crate::cli::session::{Answered, Session};
+use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{Done, Stopped};
 
@@ -69,21 +69,21 @@ impl Command for List {
         let event = event.or(typed(saved, Event::FIELDS)?);
         session.related.asked = Line::of(event.clone());
         let names_cluster = event.cluster.is_some();
-        let Answered { answer, json } = session.list(event).await?;
+        let ResponseWithJson { response, json } = session.list(event).await?;
         // A function only warns of a name that it does not find, but a script must not go on after
         // a mistyped one.
         let is_trouble = names_cluster
-            && answer.recovery_points.is_empty()
-            && matches!(&answer.warnings[..], [only] if only.kind == WarningType::NotFound);
-        if is_trouble && answer.etcd_clusters.is_empty() {
+            && response.recovery_points.is_empty()
+            && matches!(&response.warnings[..], [only] if only.kind == WarningType::NotFound);
+        if is_trouble && response.etcd_clusters.is_empty() {
             let unknown = Refusal::new(
                 RefusalKind::NoSuchRecoveryPoint,
-                &answer.warnings[0].message,
+                &response.warnings[0].message,
             );
             return Err(Stopped::from(unknown).after(Done::Other(json)));
         }
         Ok(Shown::Result {
-            screen: screen(&answer, session),
+            screen: screen(&response, session),
             json,
             is_trouble,
         })

@@ -21,9 +21,9 @@ use crate::cli::output::Shown;
 use crate::cli::saved::Saved;
 use crate::cli::screen::age_text;
 use crate::cli::screen::{Screen, Tone, age, count};
-use crate::cli::session::{Answered, Pruning, Session};
+use crate::cli::session::{Pruning, ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
-use crate::lambda::read_answer;
+use crate::lambda::read_response;
 use crate::operations::status::{Overview, observe};
 use crate::operations::{Operation, Stopped};
 
@@ -62,14 +62,14 @@ impl Command for Status {
             ..Event::default()
         };
         session.related.asked = Line::new("status").with(&fields(&event));
-        let Answered { answer, json } = ask(session, event).await?;
-        let is_trouble = answer
+        let ResponseWithJson { response, json } = ask(session, event).await?;
+        let is_trouble = response
             .etcd_clusters
             .first()
             .is_none_or(|first| first.need.is_any() || first.need == Need::Deleted)
-            || not_found(&answer.warnings).is_some();
+            || not_found(&response.warnings).is_some();
         Ok(Shown::Result {
-            screen: screen(&answer, session),
+            screen: screen(&response, session),
             json,
             is_trouble,
         })
@@ -77,7 +77,7 @@ impl Command for Status {
 }
 
 /// It lists while it fetches the settings, and so takes one round of calls, as the dashboard does.
-async fn ask(session: &Session, event: Event) -> Result<Answered<status::Status>, Stopped> {
+async fn ask(session: &Session, event: Event) -> Result<ResponseWithJson<status::Status>, Stopped> {
     if session.options.invoke {
         let event = Event {
             status: Some(true),
@@ -86,8 +86,8 @@ async fn ask(session: &Session, event: Event) -> Result<Answered<status::Status>
         let json = session.invoke("console", &event).await?;
         // Up to version 0.3, the function has only views, and answers with a text.
         if !json.is_string() {
-            return Ok(Answered {
-                answer: read_answer(&json)?,
+            return Ok(ResponseWithJson {
+                response: read_response(&json)?,
                 json,
             });
         }

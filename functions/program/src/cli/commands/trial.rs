@@ -104,7 +104,7 @@ impl Try {
             return Ok(());
         }
         drop(write!(io::stderr(), "Go on? [y/N] "));
-        match read_answer().await.as_deref() {
+        match read_response().await.as_deref() {
             Some("y" | "yes") => return Ok(()),
             Some(_) => {}
             // Nobody has ended the line of the question.
@@ -115,7 +115,7 @@ impl Try {
 }
 
 /// The line that the person types, in lower case. `None` after Ctrl-C, or if there is no input.
-async fn read_answer() -> Option<String> {
+async fn read_response() -> Option<String> {
     let reading = tokio::task::spawn_blocking(|| io::stdin().lines().next()?.ok());
     let typed = tokio::select! {
         typed = reading => typed.ok().flatten(),

@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Args;
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::point::Verdict;
-use etcd_backup_core::contract::verify::{Answer, Event, MemberReport, VerifyResult};
+use etcd_backup_core::contract::verify::{Event, MemberReport, Response, VerifyResult};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::text;
 
@@ -20,7 +20,7 @@ use crate::cli::output::Shown;
 use crate::cli::saved::{Saved, typed};
 use crate::cli::screen::moment_text;
 use crate::cli::screen::{Screen, Tone};
-use crate::cli::session::{Answered, Session};
+use crate::cli::session::{ResponseWithJson, Session};
 use crate::cli::settings::{Given, Settings};
 use crate::operations::{self, Stopped};
 
@@ -83,15 +83,16 @@ impl Command for Verify {
                 .await?;
             session.related.asked = Line::of(event.clone());
         }
-        let Answered { answer, json } = session.ask::<operations::verify::Verify>(event).await?;
-        let is_ok = matches!(&answer, Answer::Point(point) if is_sound(point));
-        let screen = match &answer {
-            Answer::Point(point) => screen(point, names_point),
-            Answer::Nothing(nothing) => Screen::new(
+        let ResponseWithJson { response, json } =
+            session.ask::<operations::verify::Verify>(event).await?;
+        let is_ok = matches!(&response, Response::Point(point) if is_sound(point));
+        let screen = match &response {
+            Response::Point(point) => screen(point, names_point),
+            Response::Nothing(nothing) => Screen::new(
                 Tone::Attention,
                 text!["Nothing was read: ", &*nothing.reason],
             ),
-            Answer::Sweep(_) => Screen::new(Tone::Attention, "Nothing was read"),
+            Response::Sweep(_) => Screen::new(Tone::Attention, "Nothing was read"),
         };
         Ok(Shown::Result {
             screen,
@@ -191,9 +192,9 @@ fn headline(point: &VerifyResult) -> Screen {
 }
 
 /// The screen if not all snapshots could be read.
-pub(crate) fn failed(answer: &Answer, why: &Text, asked: &Line) -> Screen {
+pub(crate) fn failed(response: &Response, why: &Text, asked: &Line) -> Screen {
     let mut screen = Screen::new(Tone::Bad, text!["Failed: ", why]);
-    for point in answer.points() {
+    for point in response.points() {
         show_findings(&mut screen, point);
     }
     screen.otherwise("To try again", asked.clone());

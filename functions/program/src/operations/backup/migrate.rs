@@ -5,7 +5,7 @@ use std::future::Future;
 
 use etcd_backup_core::backup::migration::{self, Change, FormerPoint, MigrationPlan};
 use etcd_backup_core::contract::advice::{Remedy, Text};
-use etcd_backup_core::contract::backup::{MigrationAnswer, Outcome};
+use etcd_backup_core::contract::backup::{MigrationResponse, Outcome};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Listing;
@@ -25,7 +25,7 @@ pub(crate) async fn migrate(
     scope: &Scope,
     dry_run: bool,
     Run { deadline, sink, .. }: Run<'_>,
-) -> Result<MigrationAnswer, Stopped> {
+) -> Result<MigrationResponse, Stopped> {
     let stopped = |why: Text| {
         Stopped::failed(
             FailureKind::MigrationIncomplete,
@@ -40,7 +40,7 @@ pub(crate) async fn migrate(
     let mut plan = migration::plan(&former, &observed, scope);
     plan.warnings.extend(unreadable);
     if dry_run {
-        return Ok(plan.answer(Outcome::Planned));
+        return Ok(plan.into_response(Outcome::Planned));
     }
     let waiting = std::mem::take(&mut plan.points);
     let mut done = Vec::new();
@@ -70,7 +70,7 @@ pub(crate) async fn migrate(
         points: done,
         ..plan
     }
-    .answer(Outcome::Migrated);
+    .into_response(Outcome::Migrated);
     let Some(why) = failures.first() else {
         return Ok(result);
     };
@@ -97,8 +97,8 @@ async fn take_over(point: &FormerPoint, ec2: &Ec2) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Removes the old tags. If the answer is lost, the SDK sends the call again, and the role's right
-/// has ended with the tags.
+/// Removes the old tags. If the response is lost, the SDK sends the call again, and the role's
+/// right has ended with the tags.
 async fn untag(change: &Change, ec2: &Ec2) -> Result<(), Failure> {
     let permit = ec2.permit().await;
     let Err(failure) = ec2

@@ -2,7 +2,7 @@
 
 use etcd_backup_core::backup::{self, Report, Request};
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::backup::{Answer, Event};
+use etcd_backup_core::contract::backup::{Event, Response};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::notification::DetailType;
 use etcd_backup_core::model::ec2::scope::Scope;
@@ -44,7 +44,7 @@ impl Operation for Backup {
     type Config = BackupConfig;
     type Event = Event;
     type Request = Asked;
-    type Answer = Answer;
+    type Response = Response;
 
     fn new(config: BackupConfig, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.shared.concurrency);
@@ -70,14 +70,14 @@ impl Operation for Backup {
 
     /// A run fails if a member got no snapshot, so that Lambda's retry, the alarm and the failure
     /// destination work. Everything that was possible has been done by then.
-    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Answer, Stopped> {
+    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, Stopped> {
         let started = Instant::now();
         let request = match asked {
             Asked::Backup(request) => request,
             Asked::Migration { scope, dry_run } => {
                 return migrate(&self.ec2, observe(&self.ec2, run), &scope, dry_run, run)
                     .await
-                    .map(Answer::Migration);
+                    .map(Response::Migration);
             }
         };
         let mut report = self.report(&request, run).await;
@@ -86,7 +86,7 @@ impl Operation for Backup {
         }
         log::run(&request, &report, started.elapsed());
         match report.failure {
-            None => Ok(Answer::Backup(report.result)),
+            None => Ok(Response::Backup(report.result)),
             Some(why) => Err(Stopped::failed(FailureKind::BackupIncomplete, why)
                 .after(Done::Backup(report.result))),
         }

@@ -4,7 +4,9 @@ use std::io::{self, BufRead, Read, Write};
 
 use aws_smithy_types::byte_stream::ByteStream;
 use etcd_backup_core::export::{Soundness, unrestorable};
-use etcd_backup_etcd::etcd_manager::{self, DbDigest, MOST_BYTES, Meta, Name, Place, ReadError};
+use etcd_backup_etcd::etcd_manager::{
+    self, DbDigest, MOST_BYTES, Meta, Name, ReadError, StoreLocation,
+};
 use etcd_backup_etcd::files::Fault;
 use etcd_backup_etcd::{DbFacts, check_db};
 use tokio::sync::mpsc::{self, Receiver};
@@ -30,7 +32,7 @@ impl Export {
     /// The contents of a backup; `None` if it does not exist or is incomplete.
     pub(crate) async fn read_back(
         &self,
-        place: &Place,
+        place: &StoreLocation,
         name: &Name,
         until: Instant,
     ) -> Result<Option<Soundness>, Failure> {

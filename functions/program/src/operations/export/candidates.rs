@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
-use etcd_backup_core::contract::export::Answer;
+use etcd_backup_core::contract::export::Response;
 use etcd_backup_core::contract::nothing::NothingResult;
 use etcd_backup_core::contract::warning::WarningType;
 use etcd_backup_core::export::{
@@ -56,7 +56,7 @@ impl Export {
         let mut first_refusal = None;
         loop {
             let best = choice.best().clone();
-            let etcd_cluster = &best.lineage.etcd_cluster;
+            let etcd_cluster = &best.member_ref.etcd_cluster;
             let mut warnings = [choice.warnings.clone(), passed_over.clone()].concat();
             for doubt in choice.doubts() {
                 warnings.push(etcd_cluster.warning(WarningType::NewerPointPassedOver, doubt));
@@ -67,7 +67,7 @@ impl Export {
                 other => return other,
             };
             let message = text!["passed over: ", &refusal.message];
-            passed_over.push(best.lineage.warning(WarningType::SnapshotNotOk, message));
+            passed_over.push(best.member_ref.warning(WarningType::SnapshotNotOk, message));
             chooser.refuse(&best, refusal.clone());
             let first_refusal = first_refusal.get_or_insert(refusal);
 
@@ -100,8 +100,8 @@ impl Export {
         etcd_cluster: &EtcdClusterId,
         slot: Slot,
         run: Run<'_>,
-    ) -> Result<Answer, ExportError> {
-        let nothing = |why: Text| Ok(Answer::Nothing(NothingResult::new(why)));
+    ) -> Result<Response, ExportError> {
+        let nothing = |why: Text| Ok(Response::Nothing(NothingResult::new(why)));
         let which = WhichSnapshot::Point {
             etcd_cluster: etcd_cluster.clone(),
             point: WhichPoint::Slot(slot),
@@ -129,7 +129,7 @@ impl Export {
         };
         let choose = |looks: &Looks| points.current(slot, looks);
         match self.export_best(choose, &request, run).await {
-            Ok(result) => Ok(Answer::Export(Box::new(result))),
+            Ok(result) => Ok(Response::Export(Box::new(result))),
             Err(ExportError::Refused(refusal)) if refusal.kind == RefusalKind::AlreadyExported => {
                 nothing(refusal.message)
             }

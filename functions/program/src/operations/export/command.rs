@@ -3,7 +3,7 @@
 use etcd_backup_core::contract::advice::{Remedy, about};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::export::{
-    ObservedStore, RestoreAnswer, RestorePlan, RestoreRequest, pending_command, plan_restore,
+    ObservedStore, RestorePlan, RestoreRequest, RestoreResponse, pending_command, plan_restore,
 };
 use etcd_backup_core::model::store::contents::Spec;
 use etcd_backup_core::{field, text};
@@ -82,7 +82,7 @@ impl Export {
         request: &RestoreRequest,
         shown: &str,
         deadline: Deadline,
-    ) -> Result<RestoreAnswer, ExportError> {
+    ) -> Result<RestoreResponse, ExportError> {
         let PlannedRestore { plan, name, spec } =
             self.plan_restore(request, Some(shown), deadline).await?;
         if let Some(refusal) = Refusal::all(&plan.refusals) {
@@ -116,13 +116,13 @@ impl Export {
             return Err(command_exists(&to).into());
         }
         info!(backup = request.backup, command = %to, "Wrote the command");
-        Ok(plan.answer(Some(to.to_string())))
+        Ok(plan.into_response(Some(to.to_string())))
     }
 
     /// Writes the command's file. The error says whether it may exist nevertheless.
     async fn put_command(
         &self,
-        to: &s3::Place,
+        to: &s3::ObjectAddress,
         command: Vec<u8>,
         deadline: Deadline,
     ) -> Result<Put, ExportError> {
@@ -130,7 +130,7 @@ impl Export {
         let failure = match timeout_at(deadline.stop_waiting, putting).await {
             Ok(Ok(put)) => return Ok(put),
             Ok(Err(failure)) => failure,
-            Err(_) => Failure::no_answer("PutObject"),
+            Err(_) => Failure::no_response("PutObject"),
         };
         let why = failure.to_string();
         if failure.meaning == Meaning::Unknown {
@@ -143,7 +143,7 @@ impl Export {
     }
 }
 
-fn command_exists(place: &s3::Place) -> Refusal {
+fn command_exists(place: &s3::ObjectAddress) -> Refusal {
     let message = text![
         "{place} already exists. Wait until etcd-manager has executed it, then ",
         Remedy::plan_again()

@@ -14,7 +14,7 @@ use tokio::time::timeout_at;
 use tracing::warn;
 
 use crate::aws::failure::Failure;
-use crate::aws::s3::{Part, Place, S3, Upload};
+use crate::aws::s3::{ObjectAddress, Part, S3, Upload};
 use crate::operations::Deadline;
 use crate::operations::export::error::ExportError;
 use crate::operations::export::local_copy::LocalCopy;
@@ -39,7 +39,7 @@ struct Packed {
 /// already sent are deleted.
 pub(crate) async fn copy(
     s3: &S3,
-    to: &Place,
+    to: &ObjectAddress,
     snapshot: SnapshotId,
     db: Database,
     deadline: Deadline,
@@ -63,7 +63,7 @@ pub(crate) async fn copy(
 /// Deletes the parts that were already sent. A failure is only logged.
 async fn abort(s3: &S3, upload: &Upload, deadline: Deadline) {
     let aborted = timeout_at(deadline.stop_waiting, s3.abort(upload)).await;
-    let aborted = aborted.unwrap_or_else(|_| Err(Failure::no_answer("AbortMultipartUpload")));
+    let aborted = aborted.unwrap_or_else(|_| Err(Failure::no_response("AbortMultipartUpload")));
     if let Err(failure) = aborted {
         warn!(
             "the parts that were already sent could not be deleted: {failure}; a lifecycle rule \

@@ -21,7 +21,7 @@ pub(crate) enum ExportError {
     /// The run failed, and will fail again until somebody changes something. It wrote nothing
     /// either.
     Denied(String),
-    /// The last answer was lost, so the backup or the command may exist.
+    /// The last response was lost, so the backup or the command may exist.
     Unknown(String),
     /// The call that writes the command failed, and its effect is not known. The command may exist
     /// at its place, or etcd-manager may have executed it already.

@@ -1,7 +1,7 @@
 //! Observe, plan, execute, report.
 
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::contract::export::{Answer, Event, ListResult};
+use etcd_backup_core::contract::export::{Event, ListResult, Response};
 use etcd_backup_core::contract::nothing::NothingResult;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::export::{self, ExportRequest, Request};
@@ -27,7 +27,7 @@ impl Operation for Export {
     type Config = ExportConfig;
     type Event = Event;
     type Request = Request;
-    type Answer = Answer;
+    type Response = Response;
 
     fn new(config: ExportConfig, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.shared.concurrency);
@@ -46,19 +46,19 @@ impl Operation for Export {
 
     /// Most calls have their own time-out, but no deadline. A call that hangs near the end must not
     /// keep the run from reporting it.
-    async fn run(&self, request: Request, run: Run<'_>) -> Result<Answer, Stopped> {
+    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, Stopped> {
         let answering = Box::pin(self.observe_and_act(&request, run));
-        let Ok(answer) = timeout_at(run.deadline.end, answering).await else {
+        let Ok(response) = timeout_at(run.deadline.end, answering).await else {
             let why = "AWS did not respond before the deadline";
             return Err(ExportError::Unknown(why.to_owned()).into());
         };
-        answer
+        response
     }
 }
 
 impl Export {
     /// The whole run, without a limit of its time.
-    async fn observe_and_act(&self, request: &Request, run: Run<'_>) -> Result<Answer, Stopped> {
+    async fn observe_and_act(&self, request: &Request, run: Run<'_>) -> Result<Response, Stopped> {
         let deadline = run.deadline;
         run.sink.progress(match request {
             Request::Restore(_) | Request::Apply { .. } => {
@@ -71,30 +71,32 @@ impl Export {
             return Err(ExportError::Failed(why.to_owned()).into());
         };
         let observed = observed?;
-        let answer = match request {
+        let response = match request {
             Request::Export(request) => {
                 let exported = self.export(&observed, request, run).await?;
-                Answer::Export(Box::new(exported))
+                Response::Export(Box::new(exported))
             }
             Request::Verified { etcd_cluster, slot } => {
                 self.export_verified(&observed, etcd_cluster, *slot, run)
                     .await?
             }
             Request::List { scope, limit } => {
-                Answer::List(self.list(&observed, scope, *limit).await)
+                Response::List(self.list(&observed, scope, *limit).await)
             }
             Request::Restore(request) => {
                 let planned = self.plan_restore(request, None, deadline).await?;
-                Answer::Restore(Box::new(planned.plan.answer(None)))
+                Response::Restore(Box::new(planned.plan.into_response(None)))
             }
             Request::Apply { request, plan } => {
                 let applied = self.apply_restore(request, plan, deadline).await?;
-                Answer::Restore(Box::new(applied))
+                Response::Restore(Box::new(applied))
             }
-            Request::Watch(time) => Answer::Watch(watch::watch(self, &observed, *time, run).await?),
-            Request::Other(why) => Answer::Nothing(NothingResult::new(why.clone())),
+            Request::Watch(time) => {
+                Response::Watch(watch::watch(self, &observed, *time, run).await?)
+            }
+            Request::Other(why) => Response::Nothing(NothingResult::new(why.clone())),
         };
-        Ok(answer)
+        Ok(response)
     }
 
     /// Lists backups and recovery points, and warns about snapshots that do not count.

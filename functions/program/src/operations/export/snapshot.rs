@@ -12,7 +12,7 @@ use etcd_backup_core::export::{
 };
 use etcd_backup_core::model::reading::Candidate;
 use etcd_backup_core::text;
-use etcd_backup_etcd::etcd_manager::{ClusterSpec, Malformed, Meta, Name, Place};
+use etcd_backup_etcd::etcd_manager::{ClusterSpec, Malformed, Meta, Name, StoreLocation};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
@@ -42,7 +42,7 @@ impl Export {
         let doing = format!("Copying the database of {snapshot} into the store");
         sink.progress(Progress::Doing(&doing));
         let started = Instant::now();
-        let place = self.place(&candidate.lineage.etcd_cluster);
+        let place = self.place(&candidate.member_ref.etcd_cluster);
         let name = backup_name(candidate);
         let meta_at = object(&place, place.meta(&name));
         let data_at = object(&place, place.data(&name));
@@ -95,7 +95,7 @@ impl Export {
         }
         info!(
             backup = %name,
-            member = %candidate.lineage.member,
+            member = %candidate.member_ref.member,
             db_bytes = copied.db_bytes,
             bytes = copied.bytes,
             "Exported"
@@ -135,7 +135,7 @@ fn unreadable_spec(candidate: &Candidate, why: &Malformed) -> Warning {
          etcd-manager needs that file. `kops update cluster --yes` and a start of etcd-manager \
          write it"
     );
-    let etcd_cluster = &candidate.lineage.etcd_cluster;
+    let etcd_cluster = &candidate.member_ref.etcd_cluster;
     etcd_cluster.warning(WarningType::EtcdManagerNeeds, message)
 }
 
@@ -144,8 +144,8 @@ pub(super) fn backup_name(candidate: &Candidate) -> Name {
     Name::of_snapshot(candidate.snapshot.as_str(), candidate.started)
 }
 
-fn already_exported(candidate: &Candidate, place: &Place, name: &Name) -> Refusal {
-    let etcd_cluster = &candidate.lineage.etcd_cluster;
+fn already_exported(candidate: &Candidate, place: &StoreLocation, name: &Name) -> Refusal {
+    let etcd_cluster = &candidate.member_ref.etcd_cluster;
     let restore = Event {
         mode: Some(Mode::Restore),
         cluster: Some(etcd_cluster.cluster.to_string()),

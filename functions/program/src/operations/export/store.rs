@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::store::contents::Store;
-use etcd_backup_etcd::etcd_manager::{MOST_BYTES, Place};
+use etcd_backup_etcd::etcd_manager::{MOST_BYTES, StoreLocation};
 use futures::future::join_all;
 use tokio::time::timeout_at;
 
@@ -16,7 +16,7 @@ use crate::operations::export::error::ExportError;
 
 impl Export {
     /// The place of an etcd cluster's store.
-    pub(crate) fn place(&self, etcd_cluster: &EtcdClusterId) -> Place {
+    pub(crate) fn place(&self, etcd_cluster: &EtcdClusterId) -> StoreLocation {
         self.config
             .store
             .of(etcd_cluster.cluster.as_str(), etcd_cluster.name.as_str())
@@ -28,7 +28,7 @@ impl Export {
     }
 
     /// The file with the etcd cluster's spec, as etcd-manager wrote it.
-    pub(crate) async fn spec(&self, place: &Place) -> Result<Option<Vec<u8>>, Failure> {
+    pub(crate) async fn spec(&self, place: &StoreLocation) -> Result<Option<Vec<u8>>, Failure> {
         self.s3
             .get(&object(place, place.spec()), MOST_BYTES as u64)
             .await
@@ -50,11 +50,11 @@ impl Export {
         stores
     }
 
-    /// Writes the file that completes a backup or a command. If its answer is lost, the file may
+    /// Writes the file that completes a backup or a command. If its response is lost, the file may
     /// exist.
     pub(crate) async fn put_before_deadline(
         &self,
-        to: &s3::Place,
+        to: &s3::ObjectAddress,
         bytes: Vec<u8>,
         deadline: Deadline,
     ) -> Result<s3::Put, ExportError> {
@@ -72,8 +72,8 @@ impl Export {
 }
 
 /// An object of a store.
-pub(crate) fn object(place: &Place, key: String) -> s3::Place {
-    s3::Place {
+pub(crate) fn object(place: &StoreLocation, key: String) -> s3::ObjectAddress {
+    s3::ObjectAddress {
         bucket: place.bucket.clone(),
         key,
     }

@@ -11,7 +11,7 @@ use etcd_backup_kubernetes::NoIndex;
 use crate::aws::failure::Failure;
 use crate::operations::Stopped;
 
-/// Why there is no answer. Nothing was changed.
+/// Why there is no response. Nothing was changed.
 #[derive(Debug)]
 pub(crate) enum Failed {
     /// Another snapshot may be better.

@@ -265,7 +265,7 @@ impl Reader<'_> {
     ) -> Result<(Read, Downloaded), Failed> {
         let Candidate {
             snapshot,
-            lineage,
+            member_ref,
             slot,
             ..
         } = candidate;
@@ -288,7 +288,7 @@ impl Reader<'_> {
             all_doubts.push(NO_KEYS.into());
         }
         let warning = |doubt: Text| {
-            lineage.warning(WarningType::ObjectsIncomplete, text!["{snapshot}: ", doubt])
+            member_ref.warning(WarningType::ObjectsIncomplete, text!["{snapshot}: ", doubt])
         };
         let read = Read {
             index,
@@ -306,7 +306,7 @@ pub(super) fn source_of(candidate: &Candidate) -> Source {
     Source {
         recovery_point: candidate.slot.time(),
         snapshot: candidate.snapshot.to_string(),
-        member: candidate.lineage.member.to_string(),
+        member: candidate.member_ref.member.to_string(),
     }
 }
 

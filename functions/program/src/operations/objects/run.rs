@@ -3,8 +3,8 @@
 use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::objects::{
-    Answer, Differences, Event, FoundAt, Inventory, List, Log, Mode, Moment, Named,
-    Objects as ObjectsResult, Source,
+    Differences, Event, FoundAt, Inventory, List, Log, Mode, Moment, Named,
+    Objects as ObjectsResult, Response, Source,
 };
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
@@ -21,7 +21,7 @@ use crate::aws::clients::SdkConfig;
 use crate::aws::config::Shared;
 use crate::aws::ebs::Ebs;
 use crate::aws::ec2::Ec2;
-use crate::aws::fit::MOST_ANSWER;
+use crate::aws::fit::MOST_RESPONSE;
 use crate::aws::time;
 use crate::blocks::blocking;
 use crate::operations::{Operation, Run, Stopped};
@@ -30,7 +30,7 @@ impl Operation for Objects {
     type Config = Shared;
     type Event = Event;
     type Request = Asked;
-    type Answer = Answer;
+    type Response = Response;
 
     fn new(config: Shared, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.concurrency);
@@ -45,15 +45,15 @@ impl Operation for Objects {
         Asked::accept(event, &self.config.clusters, GivenFiles::default())
     }
 
-    /// The answer has all objects at once, so there is a limit. [`Asked::answer`] has none.
-    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Answer, Stopped> {
+    /// The response has all objects at once, so there is a limit. [`Asked::response`] has none.
+    async fn run(&self, asked: Asked, run: Run<'_>) -> Result<Response, Stopped> {
         let aws = Some(self.during(run));
-        match asked.answer(Databases::default(), aws).await? {
-            Found::Whole(Answer::Log(log)) => Ok(Answer::Log(fitting(log))),
-            Found::Whole(answer) => Ok(answer),
+        match asked.respond(Databases::default(), aws).await? {
+            Found::Whole(Response::Log(log)) => Ok(Response::Log(fitting(log))),
+            Found::Whole(response) => Ok(response),
             Found::Objects(objects) => {
                 let collected = blocking(move || objects.collected()).await;
-                Ok(Answer::Get(collected.map_err(Failed::from)??))
+                Ok(Response::Get(collected.map_err(Failed::from)??))
             }
         }
     }
@@ -61,7 +61,7 @@ impl Operation for Objects {
 
 /// The log without its oldest changes, if Lambda would not take it with them.
 fn fitting(mut log: Log) -> Log {
-    let is_too_long = |log: &Log| json!(log).to_string().len() > MOST_ANSWER / 2;
+    let is_too_long = |log: &Log| json!(log).to_string().len() > MOST_RESPONSE / 2;
     if !is_too_long(&log) {
         return log;
     }
@@ -79,11 +79,11 @@ fn fitting(mut log: Log) -> Log {
     log
 }
 
-/// The refusal of an answer that Lambda would not take. A part of a namespace would look like all
+/// The refusal of a response that Lambda would not take. A part of a namespace would look like all
 /// of it.
 pub(crate) fn too_long() -> Refusal {
     let message = text![
-        "the result has more than {MOST_ANSWER} bytes, the most that a function can return. Ask \
+        "the result has more than {MOST_RESPONSE} bytes, the most that a function can return. Ask \
          for one ",
         field!(objects.namespace),
         ", ",
@@ -106,8 +106,8 @@ pub(crate) struct Databases {
 
 /// What an event has asked for.
 pub(crate) enum Found {
-    /// The answer to all modes but `get`.
-    Whole(Answer),
+    /// The response to all modes but `get`.
+    Whole(Response),
     Objects(Box<FoundObjects>),
 }
 
@@ -140,7 +140,7 @@ impl FoundObjects {
         .concat())
     }
 
-    /// The whole answer. It stops as soon as the objects have more bytes than a function can
+    /// The whole response. It stops as soon as the objects have more bytes than a function can
     /// return.
     fn collected(&self) -> Result<ObjectsResult, Failed> {
         let mut items = Vec::new();
@@ -148,7 +148,7 @@ impl FoundObjects {
         let warnings = self.each(|object| {
             bytes += serde_json::to_vec(&object).map_or(0, |json| json.len());
             items.push(object);
-            if bytes > MOST_ANSWER {
+            if bytes > MOST_RESPONSE {
                 Err(too_long().into())
             } else {
                 Ok(())
@@ -223,7 +223,7 @@ impl Asked {
     }
 
     /// Answers it. `aws` reads the databases that the caller does not have.
-    pub(crate) async fn answer(
+    pub(crate) async fn respond(
         self,
         have: Databases,
         aws: Option<SnapshotAccess<'_>>,
@@ -251,7 +251,7 @@ impl Asked {
                 lists_routine: is_verbose,
             };
             let log = Box::pin(histories.log(asked, time::now())).await?;
-            return Ok(Found::Whole(Answer::Log(log)));
+            return Ok(Found::Whole(Response::Log(log)));
         }
 
         let is_enough = if request.mode == Mode::Find {
@@ -271,7 +271,7 @@ impl Asked {
             .warnings
             .extend(first.index.warnings_about_exclusions());
         Ok(match request.mode {
-            Mode::List | Mode::Log => Found::Whole(Answer::List(inventory(first))),
+            Mode::List | Mode::Log => Found::Whole(Response::List(inventory(first))),
             Mode::Diff => {
                 let mut warnings = Vec::new();
                 let from_moment = first.moment;
@@ -291,7 +291,7 @@ impl Asked {
                     Detail::Names
                 };
                 let differences = blocking(move || diff(from, to, detail, warnings)).await??;
-                Found::Whole(Answer::Diff(Differences {
+                Found::Whole(Response::Diff(Differences {
                     from: from_moment,
                     to: to_moment,
                     ..differences
@@ -304,7 +304,7 @@ impl Asked {
                 };
                 Found::Objects(Box::new(FoundObjects { read: first, form }))
             }
-            Mode::Find => Found::Whole(Answer::Find(found_at(first, &event)?)),
+            Mode::Find => Found::Whole(Response::Find(found_at(first, &event)?)),
         })
     }
 }

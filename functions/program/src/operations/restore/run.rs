@@ -4,7 +4,7 @@ use etcd_backup_core::contract::advice::{Text, about};
 use etcd_backup_core::contract::error::FailureKind;
 use etcd_backup_core::contract::metric::Metric;
 use etcd_backup_core::contract::notification::DetailType;
-use etcd_backup_core::contract::restore::Answer;
+use etcd_backup_core::contract::restore::Response;
 use etcd_backup_core::model::ec2::ids::VolumeId;
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::volume::Volume;
@@ -43,7 +43,7 @@ impl Operation for Restore {
     type Config = RestoreConfig;
     type Event = Event;
     type Request = Request;
-    type Answer = Answer;
+    type Response = Response;
 
     fn new(config: RestoreConfig, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.shared.concurrency);
@@ -67,18 +67,18 @@ impl Operation for Restore {
         Request::accept(event, &self.config.shared.clusters, fresh)
     }
 
-    async fn run(&self, request: Request, run: Run<'_>) -> Result<Answer, Stopped> {
+    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, Stopped> {
         let running = Running { restore: self, run };
         run.sink.progress(Progress::LISTING);
         let result = match &request {
             Request::List(scope, limit) => {
-                return running.list(scope, *limit).await.map(Answer::List);
+                return running.list(scope, *limit).await.map(Response::List);
             }
             Request::Plan(request) => running.show(request).await,
             Request::Apply(request) => running.apply(request).await,
             Request::Undo(request) => running.undo(request).await,
         };
-        result.map(|result| Answer::Restore(Box::new(result)))
+        result.map(|result| Response::Restore(Box::new(result)))
     }
 }
 
@@ -252,7 +252,7 @@ impl Running<'_> {
         look: impl Future<Output = Result<T, Stopped>>,
     ) -> Result<T, Stopped> {
         let looked = timeout_at(self.run.deadline.stop_waiting, look).await;
-        looked.unwrap_or_else(|_| Err(unobserved(Failure::no_answer("EC2"))))
+        looked.unwrap_or_else(|_| Err(unobserved(Failure::no_response("EC2"))))
     }
 }
 

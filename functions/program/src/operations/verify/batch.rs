@@ -27,13 +27,13 @@ impl Verify {
         batch: &Batch,
         run: Run<'_>,
     ) -> Result<Vec<String>, Stopped> {
-        answer(&Running { verify: self, run }, batch).await
+        respond(&Running { verify: self, run }, batch).await
     }
 }
 
 /// Observes, plans and executes for one batch. Returns the ids of the messages that have to be
 /// delivered again.
-async fn answer(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Stopped> {
+async fn respond(running: &Running<'_>, batch: &Batch) -> Result<Vec<String>, Stopped> {
     let observed = match observe(running, batch).await {
         Ok(observed) => observed,
         Err(failure) if failure.is_passing() => {

@@ -2,7 +2,7 @@
 
 use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::FailureKind;
-use etcd_backup_core::verify::{Answer, Outcome, SweepResult};
+use etcd_backup_core::verify::{Outcome, Response, SweepResult};
 
 use crate::operations::{Done, Stopped};
 
@@ -14,5 +14,6 @@ pub(crate) fn failed(why: impl Into<Text>) -> Stopped {
         left: 0,
         warnings: Vec::new(),
     };
-    Stopped::failed(FailureKind::VerifyIncomplete, why).after(Done::Verify(Answer::Sweep(nothing)))
+    Stopped::failed(FailureKind::VerifyIncomplete, why)
+        .after(Done::Verify(Response::Sweep(nothing)))
 }

@@ -62,10 +62,13 @@ async fn mark_and_read(
     run: Run<'_>,
 ) -> Result<ExaminationOutcome, Unreadable> {
     let Examination {
-        snapshot, lineage, ..
+        snapshot,
+        member_ref,
+        ..
     } = &*examination;
-    run.sink
-        .progress(Progress::Doing(&format!("Reading {snapshot} of {lineage}")));
+    run.sink.progress(Progress::Doing(&format!(
+        "Reading {snapshot} of {member_ref}"
+    )));
     marks::mark_as_begun(verify, examination, until).await;
     let outcome = read(verify, examination, until).await;
     if outcome.is_err() {
@@ -96,7 +99,7 @@ async fn read(
     let took = started.elapsed();
     info!(
         snapshot = %examination.snapshot,
-        lineage = %examination.lineage,
+        lineage = %examination.member_ref,
         recovery_point = %examination.slot,
         verdict = %findings.verdict,
         reason = findings.reason,

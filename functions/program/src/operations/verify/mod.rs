@@ -10,7 +10,7 @@ mod metrics;
 mod run;
 
 use etcd_backup_core::contract::advice::Text;
-use etcd_backup_core::verify::{Answer, Event, Request};
+use etcd_backup_core::verify::{Event, Request, Response};
 
 pub(crate) use self::clients::Verify;
 pub(crate) use self::error::failed;
@@ -26,7 +26,7 @@ impl Operation for Verify {
     type Config = VerifyConfig;
     type Event = Event;
     type Request = Request;
-    type Answer = Answer;
+    type Response = Response;
 
     fn new(config: VerifyConfig, sdk: &SdkConfig) -> Self {
         let ec2 = Ec2::new(sdk, config.shared.concurrency);
@@ -43,7 +43,7 @@ impl Operation for Verify {
         Request::accept(&event, &self.config.shared.clusters)
     }
 
-    async fn run(&self, request: Request, run: Run<'_>) -> Result<Answer, Stopped> {
-        Running { verify: self, run }.answer(&request).await
+    async fn run(&self, request: Request, run: Run<'_>) -> Result<Response, Stopped> {
+        Running { verify: self, run }.respond(&request).await
     }
 }

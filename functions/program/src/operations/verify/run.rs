@@ -4,8 +4,8 @@ use etcd_backup_core::contract::error::{FailureKind, Refusal};
 use etcd_backup_core::contract::notification::DetailType;
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::verify::{
-    self, Answer, Examination, ExaminationOutcome, Examinations, KnownPoints, NewReplacement,
-    Observed, Request, ToObserve, VerifyPlan, VerifyReport,
+    self, Examination, ExaminationOutcome, Examinations, KnownPoints, NewReplacement, Observed,
+    Request, Response, ToObserve, VerifyPlan, VerifyReport,
 };
 use serde::Serialize;
 use tokio::time::timeout_at;
@@ -40,7 +40,7 @@ impl Running<'_> {
     /// A run fails if it could not examine a snapshot that it should have, so that Lambda's retry,
     /// the alarm and the failure destination work. Everything else has been examined by then. A
     /// corrupt snapshot is a result, and no failure.
-    pub(super) async fn answer(&self, request: &Request) -> Result<Answer, Stopped> {
+    pub(super) async fn respond(&self, request: &Request) -> Result<Response, Stopped> {
         self.run.sink.progress(Progress::LISTING);
         let settings = &self.verify.config.settings;
         let observed = self
@@ -51,16 +51,16 @@ impl Running<'_> {
             Ok(VerifyPlan::Examine(plan)) => plan,
             Ok(VerifyPlan::Nothing(why)) => {
                 info!("Nothing to do: {why}");
-                return Ok(Answer::nothing(why));
+                return Ok(Response::nothing(why));
             }
             Err(refusal) => return Err(self.refused(request, refusal).await),
         };
         let report = self.examine(&mut plan, &observed).await.report;
         match report.failure {
-            None => Ok(report.answer),
+            None => Ok(report.response),
             Some(why) => {
                 let stopped = Stopped::failed(FailureKind::VerifyIncomplete, why);
-                Err(stopped.after(Done::Verify(report.answer)))
+                Err(stopped.after(Done::Verify(report.response)))
             }
         }
     }
@@ -91,7 +91,7 @@ impl Running<'_> {
     /// deadline.
     pub(super) async fn observe(&self, wanted: &ToObserve) -> Result<Observed, Failure> {
         let observed = timeout_at(self.run.deadline.stop_waiting, self.list(wanted)).await;
-        observed.unwrap_or_else(|_| Err(Failure::no_answer("DescribeSnapshots")))
+        observed.unwrap_or_else(|_| Err(Failure::no_response("DescribeSnapshots")))
     }
 
     async fn list(&self, wanted: &ToObserve) -> Result<Observed, Failure> {
@@ -133,9 +133,9 @@ impl Running<'_> {
         }
         let mut report = verify::report(plan, &outcomes);
         for warning in warnings {
-            report.answer.warn(warning);
+            report.response.warn(warning);
         }
-        log::warnings(&report.answer);
+        log::warnings(&report.response);
         Examined { report, outcomes }
     }
 
@@ -149,7 +149,7 @@ impl Running<'_> {
         for new in replaced {
             warnings.push(new.replacement.warning(&new.etcd_cluster));
         }
-        for point in report.answer.points() {
+        for point in report.response.points() {
             if let Some(detail_type) = verify::detail_type(point)
                 && let Err(warning) = self.publish(detail_type, point).await
             {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::recovery::stored::RecordTags;
-use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::model::restore_marks::retirement::TagChange;
 use etcd_backup_core::recover::{Call, NewSnapshot};
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
@@ -33,7 +33,7 @@ impl Recovery<'_> {
         calls: impl IntoIterator<Item = &'c Call>,
     ) -> Result<(), Failure> {
         let answers = join_all(calls.into_iter().map(|call| Box::pin(self.ask_one(call)))).await;
-        // Only a policy's answer counts, or that there was no answer. A volume that has failed,
+        // Only a policy's answer counts, or that there was no response. A volume that has failed,
         // say, is no reason against its replacement.
         let counts = |failure: &Failure| match failure.meaning {
             Meaning::Denied => true,
@@ -51,15 +51,15 @@ impl Recovery<'_> {
                 ec2.would_tag_snapshot(snapshot, tags, &permit).await
             }
             Call::Create(new) => match ec2.would_create_volume(new, &permit).await {
-                // The real call is repeated without labels too.
+                // The real call is repeated without custom tags too.
                 Err(Failure {
                     meaning: Meaning::Denied,
                     ..
                 }) => {
-                    ec2.would_create_volume(&new.without_labels(), &permit)
+                    ec2.would_create_volume(&new.without_custom_tags(), &permit)
                         .await
                 }
-                answer => answer,
+                response => response,
             },
             Call::Retag(TagChange {
                 volume,

@@ -7,8 +7,8 @@ use etcd_backup_core::contract::error::Refusal;
 use etcd_backup_core::contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::recovery::consistency::LAG;
 use etcd_backup_core::recover::{
-    self, Action, Answer, Call, CurrentPhase, Job, Next, Observed, Phase, Proposal, Settings, Stop,
-    Unjudged, Way,
+    self, Action, Call, CurrentPhase, Job, Next, Observed, Phase, Proposal, Response, Settings,
+    Stop, Unjudged, Way,
 };
 use etcd_backup_core::text;
 use jiff::{SignedDuration, Timestamp};
@@ -108,37 +108,39 @@ impl Recovery<'_> {
     fn job_for(&self, proposal: &Proposal) -> Job {
         Job {
             id: proposal.record.id.clone(),
-            way: proposal.answer.way,
+            way: proposal.response.way,
             since: self.ec2.now(),
             current: None,
         }
     }
 
     /// Does what the operator has confirmed, until it has ended, has to stop, or gets Ctrl-C.
-    pub(crate) async fn run(&mut self, proposal: Proposal, advise: Advise<'_>) -> Answer {
+    pub(crate) async fn run(&mut self, proposal: Proposal, advise: Advise<'_>) -> Response {
         let mut job = self.job_for(&proposal);
         let work = Box::pin(self.carry_out(&proposal.begin, &mut job, advise));
         let ended = unless_stopped(work).await;
-        let mut answer = ended.unwrap_or_else(|| {
+        let mut response = ended.unwrap_or_else(|| {
             self.assume_that_nodes_stop();
             self.stopped(&job, Stop::because("you have interrupted it"))
         });
 
         let was_warned_of_status_checks = proposal
-            .answer
+            .response
             .warnings
             .iter()
             .any(|warning| warning.kind == WarningType::StatusChecksUnknown);
         if !was_warned_of_status_checks {
-            answer
+            response
                 .warnings
                 .extend(self.observed.status_checks.warning());
         }
-        answer.warnings.extend(self.given_up.iter().map(warning_of));
-        answer
+        response
+            .warnings
+            .extend(self.given_up.iter().map(warning_of));
+        response
     }
 
-    async fn carry_out(&mut self, begin: &[Call], job: &mut Job, advise: Advise<'_>) -> Answer {
+    async fn carry_out(&mut self, begin: &[Call], job: &mut Job, advise: Advise<'_>) -> Response {
         match self.begin_and_drive(begin, job, advise).await {
             Ok(()) => self.ended(job),
             Err(Interruption::Refused(refusals)) => {
@@ -177,7 +179,7 @@ impl Recovery<'_> {
     }
 
     /// Lets the nodes run again if that is safe, and reports the stop.
-    async fn give_up(&mut self, job: &Job, why: Text, advise: Advise<'_>) -> Answer {
+    async fn give_up(&mut self, job: &Job, why: Text, advise: Advise<'_>) -> Response {
         // The phase has not ended, so it is not shown as passed.
         let mut giving_up = Job {
             current: None,
@@ -196,7 +198,7 @@ impl Recovery<'_> {
         )
     }
 
-    fn ended(&self, job: &Job) -> Answer {
+    fn ended(&self, job: &Job) -> Response {
         match self
             .observed
             .records()
@@ -208,7 +210,7 @@ impl Recovery<'_> {
         }
     }
 
-    fn stopped(&self, job: &Job, stop: Stop) -> Answer {
+    fn stopped(&self, job: &Job, stop: Stop) -> Response {
         recover::stopped(&self.observed, job, stop, &self.settings, self.ec2.now())
     }
 
@@ -395,7 +397,7 @@ fn warning_of(FailedCall { call, failure }: &FailedCall) -> Warning {
                 )
             ],
         ),
-        // The only other optional calls write labels.
+        // The only other optional calls write custom tags.
         _ => Warning::new(
             WarningType::LabelsRefused,
             format!("a new volume has other custom tags than the old one: {failure}"),

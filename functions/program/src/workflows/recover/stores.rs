@@ -10,7 +10,7 @@ use futures::future::{join_all, try_join_all};
 
 use crate::aws::clients::SdkConfig;
 use crate::aws::failure::Failure;
-use crate::aws::s3::{Place, S3};
+use crate::aws::s3::{ObjectAddress, S3};
 
 /// The store of each etcd cluster, or why it cannot be read.
 pub(super) type ReadStores = BTreeMap<EtcdCluster, Result<Store, String>>;
@@ -71,7 +71,7 @@ impl Stores {
             ..
         } = Listing::of(&place, keys_and_sizes);
 
-        let spec_file = Place {
+        let spec_file = ObjectAddress {
             bucket: place.bucket.clone(),
             key: place.spec(),
         };

@@ -2,7 +2,7 @@
 //! permissions.
 
 use etcd_backup_core::contract::advice::Request;
-use etcd_backup_core::contract::restore::{Answer, Event, ListResult, Mode};
+use etcd_backup_core::contract::restore::{Event, ListResult, Mode, Response};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -11,7 +11,7 @@ use super::step_result::StepError;
 use crate::aws::clients::SdkConfig;
 use crate::aws::ec2::Ec2;
 use crate::aws::functions::Functions;
-use crate::lambda::{invoke, read_answer};
+use crate::lambda::{invoke, read_response};
 use crate::operations::restore::Restore;
 use crate::operations::{Operation, Run, Stopped, configured};
 
@@ -39,15 +39,15 @@ impl Account<'_> {
     }
 
     /// Has an operation answer the event: in the stack's function if there is a stack.
-    pub(super) async fn ask<O>(&self, event: O::Event) -> Result<O::Answer, Stopped>
+    pub(super) async fn ask<O>(&self, event: O::Event) -> Result<O::Response, Stopped>
     where
-        O: Operation<Event: Clone + Into<Request>, Answer: DeserializeOwned>,
+        O: Operation<Event: Clone + Into<Request>, Response: DeserializeOwned>,
     {
         if self.stack.is_none() {
             return self.here::<O>(event).await;
         }
         let request: Request = event.into();
-        read_answer(&self.invoke(request.function(), &request.fields()).await?)
+        read_response(&self.invoke(request.function(), &request.fields()).await?)
     }
 
     /// Invokes one of the stack's functions.
@@ -70,7 +70,7 @@ impl Account<'_> {
     }
 
     /// Has an operation answer the event in this process, with the caller's own permissions.
-    pub(super) async fn here<O: Operation>(&self, event: O::Event) -> Result<O::Answer, Stopped> {
+    pub(super) async fn here<O: Operation>(&self, event: O::Event) -> Result<O::Response, Stopped> {
         let config = configured(|name| match name {
             "PRUNE" => Some("off".to_owned()),
             "EVENT_BUS" => Some(String::new()),
@@ -81,7 +81,7 @@ impl Account<'_> {
         })?;
         let id = &format!("{:032x}", fastrand::u128(..));
         O::new(config, self.sdk)
-            .answer(event, Run { id, ..self.run })
+            .respond(event, Run { id, ..self.run })
             .await
     }
 
@@ -93,8 +93,8 @@ impl Account<'_> {
             ..Event::default()
         };
         match self.ask::<Restore>(event).await? {
-            Answer::List(listed) => Ok(listed),
-            Answer::Restore(_) => Err("it returned no list".into()),
+            Response::List(listed) => Ok(listed),
+            Response::Restore(_) => Err("it returned no list".into()),
         }
     }
 }

@@ -127,7 +127,7 @@ impl Account<'_> {
 
     /// Returns the time of its recovery point. The stack's schedule may add a newer one.
     pub(super) async fn backup(&self, event: backup::Event) -> StepResult<Timestamp> {
-        let backup::Answer::Backup(taken) = self.ask::<Backup>(event).await? else {
+        let backup::Response::Backup(taken) = self.ask::<Backup>(event).await? else {
             return Err("it took nothing".into());
         };
         let id = taken

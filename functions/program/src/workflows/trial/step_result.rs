@@ -1,6 +1,6 @@
 //! How a step of a trial ends.
 
-use etcd_backup_core::contract::restore::{Answer, Event, RestoreResult};
+use etcd_backup_core::contract::restore::{Event, Response, RestoreResult};
 use etcd_backup_core::contract::warning::Warning;
 
 use crate::aws::failure::Failure;
@@ -75,7 +75,7 @@ impl Passed<()> {
 }
 
 /// The event that applies a plan, or what stands in its way.
-pub(super) fn apply_event(plan: Answer) -> Result<Event, StepError> {
+pub(super) fn apply_event(plan: Response) -> Result<Event, StepError> {
     let plan = restore_result(plan)?;
     if let Some(apply) = plan.apply {
         return Ok(apply);
@@ -87,9 +87,9 @@ pub(super) fn apply_event(plan: Answer) -> Result<Event, StepError> {
 }
 
 /// The result of a plan, an apply or an undo.
-pub(super) fn restore_result(answer: Answer) -> Result<RestoreResult, StepError> {
-    match answer {
-        Answer::Restore(result) => Ok(*result),
-        Answer::List(_) => Err("it returned a list".into()),
+pub(super) fn restore_result(response: Response) -> Result<RestoreResult, StepError> {
+    match response {
+        Response::Restore(result) => Ok(*result),
+        Response::List(_) => Err("it returned a list".into()),
     }
 }

@@ -55,8 +55,8 @@ impl TrialEtcd<'_> {
             recovery_point: Some(point.to_string()),
             ..verify::Event::default()
         };
-        let answer = self.aws.ask::<Verify>(event).await?;
-        let Some(member) = answer
+        let response = self.aws.ask::<Verify>(event).await?;
+        let Some(member) = response
             .points()
             .iter()
             .find_map(|point| point.members.first())
@@ -138,7 +138,7 @@ impl TrialEtcd<'_> {
             event.prune = Some(true);
             event.dry_run = Some(true);
         }
-        let backup::Answer::Backup(pruned) = self.aws.ask::<Backup>(event).await? else {
+        let backup::Response::Backup(pruned) = self.aws.ask::<Backup>(event).await? else {
             return Err("it did not prune".into());
         };
         let kept = format!("recovery points that stay: {}", pruned.kept);
@@ -164,7 +164,7 @@ impl TrialEtcd<'_> {
             self.aws.here::<Objects>(event).await?
         };
         match got {
-            objects::Answer::Get(got) if !got.list.items.is_empty() => Ok(Passed::works(
+            objects::Response::Get(got) if !got.list.items.is_empty() => Ok(Passed::works(
                 (),
                 format!("{} objects", got.list.items.len()),
             )),
@@ -198,7 +198,7 @@ impl TrialEtcd<'_> {
             ..export::Event::default()
         };
         match self.aws.ask::<Export>(event).await? {
-            export::Answer::Export(exported) => {
+            export::Response::Export(exported) => {
                 Ok(Passed::works((), format!("this stays: {}", exported.url)))
             }
             _ => Err("nothing was exported".into()),

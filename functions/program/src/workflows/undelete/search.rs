@@ -270,8 +270,8 @@ impl Reading<'_, '_> {
         }))
     }
 
-    /// Goes on through the last day for as long as that is quick, so that its other accidents can be
-    /// listed. Returns whether it has all of them.
+    /// Goes on through the last day for as long as that is quick, so that its other accidents can
+    /// be listed. Returns whether it has all of them.
     async fn read_rest_of_day(&mut self) -> bool {
         let deadline = Instant::now() + TIME_FOR_OLDER;
         while let Some(last) = self.parts.last_mut() {

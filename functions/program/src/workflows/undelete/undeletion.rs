@@ -298,7 +298,7 @@ fn in_words(permissions: &[Permission]) -> String {
     printable::first_of(&names, MOST_NAMED, ", ")
 }
 
-/// A question has no answer. All are asked before the first write, so nothing was changed.
+/// A question has no response. All are asked before the first write, so nothing was changed.
 fn unanswered(cluster: &Cluster, failure: Failure) -> Failed {
     let Cluster {
         context, server, ..

@@ -29,10 +29,10 @@ impl Scene {
         let mut cluster = Kops::cluster(CLUSTER).create(&account).await;
         let mut healthy = Vec::new();
         for name in if long { &HEALTHY[..1] } else { &HEALTHY } {
-            let blueprint = Kops::cluster(&format!("{name}.example.com"))
+            let new_cluster = Kops::cluster(&format!("{name}.example.com"))
                 .single_master()
                 .etcd(["main"]);
-            healthy.push(blueprint.create(&account).await);
+            healthy.push(new_cluster.create(&account).await);
         }
         for age in ages(long) {
             let slot = slot(age)?;

@@ -103,7 +103,7 @@ impl Account {
 fn told(choice: &Choice) -> String {
     let hour = (0..24).find(|hour| slot(*hour) == choice.best().slot);
     let mut words = vec![hour.unwrap().to_string()];
-    let members = choice.candidates.iter().map(|one| &one.lineage.member);
+    let members = choice.candidates.iter().map(|one| &one.member_ref.member);
     words.extend(members.map(Member::to_string));
     words.join(" ")
 }

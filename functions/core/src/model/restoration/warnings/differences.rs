@@ -3,7 +3,7 @@
 use crate::contract::advice::Text;
 use crate::contract::links;
 use crate::contract::warning::{Warning, WarningType};
-use crate::model::ec2::ids::{EtcdClusterId, Lineage};
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::shared_warning::{Affected, SharedWarnings};
 use crate::model::ec2::{printable, tags};
 use crate::model::restoration::member_plan::MemberPlan;
@@ -29,7 +29,7 @@ pub(crate) fn differences_from_the_backup(
     let mut differences = SharedWarnings::new();
     for source in &sources.members {
         let member = source.member();
-        if let Some(renaming) = other_name(source, &sources.lineage(member)) {
+        if let Some(renaming) = other_name(source, &sources.member_ref(member)) {
             differences.add(Difference::Name, member, renaming);
         }
         if let Some(value) = unreadable_settings(source) {
@@ -72,9 +72,11 @@ impl Difference {
     }
 }
 
-fn other_name(source: &Source<'_>, lineage: &Lineage) -> Option<String> {
+fn other_name(source: &Source<'_>, member_ref: &MemberRef) -> Option<String> {
     let old_name = source.volume_tags().remove(tags::NAME)?;
-    let name = lineage.etcd_cluster.volume_name(lineage.member.as_str());
+    let name = member_ref
+        .etcd_cluster
+        .volume_name(member_ref.member.as_str());
     if old_name == name || source.recorded.is_none() {
         return None;
     }
@@ -110,26 +112,26 @@ fn other_zone(source: &Source<'_>) -> Option<String> {
     ))
 }
 
-/// Warnings about members whose new volumes have no room for some of their labels.
-pub(crate) fn labels_left_out(
+/// Warnings about members whose new volumes have no room for some of their custom tags.
+pub(crate) fn custom_tags_left_out(
     etcd_cluster: &EtcdClusterId,
     members: &[MemberPlan],
 ) -> Vec<Warning> {
     let mut left_out = SharedWarnings::new();
     for plan in members {
         if !plan.left_out.is_empty() {
-            let member = &plan.lineage.member;
+            let member = &plan.member_ref.member;
             left_out.add(&plan.left_out, member, member);
         }
     }
-    left_out.worded(etcd_cluster, WarningType::LabelsLeftOut, |labels, affected| {
+    left_out.worded(etcd_cluster, WarningType::LabelsLeftOut, |custom_tags, affected| {
         Text::from(format!(
             "{} of {etcd_cluster}: there are too many tags. The restore leaves these custom tags \
              out: {}. `kops update cluster` writes those that are in the cluster's spec. Write \
              the others by hand when you no longer want to undo the restore, because an undo \
              needs some free tags",
             affected.members(),
-            printable::list(labels)
+            printable::list(custom_tags)
         ))
     })
 }

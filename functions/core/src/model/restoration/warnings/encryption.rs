@@ -66,7 +66,7 @@ pub(crate) fn changed_encryption(
 /// The names of the members that meet the condition, for a message. `None` if none does.
 fn names_where(members: &[MemberPlan], condition: impl Fn(&MemberPlan) -> bool) -> Option<String> {
     let matching = members.iter().filter(|member| condition(member));
-    let names = join(matching.map(|member| &member.lineage.member));
+    let names = join(matching.map(|member| &member.member_ref.member));
     if names.is_empty() { None } else { Some(names) }
 }
 
@@ -100,7 +100,7 @@ fn gets_another_key(member: &MemberPlan) -> bool {
 /// Whether the snapshot is encrypted with another account's key, and the operator has named no key
 /// for the new volume.
 fn leaves_a_foreign_key(member: &MemberPlan, sources: &Sources<'_>) -> bool {
-    let Some(source) = sources.find(&member.lineage.member) else {
+    let Some(source) = sources.find(&member.member_ref.member) else {
         return false;
     };
     !source.snapshot.is_of_account && source.snapshot.encrypted && member.new.kms_key.is_none()

@@ -34,7 +34,7 @@ pub(crate) fn changes_since_the_backup(
             members_by_change
                 .entry(change)
                 .or_default()
-                .push(&member.lineage.member);
+                .push(&member.member_ref.member);
         }
     }
     let mut warnings = Vec::new();

@@ -15,7 +15,7 @@ pub use self::description::Description;
 pub(crate) use self::named::Named;
 pub use self::packed::{pack, unpack};
 use crate::model::ec2::digest::Digest;
-use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Lineage, Member};
+use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId, Member, MemberRef};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::{self, Membership, Tags};
@@ -24,7 +24,7 @@ use crate::model::ec2::tags::{self, Membership, Tags};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Marks {
     /// The member that it is a snapshot of.
-    pub lineage: Lineage,
+    pub member_ref: MemberRef,
     /// The etcd cluster's members at the time.
     pub members: BTreeSet<Member>,
     /// Its recovery point's time.
@@ -65,7 +65,7 @@ impl Marks {
             _ => None,
         })?;
         Ok(Self {
-            lineage: Lineage {
+            member_ref: MemberRef {
                 etcd_cluster: EtcdClusterId { cluster, name },
                 member: membership.member,
             },
@@ -138,7 +138,10 @@ mod tests {
     #[test]
     fn every_mark_is_needed_and_named_where_it_is_missing() {
         assert_eq!(
-            Marks::read(&marked()).expect("marks").lineage.to_string(),
+            Marks::read(&marked())
+                .expect("marks")
+                .member_ref
+                .to_string(),
             "member a of main of k8s.example.com"
         );
         for key in MARK_KEYS {

@@ -9,7 +9,7 @@ use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::objects::WhichPoint;
 
 use crate::aws::config::Shared;
-use crate::cli::filter::{EarlierDb, Filter, Place};
+use crate::cli::filter::{EarlierDb, Filter, SourceFlags};
 use crate::cli::flags::{FromFile, any_text, named, point, text, trimmed};
 use crate::cli::line::Line;
 use crate::cli::settings::Settings;
@@ -86,7 +86,7 @@ Examples:
         #[command(flatten)]
         common: Common,
         #[command(flatten)]
-        from: Place,
+        from: SourceFlags,
         /// First takes a recovery point, so that the newest changes can be read
         #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
         fresh: bool,
@@ -107,7 +107,7 @@ Examples:
         #[command(flatten)]
         common: Common,
         #[command(flatten)]
-        from: Place,
+        from: SourceFlags,
         /// First takes a recovery point, so that the newest changes can be read
         #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
         fresh: bool,
@@ -125,7 +125,7 @@ Examples:
         #[command(flatten)]
         common: Common,
         #[command(flatten)]
-        from: Place,
+        from: SourceFlags,
         /// First takes a recovery point. Unless you name something else, it compares with that
         #[arg(long, conflicts_with_all = ["db", "snapshot", "to_at", "to_snapshot", "to_db"])]
         fresh: bool,
@@ -285,7 +285,7 @@ impl Objects {
 
 impl Common {
     /// `own` has the fields that only this mode takes.
-    fn wanted(self, mode: Mode, from: Option<Place>, own: Event) -> Wanted {
+    fn wanted(self, mode: Mode, from: Option<SourceFlags>, own: Event) -> Wanted {
         let event = Event {
             mode: Some(mode),
             ..self.filter.event(from.as_ref())

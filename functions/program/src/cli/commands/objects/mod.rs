@@ -10,7 +10,7 @@ use std::path::Path;
 
 use etcd_backup_core::contract::advice::about;
 use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Answer, Event, Mode, Moment, Source};
+use etcd_backup_core::contract::objects::{Event, Mode, Moment, Response, Source};
 use etcd_backup_core::field;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::objects::{GivenFiles, Request};
@@ -28,7 +28,7 @@ use crate::cli::saved::{Saved, typed};
 use crate::cli::screen::{moment, moment_of_history};
 use crate::cli::session::{Pruning, Session};
 use crate::cli::settings::Given;
-use crate::lambda::read_answer;
+use crate::lambda::read_response;
 use crate::operations::objects::{self, Asked, Databases, Found, Input, Opened};
 use crate::operations::sink::Progress;
 use crate::operations::{Operation, Sink, Stopped};
@@ -155,7 +155,7 @@ async fn invoke(event: &Event, wanted: &Wanted, session: &Session) -> Result<Sho
     }
     let json = session.invoke("objects", event).await?;
     if event.mode != Some(Mode::Get) {
-        return Ok(show(&read_answer(&json)?, json, wanted, session));
+        return Ok(show(&read_response(&json)?, json, wanted, session));
     }
     let source = Source::deserialize(&json).ok();
     note_source(
@@ -215,8 +215,8 @@ async fn read(
         to: session.open(to).await?,
     };
     let aws = aws.as_ref().map(|aws| aws.during(session.run()));
-    match Box::pin(asked.answer(databases, aws)).await? {
-        Found::Whole(answer) => Ok(show(&answer, json!(answer), wanted, session)),
+    match Box::pin(asked.respond(databases, aws)).await? {
+        Found::Whole(response) => Ok(show(&response, json!(response), wanted, session)),
         Found::Objects(objects) => {
             note_source(objects.source(), objects.moment(), wanted, session);
             Ok(Shown::Objects {
@@ -228,11 +228,11 @@ async fn read(
 }
 
 /// The result of all modes but `get`.
-fn show(answer: &Answer, json: Value, wanted: &Wanted, session: &Session) -> Shown {
+fn show(response: &Response, json: Value, wanted: &Wanted, session: &Session) -> Shown {
     Shown::Result {
-        screen: screen::of(answer, session, wanted.fresh),
+        screen: screen::of(response, session, wanted.fresh),
         json,
-        is_trouble: wanted.exit_code && screen::is_trouble(answer, &session.related.asked),
+        is_trouble: wanted.exit_code && screen::is_trouble(response, &session.related.asked),
     }
 }
 
@@ -336,11 +336,11 @@ impl Session {
     }
 }
 
-/// The objects in a function's answer. They are moved out of it, because they may be too deep to be
-/// copied.
-fn each_of(mut answer: Value) -> Each {
+/// The objects in a function's response. They are moved out of it, because they may be too deep to
+/// be copied.
+fn each_of(mut response: Value) -> Each {
     Box::new(move |take| {
-        let items = answer
+        let items = response
             .pointer_mut("/list/items")
             .and_then(Value::as_array_mut)
             .into_iter()
@@ -349,6 +349,6 @@ fn each_of(mut answer: Value) -> Each {
             .filter_map(Value::as_object_mut)
             .map(std::mem::take)
             .try_for_each(take)?;
-        Ok(Deserialize::deserialize(&answer["warnings"]).unwrap_or_default())
+        Ok(Deserialize::deserialize(&response["warnings"]).unwrap_or_default())
     })
 }

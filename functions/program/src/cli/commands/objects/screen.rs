@@ -1,7 +1,7 @@
 //! The screens of `objects find` and `list`, and the choice among all screens of `objects`.
 
 use etcd_backup_core::contract::fields::flag;
-use etcd_backup_core::contract::objects::{Answer, Counted, FoundAt, Inventory, Named};
+use etcd_backup_core::contract::objects::{Counted, FoundAt, Inventory, Named, Response};
 use etcd_backup_core::{field, text};
 use indicatif::HumanBytes;
 
@@ -13,26 +13,26 @@ use crate::cli::screen::{Screen, Tone, count};
 use crate::cli::screen::{moment_of_history, moment_text};
 use crate::cli::session::Session;
 
-pub(super) fn of(answer: &Answer, session: &Session, is_fresh: bool) -> Screen {
+pub(super) fn of(response: &Response, session: &Session, is_fresh: bool) -> Screen {
     let asked = &session.related.asked;
-    match answer {
-        Answer::Find(result) => found(result, asked),
-        Answer::List(result) => listed(result, asked),
-        Answer::Diff(result) => diff_screen::of(result, asked),
-        Answer::Log(log) => log_screen::of(log, session, is_fresh),
+    match response {
+        Response::Find(result) => found(result, asked),
+        Response::List(result) => listed(result, asked),
+        Response::Diff(result) => diff_screen::of(result, asked),
+        Response::Log(log) => log_screen::of(log, session, is_fresh),
         // Objects are written for kubectl.
-        Answer::Get(_) => Screen::default(),
+        Response::Get(_) => Screen::default(),
     }
 }
 
 /// Whether `--exit-code` makes the command fail.
-pub(super) fn is_trouble(answer: &Answer, asked: &Line) -> bool {
-    match answer {
-        Answer::List(result) => result.objects.is_empty(),
-        Answer::Diff(result) => diff_screen::has_differences(result),
-        Answer::Log(log) if asked.has(field!(objects.name)) => log.changes.is_empty(),
-        Answer::Log(log) => log.deletions.is_empty(),
-        Answer::Find(_) | Answer::Get(_) => false,
+pub(super) fn is_trouble(response: &Response, asked: &Line) -> bool {
+    match response {
+        Response::List(result) => result.objects.is_empty(),
+        Response::Diff(result) => diff_screen::has_differences(result),
+        Response::Log(log) if asked.has(field!(objects.name)) => log.changes.is_empty(),
+        Response::Log(log) => log.deletions.is_empty(),
+        Response::Find(_) | Response::Get(_) => false,
     }
 }
 

@@ -7,7 +7,7 @@ use etcd_backup_core::contract::error::{Refusal, RefusalKind};
 use etcd_backup_core::contract::warning::Warning;
 use etcd_backup_core::contract::{links, restore};
 use etcd_backup_core::recover::{
-    self, Answer, Call, Outcome, Proposal, Proposed, Request, Unjudged, Way,
+    self, Call, Outcome, Proposal, Proposed, Request, Response, Unjudged, Way,
 };
 use etcd_backup_core::text;
 
@@ -54,28 +54,28 @@ const PROBES_STAY: &str = "Only probes were taken, which the next recovery uses 
 /// Why a recovery does not begin.
 enum NotBegun {
     /// This is the result: a refusal, or the report of one that has ended.
-    Answered(Box<Answer>),
+    ResponseWithJson(Box<Response>),
     Failed(Stopped),
 }
 
-impl From<Answer> for NotBegun {
-    fn from(answer: Answer) -> Self {
-        Self::Answered(Box::new(answer))
+impl From<Response> for NotBegun {
+    fn from(response: Response) -> Self {
+        Self::ResponseWithJson(Box::new(response))
     }
 }
 
 impl Dialogue<'_> {
-    pub(super) async fn hold(mut self, consent: Consent) -> Result<Answer, Stopped> {
+    pub(super) async fn hold(mut self, consent: Consent) -> Result<Response, Stopped> {
         let confirmation = unless_stopped(Box::pin(self.get_confirmation(consent))).await;
         let confirmed = match confirmation {
             Some(Ok(proposal)) => proposal,
-            Some(Err(NotBegun::Answered(mut answer))) => {
+            Some(Err(NotBegun::ResponseWithJson(mut response))) => {
                 // The next run goes on waiting for a probe that is not completed.
-                let mut kinds = answer.refusals.iter().map(|refusal| refusal.kind);
+                let mut kinds = response.refusals.iter().map(|refusal| refusal.kind);
                 if !kinds.any(|kind| kind == RefusalKind::SnapshotNotCompleted) {
-                    answer.warnings.extend(self.clean_up().await);
+                    response.warnings.extend(self.clean_up().await);
                 }
-                return Ok(*answer);
+                return Ok(*response);
             }
             Some(Err(NotBegun::Failed(stopped))) => return Err(stopped),
             None => return Err(self.interrupted().await),
@@ -113,17 +113,17 @@ impl Dialogue<'_> {
     async fn get_confirmation(&mut self, consent: Consent) -> Result<Proposal, NotBegun> {
         let mut shown = self.propose().await?;
         if consent == Consent::OnlyShow {
-            return Err(shown.answer.into());
+            return Err(shown.response.into());
         }
         if consent == Consent::MustAsk && !io::stdin().is_terminal() {
             let refusal = Refusal::new(
                 RefusalKind::NotConfirmed,
                 "nobody can confirm this without a terminal",
             );
-            return Err(Answer {
+            return Err(Response {
                 outcome: Outcome::Refused,
                 refusals: vec![refusal],
-                ..shown.answer
+                ..shown.response
             }
             .into());
         }
@@ -173,7 +173,7 @@ impl Dialogue<'_> {
         self.session.spinner.clear();
         print(
             &mut io::stderr(),
-            &screen::proposal(&proposal.answer, time::now()),
+            &screen::proposal(&proposal.response, time::now()),
             self.session,
         )?;
         writeln!(io::stderr())
@@ -181,7 +181,7 @@ impl Dialogue<'_> {
 
     async fn ask_operator(&mut self, shown: &Proposal) -> Result<Proposal, NotBegun> {
         let typed = ask("To go on, type the cluster's name: ").await;
-        if !typed.eq_ignore_ascii_case(&shown.answer.cluster) {
+        if !typed.eq_ignore_ascii_case(&shown.response.cluster) {
             return Err(self.refused(Refusal::new(
                 RefusalKind::NotConfirmed,
                 "that is not the cluster's name",
@@ -223,8 +223,8 @@ impl Dialogue<'_> {
             return Err(self.not_permitted(failure, Some(&proposal)));
         }
         if let Some(expiry) = credentials::expiry(&self.session.profile()) {
-            let warning = recover::warning_of_expiry(&proposal.answer, expiry, time::now());
-            proposal.answer.warnings.extend(warning);
+            let warning = recover::warning_of_expiry(&proposal.response, expiry, time::now());
+            proposal.response.warnings.extend(warning);
         }
         Ok(proposal)
     }
@@ -236,7 +236,7 @@ impl Dialogue<'_> {
             ..restore::Event::default()
         };
         let warnings = match self.session.list(event).await {
-            Ok(listed) => listed.answer.warnings,
+            Ok(listed) => listed.response.warnings,
             Err(stopped) => return NotBegun::Failed(stopped),
         };
         let why = Text::join(warnings.into_iter().map(|warning| warning.message), ". ");
@@ -307,9 +307,9 @@ fn is_asked_by_an_update(call: &Call) -> bool {
 /// Names `plan` and `apply`. For a recovery that has not begun, it has their commands.
 fn way_with_fewer_permissions(proposal: Option<&Proposal>) -> Text {
     match proposal {
-        Some(Proposal { record, answer, .. })
-            if answer.began.is_none() && answer.way == Way::Forward =>
-        {
+        Some(Proposal {
+            record, response, ..
+        }) if response.began.is_none() && response.way == Way::Forward => {
             text![
                 "With --invoke, `plan` and `apply` use the stack's permissions. ",
                 recover::by_hand(record)

@@ -104,17 +104,17 @@ impl Command for Recover {
     async fn run(self, session: &mut Session, _: Saved) -> Result<Shown, Stopped> {
         let dialogue = unless_stopped(Box::pin(self.prepare(session))).await;
         let dialogue = dialogue.ok_or_else(interrupted_while_reading)??;
-        let answer = Box::pin(dialogue.hold(self.consent())).await?;
+        let response = Box::pin(dialogue.hold(self.consent())).await?;
         let screen = screen::of(
-            &answer,
+            &response,
             &session.related.asked,
             session.options.verbose,
             time::now(),
         );
         Ok(Shown::Result {
             screen,
-            is_trouble: !answer.is_success(),
-            json: json!(answer),
+            is_trouble: !response.is_success(),
+            json: json!(response),
         })
     }
 }

@@ -4,7 +4,7 @@ use etcd_backup_core::contract::advice::Text;
 use etcd_backup_core::contract::error::RefusalKind;
 use etcd_backup_core::contract::fields::flag;
 use etcd_backup_core::contract::links;
-use etcd_backup_core::recover::{Answer, Change, EtcdClusterReport, GroupReport, Outcome, Way};
+use etcd_backup_core::recover::{Change, EtcdClusterReport, GroupReport, Outcome, Response, Way};
 use etcd_backup_core::text;
 use jiff::Timestamp;
 
@@ -15,41 +15,41 @@ use crate::cli::screen::{Screen, Tone, age_text, count, moment, moment_text};
 const OLD_NEWS_AFTER_MINUTES: i64 = 2;
 
 /// The screen of any result. `asked` is the command that has led to it.
-pub(super) fn of(answer: &Answer, asked: &Line, in_full: bool, now: Timestamp) -> Screen {
-    match answer.outcome {
+pub(super) fn of(response: &Response, asked: &Line, in_full: bool, now: Timestamp) -> Screen {
+    match response.outcome {
         Outcome::Planned => {
-            let mut screen = proposal(answer, now);
-            screen.command(end_of_dry_run(answer), asked.clone());
+            let mut screen = proposal(response, now);
+            screen.command(end_of_dry_run(response), asked.clone());
             screen
         }
-        Outcome::Refused => refused(answer, asked, now),
-        Outcome::Stopped => stopped(answer),
-        Outcome::Recovered | Outcome::Undone | Outcome::Withdrawn => ended(answer, in_full, now),
+        Outcome::Refused => refused(response, asked, now),
+        Outcome::Stopped => stopped(response),
+        Outcome::Recovered | Outcome::Undone | Outcome::Withdrawn => ended(response, in_full, now),
     }
 }
 
-fn end_of_dry_run(answer: &Answer) -> String {
-    if answer.unchecked.is_empty() {
+fn end_of_dry_run(response: &Response) -> String {
+    if response.unchecked.is_empty() {
         return "All checks have passed. This dry run changed nothing. To do it".to_owned();
     }
     format!(
         "This dry run found no obstacle, and changed nothing. It could not check {}. The real run \
          checks that before it stops a node. To do it",
-        answer.unchecked.join(", nor ")
+        response.unchecked.join(", nor ")
     )
 }
 
 /// What a person confirms.
-pub(super) fn proposal(answer: &Answer, now: Timestamp) -> Screen {
-    let mut screen = Screen::new(Tone::Attention, headline_of_proposal(answer, now));
-    add_consequences(&mut screen, answer, now);
+pub(super) fn proposal(response: &Response, now: Timestamp) -> Screen {
+    let mut screen = Screen::new(Tone::Attention, headline_of_proposal(response, now));
+    add_consequences(&mut screen, response, now);
     screen
 }
 
-fn headline_of_proposal(answer: &Answer, now: Timestamp) -> Text {
-    let cluster = &answer.cluster;
-    if let Some(began) = answer.began {
-        let what = match answer.way {
+fn headline_of_proposal(response: &Response, now: Timestamp) -> Text {
+    let cluster = &response.cluster;
+    if let Some(began) = response.began {
+        let what = match response.way {
             Way::Forward => "a recovery",
             Way::Back => "an undo",
         };
@@ -59,24 +59,24 @@ fn headline_of_proposal(answer: &Answer, now: Timestamp) -> Text {
             ". This command continues it."
         ];
     }
-    if answer.way == Way::Back {
-        let stay_lost = names_without_old_quorum(answer);
+    if response.way == Way::Back {
+        let stay_lost = names_without_old_quorum(response);
         if stay_lost.is_empty() {
             return text!["This takes the recovery of {cluster} back."];
         }
         return text!["This withdraws the recovery of {cluster}, and leaves {stay_lost} lost."];
     }
-    let rolled_back = names_with(Change::RollBack, answer);
+    let rolled_back = names_with(Change::RollBack, response);
     if rolled_back.is_empty() {
-        return headline_of_loss(answer);
+        return headline_of_loss(response);
     }
     text!["This takes {rolled_back} of {cluster} back in time."]
 }
 
-fn headline_of_loss(answer: &Answer) -> Text {
-    let cluster = &answer.cluster;
-    let continued = names(answer, continues);
-    let restored = names(answer, |etcd| {
+fn headline_of_loss(response: &Response) -> Text {
+    let cluster = &response.cluster;
+    let continued = names(response, continues);
+    let restored = names(response, |etcd| {
         etcd.change == Change::Restore && !continues(etcd)
     });
     if continued.is_empty() {
@@ -96,7 +96,7 @@ fn continues(etcd: &EtcdClusterReport) -> bool {
 }
 
 /// Adds which data each etcd cluster gets, what is lost, and what happens to the nodes.
-fn add_consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
+fn add_consequences(screen: &mut Screen, response: &Response, now: Timestamp) {
     let row = |etcd: &EtcdClusterReport| {
         let lost = if etcd.change == Change::Restore {
             " LOST"
@@ -105,10 +105,10 @@ fn add_consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
         };
         let volumes = format!("{} of {}{lost}", etcd.volumes, etcd.members);
         let data =
-            new_data(etcd, answer.way, now).unwrap_or_else(|| "its present volumes".to_owned());
+            new_data(etcd, response.way, now).unwrap_or_else(|| "its present volumes".to_owned());
         [etcd.etcd_cluster.clone(), volumes, data]
     };
-    let has_new_volumes = answer.began.is_some() || answer.way == Way::Back;
+    let has_new_volumes = response.began.is_some() || response.way == Way::Back;
     let volumes = if has_new_volumes {
         "OLD VOLUMES"
     } else {
@@ -117,19 +117,19 @@ fn add_consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
     screen.table(
         None,
         ["ETCD", volumes, "GETS THE DATA OF"],
-        answer.etcd_clusters.iter().map(row),
+        response.etcd_clusters.iter().map(row),
     );
 
     let mut sentences = Vec::new();
-    sentences.extend(what_is_lost(answer, now));
-    sentences.extend(what_happens_to_the_nodes(answer));
+    sentences.extend(what_is_lost(response, now));
+    sentences.extend(what_happens_to_the_nodes(response));
     if sentences.is_empty() {
         screen.say("No node is stopped.");
     } else {
         screen.say(Text::join(sentences, " "));
     }
 
-    let found_at_zero: Vec<&str> = answer
+    let found_at_zero: Vec<&str> = response
         .groups
         .iter()
         .filter(|group| group.found != group.starts)
@@ -141,12 +141,12 @@ fn add_consequences(screen: &mut Screen, answer: &Answer, now: Timestamp) {
             found_at_zero.join(", ")
         ));
     }
-    screen.warn(&answer.warnings);
+    screen.warn(&response.warnings);
 }
 
-fn what_is_lost(answer: &Answer, now: Timestamp) -> Option<Text> {
-    if answer.way == Way::Back {
-        let since = answer.loses_since?;
+fn what_is_lost(response: &Response, now: Timestamp) -> Option<Text> {
+    if response.way == Way::Back {
+        let since = response.loses_since?;
         return Some(text![
             "What was written from ",
             moment_text(since, now),
@@ -154,10 +154,13 @@ fn what_is_lost(answer: &Answer, now: Timestamp) -> Option<Text> {
              deleted."
         ]);
     }
-    if answer.etcd_clusters.iter().any(continues) {
-        return Some(what_is_lost_beside_survivors(answer));
+    if response.etcd_clusters.iter().any(continues) {
+        return Some(what_is_lost_beside_survivors(response));
     }
-    let can_be_undone = answer.etcd_clusters.iter().all(|etcd| etcd.has_old_quorum);
+    let can_be_undone = response
+        .etcd_clusters
+        .iter()
+        .all(|etcd| etcd.has_old_quorum);
     if can_be_undone {
         return Some(text![
             "Anything written after that time is lost, unless you take this recovery back with \
@@ -168,12 +171,12 @@ fn what_is_lost(answer: &Answer, now: Timestamp) -> Option<Text> {
 }
 
 /// Nothing shows that a survivor was alive until the loss.
-fn what_is_lost_beside_survivors(answer: &Answer) -> Text {
+fn what_is_lost_beside_survivors(response: &Response) -> Text {
     let mut lost = text![
         "Every write that has reached a survivor stays. If etcd took writes without it, those are \
          lost, and you must replace the workers afterwards."
     ];
-    let restored = names(answer, |etcd| {
+    let restored = names(response, |etcd| {
         etcd.change == Change::Restore && !continues(etcd)
     });
     if !restored.is_empty() {
@@ -184,18 +187,18 @@ fn what_is_lost_beside_survivors(answer: &Answer) -> Text {
     lost
 }
 
-fn what_happens_to_the_nodes(answer: &Answer) -> Option<Text> {
-    if answer.groups.is_empty() {
+fn what_happens_to_the_nodes(response: &Response) -> Option<Text> {
+    if response.groups.is_empty() {
         return None;
     }
-    if !answer.stops_nodes {
+    if !response.stops_nodes {
         return Some(text![
             "No member has got a new volume yet. So this command only gives the Auto Scaling \
              groups their sizes back, and waits for no node."
         ]);
     }
     let (with_etcd, api_servers): (Vec<_>, Vec<_>) =
-        answer.groups.iter().partition(|group| group.runs_etcd);
+        response.groups.iter().partition(|group| group.runs_etcd);
     let mut nodes = count(nodes_of(&with_etcd), "control-plane node");
     if nodes_of(&api_servers) > 0 {
         nodes = format!(
@@ -240,8 +243,8 @@ fn data_of_survivors(etcd: &EtcdClusterReport, now: Timestamp) -> String {
 }
 
 /// The names of some etcd clusters: `main and events`.
-fn names(answer: &Answer, is_meant: impl Fn(&EtcdClusterReport) -> bool) -> String {
-    let names: Vec<&str> = answer
+fn names(response: &Response, is_meant: impl Fn(&EtcdClusterReport) -> bool) -> String {
+    let names: Vec<&str> = response
         .etcd_clusters
         .iter()
         .filter(|etcd| is_meant(etcd))
@@ -250,16 +253,16 @@ fn names(answer: &Answer, is_meant: impl Fn(&EtcdClusterReport) -> bool) -> Stri
     names.join(" and ")
 }
 
-fn names_with(change: Change, answer: &Answer) -> String {
-    names(answer, |etcd| etcd.change == change)
+fn names_with(change: Change, response: &Response) -> String {
+    names(response, |etcd| etcd.change == change)
 }
 
-fn names_without_old_quorum(answer: &Answer) -> String {
-    names(answer, |etcd| !etcd.has_old_quorum)
+fn names_without_old_quorum(response: &Response) -> String {
+    names(response, |etcd| !etcd.has_old_quorum)
 }
 
-fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
-    let mut messages = answer.refusals.iter().map(|refusal| &refusal.message);
+fn refused(response: &Response, asked: &Line, now: Timestamp) -> Screen {
+    let mut messages = response.refusals.iter().map(|refusal| &refusal.message);
     let first = messages.next().cloned().unwrap_or_default();
     let mut screen = Screen::new(Tone::Bad, text!["Refused: ", first]);
     for message in messages {
@@ -267,22 +270,22 @@ fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
     }
 
     // Only a proposal that nobody could confirm is refused with its etcd clusters.
-    if !answer.etcd_clusters.is_empty() {
-        add_consequences(&mut screen, answer, now);
+    if !response.etcd_clusters.is_empty() {
+        add_consequences(&mut screen, response, now);
         screen.command(
             "Nothing was changed. To do this without being asked",
             asked.clone().switch(flag::YES),
         );
         return screen;
     }
-    screen.warn(&answer.warnings);
-    match answer.refusals.last().map(|refusal| refusal.kind) {
+    screen.warn(&response.warnings);
+    match response.refusals.last().map(|refusal| refusal.kind) {
         Some(
             RefusalKind::NothingLost | RefusalKind::NothingToUndo | RefusalKind::MemberRollback,
         ) => {
             screen.otherwise(
                 "To see how things stand",
-                Line::status(Some(&answer.cluster)),
+                Line::status(Some(&response.cluster)),
             );
         }
         Some(RefusalKind::NoSuchRecoveryPoint) => {
@@ -296,33 +299,33 @@ fn refused(answer: &Answer, asked: &Line, now: Timestamp) -> Screen {
     screen
 }
 
-fn stopped(answer: &Answer) -> Screen {
-    let why = answer.stopped.clone().unwrap_or_default();
+fn stopped(response: &Response) -> Screen {
+    let why = response.stopped.clone().unwrap_or_default();
     let mut screen = Screen::new(Tone::Bad, text!["Stopped: ", why]);
-    screen.warn(&answer.warnings);
-    for step in answer.next_steps.iter() {
+    screen.warn(&response.warnings);
+    for step in response.next_steps.iter() {
         screen.say(&step.what);
     }
     screen
 }
 
-fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
-    let is_withdrawn = answer.outcome == Outcome::Withdrawn;
-    let leaves_etcd_lost = is_withdrawn && !names_without_old_quorum(answer).is_empty();
-    let tone = if answer.is_success() && !leaves_etcd_lost {
+fn ended(response: &Response, in_full: bool, now: Timestamp) -> Screen {
+    let is_withdrawn = response.outcome == Outcome::Withdrawn;
+    let leaves_etcd_lost = is_withdrawn && !names_without_old_quorum(response).is_empty();
+    let tone = if response.is_success() && !leaves_etcd_lost {
         Tone::Good
     } else {
         Tone::Attention
     };
-    let mut screen = Screen::new(tone, headline_of_end(answer, now));
+    let mut screen = Screen::new(tone, headline_of_end(response, now));
     if !is_withdrawn {
-        add_proof(&mut screen, answer, now);
+        add_proof(&mut screen, response, now);
     }
-    screen.warn(&answer.warnings);
-    screen.steps("What is left to do", &answer.next_steps, in_full);
+    screen.warn(&response.warnings);
+    screen.steps("What is left to do", &response.next_steps, in_full);
 
-    let status = Line::status(Some(&answer.cluster));
-    if answer.is_success() {
+    let status = Line::status(Some(&response.cluster));
+    if response.is_success() {
         screen.otherwise("To see how things stand", status);
     } else {
         let first = text![
@@ -337,37 +340,37 @@ fn ended(answer: &Answer, in_full: bool, now: Timestamp) -> Screen {
     screen
 }
 
-fn headline_of_end(answer: &Answer, now: Timestamp) -> Text {
-    let mut headline = Text::from(match answer.outcome {
+fn headline_of_end(response: &Response, now: Timestamp) -> Text {
+    let mut headline = Text::from(match response.outcome {
         Outcome::Withdrawn => "Withdrawn",
         Outcome::Undone => "Undone",
         _ => "Recovered",
     });
-    if let Some(ended) = answer.ended
+    if let Some(ended) = response.ended
         && now.duration_since(ended).as_mins() >= OLD_NEWS_AFTER_MINUTES
     {
         headline.push(text![" ", age_text(ended, now)]);
     }
 
-    let cluster = &answer.cluster;
-    let lost = names_without_old_quorum(answer);
-    let state = match answer.outcome {
+    let cluster = &response.cluster;
+    let lost = names_without_old_quorum(response);
+    let state = match response.outcome {
         Outcome::Withdrawn if lost.is_empty() => {
             format!("{cluster} has the same volumes as before the recovery")
         }
         Outcome::Withdrawn => format!("{cluster} has lost {lost}, and no recovery is under way"),
-        _ if answer.is_success() => format!("etcd of {cluster} runs again"),
+        _ if response.is_success() => format!("etcd of {cluster} runs again"),
         _ => format!("etcd of {cluster} has started, but not all members are proven to run"),
     };
     text![headline, ": {state}."]
 }
 
 /// Adds which members are proven to run, and for how long the API was down.
-fn add_proof(screen: &mut Screen, answer: &Answer, now: Timestamp) {
+fn add_proof(screen: &mut Screen, response: &Response, now: Timestamp) {
     let row = |etcd: &EtcdClusterReport| {
         let unproven = etcd.unproven.as_deref().unwrap_or_default();
         let proven = etcd.members.saturating_sub(unproven.len());
-        let data = new_data(etcd, answer.way, now).unwrap_or_else(|| "unchanged".to_owned());
+        let data = new_data(etcd, response.way, now).unwrap_or_else(|| "unchanged".to_owned());
         [
             etcd.etcd_cluster.clone(),
             data,
@@ -378,12 +381,12 @@ fn add_proof(screen: &mut Screen, answer: &Answer, now: Timestamp) {
     screen.table(
         None,
         ["ETCD", "DATA", "PROVEN", "NOT PROVEN"],
-        answer.etcd_clusters.iter().map(row),
+        response.etcd_clusters.iter().map(row),
     );
 
-    let down = answer.down_seconds.unwrap_or_default();
+    let down = response.down_seconds.unwrap_or_default();
     let mut duration = format!("{}m {:02}s", down / 60, down % 60);
-    if answer
+    if response
         .etcd_clusters
         .iter()
         .any(|etcd| etcd.change == Change::Restore)

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
-use etcd_backup_core::contract::restore::{Answer, Event, RestoreResult};
+use etcd_backup_core::contract::restore::{Event, Response, RestoreResult};
 
 use super::screens::{IfRefused, shown};
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
-use crate::cli::session::{Answered, Session};
+use crate::cli::session::{ResponseWithJson, Session};
 use crate::operations::restore::Restore;
 use crate::operations::{Done, Stopped};
 
@@ -22,11 +22,11 @@ pub(in crate::cli) async fn change(event: Event, session: &mut Session) -> Resul
 }
 
 /// The result of a run that finished, or that stopped half-way.
-fn result_of(answered: &Result<Answered<Answer>, Stopped>) -> Option<&RestoreResult> {
+fn result_of(answered: &Result<ResponseWithJson<Response>, Stopped>) -> Option<&RestoreResult> {
     match answered {
-        Ok(answered) => match &answered.answer {
-            Answer::Restore(result) => Some(result),
-            Answer::List(_) => None,
+        Ok(answered) => match &answered.response {
+            Response::Restore(result) => Some(result),
+            Response::List(_) => None,
         },
         Err(stopped) => match stopped.done.as_deref() {
             Some(Done::Restore(result)) => Some(result),

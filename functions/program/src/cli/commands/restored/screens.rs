@@ -1,7 +1,7 @@
 //! The screens of a plan that is ready, and of an apply or an undo that finished.
 
 use etcd_backup_core::contract::advice::Remedy;
-use etcd_backup_core::contract::restore::{Answer, Outcome, RestoreResult};
+use etcd_backup_core::contract::restore::{Outcome, Response, RestoreResult};
 use etcd_backup_core::text;
 
 use super::refused::refused;
@@ -9,10 +9,10 @@ use super::sections::{NEXT_STEPS, WITH_DETAILS, etcd_cluster, overview, steps, t
 use crate::cli::line::Line;
 use crate::cli::output::Shown;
 use crate::cli::screen::{Screen, Tone};
-use crate::cli::session::{Answered, Session};
+use crate::cli::session::{ResponseWithJson, Session};
 use crate::operations::Stopped;
 
-/// How the command ends if its answer is a refused plan.
+/// How the command ends if its response is a refused plan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::cli) enum IfRefused {
     /// With the exit code 0.
@@ -21,14 +21,14 @@ pub(in crate::cli) enum IfRefused {
     Fail,
 }
 
-/// The screen for an answer.
+/// The screen for a response.
 pub(in crate::cli) fn shown(
-    answered: Answered<Answer>,
+    answered: ResponseWithJson<Response>,
     session: &Session,
     if_refused: IfRefused,
 ) -> Result<Shown, Stopped> {
-    let Answered { answer, json } = answered;
-    let Answer::Restore(result) = answer else {
+    let ResponseWithJson { response, json } = answered;
+    let Response::Restore(result) = response else {
         return Err(Stopped::outside("the function returned a list"));
     };
     let in_full = session.options.verbose;

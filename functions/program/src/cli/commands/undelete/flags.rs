@@ -11,7 +11,7 @@ use etcd_backup_core::objects::WhichMoment;
 
 use super::period::Period;
 use crate::aws::config::Shared;
-use crate::cli::filter::{Filter, Place};
+use crate::cli::filter::{Filter, SourceFlags};
 use crate::cli::flags::any_text;
 use crate::cli::line::{Line, Stack};
 use crate::cli::session::Session;
@@ -42,7 +42,7 @@ pub(crate) struct Undelete {
     #[arg(long, value_name = "NAME", value_parser = any_text())]
     pub(super) helm_release: Option<String>,
     #[command(flatten)]
-    pub(super) from: Place,
+    pub(super) from: SourceFlags,
     #[command(flatten)]
     pub(super) period: Period,
     /// First takes a recovery point, so that no change since the last backup is lost. The point is
@@ -105,7 +105,7 @@ impl Undelete {
 
     /// Whether nobody has named a moment, a period, a recovery point or a single database.
     pub(super) fn is_search(&self) -> bool {
-        let Place {
+        let SourceFlags {
             when,
             as_of,
             revision,

@@ -299,8 +299,8 @@ impl Undelete {
             ];
             return Err(Refusal::new(RefusalKind::NotConfirmed, why));
         }
-        let answer = ask("To go on, type yes: ").await.to_lowercase();
-        if answer == "y" || answer == "yes" {
+        let response = ask("To go on, type yes: ").await.to_lowercase();
+        if response == "y" || response == "yes" {
             return Ok(());
         }
         let why = text![

@@ -9,7 +9,7 @@ use crate::aws::ec2::Ec2;
 use crate::aws::failure::Meaning;
 use crate::operations::Deadline;
 
-/// How often a deletion is tried if its answer is lost.
+/// How often a deletion is tried if its response is lost.
 const TRIES: usize = 3;
 
 /// Deletes a snapshot. This is safe to repeat. If the snapshot is in use, locked or refused for
@@ -40,13 +40,13 @@ pub(super) async fn delete(
         if Instant::now() >= deadline.stop_starting {
             return DeletionOutcome::NotTried;
         }
-        let answer = timeout_at(
+        let response = timeout_at(
             deadline.stop_waiting,
             ec2.delete_snapshot(snapshot, &permit),
         )
         .await;
         drop(permit);
-        let failure = match answer {
+        let failure = match response {
             Ok(Ok(())) => {
                 pace.accepted();
                 tracing::info!(%snapshot, recovery_point = %slot, "Deleted {snapshot}: {reason}");

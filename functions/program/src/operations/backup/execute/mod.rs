@@ -1,20 +1,20 @@
 //! Executes a plan: makes its calls, several at once, and collects all failures.
 
+mod custom_tags;
 mod delete;
-mod labels;
 mod pace;
 mod pending;
 mod snapshot;
 mod wait;
 
+use custom_tags::RefusedCustomTags;
 use delete::delete;
 use etcd_backup_core::backup::{
     BackupPlan, CallRate, EtcdClusterOutcome, EtcdClusterPlan, MemberOutcome,
 };
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::Lineage;
+use etcd_backup_core::model::ec2::ids::MemberRef;
 use futures::future::join_all;
-use labels::RefusedLabels;
 use pace::Pace;
 use pending::Pending;
 use tokio::time::timeout_at;
@@ -30,7 +30,7 @@ struct Paced<'a> {
     snapshots: Pace,
     pending: Pending,
     deletions: Pace,
-    refused_labels: RefusedLabels,
+    refused_custom_tags: RefusedCustomTags,
 }
 
 /// Executes the plans of all etcd clusters, in the plan's [order for
@@ -53,7 +53,7 @@ pub(crate) async fn execute(
         snapshots: Pace::new(rate),
         pending: Pending::new(plan.pending.clone()),
         deletions: Pace::new(rate),
-        refused_labels: RefusedLabels::default(),
+        refused_custom_tags: RefusedCustomTags::default(),
     };
     let running = plan.snapshot_order().into_iter().map(|index| async move {
         let outcome = etcd_cluster(&plan.etcd_clusters[index], paced, deadline).await;
@@ -97,10 +97,10 @@ async fn etcd_cluster(
         });
     }
     for ((index, snapshot), taken) in new.into_iter().zip(join_all(taking).await) {
-        if let Some(denied) = &taken.labels_denied {
+        if let Some(denied) = &taken.custom_tags_denied {
             outcome
                 .warnings
-                .push(labels_warning(&snapshot.lineage, denied));
+                .push(custom_tags_warning(&snapshot.member_ref, denied));
         }
         outcome.members[index] = taken.outcome;
     }
@@ -119,17 +119,17 @@ async fn etcd_cluster(
     outcome
 }
 
-fn labels_warning(lineage: &Lineage, denied: &Failure) -> Warning {
-    let Lineage {
+fn custom_tags_warning(member_ref: &MemberRef, denied: &Failure) -> Warning {
+    let MemberRef {
         etcd_cluster,
         member,
-    } = lineage;
+    } = member_ref;
     let message = format!(
         "{etcd_cluster}: member {member}: a policy refused the volume's custom tags, so its \
          snapshot lacks them. They are saved in this tool's own tags on the snapshot, and a \
          restore gives them back: {denied}"
     );
-    lineage.warning(WarningType::LabelsRefused, message)
+    member_ref.warning(WarningType::LabelsRefused, message)
 }
 
 /// Waits until EC2 should accept this many snapshots at the same moment. Returns the permits of

@@ -1,7 +1,7 @@
 //! Takes one snapshot, effectively once.
 //!
 //! `CreateSnapshot` has no client token, so a blind retry makes a second snapshot. Therefore each
-//! attempt is one call. If EC2 refuses it for now, the function waits. If the answer is lost, the
+//! attempt is one call. If EC2 refuses it for now, the function waits. If the response is lost, the
 //! function looks for the snapshot instead of calling again.
 
 use std::time::Duration;
@@ -19,21 +19,22 @@ use crate::aws::ec2::{Ec2, Permit};
 use crate::aws::failure::{Failure, Meaning};
 use crate::operations::Deadline;
 
-/// How long the function looks for a snapshot after its answer was lost. EC2's listings lag behind.
+/// How long the function looks for a snapshot after its response was lost. EC2's listings lag
+/// behind.
 const LOOKED_FOR: Duration = Duration::from_secs(30);
 
 /// What became of a snapshot.
 pub(super) struct SnapshotOutcome {
     pub outcome: MemberOutcome,
-    /// EC2's answer, if the snapshot was taken without the volume's labels.
-    pub labels_denied: Option<Failure>,
+    /// EC2's response, if the snapshot was taken without the volume's custom tags.
+    pub custom_tags_denied: Option<Failure>,
 }
 
 impl From<MemberOutcome> for SnapshotOutcome {
     fn from(outcome: MemberOutcome) -> Self {
         Self {
             outcome,
-            labels_denied: None,
+            custom_tags_denied: None,
         }
     }
 }
@@ -52,20 +53,22 @@ pub(super) async fn take(
     paced: &Paced<'_>,
     deadline: Deadline,
 ) -> SnapshotOutcome {
-    let without_labels = new.tags_without_labels();
-    let labels_denied = if let Some(earlier) = paced.refused_labels.find(&new.labels()) {
+    let without_custom_tags = new.needed_tags();
+    let custom_tags_denied = if let Some(earlier) =
+        paced.refused_custom_tags.find(&new.custom_tags())
+    {
         earlier
     } else {
         let denied = match attempts(new, &new.tags, permit, paced, deadline).await {
             Ok(outcome) => return outcome.into(),
             Err(denied) => denied,
         };
-        if without_labels == new.tags {
+        if without_custom_tags == new.tags {
             return MemberOutcome::Failed(denied.failure.message).into();
         }
-        // A policy of the organisation may refuse a label, but the snapshot is more important. It
-        // is taken again without labels, with the same permit, so that the members' snapshots stay
-        // close together. EC2 counts the refused call too.
+        // A policy of the organisation may refuse a custom tag, but the snapshot is more important.
+        // It is taken again without custom tags, with the same permit, so that the members'
+        // snapshots stay close together. EC2 counts the refused call too.
         if timeout_at(deadline.stop_starting, paced.snapshots.repeat())
             .await
             .is_err()
@@ -77,14 +80,14 @@ pub(super) async fn take(
         permit = Some(denied.permit);
         denied.failure
     };
-    match attempts(new, &without_labels, permit, paced, deadline).await {
+    match attempts(new, &without_custom_tags, permit, paced, deadline).await {
         Ok(outcome @ MemberOutcome::Created(_)) => {
             paced
-                .refused_labels
-                .add(new.labels(), labels_denied.clone());
+                .refused_custom_tags
+                .add(new.custom_tags(), custom_tags_denied.clone());
             SnapshotOutcome {
                 outcome,
-                labels_denied: Some(labels_denied),
+                custom_tags_denied: Some(custom_tags_denied),
             }
         }
         Ok(outcome) => outcome.into(),
@@ -207,7 +210,7 @@ async fn attempts(
     }
 }
 
-/// Looks for the snapshot after a lost answer. Either it exists, or EC2 lists it soon, or it was
+/// Looks for the snapshot after a lost response. Either it exists, or EC2 lists it soon, or it was
 /// never taken. In the last case the invocation's retry takes it. Taking it here could make a
 /// second one.
 async fn reconcile(

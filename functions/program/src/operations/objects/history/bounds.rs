@@ -1,5 +1,5 @@
-//! Finds the part of the history from `--since` to `--until`. If that has a gap, it is refused, with
-//! the parts that can be seen.
+//! Finds the part of the history from `--since` to `--until`. If that has a gap, it is refused,
+//! with the parts that can be seen.
 
 use std::ops::RangeInclusive;
 

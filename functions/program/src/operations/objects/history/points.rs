@@ -267,7 +267,10 @@ impl<'a> Points<'a> {
             }
             Err(failed) => return Err(failed),
         };
-        let why = format!("the log of member {} cannot be used", best.lineage.member);
+        let why = format!(
+            "the log of member {} cannot be used",
+            best.member_ref.member
+        );
         if newest.history.reach().first > replayed_to {
             newest.start = Start::Gap {
                 from: None,

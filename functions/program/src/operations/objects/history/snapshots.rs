@@ -124,7 +124,7 @@ impl<'a> Snapshots<'a> {
                     }
                     contradicts |=
                         matches!(why, NoReplay::NotEarlier { .. } | NoReplay::ProofFailed(_));
-                    reasons.push(format!("member {}: {why}", candidate.lineage.member));
+                    reasons.push(format!("member {}: {why}", candidate.member_ref.member));
                 }
             }
         }

@@ -9,7 +9,7 @@ use etcd_backup_etcd::etcd_manager::is_data;
 use super::search::first_of;
 use crate::aws::clients::SdkConfig;
 use crate::aws::failure::{Meaning, causes};
-use crate::aws::s3::{Place, S3};
+use crate::aws::s3::{ObjectAddress, S3};
 use crate::blocks::LocalFile;
 
 /// A temporary copy of an object.
@@ -23,7 +23,7 @@ pub(super) struct Download {
 pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, String> {
     let (bucket, key) = path.split_once('/').unwrap_or((path, ""));
     let s3 = S3::for_bucket(sdk, bucket).await;
-    let named = Place {
+    let named = ObjectAddress {
         bucket: bucket.to_owned(),
         key: key.to_owned(),
     };
@@ -71,7 +71,7 @@ pub(super) async fn download(sdk: &SdkConfig, path: &str) -> Result<Download, St
 
 /// The only backup in a folder, or else its only object. Each one that is looked into would have to
 /// be downloaded.
-async fn in_folder(s3: &S3, folder: &Place) -> Result<Place, String> {
+async fn in_folder(s3: &S3, folder: &ObjectAddress) -> Result<ObjectAddress, String> {
     let prefix = if folder.key.is_empty() {
         String::new()
     } else {
@@ -91,7 +91,7 @@ async fn in_folder(s3: &S3, folder: &Place) -> Result<Place, String> {
     }
     match keys.as_slice() {
         [] => Err("there is no such object or folder".to_owned()),
-        [key] => Ok(Place {
+        [key] => Ok(ObjectAddress {
             bucket: folder.bucket.clone(),
             key: key.clone(),
         }),

@@ -4,12 +4,12 @@
 use etcd_backup_core::contract::advice::{Remedy, Text};
 use etcd_backup_core::contract::links;
 use etcd_backup_core::contract::warning::WarningType;
-use etcd_backup_core::model::ec2::ids::{Lineage, Member};
+use etcd_backup_core::model::ec2::ids::{Member, MemberRef};
 use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::kops::acceptance::acceptance;
-use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::model::restore_marks::retirement::TagChange;
 use etcd_backup_core::restore::{
-    ApplyPhase, Clearance, Done, MemberPlan, RestorePlan, StepName, Unlisted,
+    ApplyPhase, Done, MemberPlan, RestorePlan, StepCheck, StepName, Unlisted,
 };
 use etcd_backup_core::text;
 use futures::future::join_all;
@@ -74,9 +74,7 @@ impl Applying<'_> {
 
         // The new volumes have their marks now. So of two restores that look for each other here,
         // at least one sees the other.
-        let volumes = self
-            .wait_for_clearance(volumes, ApplyPhase::Created)
-            .await?;
+        let volumes = self.wait_until_safe(volumes, ApplyPhase::Created).await?;
         // All old volumes are retired before the first new one is tagged, so that old and new
         // members never meet.
         let volumes = self.retire(volumes).await?;
@@ -98,9 +96,9 @@ impl Applying<'_> {
         let answers = join_all(missing.iter().map(|member| self.calls.create_one(member))).await;
 
         let mut failed = Vec::new();
-        for (planned, answer) in missing.into_iter().zip(answers) {
-            let member = &planned.lineage.member;
-            match answer {
+        for (planned, response) in missing.into_iter().zip(answers) {
+            let member = &planned.member_ref.member;
+            match response {
                 Ok(volume) => {
                     self.calls
                         .did(&format!("Created {volume} for member {member}"));
@@ -161,12 +159,12 @@ impl Applying<'_> {
                 Unlisted::MayBeLate
             };
             match self.plan.available(&self.done.made, &volumes, unlisted) {
-                Clearance::Clear => break volumes,
-                Clearance::Wait(why) | Clearance::WaitForRival(why) => {
+                StepCheck::Clear => break volumes,
+                StepCheck::Wait(why) | StepCheck::WaitForRival(why) => {
                     self.calls.pause(&mut pause, &why).await?;
                 }
-                Clearance::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
-                Clearance::Over(why) => return Err(Interruption::PlanAgain(why.into())),
+                StepCheck::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
+                StepCheck::Over(why) => return Err(Interruption::PlanAgain(why.into())),
             }
         };
         for member in self.plan.waited_for() {
@@ -178,38 +176,38 @@ impl Applying<'_> {
     }
 
     /// Waits until no other restore works on these members, and EC2 shows the last change.
-    async fn wait_for_clearance(
+    async fn wait_until_safe(
         &self,
         mut volumes: Vec<Volume>,
         phase: ApplyPhase,
     ) -> Result<Vec<Volume>, Interruption> {
         let mut pause = Pause::for_tags();
         loop {
-            match self.plan.clearance(&self.done.made, &volumes, phase) {
-                Clearance::Clear => return Ok(volumes),
+            match self.plan.step_check(&self.done.made, &volumes, phase) {
+                StepCheck::Clear => return Ok(volumes),
                 // The other restore should have withdrawn and has not, so this one does.
-                Clearance::WaitForRival(why) if pause.is_over() => {
+                StepCheck::WaitForRival(why) if pause.is_over() => {
                     return Err(Interruption::Withdraw(why.into()));
                 }
-                Clearance::Wait(why) if pause.is_over() => {
+                StepCheck::Wait(why) if pause.is_over() => {
                     return Err(Interruption::Retry(why.into()));
                 }
-                Clearance::Wait(why) | Clearance::WaitForRival(why) => {
+                StepCheck::Wait(why) | StepCheck::WaitForRival(why) => {
                     self.calls.pause(&mut pause, &why).await?;
                 }
-                Clearance::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
+                StepCheck::Withdraw(why) => return Err(Interruption::Withdraw(why.into())),
                 // Somebody has ended this restore. The tags that this run has written must not stay
                 // on its volumes.
-                Clearance::Over(why) if phase == ApplyPhase::Tagged => {
+                StepCheck::Over(why) if phase == ApplyPhase::Tagged => {
                     return Err(Interruption::Withdraw(why.into()));
                 }
-                Clearance::Over(why) => return Err(Interruption::PlanAgain(why.into())),
+                StepCheck::Over(why) => return Err(Interruption::PlanAgain(why.into())),
             }
             volumes = self.calls.list_volumes().await?;
         }
     }
 
-    /// Parks the tags of the old volumes, and then removes them.
+    /// Saves the tags of the old volumes, and then removes them.
     async fn retire(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, Interruption> {
         let now = time::now();
         let retirements = self
@@ -232,20 +230,17 @@ impl Applying<'_> {
         }
         self.calls.ask(&samples).await?;
 
-        // A tag is removed only after EC2 shows its parked copy, so an undo can give it back.
+        // A tag is removed only after EC2 shows its saved copy, so an undo can give it back.
         let changes = without_members(&retirements);
         let volumes = self.calls.write_and_see(&changes).await?;
         // If somebody has undone this restore, the old volumes keep their tags.
-        self.wait_for_clearance(volumes, ApplyPhase::Created)
-            .await?;
+        self.wait_until_safe(volumes, ApplyPhase::Created).await?;
 
         // This is noted before the calls, because some may succeed while another fails.
         self.has_removed_old_tags = true;
         self.calls.take(&changes).await?;
         let volumes = self.calls.list_volumes().await?;
-        let volumes = self
-            .wait_for_clearance(volumes, ApplyPhase::Retired)
-            .await?;
+        let volumes = self.wait_until_safe(volumes, ApplyPhase::Retired).await?;
         self.finish_step(StepName::Retire, &retirements, "Retired");
         Ok(volumes)
     }
@@ -268,14 +263,14 @@ impl Applying<'_> {
         // While the new volumes have the restores' own tags, two restores that missed each other
         // can still decide who withdraws.
         let volumes = self.calls.list_volumes().await?;
-        let volumes = self.wait_for_clearance(volumes, ApplyPhase::Tagged).await?;
+        let volumes = self.wait_until_safe(volumes, ApplyPhase::Tagged).await?;
 
-        // The marks go last. If this run stops before, they show the next run that labels may be
-        // missing.
+        // The marks go last. If this run stops before, they show the next run that custom tags may
+        // be missing.
         self.take_required(&volumes).await;
-        self.label(&volumes).await;
+        self.write_custom_tags(&volumes).await;
         let volumes = self.calls.take_and_see(&changes).await?;
-        let volumes = self.wait_for_clearance(volumes, ApplyPhase::Tagged).await?;
+        let volumes = self.wait_until_safe(volumes, ApplyPhase::Tagged).await?;
         self.finish_step(StepName::Tag, &taggings, "Tagged");
         Ok(volumes)
     }
@@ -296,14 +291,14 @@ impl Applying<'_> {
                      cluster` will remove: {failure}",
                     change.volume
                 );
-                self.warn_of_labels(member, message);
+                self.warn_of_custom_tags(member, message);
             }
         }
     }
 
-    /// Writes the missing labels. A failure is only a warning: the volumes also work without
-    /// labels.
-    async fn label(&mut self, volumes: &[Volume]) {
+    /// Writes the missing custom tags. A failure is only a warning: the volumes also work without
+    /// custom tags.
+    async fn write_custom_tags(&mut self, volumes: &[Volume]) {
         for (member, change) in self.plan.labelings(&self.done.made, volumes) {
             if let Err(failure) = self.calls.write_one(&change).await {
                 let message = format!(
@@ -311,19 +306,19 @@ impl Applying<'_> {
                      hand where they are needed: {failure}",
                     change.volume
                 );
-                self.warn_of_labels(member, message);
+                self.warn_of_custom_tags(member, message);
             }
         }
     }
 
-    fn warn_of_labels(&mut self, member: Member, message: String) {
-        let lineage = Lineage {
+    fn warn_of_custom_tags(&mut self, member: Member, message: String) {
+        let member_ref = MemberRef {
             etcd_cluster: self.plan.etcd_cluster.clone(),
             member,
         };
         self.done
             .warnings
-            .push(lineage.warning(WarningType::LabelsRefused, message));
+            .push(member_ref.warning(WarningType::LabelsRefused, message));
     }
 
     /// Notes that a step has made these changes, and tells the operator with this verb.

@@ -3,7 +3,7 @@
 
 use etcd_backup_core::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use etcd_backup_core::model::ec2::volume::Volume;
-use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::model::restore_marks::retirement::TagChange;
 use etcd_backup_core::restore::MemberPlan;
 use futures::future::join_all;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -220,8 +220,8 @@ pub(super) async fn answered_in_time<T>(
     deadline: Deadline,
     call: impl Future<Output = Result<T, Failure>>,
 ) -> Result<T, Failure> {
-    let answer = timeout_at(deadline.stop_waiting, call).await;
-    answer.unwrap_or_else(|_| Err(Failure::no_answer("EC2")))
+    let response = timeout_at(deadline.stop_waiting, call).await;
+    response.unwrap_or_else(|_| Err(Failure::no_response("EC2")))
 }
 
 /// The changes without their members.

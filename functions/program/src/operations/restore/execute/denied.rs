@@ -2,9 +2,9 @@
 //! change nothing.
 
 use etcd_backup_core::contract::warning::{Warning, WarningType};
-use etcd_backup_core::model::ec2::ids::Lineage;
+use etcd_backup_core::model::ec2::ids::MemberRef;
 use etcd_backup_core::model::ec2::volume::Volume;
-use etcd_backup_core::model::restore_marks::parking::TagChange;
+use etcd_backup_core::model::restore_marks::retirement::TagChange;
 use etcd_backup_core::restore::{MemberPlan, RestorePlan};
 use futures::future::{join, join_all};
 
@@ -30,18 +30,18 @@ pub(crate) async fn denied(
     }
     let mut retirements = Vec::new();
     for (member, change) in plan.would_retire(volumes, time::now()) {
-        let lineage = Lineage {
+        let member_ref = MemberRef {
             etcd_cluster: plan.etcd_cluster.clone(),
             member,
         };
-        retirements.push(dry_runs.retire(lineage, change));
+        retirements.push(dry_runs.retire(member_ref, change));
     }
     let (creations, retirements) = join(join_all(creations), join_all(retirements)).await;
 
     let mut warnings = Vec::new();
     let mut last_unanswered = None;
-    for answer in creations.into_iter().chain(retirements) {
-        match answer {
+    for response in creations.into_iter().chain(retirements) {
+        match response {
             Ok(warning) => warnings.extend(warning),
             Err(failure) => last_unanswered = Some(failure),
         }
@@ -65,13 +65,13 @@ struct DryRuns<'a> {
 }
 
 /// The warning, if EC2 would refuse. An error if EC2 did not say.
-type Answer = Result<Option<Warning>, Failure>;
+type Response = Result<Option<Warning>, Failure>;
 
 impl DryRuns<'_> {
     /// Asks whether EC2 would make the member's volume.
-    async fn create(&self, plan: &MemberPlan) -> Answer {
-        let lineage = &plan.lineage;
-        let member = &lineage.member;
+    async fn create(&self, plan: &MemberPlan) -> Response {
+        let member_ref = &plan.member_ref;
+        let member = &member_ref.member;
         let permit = self.ec2.permit().await;
         let dry_run = Box::pin(self.ec2.would_create_volume(&plan.new, &permit));
         let refusal = self.refusal(dry_run).await?;
@@ -79,9 +79,9 @@ impl DryRuns<'_> {
             return Ok(None);
         };
 
-        // If a policy only objects to a label, the apply makes the volume without labels.
-        if refusal.meaning == Meaning::Denied && !plan.new.labels.is_empty() {
-            let bare = plan.new.without_labels();
+        // If a policy only objects to a custom tag, the apply makes the volume without custom tags.
+        if refusal.meaning == Meaning::Denied && !plan.new.custom_tags.is_empty() {
+            let bare = plan.new.without_custom_tags();
             let dry_run = Box::pin(self.ec2.would_create_volume(&bare, &permit));
             let refusal_of_bare = self.refusal(dry_run).await?;
             if refusal_of_bare.is_none() {
@@ -89,15 +89,19 @@ impl DryRuns<'_> {
                     "member {member}: its volume will be made without custom tags, because a \
                      policy refuses one: {refusal}"
                 );
-                return Ok(Some(lineage.warning(WarningType::LabelsRefused, message)));
+                return Ok(Some(
+                    member_ref.warning(WarningType::LabelsRefused, message),
+                ));
             }
         }
         let message = format!("member {member}: EC2 would refuse to make its volume: {refusal}");
-        Ok(Some(lineage.warning(WarningType::ApplyWouldFail, message)))
+        Ok(Some(
+            member_ref.warning(WarningType::ApplyWouldFail, message),
+        ))
     }
 
     /// Asks whether EC2 would allow the change that retires an old volume of the member.
-    async fn retire(&self, lineage: Lineage, change: TagChange) -> Answer {
+    async fn retire(&self, member_ref: MemberRef, change: TagChange) -> Response {
         let TagChange {
             volume,
             write,
@@ -113,9 +117,11 @@ impl DryRuns<'_> {
         let message = format!(
             "member {}: EC2 would not allow {volume} to be retired, so the apply would stop \
              there: {refusal}",
-            lineage.member
+            member_ref.member
         );
-        Ok(Some(lineage.warning(WarningType::ApplyWouldFail, message)))
+        Ok(Some(
+            member_ref.warning(WarningType::ApplyWouldFail, message),
+        ))
     }
 
     /// Why EC2 would refuse a call for good. `None` if it would accept the call. An error if it did

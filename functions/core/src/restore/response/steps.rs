@@ -1,4 +1,4 @@
-//! The steps that an answer lists, and how far each of them is.
+//! The steps that a response lists, and how far each of them is.
 
 use crate::contract::restore::{StepName, StepReport, StepState};
 use crate::model::ec2::ids::{Member, VolumeId};
@@ -21,7 +21,7 @@ pub(super) fn restore_steps(plan: &RestorePlan, done: &Done, last_stage: usize) 
     }
     for member in &plan.members {
         steps.extend(retire_steps(
-            &member.lineage.member,
+            &member.member_ref.member,
             &member.old,
             &member.retired,
             done,
@@ -29,7 +29,7 @@ pub(super) fn restore_steps(plan: &RestorePlan, done: &Done, last_stage: usize) 
     }
     for member in &plan.emptied {
         steps.extend(retire_steps(
-            &member.lineage.member,
+            &member.member_ref.member,
             &member.old,
             &member.retired,
             done,
@@ -50,7 +50,7 @@ fn volume_steps(
 ) -> Vec<StepReport> {
     let mut steps = Vec::new();
     for planned in &plan.members {
-        let member = &planned.lineage.member;
+        let member = &planned.member_ref.member;
         let mut state = done.state(name, Some(member));
         if planned.state >= leads_to {
             state = done_earlier(state);
@@ -94,7 +94,7 @@ fn stage_steps(plan: &RestorePlan, done: &Done, stage: usize) -> Vec<StepReport>
 
     let mut steps = Vec::new();
     for planned in plan.members.iter().filter(|planned| planned.stage == stage) {
-        let member = &planned.lineage.member;
+        let member = &planned.member_ref.member;
         let mut tagged = progress(StepName::Tag, Some(member));
         if planned.state == MemberState::Live {
             tagged = done_earlier(tagged);
@@ -141,7 +141,7 @@ pub(super) fn undo_steps(plan: &UndoPlan, done: &Done) -> Vec<StepReport> {
         let Some(new) = &planned.new else {
             continue;
         };
-        let member = &planned.lineage.member;
+        let member = &planned.member_ref.member;
         let mut state = done.state(StepName::Retire, Some(member));
         if !planned.retire {
             state = done_earlier(state);
@@ -149,7 +149,7 @@ pub(super) fn undo_steps(plan: &UndoPlan, done: &Done) -> Vec<StepReport> {
         steps.push(step(StepName::Retire, Some(member), Some(new), state));
     }
     for planned in &plan.members {
-        let member = &planned.lineage.member;
+        let member = &planned.member_ref.member;
         for old in planned.old_ids() {
             let state = done.state(StepName::Tag, Some(member));
             steps.push(step(StepName::Tag, Some(member), Some(old), state));

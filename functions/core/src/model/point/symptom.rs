@@ -16,7 +16,7 @@ const TOGETHER: SignedDuration = SignedDuration::from_secs(5);
 
 /// What the newest snapshot that `verify` has read shows of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ailment {
+pub enum Symptom {
     /// Its volume has no room for etcd.
     Full {
         /// The size that the volume had, in GiB.
@@ -43,7 +43,7 @@ pub enum Ailment {
     },
 }
 
-impl fmt::Display for Ailment {
+impl fmt::Display for Symptom {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Full { .. } => f.write_str("its volume is full"),
@@ -64,26 +64,26 @@ impl fmt::Display for Ailment {
     }
 }
 
-/// The ailment of the member on this volume. `points` are sorted newest first, and need not be
+/// The symptom of the member on this volume. `points` are sorted newest first, and need not be
 /// complete.
-pub(crate) fn ailment(
+pub(crate) fn symptom(
     points: &[RecoveryPoint],
     member: &Member,
     volume: &VolumeId,
-) -> Option<Ailment> {
+) -> Option<Symptom> {
     let mut readings = points
         .iter()
         .filter_map(|point| Reading::find(point, member, volume));
     let later = readings.next()?;
     if later.snapshot.was_full() {
-        return Some(Ailment::Full {
+        return Some(Symptom::Full {
             size_gib: later.snapshot.volume.size_gib,
         });
     }
 
     let position = later.snapshot.position();
     if position.is_some_and(|position| !position.can_start) {
-        return Some(Ailment::Unstartable {
+        return Some(Symptom::Unstartable {
             point: later.point.slot,
         });
     }
@@ -96,7 +96,7 @@ pub(crate) fn ailment(
 
     // This comes last: a member that stands still keeps an alarm that the others have cleared.
     if later.snapshot.had_full_database() {
-        return Some(Ailment::DatabaseFull);
+        return Some(Symptom::DatabaseFull);
     }
     None
 }
@@ -114,16 +114,16 @@ pub(crate) fn last_read<'a>(
 }
 
 /// What has gone wrong since an earlier snapshot that had an etcd.
-fn change_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Ailment> {
+fn change_between(earlier: Reading<'_>, later: Reading<'_>) -> Option<Symptom> {
     if later.snapshot.verdict() == Some(Verdict::Corrupt) {
-        return Some(Ailment::Damaged {
+        return Some(Symptom::Damaged {
             point: later.point.slot,
         });
     }
 
     let stood_still = later.snapshot.position()?.last == earlier.snapshot.position()?.last;
     if stood_still && another_log_grew(earlier, later) {
-        return Some(Ailment::Stalled {
+        return Some(Symptom::Stalled {
             from: earlier.point.slot,
             to: later.point.slot,
         });
@@ -142,7 +142,7 @@ impl<'a> Reading<'a> {
     /// The point's snapshot of this member's volume, if it has a verdict.
     fn find(point: &'a RecoveryPoint, member: &Member, volume: &VolumeId) -> Option<Self> {
         let snapshot = point.snapshots.iter().find(|snapshot| {
-            snapshot.lineage.member == *member
+            snapshot.member_ref.member == *member
                 && snapshot.volume.id == *volume
                 && snapshot.verdict().is_some()
         })?;
@@ -196,7 +196,7 @@ mod tests {
     #[test]
     fn the_newest_snapshots_that_were_read_show_what_ails_a_member() {
         let slot = |hour| unread(hour).slot;
-        let stalled = Some(Ailment::Stalled {
+        let stalled = Some(Symptom::Stalled {
             from: slot(2),
             to: slot(5),
         });
@@ -242,7 +242,7 @@ mod tests {
             (
                 "b is damaged",
                 vec![at(5, [139, 0, 139]).corrupt(), before()],
-                Some(Ailment::Damaged { point: slot(5) }),
+                Some(Symptom::Damaged { point: slot(5) }),
             ),
             (
                 "b never had an etcd",
@@ -252,7 +252,7 @@ mod tests {
             (
                 "b cannot start, which explains why it stood still",
                 vec![at(5, [139, 0, 139]).found("b", &empty_state), before()],
-                Some(Ailment::Unstartable { point: slot(5) }),
+                Some(Symptom::Unstartable { point: slot(5) }),
             ),
             (
                 "b has written its files since",
@@ -262,7 +262,7 @@ mod tests {
             (
                 "NOSPACE in the only point",
                 vec![at(5, [139, 0, 139]).found("b", &alarm(139))],
-                Some(Ailment::DatabaseFull),
+                Some(Symptom::DatabaseFull),
             ),
             (
                 "NOSPACE after a sound point",
@@ -271,7 +271,7 @@ mod tests {
                     at(5, [139, 0, 139]).found("b", &alarm(139)),
                     before(),
                 ],
-                Some(Ailment::DatabaseFull),
+                Some(Symptom::DatabaseFull),
             ),
             (
                 "b has missed the end of the alarm",
@@ -281,12 +281,12 @@ mod tests {
             (
                 "b is full",
                 vec![at(5, [139, 0, 139]).found("b", &full)],
-                Some(Ailment::Full { size_gib: 20 }),
+                Some(Symptom::Full { size_gib: 20 }),
             ),
         ] {
             let member = Member::parse("b").unwrap();
             let volume = VolumeId::parse("vol-b").unwrap();
-            assert_eq!(ailment(&points, &member, &volume), expected, "{what}");
+            assert_eq!(symptom(&points, &member, &volume), expected, "{what}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Between the steps of an apply: whether the next step may be taken.
 
 use super::*;
-use crate::model::restore_marks::parking::{TagChange, discovery};
+use crate::model::restore_marks::retirement::{TagChange, discovery};
 
 const PHASES: [ApplyPhase; 3] = [ApplyPhase::Created, ApplyPhase::Retired, ApplyPhase::Tagged];
 
@@ -53,17 +53,17 @@ fn without(phase: ApplyPhase, id: &str) -> Vec<Volume> {
         .collect()
 }
 
-fn clearance(volumes: &[Volume], phase: ApplyPhase) -> String {
-    in_words(plan().clearance(&all(), volumes, phase))
+fn step_check(volumes: &[Volume], phase: ApplyPhase) -> String {
+    in_words(plan().step_check(&all(), volumes, phase))
 }
 
-fn in_words(clearance: Clearance) -> String {
-    match clearance {
-        Clearance::Clear => "clear".to_owned(),
-        Clearance::Wait(why) => format!("wait: {why}"),
-        Clearance::WaitForRival(why) => format!("rival: {why}"),
-        Clearance::Withdraw(why) => format!("withdraw: {why}"),
-        Clearance::Over(why) => format!("over: {why}"),
+fn in_words(step_check: StepCheck) -> String {
+    match step_check {
+        StepCheck::Clear => "clear".to_owned(),
+        StepCheck::Wait(why) => format!("wait: {why}"),
+        StepCheck::WaitForRival(why) => format!("rival: {why}"),
+        StepCheck::Withdraw(why) => format!("withdraw: {why}"),
+        StepCheck::Over(why) => format!("over: {why}"),
     }
 }
 
@@ -83,7 +83,7 @@ fn where_nobody_else_is_the_next_step_is_taken() {
             and(phase, stranger.clone()),
             and(phase, leaving.clone()),
         ] {
-            assert_eq!(clearance(&volumes, phase), "clear", "{phase:?}");
+            assert_eq!(step_check(&volumes, phase), "clear", "{phase:?}");
         }
     }
 }
@@ -92,7 +92,7 @@ fn where_nobody_else_is_the_next_step_is_taken() {
 fn what_ec2_does_not_show_yet_is_waited_for() {
     for phase in PHASES {
         assert_eq!(
-            clearance(&without(phase, "vol-new-b"), phase),
+            step_check(&without(phase, "vol-new-b"), phase),
             "wait: EC2 does not list vol-new-b yet"
         );
     }
@@ -100,7 +100,7 @@ fn what_ec2_does_not_show_yet_is_waited_for() {
         // An interrupted undo had given back its `Name`.
         let name_alone = retired("b").tagged("Name", "b.etcd-main.k8s.example.com");
         for late in [old_volume("b"), name_alone] {
-            let said = clearance(&with(phase, "vol-b", |_| late), phase);
+            let said = step_check(&with(phase, "vol-b", |_| late), phase);
             assert_eq!(
                 said,
                 "wait: EC2 still shows tags of vol-b that were removed"
@@ -111,10 +111,10 @@ fn what_ec2_does_not_show_yet_is_waited_for() {
         volume.without_tag("k8s.io/role/master")
     });
     assert_eq!(
-        clearance(&partly, ApplyPhase::Tagged),
+        step_check(&partly, ApplyPhase::Tagged),
         "wait: EC2 does not show the tags of vol-new-b yet"
     );
-    let none_made = plan().clearance(
+    let none_made = plan().step_check(
         &made(&["a", "b"]),
         &listed(ApplyPhase::Created),
         ApplyPhase::Created,
@@ -149,7 +149,7 @@ fn another_volume_that_claims_the_member_makes_this_restore_withdraw() {
             snapshot: None,
             ..live_volume("b").named("vol-blank")
         };
-        let said = clearance(&and(phase, kops_blank), phase);
+        let said = step_check(&and(phase, kops_blank), phase);
         assert_eq!(
             said,
             "withdraw: vol-blank now has the tags of member b of main of k8s.example.com"
@@ -169,7 +169,7 @@ fn a_restore_that_was_undone_meanwhile_is_over_whatever_else_is_there() {
             snapshot: None,
             ..live_volume("a").named("vol-blank")
         });
-        assert_eq!(clearance(&volumes, phase), over);
+        assert_eq!(step_check(&volumes, phase), over);
         assert_eq!(
             in_words(plan().available(&all(), &volumes, Unlisted::MayBeLate)),
             over
@@ -209,7 +209,7 @@ fn of_two_restores_that_see_each_other_exactly_one_gives_way() {
             } else {
                 rival(id)
             };
-            let said = clearance(&and(mine, other), mine);
+            let said = step_check(&and(mine, other), mine);
             let then = if does == "withdraw" {
                 ""
             } else {
@@ -319,11 +319,11 @@ fn nothing_is_tagged_while_a_retired_volume_is_attached() {
     });
     let why = "wait: vol-a, which is retired, is attached (i-1): detach it, or take its \
                control-plane node down";
-    assert_eq!(clearance(&volumes, ApplyPhase::Retired), why);
+    assert_eq!(step_check(&volumes, ApplyPhase::Retired), why);
     // The run has died there, and the same event is sent again.
     let again = |request: &RestoreRequest| {
         let plan = planned(request, volumes.clone(), snapshots());
-        in_words(plan.clearance(&all(), &volumes, ApplyPhase::Created))
+        in_words(plan.step_check(&all(), &volumes, ApplyPhase::Created))
     };
     assert_eq!(again(&of_slot()), why);
     assert_eq!(again(&of_slot().allowing(Allow::Attached)), "clear");
@@ -375,9 +375,9 @@ fn a_new_volume_gets_its_tags_before_its_marks_are_taken_and_only_while_it_is_av
     assert!(tagged.is_ok_and(|change| change.write.is_empty() && change.take.len() == 2));
 }
 
-/// Its labels may have been changed since.
+/// Its custom tags may have been changed since.
 #[test]
-fn a_volume_that_is_live_is_not_tagged_again_nor_are_its_labels_waited_for() {
+fn a_volume_that_is_live_is_not_tagged_again_nor_are_its_custom_tags_waited_for() {
     let labelled: Vec<Snapshot> = snapshots()
         .into_iter()
         .map(|snapshot| snapshot.tagged("team", "x"))
@@ -394,7 +394,7 @@ fn a_volume_that_is_live_is_not_tagged_again_nor_are_its_labels_waited_for() {
     assert_eq!(ids, ["vol-new-b", "vol-new-c"]);
     let tagged = changed(volumes, taggings.into_iter().map(|(_, change)| change));
     assert_eq!(
-        in_words(plan.clearance(&all(), &tagged, ApplyPhase::Tagged)),
+        in_words(plan.step_check(&all(), &tagged, ApplyPhase::Tagged)),
         "clear"
     );
 }

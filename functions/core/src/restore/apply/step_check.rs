@@ -2,18 +2,18 @@
 
 use super::lookup::find;
 use crate::contract::advice::join;
-use crate::model::ec2::ids::{Lineage, Member, VolumeId};
+use crate::model::ec2::ids::{Member, MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::ec2::{printable, tags};
 use crate::model::kops::discovery::{claimants, claims, is_among, live};
 use crate::model::restoration::member_plan::{EmptiedPlan, MemberPlan, MemberState, NewVolumes};
-use crate::model::restore_marks::parking::discovery;
+use crate::model::restore_marks::retirement::discovery;
 use crate::model::restores::under_way::{rivals, under_way};
 use crate::restore::plan::restore_plan::RestorePlan;
 
 /// Whether the restore may take its next step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Clearance {
+pub enum StepCheck {
     /// Yes.
     Clear,
     /// Not yet: EC2 does not show the last change.
@@ -27,7 +27,7 @@ pub enum Clearance {
     Over(String),
 }
 
-impl Clearance {
+impl StepCheck {
     /// The worse of two findings, because one problem is a problem of the whole restore. Of two
     /// that are equally bad, it is the later one.
     pub(super) fn or_worse(self, later: Self) -> Self {
@@ -57,7 +57,7 @@ impl Clearance {
     }
 }
 
-/// How far an apply has come, for [`RestorePlan::clearance`].
+/// How far an apply has come, for [`RestorePlan::step_check`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ApplyPhase {
     /// The new volumes are made.
@@ -72,20 +72,25 @@ impl RestorePlan {
     /// Whether no other restore or volume is in the way of these members, and EC2 shows the last
     /// change.
     #[must_use]
-    pub fn clearance(&self, made: &NewVolumes, volumes: &[Volume], phase: ApplyPhase) -> Clearance {
+    pub fn step_check(
+        &self,
+        made: &NewVolumes,
+        volumes: &[Volume],
+        phase: ApplyPhase,
+    ) -> StepCheck {
         let check = Check {
             restore: self,
             volumes,
             phase,
         };
-        let mut clearance = Clearance::Clear;
+        let mut step_check = StepCheck::Clear;
         for member in &self.members {
-            clearance = clearance.or_worse(check.restored_member(member, made));
+            step_check = step_check.or_worse(check.restored_member(member, made));
         }
         for member in &self.emptied {
-            clearance = clearance.or_worse(check.emptied_member(member));
+            step_check = step_check.or_worse(check.emptied_member(member));
         }
-        clearance.or_worse(check.unknown_members())
+        step_check.or_worse(check.unknown_members())
     }
 }
 
@@ -98,38 +103,38 @@ struct Check<'a> {
 
 impl Check<'_> {
     /// Checks a member that gets a new volume.
-    fn restored_member(&self, plan: &MemberPlan, made: &NewVolumes) -> Clearance {
-        let lineage = &plan.lineage;
-        let Some(new) = made.get(&lineage.member) else {
-            return Clearance::Wait(format!("{lineage} has no volume yet"));
+    fn restored_member(&self, plan: &MemberPlan, made: &NewVolumes) -> StepCheck {
+        let member_ref = &plan.member_ref;
+        let Some(new) = made.get(&member_ref.member) else {
+            return StepCheck::Wait(format!("{member_ref} has no volume yet"));
         };
         let so_far = self
             .new_volume(plan, new)
             .or_worse(self.retired_are_detached(&plan.old, &plan.retired))
-            .or_worse(self.rival_restores(lineage, new));
-        if matches!(so_far, Clearance::Withdraw(_) | Clearance::Over(_)) {
+            .or_worse(self.rival_restores(member_ref, new));
+        if matches!(so_far, StepCheck::Withdraw(_) | StepCheck::Over(_)) {
             return so_far;
         }
         so_far
             .or_worse(self.other_claimants(plan, new))
-            .or_worse(self.removed_tags_are_gone(lineage, &plan.old, Some(new)))
+            .or_worse(self.removed_tags_are_gone(member_ref, &plan.old, Some(new)))
     }
 
     /// Checks that EC2 lists the member's new volume, and shows the tags that it has got.
-    fn new_volume(&self, plan: &MemberPlan, new: &VolumeId) -> Clearance {
+    fn new_volume(&self, plan: &MemberPlan, new: &VolumeId) -> StepCheck {
         let Some(volume) = find(self.volumes, new) else {
-            return Clearance::Wait(format!("EC2 does not list {new} yet"));
+            return StepCheck::Wait(format!("EC2 does not list {new} yet"));
         };
         if volume.is_retired() {
-            return Clearance::undone(&plan.lineage.member, new);
+            return StepCheck::undone(&plan.member_ref.member, new);
         }
         let was_just_tagged = self.phase == ApplyPhase::Tagged
             && plan.stage <= self.restore.stage
             && plan.state < MemberState::Live;
         if was_just_tagged && !tags::has(&volume.tags, &plan.kops_tags()) {
-            return Clearance::Wait(format!("EC2 does not show the tags of {new} yet"));
+            return StepCheck::Wait(format!("EC2 does not show the tags of {new} yet"));
         }
-        Clearance::Clear
+        StepCheck::Clear
     }
 
     /// Decides who withdraws if another restore makes a volume for the same member.
@@ -137,16 +142,16 @@ impl Check<'_> {
     /// Both restores mark their volumes before they look for others, so at least one of them sees
     /// the other. The one whose volume cannot be discovered yet withdraws; in a tie, the later plan
     /// does. The other one waits until that has happened.
-    fn rival_restores(&self, lineage: &Lineage, new: &VolumeId) -> Clearance {
-        let is_tagged = |volume: &Volume| claims(&volume.tags, lineage);
+    fn rival_restores(&self, member_ref: &MemberRef, new: &VolumeId) -> StepCheck {
+        let is_tagged = |volume: &Volume| claims(&volume.tags, member_ref);
         let own_is_tagged = self
             .volumes
             .iter()
             .any(|volume| volume.id == *new && is_tagged(volume));
 
-        let mut clearance = Clearance::Clear;
-        for (rival, volume) in rivals(self.volumes, lineage, Some(&self.restore.id)) {
-            let why = format!("restore {rival} is making {} for {lineage}", volume.id);
+        let mut step_check = StepCheck::Clear;
+        for (rival, volume) in rivals(self.volumes, member_ref, Some(&self.restore.id)) {
+            let why = format!("restore {rival} is making {} for {member_ref}", volume.id);
             let is_tie = own_is_tagged == is_tagged(volume);
             // Ids sort by the time of planning.
             let rival_wins = if is_tie {
@@ -155,83 +160,87 @@ impl Check<'_> {
                 is_tagged(volume)
             };
             if rival_wins {
-                return Clearance::Withdraw(why);
+                return StepCheck::Withdraw(why);
             }
             let why = format!("{why} and has not withdrawn yet");
-            clearance = clearance.or_worse(if is_tie {
-                Clearance::WaitForRival(why)
+            step_check = step_check.or_worse(if is_tie {
+                StepCheck::WaitForRival(why)
             } else {
-                Clearance::Wait(why)
+                StepCheck::Wait(why)
             });
         }
-        clearance
+        step_check
     }
 
     /// Checks that no volume claims the member that the plan does not know. Those of rivals are
     /// left to [`Self::rival_restores`].
-    fn other_claimants(&self, plan: &MemberPlan, new: &VolumeId) -> Clearance {
-        let lineage = &plan.lineage;
-        for volume in claimants(self.volumes, lineage) {
+    fn other_claimants(&self, plan: &MemberPlan, new: &VolumeId) -> StepCheck {
+        let member_ref = &plan.member_ref;
+        for volume in claimants(self.volumes, member_ref) {
             if volume.id == *new || plan.old.contains(&volume.id) {
                 continue;
             }
-            let is_of_rival = rivals(self.volumes, lineage, Some(&self.restore.id))
+            let is_of_rival = rivals(self.volumes, member_ref, Some(&self.restore.id))
                 .any(|(_, rival)| rival.id == volume.id);
             if !is_of_rival {
-                return Clearance::Withdraw(format!("{} now has the tags of {lineage}", volume.id));
+                return StepCheck::Withdraw(format!(
+                    "{} now has the tags of {member_ref}",
+                    volume.id
+                ));
             }
         }
-        Clearance::Clear
+        StepCheck::Clear
     }
 
     /// Checks a member that only has to lose its old volumes.
-    fn emptied_member(&self, plan: &EmptiedPlan) -> Clearance {
+    fn emptied_member(&self, plan: &EmptiedPlan) -> StepCheck {
         self.stays_empty(plan)
             .or_worse(self.retired_are_detached(&plan.old, &plan.retired))
-            .or_worse(self.removed_tags_are_gone(&plan.lineage, &plan.old, None))
+            .or_worse(self.removed_tags_are_gone(&plan.member_ref, &plan.old, None))
     }
 
     /// Checks that nobody gives old data to a member that is to join empty. A blank volume that
     /// kops makes for it is right. But if another restore gives it old data before the others are
     /// tagged, this restore withdraws. The other one cannot do so: no mark tells it who joins
     /// empty.
-    fn stays_empty(&self, plan: &EmptiedPlan) -> Clearance {
+    fn stays_empty(&self, plan: &EmptiedPlan) -> StepCheck {
         if !plan.joins || self.phase == ApplyPhase::Tagged {
-            return Clearance::Clear;
+            return StepCheck::Clear;
         }
-        let lineage = &plan.lineage;
-        if let Some((rival, volume)) = rivals(self.volumes, lineage, Some(&self.restore.id)).next()
+        let member_ref = &plan.member_ref;
+        if let Some((rival, volume)) =
+            rivals(self.volumes, member_ref, Some(&self.restore.id)).next()
         {
-            return Clearance::Withdraw(format!(
-                "restore {rival} is making {} for {lineage}",
+            return StepCheck::Withdraw(format!(
+                "restore {rival} is making {} for {member_ref}",
                 volume.id
             ));
         }
-        for volume in claimants(self.volumes, lineage) {
+        for volume in claimants(self.volumes, member_ref) {
             let is_old = plan.old.contains(&volume.id) || plan.retired.contains(&volume.id);
             if volume.snapshot.is_some() && !is_old {
-                return Clearance::Withdraw(format!(
-                    "{lineage} must be replaced by a blank member, but {} now has its tags, and \
+                return StepCheck::Withdraw(format!(
+                    "{member_ref} must be replaced by a blank member, but {} now has its tags, and \
                      old data",
                     volume.id
                 ));
             }
         }
-        Clearance::Clear
+        StepCheck::Clear
     }
 
     /// Checks that nobody has attached a retired volume. An etcd that runs on it keeps running
     /// although its tags were removed, and must not meet the restored members.
     ///
     /// `old`: the volumes that this run retires. `retired`: those that an earlier try has retired.
-    fn retired_are_detached(&self, old: &[VolumeId], retired: &[VolumeId]) -> Clearance {
+    fn retired_are_detached(&self, old: &[VolumeId], retired: &[VolumeId]) -> StepCheck {
         if self.restore.allow_attached || self.phase == ApplyPhase::Tagged {
-            return Clearance::Clear;
+            return StepCheck::Clear;
         }
         for volume in self.volumes {
             let was_just_retired = self.phase == ApplyPhase::Retired && old.contains(&volume.id);
             if volume.is_attached() && (was_just_retired || retired.contains(&volume.id)) {
-                return Clearance::Wait(format!(
+                return StepCheck::Wait(format!(
                     "{}, which is retired, is attached ({}): detach it, or take its control-plane \
                      node down",
                     volume.id,
@@ -239,19 +248,19 @@ impl Check<'_> {
                 ));
             }
         }
-        Clearance::Clear
+        StepCheck::Clear
     }
 
     /// Checks that EC2 no longer shows a tag by which kops' programs find a retired volume. After
     /// an interrupted undo, that can be its `Name` alone.
     fn removed_tags_are_gone(
         &self,
-        lineage: &Lineage,
+        member_ref: &MemberRef,
         old: &[VolumeId],
         new: Option<&VolumeId>,
-    ) -> Clearance {
+    ) -> StepCheck {
         if self.phase == ApplyPhase::Created {
-            return Clearance::Clear;
+            return StepCheck::Clear;
         }
         for volume in self.volumes {
             // The client token may have led to a volume that is already live. Then the new volume
@@ -259,26 +268,26 @@ impl Check<'_> {
             if !old.contains(&volume.id) || new == Some(&volume.id) || volume.is_leaving() {
                 continue;
             }
-            let had_tags_removed = claims(&volume.tags, lineage) || volume.is_retired();
+            let had_tags_removed = claims(&volume.tags, member_ref) || volume.is_retired();
             if had_tags_removed && !discovery(&volume.tags).is_empty() {
-                return Clearance::Wait(format!(
+                return StepCheck::Wait(format!(
                     "EC2 still shows tags of {} that were removed",
                     volume.id
                 ));
             }
         }
-        Clearance::Clear
+        StepCheck::Clear
     }
 
     /// Checks that nobody makes, or has made since the plan, a volume with old data for a member
     /// that the restored etcd does not know.
-    fn unknown_members(&self) -> Clearance {
+    fn unknown_members(&self) -> StepCheck {
         if self.phase == ApplyPhase::Tagged {
-            return Clearance::Clear;
+            return StepCheck::Clear;
         }
         let restore = self.restore;
         let withdraw = |volume: &VolumeId, member: &str| {
-            Clearance::Withdraw(format!(
+            StepCheck::Withdraw(format!(
                 "{volume} has old data of member {}, which the restored etcd does not know",
                 printable::value(member)
             ))
@@ -300,6 +309,6 @@ impl Check<'_> {
                 }
             }
         }
-        Clearance::Clear
+        StepCheck::Clear
     }
 }

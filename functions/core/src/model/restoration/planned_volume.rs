@@ -13,13 +13,13 @@ use super::volume_settings::settings;
 use crate::contract::advice::about;
 use crate::contract::error::Refusal;
 use crate::field;
-use crate::model::ec2::ids::{EtcdClusterId, Lineage};
-use crate::model::ec2::required_tags::labels_beside;
+use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
+use crate::model::ec2::required_tags::custom_tags_beside;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::Generation;
 use crate::model::restore_marks::id::RestoreId;
-use crate::model::restore_marks::parking::{TagChange, TagsError, could_be_retired, fits};
+use crate::model::restore_marks::retirement::{TagChange, TagsError, could_be_retired, fits};
 use crate::model::settings::RestoreSettings;
 
 /// What new volumes are for.
@@ -33,15 +33,15 @@ pub(crate) enum Purpose {
 
 /// A member's new volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Blueprint {
-    pub lineage: Lineage,
+pub(crate) struct PlannedVolume {
+    pub member_ref: MemberRef,
     /// The stage in which the member gets it, from 1.
     pub stage: usize,
     /// The volume to make.
     pub new: NewVolume,
     /// Its tags when the member has it.
     pub full: Tags,
-    /// The labels for which it has no room.
+    /// The custom tags for which it has no room.
     pub left_out: Vec<String>,
 }
 
@@ -63,35 +63,35 @@ pub(crate) struct VolumeTemplate<'a> {
 impl VolumeTemplate<'_> {
     /// The new volume of one member. It is an error if the member's name or the overrides are not
     /// accepted.
-    pub(crate) fn blueprint(&self, source: &Source<'_>) -> Result<Blueprint, Refusal> {
-        let lineage = Lineage {
+    pub(crate) fn planned_volume(&self, source: &Source<'_>) -> Result<PlannedVolume, Refusal> {
+        let member_ref = MemberRef {
             etcd_cluster: self.etcd_cluster.clone(),
             member: source.member().clone(),
         };
         let mut full = member_tags(source, self.etcd_cluster);
-        let new = self.new_volume(source, &lineage, &full)?;
+        let new = self.new_volume(source, &member_ref, &full)?;
         full.extend(self.generation.tags(self.etcd_cluster));
-        let mut blueprint = Blueprint {
-            stage: self.stages.stage_of(&lineage.member),
-            lineage,
+        let mut planned_volume = PlannedVolume {
+            stage: self.stages.stage_of(&member_ref.member),
+            member_ref,
             new,
             full,
             left_out: Vec::new(),
         };
-        if let Some(excess) = self.excess_tags(&blueprint) {
-            blueprint.leave_out_labels(excess);
+        if let Some(excess) = self.excess_tags(&planned_volume) {
+            planned_volume.leave_out_custom_tags(excess);
         }
-        Ok(blueprint)
+        Ok(planned_volume)
     }
 
     /// How many tags the volume would have too many at some step, if any. The steps of an undo
     /// count too: an apply that cannot be undone must not start.
-    pub(crate) fn excess_tags(&self, blueprint: &Blueprint) -> Option<usize> {
-        let mut all = blueprint.new.all_tags();
+    pub(crate) fn excess_tags(&self, planned_volume: &PlannedVolume) -> Option<usize> {
+        let mut all = planned_volume.new.all_tags();
         let at_worst = match self.purpose {
             Purpose::Inspection => fits(all.keys()),
             Purpose::CutOver => {
-                all.extend(blueprint.full.clone());
+                all.extend(planned_volume.full.clone());
                 all.insert(tags::RESTORED_VOLUMES.to_owned(), String::new());
                 // An error is greater than `Ok`, and so is one about more tags.
                 fits(all.keys()).max(could_be_retired(&all, self.now))
@@ -103,14 +103,14 @@ impl VolumeTemplate<'_> {
         }
     }
 
-    /// The create call. It takes its labels from the tags that the member's volume will have.
+    /// The create call. It takes its custom tags from the tags that the member's volume will have.
     fn new_volume(
         &self,
         source: &Source<'_>,
-        lineage: &Lineage,
+        member_ref: &MemberRef,
         member_tags: &Tags,
     ) -> Result<NewVolume, Refusal> {
-        let tags = self.creation_tags(lineage)?;
+        let tags = self.creation_tags(member_ref)?;
         let settings = settings(
             source.recorded.as_ref(),
             source.snapshot,
@@ -118,7 +118,7 @@ impl VolumeTemplate<'_> {
             self.default_encryption,
         )
         .map_err(Refusal::invalid)?;
-        let labels = if self.settings.copy_labels {
+        let custom_tags = if self.settings.copy_labels {
             tags::those(member_tags, |key| !tags::is_kops(key))
         } else {
             Tags::new()
@@ -131,17 +131,17 @@ impl VolumeTemplate<'_> {
             kms_key: self.overrides.kms_key.clone(),
             client_token: self
                 .id
-                .client_token(&self.etcd_cluster.name, &lineage.member),
+                .client_token(&self.etcd_cluster.name, &member_ref.member),
             tags,
-            labels: labels_beside(required, labels),
+            custom_tags: custom_tags_beside(required, custom_tags),
             required: required.clone(),
         })
     }
 
     /// See [`NewVolume::tags`].
-    fn creation_tags(&self, lineage: &Lineage) -> Result<Tags, Refusal> {
-        let name = volume_name(lineage)?;
-        let mut creation_tags = self.private_tags(lineage);
+    fn creation_tags(&self, member_ref: &MemberRef) -> Result<Tags, Refusal> {
+        let name = volume_name(member_ref)?;
+        let mut creation_tags = self.private_tags(member_ref);
         match self.purpose {
             Purpose::CutOver => {
                 let cluster = self.etcd_cluster.cluster.to_string();
@@ -158,13 +158,13 @@ impl VolumeTemplate<'_> {
     }
 
     /// The tags that mark a volume as one that this restore is making for the member.
-    fn private_tags(&self, lineage: &Lineage) -> Tags {
-        let whose = format!("{}/{}", lineage.etcd_cluster.name, lineage.member);
+    fn private_tags(&self, member_ref: &MemberRef) -> Tags {
+        let whose = format!("{}/{}", member_ref.etcd_cluster.name, member_ref.member);
         let mut private = Tags::from([
             (tags::RESTORE.to_owned(), self.id.to_string()),
             (tags::LINEAGE.to_owned(), whose),
         ]);
-        if let Some(stage) = self.stages.tag_value(&lineage.member) {
+        if let Some(stage) = self.stages.tag_value(&member_ref.member) {
             private.insert(tags::STAGE.to_owned(), stage);
         }
         private
@@ -172,8 +172,10 @@ impl VolumeTemplate<'_> {
 }
 
 /// The `Name` by which kops finds the member's volume. It is an error if no tag can hold it.
-fn volume_name(lineage: &Lineage) -> Result<String, Refusal> {
-    let name = lineage.etcd_cluster.volume_name(lineage.member.as_str());
+fn volume_name(member_ref: &MemberRef) -> Result<String, Refusal> {
+    let name = member_ref
+        .etcd_cluster
+        .volume_name(member_ref.member.as_str());
     if name.chars().count() > tags::MOST_VALUE {
         let why = format!(
             "this name is too long for kops. The `Name` of its volume would be longer than {}: \
@@ -208,20 +210,20 @@ fn is_inherited(key: &str) -> bool {
     !is_of_aws_or_ours && !names_a_cluster
 }
 
-impl Blueprint {
-    /// Leaves out up to this many labels, in the order of their keys. A snapshot can have the
-    /// labels of a volume with 50 tags, and nobody may change them there.
-    fn leave_out_labels(&mut self, count: usize) {
-        let labels: BTreeSet<&String> = self
+impl PlannedVolume {
+    /// Leaves out up to this many custom tags, in the order of their keys. A snapshot can have the
+    /// custom tags of a volume with 50 tags, and nobody may change them there.
+    fn leave_out_custom_tags(&mut self, count: usize) {
+        let custom_tags: BTreeSet<&String> = self
             .full
             .keys()
-            .chain(self.new.labels.keys())
+            .chain(self.new.custom_tags.keys())
             .filter(|key| !tags::is_kops(key) && !self.new.required.contains_key(*key))
             .collect();
-        self.left_out = labels.into_iter().take(count).cloned().collect();
+        self.left_out = custom_tags.into_iter().take(count).cloned().collect();
         for key in &self.left_out {
             self.full.remove(key);
-            self.new.labels.remove(key);
+            self.new.custom_tags.remove(key);
         }
     }
 
@@ -240,10 +242,10 @@ impl Blueprint {
         }
     }
 
-    /// Writes the labels that the create call has left out, and removes the tags that only policies
-    /// required there. No program looks for either.
+    /// Writes the custom tags that the create call has left out, and removes the tags that only
+    /// policies required there. No program looks for either.
     pub(crate) fn labelling(&self, volume: &Volume) -> TagChange {
-        let missing_labels = tags::those(&self.full, |key| {
+        let missing_custom_tags = tags::those(&self.full, |key| {
             !tags::is_kops(key) && volume.tags.get(key) != self.full.get(key)
         });
         let no_longer_required = tags::those(&self.new.required, |key| {
@@ -251,7 +253,7 @@ impl Blueprint {
         });
         TagChange {
             volume: volume.id.clone(),
-            write: missing_labels,
+            write: missing_custom_tags,
             take: no_longer_required,
         }
     }

@@ -2,7 +2,7 @@
 
 use crate::contract::advice::Steps;
 use crate::contract::error::Refusal;
-use crate::contract::recover::{Answer, Change, EtcdClusterReport, Outcome, Way};
+use crate::contract::recover::{Change, EtcdClusterReport, Outcome, Response, Way};
 use crate::model::ec2::ids::{Cluster, EtcdCluster};
 use crate::model::recovery::record::{Milestone, Record, RecordedMember};
 use crate::recover::nodes::ControlPlane;
@@ -11,16 +11,16 @@ use crate::recover::points::MAIN;
 
 /// The result of a request that was refused.
 #[must_use]
-pub fn refused(cluster: &Cluster, way: Way, refusals: Vec<Refusal>) -> Answer {
-    Answer {
+pub fn refused(cluster: &Cluster, way: Way, refusals: Vec<Refusal>) -> Response {
+    Response {
         refusals,
         ..without_record(Outcome::Refused, cluster, way)
     }
 }
 
 /// A result that is about no recovery in particular.
-pub(super) fn without_record(outcome: Outcome, cluster: &Cluster, way: Way) -> Answer {
-    Answer {
+pub(super) fn without_record(outcome: Outcome, cluster: &Cluster, way: Way) -> Response {
+    Response {
         outcome,
         cluster: cluster.to_string(),
         way,
@@ -41,7 +41,7 @@ pub(super) fn without_record(outcome: Outcome, cluster: &Cluster, way: Way) -> A
 }
 
 /// A result with all that the record says, and without warnings or steps.
-pub(super) fn of_record(outcome: Outcome, observed: &Observed, record: &Record) -> Answer {
+pub(super) fn of_record(outcome: Outcome, observed: &Observed, record: &Record) -> Response {
     let mut etcd_clusters: Vec<EtcdClusterReport> = observed
         .starting_etcd_clusters(record)
         .iter()
@@ -63,7 +63,7 @@ pub(super) fn of_record(outcome: Outcome, observed: &Observed, record: &Record) 
         }
         Way::Forward | Way::Back => None,
     };
-    Answer {
+    Response {
         id: Some(record.id.to_string()),
         began: Some(record.began()),
         ended: record.when(record.way(), Milestone::Ended),

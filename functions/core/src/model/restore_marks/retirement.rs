@@ -1,6 +1,6 @@
 //! Removes a volume's discovery tags and its `Name`, and can give them back exactly.
 //!
-//! The removed tags are parked in other tags of the volume itself. `packing` has their format.
+//! The removed tags are saved in other tags of the volume itself. `packing` has their format.
 
 use jiff::Timestamp;
 
@@ -75,7 +75,7 @@ pub(crate) enum TagsError {
         over = .0
     )]
     TooManyTags(usize),
-    /// Somebody has changed the tags that an interrupted retirement parked.
+    /// Somebody has changed the tags that an interrupted retirement saved.
     #[error(
         "its tags `{}<n>` cannot be read: were they changed? Write kops' tags by hand",
         tags::WAS_PREFIX
@@ -109,7 +109,7 @@ pub(crate) fn fits_with(present: &Tags, written: &Tags) -> Result<(), TagsError>
 }
 
 /// Retires a volume, in favour of another one if there is one. If the same restore has already
-/// begun to retire it, this continues, and keeps what was parked then.
+/// begun to retire it, this continues, and keeps what was saved then.
 pub(crate) fn retire(
     volume: &Volume,
     restore: Option<&RestoreId>,
@@ -170,23 +170,23 @@ fn retirement(
     let has_begun = is_retired_for(tags, restore, replaced_by);
 
     // If another restore retired the volume, and its undo was interrupted, the volume has only some
-    // of its tags. The others stay parked.
-    let already_parked = match originals(tags) {
-        Some(parked) if Role::of(tags).is_retired() => parked,
+    // of its tags. The others stay saved.
+    let already_saved = match originals(tags) {
+        Some(saved) if Role::of(tags).is_retired() => saved,
         // They must not be written over, because some tags are nowhere else.
         None if has_begun => return Err(TagsError::Unreadable),
         _ => Tags::new(),
     };
-    if has_begun && tags::has(&already_parked, &take) {
+    if has_begun && tags::has(&already_saved, &take) {
         return Ok(Retirement {
             write: Tags::new(),
             take,
         });
     }
 
-    let mut to_park = already_parked;
-    to_park.extend(take.clone());
-    let mut write = pack(&to_park);
+    let mut to_save = already_saved;
+    to_save.extend(take.clone());
+    let mut write = pack(&to_save);
     write.insert(tags::RETIRED_AT.to_owned(), Slot::at(now).to_string());
     if let Some(restore) = restore {
         write.insert(tags::RESTORE.to_owned(), restore.to_string());
@@ -195,7 +195,7 @@ fn retirement(
         write.insert(tags::REPLACED_BY.to_owned(), new.to_string());
     }
 
-    // Parked tags of an earlier retirement would be read as part of the new ones. So the same call
+    // Saved tags of an earlier retirement would be read as part of the new ones. So the same call
     // empties them, and then they are removed.
     for key in tags.keys() {
         if key.starts_with(tags::WAS_PREFIX) && !write.contains_key(key) {
@@ -232,7 +232,7 @@ pub(crate) fn discovery(tags: &Tags) -> Tags {
     tags::those(tags, tags::is_discovery)
 }
 
-/// Gives a retired volume its tags back. `None` if the parked tags cannot be read.
+/// Gives a retired volume its tags back. `None` if the saved tags cannot be read.
 pub(crate) fn give_back(volume: &Volume) -> Option<TagChange> {
     Some(TagChange {
         volume: volume.id.clone(),
@@ -241,7 +241,7 @@ pub(crate) fn give_back(volume: &Volume) -> Option<TagChange> {
     })
 }
 
-/// Whether the key is that of a mark of a retired volume, or of its parked tags.
+/// Whether the key is that of a mark of a retired volume, or of its saved tags.
 fn is_written_by_retirement(key: &str) -> bool {
     let marks = [
         tags::RETIRED_AT,

@@ -5,7 +5,7 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 use super::*;
-use crate::model::restore_marks::parking::{
+use crate::model::restore_marks::retirement::{
     TagChange, TagsError, discovery, give_back, originals, retire,
 };
 
@@ -39,7 +39,7 @@ fn discovery_tags() -> impl Strategy<Value = Tags> {
     btree_map(keys, texts(0, 256), 0..12)
 }
 
-/// Anything else: cost labels, AWS's own tags, and ours of other kinds.
+/// Anything else: cost tags, AWS's own tags, and ours of other kinds.
 fn other_tags(most: usize) -> impl Strategy<Value = Tags> {
     let keys = prop_oneof![
         8 => texts(1, 128),
@@ -108,10 +108,10 @@ proptest! {
             let fits = value.encode_utf16().count() <= 256;
             prop_assert!(fits && key.starts_with(tags::OURS_PREFIX), "{key}");
         }
-        let parked = written(before.clone(), &retirement);
-        prop_assert!(count(&parked) <= tags::MOST, "written: {}", count(&parked));
-        prop_assert_eq!(originals(&parked.tags), Some(discovery(&before.tags)));
-        let retired = parked.changed(&retirement);
+        let saved = written(before.clone(), &retirement);
+        prop_assert!(count(&saved) <= tags::MOST, "written: {}", count(&saved));
+        prop_assert_eq!(originals(&saved.tags), Some(discovery(&before.tags)));
+        let retired = saved.changed(&retirement);
         prop_assert!(retired.is_retired() && discovery(&retired.tags).is_empty());
         prop_assert!(count(&retired) <= tags::MOST, "retired: {}", count(&retired));
         let giving_back = give_back(&retired).expect("what was parked can be read");
@@ -122,7 +122,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_refused_is_accepted_with_that_many_labels_fewer(
+    fn what_is_refused_is_accepted_with_that_many_custom_tags_fewer(
         tags in tag_sets(), room in 0..14_usize,
     ) {
         let bare = with(tags);
@@ -159,7 +159,7 @@ proptest! {
     }
 
     #[test]
-    fn a_parked_value_that_is_missing_or_cut_is_noticed(
+    fn a_saved_value_that_is_missing_or_cut_is_noticed(
         tags in tag_sets(), pick: Index, cut in prop::option::of(any::<Index>()),
     ) {
         let before = with(tags);
@@ -179,7 +179,7 @@ proptest! {
 }
 
 #[test]
-fn a_kops_volume_parks_its_tags_in_words_that_a_person_can_read() {
+fn a_kops_volume_saves_its_tags_in_words_that_a_person_can_read() {
     let retirement = retirement(&old_volume("a").tagged("team", "x")).expect("it fits");
     assert_eq!(retirement.take, kops_tags("a"));
     let was = "6;\
@@ -199,7 +199,7 @@ fn a_kops_volume_parks_its_tags_in_words_that_a_person_can_read() {
 }
 
 #[test]
-fn what_was_added_to_a_parked_value_is_noticed() {
+fn what_was_added_to_a_saved_value_is_noticed() {
     let longer = format!("{}x", retired("a").tags["etcd-backup/was/1"]);
     for (key, value) in [
         ("1", longer.as_str()),
@@ -220,7 +220,7 @@ fn what_was_added_to_a_parked_value_is_noticed() {
 }
 
 #[test]
-fn leftovers_of_a_longer_parking_in_an_earlier_life_do_no_harm_and_do_not_remain() {
+fn leftovers_of_a_longer_retirement_in_an_earlier_life_do_no_harm_and_do_not_remain() {
     let before = old_volume("a");
     let marked = (1..=4).fold(before.clone(), |volume, n| {
         volume.tagged(&format!("etcd-backup/was/{n}"), "old")
@@ -235,7 +235,7 @@ fn leftovers_of_a_longer_parking_in_an_earlier_life_do_no_harm_and_do_not_remain
 fn what_is_changed_while_a_volume_is_retired_is_not_lost() {
     let first = retirement(&old_volume("a")).expect("it fits");
     let half = written(old_volume("a"), &first);
-    // A tag that was changed after it was parked comes back as it was last.
+    // A tag that was changed after it was saved comes back as it was last.
     let renamed = half.clone().tagged(tags::NAME, "another");
     let retired = renamed
         .clone()
@@ -249,7 +249,7 @@ fn what_is_changed_while_a_volume_is_retired_is_not_lost() {
     let changed = renamed.changed(&first);
     assert_eq!(discovery(&changed.tags), tags_of([(tags::NAME, "another")]));
     assert!(!first.is_taken(std::slice::from_ref(&half)) && first.is_taken(&[changed]));
-    // Parked tags that cannot be read are not written over: some tags are nowhere else.
+    // Saved tags that cannot be read are not written over: some tags are nowhere else.
     let unreadable = half
         .without_tag(tags::NAME)
         .tagged("etcd-backup/was/1", "changed");

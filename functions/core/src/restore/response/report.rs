@@ -1,4 +1,4 @@
-//! Makes the answer from a plan and from what was done.
+//! Makes the response from a plan and from what was done.
 
 use super::steps::{restore_steps, undo_steps};
 use crate::contract::advice::Steps;
@@ -11,13 +11,13 @@ use crate::model::ec2::volume::Volume;
 use crate::model::kops::acceptance::complaints;
 use crate::model::point::recovery_point::millis;
 use crate::model::restoration::member_plan::MemberState;
-use crate::model::restore_marks::parking::discovery;
+use crate::model::restore_marks::retirement::discovery;
 use crate::model::restores::events::{names, undo_of, volumes_by_member};
 use crate::restore::apply::done::Done;
 use crate::restore::plan::restore_plan::RestorePlan;
 use crate::restore::undo::undo_plan::{UndoMember, UndoPlan};
 
-/// The answer to a plan. It shows the steps of all stages, with the tags and settings of each.
+/// The response to a plan. It shows the steps of all stages, with the tags and settings of each.
 #[must_use]
 pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     let done = Done {
@@ -47,7 +47,7 @@ fn add_details(step: &mut StepReport, plan: &RestorePlan, volumes: &[Volume]) {
     let member = plan
         .members
         .iter()
-        .find(|member| step.member.as_deref() == Some(member.lineage.member.as_str()));
+        .find(|member| step.member.as_deref() == Some(member.member_ref.member.as_str()));
     match (step.step, member) {
         (StepName::Create, Some(member)) => {
             step.settings = Some(member.new.settings.clone());
@@ -75,7 +75,7 @@ fn event_to_apply(plan: &RestorePlan) -> &Event {
     }
 }
 
-/// The answer to an apply that finished.
+/// The response to an apply that finished.
 #[must_use]
 pub fn report_applied(plan: &RestorePlan, done: &Done) -> RestoreResult {
     let mut result = report_apply(plan, done, Outcome::Applied);
@@ -93,13 +93,13 @@ pub fn report_applied(plan: &RestorePlan, done: &Done) -> RestoreResult {
     result
 }
 
-/// The answer to an apply that was interrupted.
+/// The response to an apply that was interrupted.
 #[must_use]
 pub fn report_interrupted(plan: &RestorePlan, done: &Done) -> RestoreResult {
     report_apply(plan, done, Outcome::Interrupted)
 }
 
-/// What the answer to an apply has, however it ended.
+/// What the response to an apply has, however it ended.
 fn report_apply(plan: &RestorePlan, done: &Done, outcome: Outcome) -> RestoreResult {
     let mut result = report(plan, done, outcome, plan.stage);
     // Volumes for inspection have no stages, and there is nothing to undo: no member gets them.
@@ -138,7 +138,7 @@ fn report(plan: &RestorePlan, done: &Done, outcome: Outcome, last_stage: usize) 
 fn restored_members(plan: &RestorePlan, done: &Done) -> Vec<MemberReport> {
     let mut reports = Vec::new();
     for member in &plan.members {
-        let name = &member.lineage.member;
+        let name = &member.member_ref.member;
         reports.push(MemberReport {
             member: name.to_string(),
             snapshot: Some(member.new.snapshot.to_string()),
@@ -155,7 +155,7 @@ fn restored_members(plan: &RestorePlan, done: &Done) -> Vec<MemberReport> {
     }
     for member in &plan.emptied {
         reports.push(MemberReport {
-            member: member.lineage.member.to_string(),
+            member: member.member_ref.member.to_string(),
             snapshot: None,
             owner: None,
             zone: None,
@@ -184,7 +184,7 @@ pub enum UndoOutcome {
     Interrupted,
 }
 
-/// The answer to an undo.
+/// The response to an undo.
 #[must_use]
 pub fn report_undo(plan: &UndoPlan, done: &Done, outcome: UndoOutcome) -> RestoreResult {
     let mut result = RestoreResult {
@@ -210,7 +210,7 @@ pub fn report_undo(plan: &UndoPlan, done: &Done, outcome: UndoOutcome) -> Restor
 
 fn undone_member(member: &UndoMember) -> MemberReport {
     MemberReport {
-        member: member.lineage.member.to_string(),
+        member: member.member_ref.member.to_string(),
         snapshot: member
             .made_from
             .as_ref()
@@ -236,7 +236,7 @@ fn not_accepted(etcd_cluster: &EtcdClusterId, done: &Done) -> Option<Warning> {
     Some(etcd_cluster.warning(WarningType::VolumesNotAccepted, message))
 }
 
-/// An answer that only names its etcd cluster and its outcome.
+/// A response that only names its etcd cluster and its outcome.
 fn bare_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult {
     RestoreResult {
         outcome,

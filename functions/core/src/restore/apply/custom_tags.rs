@@ -5,12 +5,12 @@ use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::restoration::member_plan::{MemberPlan, MemberState, NewVolumes};
-use crate::model::restore_marks::parking::TagChange;
+use crate::model::restore_marks::retirement::TagChange;
 use crate::restore::plan::restore_plan::RestorePlan;
 
 impl RestorePlan {
-    /// The labels that the new volumes still lack: tags for costs and the like. No program looks
-    /// for them, and a policy of the organisation may refuse them.
+    /// The custom tags that the new volumes still lack: tags for costs and the like. No program
+    /// looks for them, and a policy of the organisation may refuse them.
     #[must_use]
     pub fn labelings(&self, made: &NewVolumes, volumes: &[Volume]) -> Vec<(Member, TagChange)> {
         let mut labelings = Vec::new();
@@ -18,16 +18,16 @@ impl RestorePlan {
             let Some(volume) = new_volume_of(plan, made, volumes) else {
                 continue;
             };
-            let labels = tags::those(&plan.full, |key| !tags::is_kops(key));
-            if tags::has(&volume.tags, &labels) {
+            let custom_tags = tags::those(&plan.full, |key| !tags::is_kops(key));
+            if tags::has(&volume.tags, &custom_tags) {
                 continue;
             }
             let change = TagChange {
                 volume: volume.id.clone(),
-                write: labels,
+                write: custom_tags,
                 take: Tags::new(),
             };
-            labelings.push((plan.lineage.member.clone(), change));
+            labelings.push((plan.member_ref.member.clone(), change));
         }
         labelings
     }
@@ -56,7 +56,7 @@ impl RestorePlan {
                 write: Tags::new(),
                 take,
             };
-            removals.push((plan.lineage.member.clone(), change));
+            removals.push((plan.member_ref.member.clone(), change));
         }
         removals
     }

@@ -1,4 +1,0 @@
-//! The answer: what was done, and the events that can follow.
-
-pub(crate) mod report;
-mod steps;

@@ -1,0 +1,4 @@
+//! The response: what was done, and the events that can follow.
+
+pub(crate) mod report;
+mod steps;
