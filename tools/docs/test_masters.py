@@ -73,8 +73,8 @@ class Masters(unittest.TestCase):
         for port, command in ETCDS.items():
             urls = {"ETCD_LISTEN_CLIENT_URLS": f"https://0.0.0.0:{port}", "ETCD_LISTEN_PEER_URLS": f"https://0.0.0.0:{port - 1621}"}
             pids[port] = self.started("etcd", command, urls | {"ETCD_NAME": f"of-{os.getpid()}"})
-        block = next(each for each in blocks("docs/restore.md") if "etcdctl() {" in each)
-        values = re.findall(r"^\| .* \| `((?:PORT|CERT)=.*)` \|$", read("docs/restore.md"), re.MULTILINE)
+        block = next(each for each in blocks("docs/repairs.md") if "etcdctl() {" in each)
+        values = re.findall(r"^\| .* \| `((?:PORT|CERT)=.*)` \|$", read("docs/repairs.md"), re.MULTILINE)
         definition = block[: block.index("etcdctl endpoint")]
         called = {call for value in ("", *values) for call in self.calls(f"{definition}\n{value}\netcdctl endpoint health --cluster")}
         expected = {
@@ -87,7 +87,7 @@ class Masters(unittest.TestCase):
     def test_legacy_etcd_is_asked_without_certificates(self) -> None:
         # protokube starts it with this command, and with http for clients (BuildEtcdManifest in protokube/pkg/protokube/etcd_manifest.go).
         pid = self.started("etcd", "/usr/local/bin/etcd", {})
-        [block] = [each for each in blocks("docs/restore.md") if "/usr/local/bin/etcdctl" in each]
+        [block] = [each for each in blocks("docs/repairs.md") if "/usr/local/bin/etcdctl" in each]
         called = f"nsenter -t {pid} -m /usr/local/bin/etcdctl --endpoints http://127.0.0.1:4001 endpoint health --cluster"
         self.assertEqual(self.calls(block), [called])
 
@@ -111,7 +111,7 @@ class Masters(unittest.TestCase):
     def test_the_file_system_on_the_members_volume_grows(self) -> None:
         # The folder is that of protokube and of etcd-manager (MountName in its pkg/volumes/aws/volumes.go, mountMasterVolumes in
         # pkg/volumes/mounter.go). etcd-manager runs the same resize2fs when it mounts the volume (ResizeFs of k8s.io/mount-utils).
-        [block] = [each for each in blocks("docs/restore.md") if "resize2fs" in each]
+        [block] = [each for each in blocks("docs/repairs.md") if "resize2fs" in each]
         [volume] = re.findall("vol-[0-9a-f]+", block)
         self.assertEqual(self.calls(f"VOLUME={volume}\n{block}"), ["resize2fs /dev/nvme1n1"])
 

@@ -48,7 +48,7 @@ fn compare(free: Free, needed: u64) -> Option<String> {
     };
     Some(format!(
         "the volume is full: {what} to start. Its data are whole: make the volume larger \
-         (docs/restore.md#etcd-filled-its-volume)"
+         (docs/repairs.md#etcd-filled-its-volume)"
     ))
 }
 

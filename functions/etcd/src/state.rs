@@ -10,7 +10,7 @@ use crate::protobuf::{Malformed, Value, bytes, fields};
 /// it, as after a restore, its log may no longer fit theirs.
 pub(crate) const REMEDY: &str = "If the member is down, replace it. Repair its files only if the \
                                  other members are too few for a quorum \
-                                 (docs/restore.md#etcd-manager-does-not-start-etcd)";
+                                 (docs/repairs.md#etcd-manager-does-not-start-etcd)";
 
 const STATE: &str = "state";
 /// The longest file that is read. With five members it has less than 2 KiB.

@@ -11,7 +11,7 @@ async fn refused(person: &mut Transcript, arguments: &str) {
     let screen = format!("{}{}", ran.out, ran.err);
     let verdict = screen
         .lines()
-        .find(|line| !line.starts_with("In your time zone"));
+        .find(|line| !line.starts_with("--at is read in"));
     assert!(
         verdict.is_some_and(|line| line.starts_with("Refused: ")) && height(&screen) <= 30,
         "{ran:?}"
@@ -139,7 +139,7 @@ async fn the_time_is_in_the_callers_zone() {
         .env("TZ", "CET-1")
         .run("plan --at 01:20")
         .await;
-    let note = "In your time zone (CET), --at is 2026-11-23 00:20 UTC";
+    let note = "--at is read in your time zone (CET). That is 2026-11-23 00:20 UTC";
     assert!(in_berlin.err.starts_with(note), "{in_berlin:?}");
     let unknown = shell.env("TZ", "Mars/Olympus").run("plan --at 01:20").await;
     assert!(

@@ -96,7 +96,7 @@ async fn it_is_enough_and_each_of_its_statements_and_actions_is_needed() {
     }
 
     // Without `Store`, the statements of the docs do the same.
-    let docs = include_str!("../../../docs/recover.md")
+    let docs = include_str!("../../../docs/reference/recover.md")
         .split("```json\n")
         .nth(1)
         .unwrap()

@@ -204,7 +204,7 @@ explained! {
         /// deny a request that `undelete` needs.
         NotPermitted = "NotPermitted" =>
             "Get the permissions for [`recover`](../recover.md#permissions) or for \
-             [`undelete`](../undelete.md#permissions)",
+             [`undelete`](undelete.md#permissions)",
         /// `recover` or `undelete` needs your confirmation before it changes anything, and did not
         /// get it.
         NotConfirmed = "NotConfirmed" =>
@@ -218,7 +218,7 @@ explained! {
         NoSuchObject = "NoSuchObject" =>
             "Check the names. `etcd-backup objects list` shows which kinds and namespaces a \
              recovery point contains",
-        /// [etcd's history](../undelete.md#the-history) does not include the time or revision that
+        /// [etcd's history](undelete.md#the-history) does not include the time or revision that
         /// you asked for. Or you gave a time, but the history contains no Lease objects of
         /// Kubernetes, from whose renewals the tool derives the time of each revision.
         NoSuchMoment = "NoSuchMoment" =>

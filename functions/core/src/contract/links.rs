@@ -2,9 +2,11 @@
 //! somebody who knows the address of the documents shows it.
 
 /// The pages that messages link to.
-const PAGES: [Link; 6] = [
+const PAGES: [Link; 8] = [
     Link("docs/recover.md"),
     Link("docs/reference/export.md"),
+    Link("docs/reference/recover.md"),
+    Link("docs/repairs.md"),
     Link("docs/restore.md"),
     Link("docs/security.md"),
     Link("docs/undelete.md"),
@@ -39,27 +41,27 @@ impl Link {
     }
 }
 
-/// `docs/recover.md#after-a-failed-upgrade-of-etcd`
+/// `docs/restore.md#after-a-failed-upgrade-of-etcd`
 pub const AFTER_A_FAILED_UPGRADE_OF_ETCD: Link =
-    Link("docs/recover.md#after-a-failed-upgrade-of-etcd");
-/// `docs/recover.md#permissions`
-pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/recover.md#permissions");
+    Link("docs/restore.md#after-a-failed-upgrade-of-etcd");
+/// `docs/reference/recover.md#permissions`
+pub const PERMISSIONS_OF_RECOVER: Link = Link("docs/reference/recover.md#permissions");
 /// `docs/restore.md`
 pub const RESTORE: Link = Link("docs/restore.md");
-/// `docs/restore.md#a-zone-is-lost`
-pub const A_ZONE_IS_LOST: Link = Link("docs/restore.md#a-zone-is-lost");
-/// `docs/restore.md#etcds-database-is-full`
-pub const ETCDS_DATABASE_IS_FULL: Link = Link("docs/restore.md#etcds-database-is-full");
-/// `docs/restore.md#etcd-filled-its-volume`
-pub const ETCD_FILLED_ITS_VOLUME: Link = Link("docs/restore.md#etcd-filled-its-volume");
+/// `docs/repairs.md#a-zone-is-lost`
+pub const A_ZONE_IS_LOST: Link = Link("docs/repairs.md#a-zone-is-lost");
+/// `docs/repairs.md#etcds-database-is-full`
+pub const ETCDS_DATABASE_IS_FULL: Link = Link("docs/repairs.md#etcds-database-is-full");
+/// `docs/repairs.md#etcd-filled-its-volume`
+pub const ETCD_FILLED_ITS_VOLUME: Link = Link("docs/repairs.md#etcd-filled-its-volume");
 /// `docs/restore.md#etcd-is-empty-or-has-old-data`
 pub const ETCD_IS_EMPTY_OR_HAS_OLD_DATA: Link =
     Link("docs/restore.md#etcd-is-empty-or-has-old-data");
-/// `docs/restore.md#etcd-manager-does-not-start-etcd`
+/// `docs/repairs.md#etcd-manager-does-not-start-etcd`
 pub const ETCD_MANAGER_DOES_NOT_START_ETCD: Link =
-    Link("docs/restore.md#etcd-manager-does-not-start-etcd");
-/// `docs/restore.md#etcdctl-on-a-master`
-pub const ETCDCTL_ON_A_MASTER: Link = Link("docs/restore.md#etcdctl-on-a-master");
+    Link("docs/repairs.md#etcd-manager-does-not-start-etcd");
+/// `docs/repairs.md#etcdctl-on-a-master`
+pub const ETCDCTL_ON_A_MASTER: Link = Link("docs/repairs.md#etcdctl-on-a-master");
 /// `docs/restore.md#if-the-members-do-not-become-healthy`
 pub const IF_THE_MEMBERS_DO_NOT_BECOME_HEALTHY: Link =
     Link("docs/restore.md#if-the-members-do-not-become-healthy");
@@ -67,8 +69,8 @@ pub const IF_THE_MEMBERS_DO_NOT_BECOME_HEALTHY: Link =
 pub const INSPECT_A_VOLUME: Link = Link("docs/restore.md#inspect-a-volume");
 /// `docs/restore.md#make-an-etcd-from-one-member`
 pub const MAKE_AN_ETCD_FROM_ONE_MEMBER: Link = Link("docs/restore.md#make-an-etcd-from-one-member");
-/// `docs/restore.md#one-of-three-members-is-lost`
-pub const ONE_OF_THREE_MEMBERS_IS_LOST: Link = Link("docs/restore.md#one-of-three-members-is-lost");
+/// `docs/repairs.md#one-of-three-members-is-lost`
+pub const ONE_OF_THREE_MEMBERS_IS_LOST: Link = Link("docs/repairs.md#one-of-three-members-is-lost");
 /// `docs/restore.md#the-cluster-has-a-new-name`
 pub const THE_CLUSTER_HAS_A_NEW_NAME: Link = Link("docs/restore.md#the-cluster-has-a-new-name");
 /// `docs/restore.md#the-only-member-was-in-that-zone`

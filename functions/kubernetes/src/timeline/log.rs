@@ -117,6 +117,7 @@ impl Timeline {
                 what: listed.what,
                 churn: verdict == Verdict::Churn,
                 count: 1,
+                example: listed.object.name.clone(),
             });
             if is_listed {
                 log.changes.push(objects::Change {

@@ -57,14 +57,14 @@ mod tests {
     fn links_in_answers_and_errors_are_full_addresses_if_one_is_given() {
         let step = Step::new(text!["Check etcd (", links::ETCDCTL_ON_A_MASTER, ")"]);
         let steps: Steps = [step].into_iter().collect();
-        let path = "Check etcd (docs/restore.md#etcdctl-on-a-master)";
+        let path = "Check etcd (docs/repairs.md#etcdctl-on-a-master)";
         assert_eq!(
             Docs(String::new()).json(&steps),
             json!({"next_steps": [path]})
         );
 
         let docs = Docs("https://example.com/v1/".to_owned());
-        let link = "Check etcd (https://example.com/v1/docs/restore.md#etcdctl-on-a-master)";
+        let link = "Check etcd (https://example.com/v1/docs/repairs.md#etcdctl-on-a-master)";
         assert_eq!(docs.json(&steps), json!({"next_steps": [link]}));
         assert_eq!(
             docs.in_message(&text!["see ", links::RESTORE]),

@@ -154,6 +154,9 @@ impl<'l> Burst<'l> {
         let managers = self.changes.iter().flat_map(|change| &change.manager);
         if let Some(managers) = commonest(managers) {
             words.push(format!(". By: {managers}"));
+            if self.changes.iter().any(|change| change.manager.is_none()) {
+                words.push(", and in part unknown");
+            }
         }
         words
     }

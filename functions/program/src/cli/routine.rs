@@ -50,13 +50,17 @@ fn counts(log: &Log, is_churn: bool) -> Option<String> {
     let mut counts: Vec<&Routine> = log.routine.iter().collect();
     counts.retain(|routine| routine.churn == is_churn);
     counts.sort_by_key(|routine| (routine.what != What::Deleted, routine.count, &routine.kind));
-    let words: Vec<String> = counts
-        .iter()
-        .map(
-            |Routine {
-                 kind, what, count, ..
-             }| format!("{count} {} {what}", printable::value(kind)),
-        )
-        .collect();
+    let words: Vec<String> = counts.into_iter().map(in_words).collect();
     (!words.is_empty()).then(|| printable::first_of(&words, MOST_KINDS, ", "))
+}
+
+/// Of churn, it names one object, so that a person can check the guess.
+fn in_words(routine: &Routine) -> String {
+    let (count, kind) = (routine.count, printable::value(&routine.kind));
+    let words = format!("{count} {kind} {}", routine.what);
+    if routine.churn {
+        format!("{words} (such as {})", printable::value(&routine.example))
+    } else {
+        words
+    }
 }

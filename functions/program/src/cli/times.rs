@@ -47,6 +47,13 @@ fn local_zone() -> Option<TimeZone> {
     }
 }
 
+/// Lets a person convert the times on a screen. `None` if her zone is UTC, or not known.
+pub(super) fn in_local_zone(time: Timestamp) -> Option<String> {
+    let local = time.to_zoned(local_zone()?);
+    let (utc, own) = (time.strftime("%H:%M"), local.strftime("%H:%M %Z"));
+    (!local.offset().is_zero()).then(|| format!("Times are in UTC. {utc} UTC is {own} for you"))
+}
+
 impl Session {
     /// Reads a time. All screens print UTC, so it tells a person how it has read one without a
     /// zone.
@@ -63,8 +70,9 @@ impl Session {
         {
             let zone = zone.to_offset_info(time).abbreviation().to_owned();
             let (flag, meant) = (flag_of(flag.as_str()), moment(time, now));
-            self.spinner
-                .note(&format!("In your time zone ({zone}), --{flag} is {meant}."));
+            self.spinner.note(&format!(
+                "--{flag} is read in your time zone ({zone}). That is {meant}."
+            ));
         }
         Ok(time)
     }

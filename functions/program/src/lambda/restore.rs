@@ -45,11 +45,11 @@ impl Function for Restore {
     /// it.
     async fn handle(&self, mut event: Value, call: Call<'_>) -> Result<Value, Stopped> {
         let viewer = call.viewer(&mut event);
-        let result = async { self.respond(read(event)?, call.run).await }.await;
+        let responded = async { self.respond(read(event)?, call.run).await }.await;
         let Some(viewer) = viewer else {
-            return result.map(|result| response(&result));
+            return responded.map(|result| response(&result));
         };
-        match result {
+        match responded {
             Ok(Response::Restore(result)) => Ok(console::restore(&viewer, &result).into()),
             Ok(list) => Ok(response(&list)),
             Err(stopped) => {

@@ -49,6 +49,8 @@ async fn all_since_a_time_is_taken_back_by_the_last_command_of_the_log() {
     assert_eq!(told(0), json!([["spec.replicas"], "kubectl"]), "{changes}");
     assert_eq!(told(2), json!([["data.mode"], "night-job"]), "{changes}");
     assert_suggestions_work(&team, &log).await;
+    let in_berlin = team.shell.clone().env("TZ", "CET-1").run(&log).await;
+    assert!(in_berlin.out.contains(" CET for you"), "{in_berlin:?}");
 
     let take_back = format!("{} --yes", team.shell.run(&log).await.next_command());
     team.sh(&take_back).await;

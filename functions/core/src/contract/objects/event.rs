@@ -21,12 +21,12 @@ event! {
         snapshot: String,
         /// Reads the objects as they were at this time, to the second. The time may lie between two
         /// recovery points, because `objects`
-        /// [replays etcd's write-ahead log](../undelete.md#the-history) from the snapshots. Use
+        /// [replays etcd's write-ahead log](undelete.md#the-history) from the snapshots. Use
         /// this field instead of `recovery_point`.
         as_of: String,
         /// Reads the objects as they were at this revision of etcd. The revision may lie between
         /// two recovery points, and etcd may have compacted it since, because `objects`
-        /// [replays etcd's write-ahead log](../undelete.md#the-history) from the snapshots. Use
+        /// [replays etcd's write-ahead log](undelete.md#the-history) from the snapshots. Use
         /// this field instead of `recovery_point`.
         revision: u64,
         /// Selects only the objects in this namespace, and the Namespace object itself.

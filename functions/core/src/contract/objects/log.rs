@@ -66,6 +66,8 @@ pub struct Routine {
     pub churn: bool,
     /// How many there are.
     pub count: usize,
+    /// The name of one of these objects.
+    pub example: String,
 }
 
 /// Deletions that began within a minute of each other.

@@ -373,7 +373,7 @@ mod tests {
         Lost::among(&all[..of], |member| !all[..members].contains(member)).expect("some are lost")
     }
 
-    const LEGACY: &str = "With legacy etcd, see docs/restore.md#one-of-three-members-is-lost";
+    const LEGACY: &str = "With legacy etcd, see docs/repairs.md#one-of-three-members-is-lost";
     const ALONE: &str =
         "etcd-manager v3.0.20260531 (kops 1.35.2) and newer lets one member join by itself";
 

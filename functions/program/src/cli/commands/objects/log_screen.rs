@@ -17,6 +17,7 @@ use crate::cli::line::{Line, Stack};
 use crate::cli::routine::{Counted, say_routine};
 use crate::cli::screen::{Screen, Tone, count, moment_text};
 use crate::cli::session::Session;
+use crate::cli::times::in_local_zone;
 
 /// The lines that the screen may take without `--verbose`.
 const MAX_HEIGHT: usize = 40;
@@ -56,6 +57,9 @@ impl LogScreen<'_> {
     /// With at most so many bursts, and as many gaps.
     fn with_at_most(&self, most: usize) -> Screen {
         let mut screen = self.headline();
+        if let Some(conversion) = self.log.until.and_then(in_local_zone) {
+            screen.say(conversion);
+        }
         screen.warn(&self.log.warnings);
         for gap in self.log.gaps.iter().take(most) {
             say_gap(&mut screen, gap);
@@ -71,6 +75,19 @@ impl LogScreen<'_> {
                 Counted::All
             };
             say_routine(&mut screen, self.log, counted, most_rows);
+            let accidents = self
+                .bursts
+                .iter()
+                .filter(|burst| burst.what != What::Created);
+            if accidents.count() > 1
+                && has_choice(self.asked)
+                && !self.asked.has(field!(objects.since))
+            {
+                screen.say(
+                    "Some of this may be good work. If you know when all was still well, add --since \
+                     with that time, and the last command takes back all since then",
+                );
+            }
             self.say_bursts(&mut screen, most);
         }
         let reaches_end = !self.asked.has(field!(objects.until));

@@ -122,7 +122,8 @@ impl Explanation {
         let words = text![
             "The history ends at ",
             moment_text(until, time::now()),
-            ". What was deleted or changed after that gets its version of that time"
+            ". All that has happened since is taken back too, even a repair. An object that was \
+             first touched after the history's end gets the version that it had at that end"
         ];
         if self.can_take_point() {
             self.offer_fresh(

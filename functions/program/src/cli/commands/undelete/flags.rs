@@ -19,7 +19,7 @@ use crate::cli::settings::Settings;
 use crate::operations::Stopped;
 use crate::operations::objects::Bounds;
 
-/// Brings deleted Kubernetes objects back into the running cluster
+/// Brings deleted Kubernetes objects back, and takes back changes
 #[derive(Debug, Args)]
 #[command(after_help = "\
 This command searches etcd's history for the newest deletion of the objects that

@@ -317,9 +317,8 @@ impl Screens<'_> {
 fn period_in_words(period: PlannedPeriod) -> Text {
     let first = period.revisions.first;
     let mut words = match period.revisions.last {
-        Some(last) if last == first => text!["before the revision {first}"],
-        Some(last) => text!["before the revisions {first} to {last}"],
-        None => text!["before the revisions since {first}"],
+        Some(last) if last > first => text!["before the revisions {first} to {last}"],
+        _ => text!["before the revision {first}"],
     };
     if let Some(since) = period.since {
         words.push(text![", of ", moment_text(since, time::now())]);
