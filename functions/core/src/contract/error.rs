@@ -198,12 +198,12 @@ explained! {
         /// control-plane nodes, and then wait in vain for the impaired node to terminate.
         ZoneImpaired = "ZoneImpaired" =>
             "If the zone is down, [restore without the member in that \
-             zone](../restore.md#a-zone-is-lost). If only that host has failed, terminate the \
+             zone](../repairs.md#a-zone-is-lost). If only that host has failed, terminate the \
              impaired node yourself, and run `recover` again",
         /// You lack a permission: AWS would deny a call that `recover` needs, or Kubernetes would
         /// deny a request that `undelete` needs.
         NotPermitted = "NotPermitted" =>
-            "Get the permissions for [`recover`](../recover.md#permissions) or for \
+            "Get the permissions for [`recover`](recover.md#permissions) or for \
              [`undelete`](undelete.md#permissions)",
         /// `recover` or `undelete` needs your confirmation before it changes anything, and did not
         /// get it.

@@ -31,7 +31,7 @@ explained! {
     /// blank, because kops creates a blank volume for a member that has none.
     VolumeReplaced = "VolumeReplaced" =>
         "Check that the new volume has etcd's data. If it does not, do what the message says: \
-         [replace the member](../restore.md#one-of-three-members-is-lost), or [recover the \
+         [replace the member](../repairs.md#one-of-three-members-is-lost), or [recover the \
          cluster](../recover.md)",
     /// An etcd cluster has a new cluster id or has lost writes, although this tool restored no
     /// volumes. The cause can be one of these: etcd-manager has restored one of its own backups;

@@ -138,7 +138,7 @@ fn a_text_can_be_cut_anywhere_and_keeps_a_link_that_still_names_its_page() {
     let text = text!["ö ", links::A_ZONE_IS_LOST, ". ", Remedy::Undo, " ö"];
     for most in 0..=text.len() {
         let words: String = text.chars().take(most).collect();
-        let expected = words.replace("docs/restore.md", "https://example.com/docs/restore.md");
+        let expected = words.replace("docs/repairs.md", "https://example.com/docs/repairs.md");
         assert_eq!(
             text.first_characters(most).with_address(ADDRESS).as_str(),
             expected

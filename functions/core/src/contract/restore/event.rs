@@ -40,7 +40,7 @@ event! {
         /// the members keep their present volumes.
         cut_over: bool = Switch(defaults::CUT_OVER),
         /// With the value `empty`, the restore also retires the volumes of all members that are not
-        /// in `members`. You then [replace](../restore.md#one-of-three-members-is-lost) those
+        /// in `members`. You then [replace](../repairs.md#one-of-three-members-is-lost) those
         /// members with blank ones. The members in `members` must be enough for a quorum.
         others: String,
         /// Restores the members that have a snapshot, even though other members have none.
@@ -71,7 +71,7 @@ event! {
         /// the default is gp3 with 3000 IOPS and 125 MiB/s.
         volume_type: String = Described("as the original volume"),
         /// The size of the new volumes in GiB. It cannot be smaller than any of the snapshots.
-        size: u32 = Described("as the original volume, or [twice as large](../restore.md#etcd-filled-its-volume) if \
+        size: u32 = Described("as the original volume, or [twice as large](../repairs.md#etcd-filled-its-volume) if \
              the volume was full"),
         /// The provisioned IOPS of the new volumes. For each GiB of size, EC2 accepts up to 500
         /// IOPS for gp3, 50 for io1, and 1,000 for io2.

@@ -495,12 +495,12 @@ mod tests {
     /// sections.
     #[test]
     fn the_runbook_says_the_same() {
-        let runbook = include_str!("../../../../../docs/restore.md")
+        let runbook = include_str!("../../../../../docs/repairs.md")
             .split_whitespace()
             .collect::<Vec<_>>()
             .join(" ");
         let runbook = runbook
-            .replace("([how](", "(docs/restore.md")
+            .replace("([how](", "(docs/repairs.md")
             .replace("))", ")");
         let cluster = Cluster::parse("k8s.example.com").expect("a name");
         for step in [lost(1, 3), lost(2, 5)]
@@ -511,7 +511,7 @@ mod tests {
             // Its first letter may be large or small.
             assert!(
                 runbook.contains(&step[1..]),
-                "docs/restore.md does not say: {step}"
+                "docs/repairs.md does not say: {step}"
             );
         }
         assert!(
